@@ -6,8 +6,9 @@ use crate::network::NetworkMember;
 use crate::simulation::{self, Simulation};
 use crate::span_rows::{build_span_batch, read_span_names};
 use anyhow::Result;
-use distributor::{LeaderAppender, ShardAppender};
+use distributor::{AppendError, AppendOutcome, LeaderAppender, ShardAppender};
 use encoding::snappy;
+use futures::future::try_join_all;
 use mesh::{Mesh, ShardDirectory};
 use model::labels::batch_id;
 use model::{Role, ShardId, Signal, TenantId, TimeRange};
@@ -22,7 +23,7 @@ use wire::batch::{BatchHeader, BodyFormat, ShardBatch, StreamHeader};
 use wire::loki::{LokiPushBuilder, stream_key};
 
 /// Time of the first row, in Unix nanoseconds.
-const FIRST_ROW_NS: i64 = 1_700_000_000_000_000_000;
+pub const FIRST_ROW_NS: i64 = 1_700_000_000_000_000_000;
 /// Timeout of one attempt to write.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -63,13 +64,17 @@ pub fn join_as_process(
 /// Writes batches until `stop` is set. Retries each until it is acked.
 pub async fn write_batches(sim: Simulation, directory: ShardDirectory, writer: usize, stop: Arc<AtomicBool>) {
     let leaders = LeaderAppender::new(directory);
+    let begun = Instant::now();
     for number in 0.. {
         sleep(sim.random.millis_in(20..400)).await;
         if stop.load(Relaxed) {
             return;
         }
-        let shards: Vec<ShardId> = leaders.shards().shards(sim.profile.signal).collect();
-        let Some(shard) = sim.random.choose(&shards).copied() else { continue };
+        // The tenant changes between all shards and one, so that the others drop it and list it again.
+        let count = if begun.elapsed().as_secs() % 20 < 8 { u32::MAX } else { 1 };
+        let signal = sim.profile.signal;
+        let shards = control::ring::tenant_shards(&tenant(), signal, leaders.shards().count(signal), count);
+        let Some(shard) = sim.random.choose(&shards).map(|index| ShardId::new(signal, *index)) else { continue };
         let rows: Vec<String> = (0..sim.random.in_range(1..5)).map(|row| format!("w{writer}-{number}-{row}")).collect();
         sim.rows.record_sent(shard, &rows);
         let batch = match shard.signal {
@@ -84,6 +89,24 @@ pub async fn write_batches(sim: Simulation, directory: ShardDirectory, writer: u
     }
 }
 
+/// Returns when a distributor would acknowledge all batches.
+pub async fn append_and_list(
+    leaders: &LeaderAppender,
+    shard: ShardId,
+    batches: Vec<ShardBatch>,
+    deadline: Instant,
+) -> Result<Vec<AppendOutcome>, AppendError> {
+    let outcomes = leaders.append(shard, batches.clone(), deadline).await?;
+    let mut listings = Vec::new();
+    for (batch, outcome) in batches.into_iter().zip(&outcomes) {
+        if outcome.is_unlisted {
+            listings.push(leaders.list_guest(shard, batch.header.tenant, deadline));
+        }
+    }
+    try_join_all(listings).await?;
+    Ok(outcomes)
+}
+
 /// Retries a batch until its shard answers. Returns why rows were refused, if any were.
 pub async fn append_until_answered(
     sim: &Simulation,
@@ -92,7 +115,9 @@ pub async fn append_until_answered(
     batch: ShardBatch,
 ) -> Option<String> {
     loop {
-        if let Ok(done) = leaders.append(shard, vec![batch.clone()], Instant::now() + WRITE_TIMEOUT).await {
+        let deadline = Instant::now() + WRITE_TIMEOUT;
+        if let Ok(done) = append_and_list(leaders, shard, vec![batch.clone()], deadline).await {
+            sim.trace.add_count("guests listed", done.iter().filter(|one| one.is_unlisted).count() as u64);
             return done.iter().flat_map(|one| &one.refused).next().map(|refusal| refusal.text.clone());
         }
         sim.trace.count_event("writes retried", 0);

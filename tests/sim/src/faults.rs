@@ -20,6 +20,7 @@ pub enum ClusterFault {
     EndPartitions,
     Pause,
     SlowDisk,
+    SlowNetwork,
     BadNetwork,
     BadStore,
     TransferLead,
@@ -31,7 +32,7 @@ pub enum ClusterFault {
 }
 
 /// The faults with their weights. A change gives every seed another run.
-pub const CLUSTER_FAULTS: [(ClusterFault, u64); 16] = [
+pub const CLUSTER_FAULTS: [(ClusterFault, u64); 17] = [
     (ClusterFault::StartMissing, 3),
     (ClusterFault::Crash, 2),
     (ClusterFault::CrashInWrite, 2),
@@ -40,6 +41,7 @@ pub const CLUSTER_FAULTS: [(ClusterFault, u64); 16] = [
     (ClusterFault::EndPartitions, 2),
     (ClusterFault::Pause, 1),
     (ClusterFault::SlowDisk, 1),
+    (ClusterFault::SlowNetwork, 1),
     (ClusterFault::BadNetwork, 2),
     (ClusterFault::BadStore, 1),
     (ClusterFault::TransferLead, 1),
@@ -104,6 +106,7 @@ pub async fn inject_fault(sim: &Simulation, fault: ClusterFault, budget: &mut Fa
             }
         }
         ClusterFault::SlowDisk => slow_down_disk(sim, &running),
+        ClusterFault::SlowNetwork => slow_down_network(sim, &running),
         ClusterFault::BadNetwork => change_network_quality(sim),
         ClusterFault::BadStore => disturb_store(sim),
         ClusterFault::TransferLead => transfer_lead(sim, someone()),
@@ -190,8 +193,15 @@ fn slow_down_disk(sim: &Simulation, running: &[String]) {
     if let Some(name) = sim.random.choose(running) {
         sim.trace.record_event(format!("the disk of {name} is slow"));
         sim.trace.add_count("slow disks", 1);
-        sim.lock().slow_disks.insert(name.clone());
+        sim.lock().slow_disks.insert(name.clone(), sim.random.millis_in(20..900));
     }
+}
+
+fn slow_down_network(sim: &Simulation, running: &[String]) {
+    let Some(name) = sim.random.choose(running) else { return };
+    let delay = sim.random.millis_in(50..800);
+    sim.trace.record_counted("slow networks", format!("the packets of {name} take {delay:?} longer"));
+    sim.network.set_slow_member(Some((simulation::member_address(name), delay)));
 }
 
 fn change_network_quality(sim: &Simulation) {
@@ -281,6 +291,7 @@ pub async fn end_faults(sim: &Simulation) {
     sim.network.set_quality(NetworkQuality::default());
     sim.bucket.is_away.store(false, Relaxed);
     sim.bucket.is_flaky.store(false, Relaxed);
+    sim.network.set_slow_member(None);
     sim.lock().slow_disks.clear();
     for process in sim.processes() {
         process.gate.open();

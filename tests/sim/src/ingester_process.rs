@@ -142,11 +142,14 @@ pub fn run_gossip(
 /// Runs an ingester's Raft host. Each step runs a few of its units of work, in random order, and one round.
 async fn run_steps(sim: Simulation, process: SimulatedIngester, host: RaftHost) {
     let name = process.name.clone();
+    let mut sync_wait = Duration::ZERO;
     loop {
-        let slow = sim.lock().slow_disks.contains(&name);
-        sleep(sim.random.millis_in(if slow { 20..200 } else { sim.profile.step_pause_ms.clone() })).await;
+        sleep(sync_wait + sim.random.millis_in(sim.profile.step_pause_ms.clone())).await;
+        let sync_time = sim.lock().slow_disks.get(&name).copied().unwrap_or_default();
+        let rounds_before = host.stats().rounds;
         let mut guard = process.stepper.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(stepper) = guard.as_mut() else { return };
+        stepper.set_write_time(sync_time);
         let mut run = || {
             for _ in 0..sim.random.in_range(sim.profile.step_units.clone()) {
                 match sim.random.in_range(0..4) {
@@ -161,7 +164,9 @@ async fn run_steps(sim: Simulation, process: SimulatedIngester, host: RaftHost) 
         sim.trace.count_event("steps", 0);
         let done = run();
         drop(guard);
+
         let stats = host.stats();
+        sync_wait = if stats.rounds > rounds_before { sync_time } else { Duration::ZERO };
         sim.trace.record_max("snapshots installed", stats.snapshots_installed);
         if stats.repairs > 0 {
             sim.trace.record_max("journal repairs", stats.repairs);

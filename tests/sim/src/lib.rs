@@ -16,6 +16,8 @@
 //!
 //! [`lifecycle`] adds compactors, metrics, retentions, delete requests, wrong clocks and flipped bits.
 //!
+//! [`slow_members`] checks what a healthy cluster promises about slow members, and the shards that a query asks.
+//!
 //! [`scale`] runs a large cluster instead, with few faults, and reports its [`traffic`].
 //!
 //! The seed decides everything, so a failed run can be repeated: see `main`.
@@ -36,6 +38,7 @@ pub mod run_trace;
 pub mod scale;
 pub mod scenario;
 pub mod simulation;
+pub mod slow_members;
 pub mod span_rows;
 pub mod traffic;
 pub mod wall_clock;

@@ -8,7 +8,7 @@
 use clap::{Parser, ValueEnum};
 use ouro_sim::scale::{self, ClusterSize};
 use ouro_sim::scenario::RunOutcome;
-use ouro_sim::{entropy, lifecycle, scenario};
+use ouro_sim::{entropy, lifecycle, scenario, slow_members};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
@@ -28,6 +28,8 @@ enum ScenarioName {
     Lifecycle,
     /// Many faults of the cluster, in fine steps, without compactors.
     Replication,
+    /// Slow disks and networks, and the shards that queries ask.
+    SlowMembers,
 }
 
 impl ScenarioName {
@@ -35,6 +37,7 @@ impl ScenarioName {
         match self {
             ScenarioName::Lifecycle => "lifecycle",
             ScenarioName::Replication => "replication",
+            ScenarioName::SlowMembers => "slow-members",
         }
     }
 }
@@ -90,6 +93,7 @@ fn main() -> anyhow::Result<ExitCode> {
         (None, Some(seed)) => run_one(seed, move |seed, folder| match arguments.scenario {
             ScenarioName::Lifecycle => lifecycle::run_seed(seed, folder, shown),
             ScenarioName::Replication => scenario::run_seed(seed, folder, shown),
+            ScenarioName::SlowMembers => slow_members::run_seed(seed, folder, shown),
         })?,
         (None, None) => run_many(&arguments),
     };

@@ -40,6 +40,8 @@ struct NetworkState {
     /// Pairs of addresses: packets from the first to the second are dropped.
     blocked: BTreeSet<(String, String)>,
     quality: NetworkQuality,
+    /// An address, and the further delay of all packets from and to it.
+    slow_member: Option<(String, Duration)>,
 }
 
 /// The quality of the network: probabilities per mille, and a delay in milliseconds.
@@ -95,6 +97,10 @@ impl SimulatedNetwork {
         self.lock().quality = weather;
     }
 
+    pub fn set_slow_member(&self, slow_member: Option<(String, Duration)>) {
+        self.lock().slow_member = slow_member;
+    }
+
     /// Decides the delay of a packet. Returns `None` if it is lost.
     fn draw_delay(&self, from: &str, to: &str) -> Option<Duration> {
         let (cut, weather) = {
@@ -109,7 +115,12 @@ impl SimulatedNetwork {
         if late {
             self.trace.count_event("packets late", 0);
         }
-        Some(self.random.millis_in(if late { 20..3000 } else { 0..weather.max_delay_ms + 1 }))
+
+        let member_delay = match &self.lock().slow_member {
+            Some((address, delay)) if (address == from) != (address == to) => *delay,
+            _ => Duration::ZERO,
+        };
+        Some(member_delay + self.random.millis_in(if late { 20..3000 } else { 0..weather.max_delay_ms + 1 }))
     }
 
     fn member(&self, address: &str) -> Option<Arc<NetworkMember>> {

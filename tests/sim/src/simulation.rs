@@ -55,8 +55,8 @@ pub struct SimulationState {
     pub processes: BTreeMap<String, SimulatedIngester>,
     /// Names of the ingesters that should run.
     pub expected: BTreeSet<String>,
-    /// Names of the ingesters with slow disks.
-    pub slow_disks: BTreeSet<String>,
+    /// How long a sync takes on the ingesters with slow disks.
+    pub slow_disks: BTreeMap<String, Duration>,
     /// The setting `shards` of processes that start from now on.
     pub shards: ShardCounts,
     /// The leader of each group and term.
@@ -73,7 +73,7 @@ impl Simulation {
         let state = SimulationState {
             processes: BTreeMap::new(),
             expected: (0..profile.ingesters).map(ingester_name).collect(),
-            slow_disks: BTreeSet::new(),
+            slow_disks: BTreeMap::new(),
             shards: profile.shards,
             leaders: BTreeMap::new(),
             starts: 0,

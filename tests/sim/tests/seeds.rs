@@ -44,6 +44,7 @@ fn replication_loses_no_row() {
             "elections",
             "elections of standbys",
             "prepared transfers",
+            "guests listed",
             "partitions",
             "pauses",
             "segments",
@@ -67,6 +68,12 @@ fn rows_are_readable_as_the_model_says() {
         "samples acked",
     ];
     check_seeds("lifecycle", &expected);
+}
+
+#[test]
+fn slow_members_delay_only_their_own_tenants() {
+    let output = run_simulation("slow-members", &["--seeds", "2"]);
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }
 
 #[test]

@@ -109,7 +109,7 @@ pub fn measure_plans(sim: &Simulation, lost_zone: &str) -> Result<()> {
 
 fn describe_ingester(id: u64, known: &KnownIngester) -> PlacementIngester {
     let KnownIngester { name, zone } = known.clone();
-    PlacementIngester { id, name, zone, alive: true, draining: false, evicts_replicas: false }
+    PlacementIngester { id, name, zone, alive: true, draining: false, evicts_replicas: false, disk: Default::default() }
 }
 
 fn describe_group(group: &RaftGroup) -> GroupReplicas {
@@ -118,6 +118,7 @@ fn describe_group(group: &RaftGroup) -> GroupReplicas {
     let progress = group.progress();
     let progress = progress.iter().map(|p| MemberProgress { node: p.node.0, lag: 0, active: p.is_active });
     GroupReplicas {
+        standbys: Vec::new(),
         leader: status.leader.map_or(0, |node| node.0),
         term: status.term,
         voters: ids(&status.voters),

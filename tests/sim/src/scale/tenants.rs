@@ -17,7 +17,7 @@ use wire::batch::ShardBatch;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// A query asks every shard, so reading all tenants would take most of a run.
+/// Reading all tenants would take most of a run.
 pub const TENANTS_PER_READ_CHECK: usize = 20;
 
 pub struct TenantLoad {
@@ -52,7 +52,9 @@ impl TenantLoad {
             batches.entry(ShardId::new(Signal::Logs, index)).or_default().push(batch);
         }
         let deadline = Instant::now() + WRITE_TIMEOUT;
-        let appends = batches.into_iter().map(|(shard, batches)| self.appender.append(shard, batches, deadline));
+        let appends = batches
+            .into_iter()
+            .map(|(shard, batches)| clients::append_and_list(&self.appender, shard, batches, deadline));
         let outcomes = try_join_all(appends).await.context("a write failed")?;
         ensure!(outcomes.iter().flatten().all(|outcome| outcome.refused.is_empty()), "lines were refused");
         self.rounds += 1;
