@@ -10,6 +10,7 @@
 //! s3.inject(FaultRule::for_method("PUT", S3Fault::SlowDown).times(3));
 //! ```
 
+mod body;
 mod fault;
 mod operations;
 mod server;
@@ -19,10 +20,12 @@ use crate::s3::fault::FaultInjector;
 use crate::s3::store::S3Store;
 use bytes::Bytes;
 use std::net::{SocketAddr, TcpListener};
+use std::path::Path;
 use std::sync::Arc;
 use tokio::runtime::Runtime;
 
 pub use fault::{FaultRule, RecordedRequest, S3Fault};
+pub use store::FileReads;
 
 /// The bucket that exists from the start.
 pub const BUCKET: &str = "ouro";
@@ -104,6 +107,16 @@ impl S3Server {
     /// Replaces an object without a request, for instance by a damaged one.
     pub fn replace(&self, bucket: &str, key: &str, body: impl Into<Bytes>) {
         self.store.replace(bucket, key, body.into());
+    }
+
+    /// Adds an object that is read from a file at each request.
+    pub fn add_file(&self, bucket: &str, key: &str, path: &Path) -> std::io::Result<()> {
+        self.store.add_file(bucket, key, path)
+    }
+
+    /// Returns the reads of such objects since the start or the last call.
+    pub fn take_file_reads(&self) -> FileReads {
+        self.store.take_file_reads()
     }
 
     /// Returns the number of multipart uploads that were neither completed nor aborted.

@@ -1,9 +1,11 @@
-//! An in-memory S3 server with a fixed latency, for benchmarks. It serves the files of a folder as objects, prints its
-//! URL, bucket and keys, and runs until its standard input is closed.
+//! An S3 server with a fixed latency, for benchmarks. It serves the files of a folder as objects, and keeps changes in
+//! memory. It prints its URL, bucket and keys, and runs until its standard input is closed.
+//!
+//! For each line of input, it prints the GETs and bytes that were read of the folder's segments, blocks and derived
+//! objects since the line before.
 
 use clap::Parser;
 use ouro_tests::s3::{ACCESS_KEY, BUCKET, FaultRule, S3Fault, S3Server, SECRET_KEY};
-use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -25,7 +27,13 @@ fn main() -> std::io::Result<()> {
     }
     s3.inject(FaultRule::always(S3Fault::Latency(Duration::from_millis(args.latency))));
     println!("{} {BUCKET} {ACCESS_KEY} {SECRET_KEY}", s3.url);
-    std::io::stdin().read_to_end(&mut Vec::new()).map(drop)
+
+    for line in std::io::stdin().lines() {
+        line?;
+        let reads = s3.take_file_reads();
+        println!("{} {}", reads.requests, reads.bytes);
+    }
+    Ok(())
 }
 
 fn load_folder(s3: &S3Server, root: &Path, folder: &Path) -> std::io::Result<()> {
@@ -35,7 +43,12 @@ fn load_folder(s3: &S3Server, root: &Path, folder: &Path) -> std::io::Result<()>
             load_folder(s3, root, &path)?;
         } else {
             let key = path.strip_prefix(root).map_err(std::io::Error::other)?;
-            s3.replace(BUCKET, &key.to_string_lossy(), std::fs::read(&path)?);
+            // These never change, and may be larger than the memory.
+            if key.starts_with("segments") || key.starts_with("blocks") {
+                s3.add_file(BUCKET, &key.to_string_lossy(), &path)?;
+            } else {
+                s3.replace(BUCKET, &key.to_string_lossy(), std::fs::read(&path)?);
+            }
         }
     }
     Ok(())

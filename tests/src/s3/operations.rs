@@ -72,15 +72,16 @@ impl S3 for S3Operations {
         let input = request.input;
         let object = self.0.get(&input.bucket, &input.key)?;
         check_read_conditions(&object, input.if_match.as_ref(), input.if_none_match.as_ref())?;
-        let whole = object.body.len() as u64;
-        let (body, content_range) = match &input.range {
-            None => (object.body.clone(), None),
+        let whole = object.body.size();
+        let (range, content_range) = match &input.range {
+            None => (0..whole, None),
             Some(range) => {
                 let range = range.check(whole).map_err(|_| S3Error::new(S3ErrorCode::InvalidRange))?;
                 let text = format!("bytes {}-{}/{whole}", range.start, range.end - 1);
-                (object.body.slice(range.start as usize..range.end as usize), Some(text))
+                (range, Some(text))
             }
         };
+        let body = self.0.read_range(&object.body, range).map_err(|_| S3Error::new(S3ErrorCode::InternalError))?;
         respond(GetObjectOutput {
             accept_ranges: Some("bytes".into()),
             content_length: Some(body.len() as i64),
@@ -100,7 +101,7 @@ impl S3 for S3Operations {
         check_read_conditions(&object, input.if_match.as_ref(), input.if_none_match.as_ref())?;
         respond(HeadObjectOutput {
             accept_ranges: Some("bytes".into()),
-            content_length: Some(object.body.len() as i64),
+            content_length: Some(object.body.size() as i64),
             content_type: object.attributes.content_type,
             metadata: object.attributes.metadata,
             e_tag: Some(ETag::Strong(object.etag)),
@@ -141,7 +142,7 @@ impl S3 for S3Operations {
             e_tag: Some(ETag::Strong(object.etag)),
             key: Some(key),
             last_modified: Some(object.modified.into()),
-            size: Some(object.body.len() as i64),
+            size: Some(object.body.size() as i64),
             ..Default::default()
         };
         respond(ListObjectsV2Output {

@@ -1,8 +1,11 @@
 //! The objects of the S3 server, behind one lock, so that every operation is atomic.
 
+use super::body::ObjectBody;
 use bytes::{Bytes, BytesMut};
 use md5::{Digest, Md5};
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::SeqCst};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
@@ -19,6 +22,14 @@ pub struct S3Store {
     honours_conditions: AtomicBool,
     page_size: AtomicUsize,
     min_part_bytes: AtomicUsize,
+    file_reads: Mutex<FileReads>,
+}
+
+/// The GETs of objects that are served from files.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct FileReads {
+    pub requests: u64,
+    pub bytes: u64,
 }
 
 #[derive(Default)]
@@ -29,7 +40,7 @@ struct StoredBucket {
 
 #[derive(Clone)]
 pub struct S3Object {
-    pub body: Bytes,
+    pub body: ObjectBody,
     /// The ETag, without quotes.
     pub etag: String,
     pub modified: SystemTime,
@@ -107,6 +118,7 @@ impl S3Store {
             honours_conditions: AtomicBool::new(true),
             page_size: AtomicUsize::new(MAX_PAGE_KEYS),
             min_part_bytes: AtomicUsize::new(MIN_PART_BYTES),
+            file_reads: Mutex::default(),
         }
     }
 
@@ -127,12 +139,34 @@ impl S3Store {
     }
 
     pub fn object(&self, bucket: &str, key: &str) -> Option<Bytes> {
-        self.get(bucket, key).ok().map(|object| object.body)
+        self.get(bucket, key).ok().and_then(|object| object.body.read(0..object.body.size()).ok())
     }
 
     pub fn replace(&self, bucket: &str, key: &str, body: Bytes) {
         let object = S3Object::new(body, ObjectAttributes::default());
         self.lock().entry(bucket.to_owned()).or_default().objects.insert(key.to_owned(), object);
+    }
+
+    pub fn add_file(&self, bucket: &str, key: &str, path: &Path) -> std::io::Result<()> {
+        let body = ObjectBody::File { path: path.to_owned(), size: path.metadata()?.len() };
+        let etag = to_hex(&md5_digest(key.as_bytes()));
+        let object = S3Object { body, etag, modified: SystemTime::now(), attributes: ObjectAttributes::default() };
+        self.lock().entry(bucket.to_owned()).or_default().objects.insert(key.to_owned(), object);
+        Ok(())
+    }
+
+    /// Reads for a GET, and counts it.
+    pub fn read_range(&self, body: &ObjectBody, range: Range<u64>) -> std::io::Result<Bytes> {
+        if matches!(body, ObjectBody::File { .. }) {
+            let mut reads = model::lock(&self.file_reads);
+            reads.requests += 1;
+            reads.bytes += range.end - range.start;
+        }
+        body.read(range)
+    }
+
+    pub fn take_file_reads(&self) -> FileReads {
+        std::mem::take(&mut *model::lock(&self.file_reads))
     }
 
     pub fn open_uploads(&self) -> usize {
@@ -266,7 +300,12 @@ impl S3Store {
             let digests: Vec<u8> = parts.iter().flat_map(|part| part.md5).collect();
             let etag = format!("{}-{}", to_hex(&md5_digest(&digests)), parts.len());
             let attributes = upload.attributes.clone();
-            let object = S3Object { body: body.freeze(), etag: etag.clone(), modified: SystemTime::now(), attributes };
+            let object = S3Object {
+                body: ObjectBody::Memory(body.freeze()),
+                etag: etag.clone(),
+                modified: SystemTime::now(),
+                attributes,
+            };
             bucket.uploads.remove(id);
             bucket.objects.insert(key.to_owned(), object);
             Ok(etag)
@@ -312,7 +351,12 @@ impl S3Store {
 
 impl S3Object {
     pub fn new(body: Bytes, attributes: ObjectAttributes) -> S3Object {
-        S3Object { etag: to_hex(&md5_digest(&body)), body, modified: SystemTime::now(), attributes }
+        S3Object {
+            etag: to_hex(&md5_digest(&body)),
+            body: ObjectBody::Memory(body),
+            modified: SystemTime::now(),
+            attributes,
+        }
     }
 }
 
