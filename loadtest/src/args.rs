@@ -1,6 +1,7 @@
 //! The command line.
 
 use crate::corpus_files::args::CorpusCommand;
+use crate::logs::packages::PackageNames;
 use crate::scenario::ScenarioCommand;
 use clap::{Args as ClapArgs, Parser, Subcommand};
 use std::path::PathBuf;
@@ -27,6 +28,8 @@ pub enum LoadtestCommand {
     Traces(TracesCommand),
     /// Push historical metrics up to now, as fast as the target accepts them.
     History(HistoryCommand),
+    /// Push logs of a past time range, as fast as the target accepts them. Prints their counts as JSON.
+    Backfill(BackfillCommand),
     /// Write files with push bodies for benchmarks, and push them.
     #[command(subcommand)]
     Corpus(CorpusCommand),
@@ -116,6 +119,32 @@ pub struct HistoryCommand {
     /// Pushes in flight at a time.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub in_flight: u32,
+}
+
+#[derive(Debug, ClapArgs)]
+pub struct BackfillCommand {
+    #[command(flatten)]
+    pub target: TargetArgs,
+    #[arg(long, default_value = "load-0")]
+    pub tenant: String,
+    /// In Unix seconds.
+    #[arg(long)]
+    pub start: u32,
+    #[arg(long)]
+    pub end: u32,
+    /// Lines in each second of that range.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100_000_000))]
+    pub rate: u32,
+    #[arg(long, default_value = "long-tail")]
+    pub packages: PackageNames,
+    /// Also print the lines that contain this text.
+    #[arg(long, value_name = "TEXT")]
+    pub watch: Vec<String>,
+    /// Ask a single Ouro process to flush after the lines of each minute.
+    #[arg(long)]
+    pub flush_minutes: bool,
+    #[arg(long, default_value_t = 7)]
+    pub seed: u64,
 }
 
 #[derive(Debug, ClapArgs)]

@@ -9,12 +9,13 @@
 //!
 //! - [`seed`]: ids and random numbers. [`draft`] and [`template`]: bodies with placeholders, and their compressed form.
 //! - [`logs`], [`metrics`] and [`traces`]: the generated rows. [`corpus`]: their common interface.
-//! - [`send`] and [`drive`]: pushing at a given rate. [`history`]: pushing historical metrics instead.
+//! - [`send`] and [`drive`]: pushing at a given rate. [`history`] and [`backfill`]: pushing past metrics and logs.
 //! - [`state`]: the outcomes of all bodies. [`counters`] and [`report`]: statistics of a run. [`verify`]: reading back.
 //! - [`scenario`]: pushes and queries of whole installations, with objectives and killed processes.
 //! - [`corpus_files`]: bodies in files, for benchmarks that push the same bytes to several systems.
 
 pub mod args;
+pub mod backfill;
 pub mod corpus;
 pub mod corpus_files;
 pub mod counters;
@@ -53,6 +54,7 @@ pub async fn run_command(args: LoadtestArgs) -> anyhow::Result<ExitCode> {
             run_load(RunWorkload::traces(&command), &command.load, &command.reading).await
         }
         LoadtestCommand::History(command) => history::push_history(&command).await,
+        LoadtestCommand::Backfill(command) => backfill::push_backfill(&command).await,
         LoadtestCommand::Corpus(command) => corpus_files::run_corpus_command(command).await,
         LoadtestCommand::Verify(command) => {
             let state = SavedRun::read(&command.file)?;

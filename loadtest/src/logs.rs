@@ -4,6 +4,7 @@
 //! own node, and a fixed set of bodies whose ids, times and durations are filled in at each push.
 
 pub(crate) mod line;
+pub mod packages;
 mod stream;
 mod words;
 
@@ -11,6 +12,7 @@ use crate::corpus::{BodyId, PushBody};
 use crate::draft::{BodyDraft, fill_varint};
 use crate::seed::{LineIds, LineOrigin, SeededRng, hash_parts};
 use crate::template::CompressedTemplate;
+use packages::PackageNames;
 use std::sync::OnceLock;
 pub use stream::GeneratedStream;
 
@@ -141,10 +143,24 @@ impl LogGenerator {
     pub fn row(&self, place: BodyId, row: u32, base: i64) -> Option<ExpectedLine<'_>> {
         let stream = self.stream(place, row)?;
         let mut draft = BodyDraft::default();
-        line::write_line(&mut draft, &mut self.rng(place, row), stream, row);
+        line::write_line(&mut draft, &mut self.rng(place, row), stream, row, PackageNames::Popular);
         let filling = self.row_values(place, row, base);
         let line = draft.fill(|hole, slot| filling.fill_placeholder(hole.kind, slot));
         Some(ExpectedLine { stream, time: filling.time, line: String::from_utf8(line).ok()? })
+    }
+
+    /// Returns a line of a lane that follows no template. It depends only on the seed and the arguments.
+    pub fn unique_row(&self, lane: u32, time: i64, packages: PackageNames) -> ExpectedLine<'_> {
+        let mut rng = SeededRng::new(&[self.seed, 4, time as u64]);
+        let streams = &self.lanes[lane as usize].streams;
+        let stream = &streams[rng.skewed_index(streams.len())];
+        let id = (u128::from(rng.next_u64()) << 64) | u128::from(rng.next_u64());
+        let values = RowValues { id, row: 0, time, duration: 10_000_000 + rng.below(90_000_000) };
+
+        let mut draft = BodyDraft::default();
+        line::write_line(&mut draft, &mut rng, stream, 0, packages);
+        let line = draft.fill(|hole, slot| values.fill_placeholder(hole.kind, slot));
+        ExpectedLine { stream, time, line: String::from_utf8(line).expect("lines are text") }
     }
 
     fn plan(&self, place: BodyId) -> &BodyPlan {
@@ -184,7 +200,7 @@ impl LogGenerator {
         stamp.add_bytes(&[1 << 3]);
         stamp.add_placeholder(row, field::STAMP, 11);
         let mut text = BodyDraft::default();
-        line::write_line(&mut text, &mut self.rng(place, row), stream, row);
+        line::write_line(&mut text, &mut self.rng(place, row), stream, row, PackageNames::Popular);
         let mut entry = BodyDraft::default();
         entry.add_message_field(1, &stamp);
         entry.add_message_field(2, &text);

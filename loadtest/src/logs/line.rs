@@ -1,15 +1,22 @@
 //! Generates the text of a log line.
 
 use super::field;
+use super::packages::PackageNames;
 use super::stream::{GeneratedStream, StreamContent};
-use super::words::{AGENTS, AppFramework, ERRORS, FILES, FUNCTIONS, LOGGERS, PACKAGES, ServiceProfile};
+use super::words::{AGENTS, AppFramework, ERRORS, FILES, FUNCTIONS, LOGGERS, ServiceProfile};
 use crate::draft::BodyDraft;
 use crate::seed::{LineIds, SeededRng};
 use std::fmt::{Arguments, Write};
 
 /// Writes the line of a row. `rng` determines everything except the placeholders.
-pub fn write_line(out: &mut BodyDraft, rng: &mut SeededRng, stream: &GeneratedStream, row: u32) {
-    let mut line = LineWriter { out, rng, service: stream.service, row };
+pub fn write_line(
+    out: &mut BodyDraft,
+    rng: &mut SeededRng,
+    stream: &GeneratedStream,
+    row: u32,
+    packages: PackageNames,
+) {
+    let mut line = LineWriter { out, rng, service: stream.service, row, packages };
     match stream.content {
         StreamContent::Access { class } => line.write_access_line(class),
         StreamContent::App(AppFramework::Django) => line.write_django_line(),
@@ -23,6 +30,7 @@ struct LineWriter<'a> {
     rng: &'a mut SeededRng,
     service: &'static ServiceProfile,
     row: u32,
+    packages: PackageNames,
 }
 
 impl LineWriter<'_> {
@@ -139,7 +147,7 @@ impl LineWriter<'_> {
     }
 
     fn write_celery_line(&mut self) {
-        let package = PACKAGES[self.rng.skewed_index(PACKAGES.len())];
+        let package = self.packages.draw(self.rng);
         let spent = self.rng.below(9000);
         let task = self.rng.pick_item(&["index_project", "send_email", "compute_2fa", "sync_bigquery", "purge_cache"]);
         let kind = self.rng.below(100);
@@ -191,7 +199,7 @@ impl LineWriter<'_> {
     }
 
     fn random_path(&mut self) -> (String, &'static str) {
-        let package = PACKAGES[self.rng.skewed_index(PACKAGES.len())];
+        let package = self.packages.draw(self.rng);
         let version =
             format!("{}.{}.{}", self.rng.skewed_index(30), self.rng.skewed_index(40), self.rng.skewed_index(20));
         match (self.service.name, self.rng.below(10)) {
