@@ -26,6 +26,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from benchmark.corpus import Corpus
 from ouro import Ouro
+from server import Server
 
 HOUR = 3600
 DAY = 24 * HOUR
@@ -48,7 +49,7 @@ def push(server: Ouro, args: argparse.Namespace, start: int, seconds: int) -> No
         corpus.push(f"{server.url}/loki/api/v1/push")
 
 
-def flush(server: Ouro) -> None:
+def flush(server: Server) -> None:
     """A request waits 45 s, which can be too short after a day of lines was pushed in minutes."""
     for _ in range(MAX_FLUSH_REQUESTS - 1):
         with contextlib.suppress(urllib.error.HTTPError):
