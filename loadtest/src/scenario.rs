@@ -2,10 +2,11 @@
 //!
 //! A `profile` is a list of traffic sources. `traffic` sends their requests on schedule, whether or not earlier ones
 //! were answered. `summary` has the results and `objective` checks them. `local_cluster` starts and kills processes,
-//! and `usage` measures them.
+//! and `usage` and `memory` measure them.
 
 mod args;
 mod local_cluster;
+mod memory;
 mod objective;
 mod profile;
 mod summary;
@@ -17,6 +18,7 @@ pub use args::ScenarioCommand;
 use crate::verify::{VerifyFindings, verify_run};
 use futures::future::try_join_all;
 use local_cluster::LocalCluster;
+use memory::{MemberMemory, watch_memory};
 use std::process::ExitCode;
 use summary::ScenarioReport;
 use tokio::signal::unix::{SignalKind, signal};
@@ -54,8 +56,16 @@ async fn measure(command: &mut ScenarioCommand) -> anyhow::Result<ScenarioReport
         let started = cluster.insert(LocalCluster::start(program, command.base_port, limits).await?);
         (command.target.push, command.target.query) = (started.urls("distributor"), started.urls("querier"));
     }
+
     let command = &*command;
     let mut report = ScenarioReport::default();
+    let watched = cluster.as_ref().filter(|_| command.flat_memory).map(LocalCluster::processes);
+    let memory = async {
+        anyhow::Ok(match &watched {
+            Some(processes) => watch_memory(processes, command.period).await,
+            None => Vec::new(),
+        })
+    };
     let chaos = async {
         match cluster.as_mut().zip(command.chaos) {
             Some((cluster, interval)) => cluster.kill_members(interval, command.period, command.seed).await,
@@ -64,8 +74,13 @@ async fn measure(command: &mut ScenarioCommand) -> anyhow::Result<ScenarioReport
     };
     let traffic =
         try_join_all(sources.iter().zip(&generators).map(|(source, corpus)| run_source(source, corpus, command)));
-    let (results, killed) = tokio::try_join!(traffic, chaos)?;
+    let (results, killed, memory) = tokio::try_join!(traffic, chaos, memory)?;
+
     report.killed = killed;
+    report.memory = memory;
+    if let Some(cluster) = cluster.as_ref().filter(|_| command.flat_memory) {
+        report.merges = Some(cluster.count_merges().await?);
+    }
     if let Some(cluster) = cluster.as_ref().filter(|_| command.chaos.is_none()) {
         report.usage = cluster.flush_and_measure().await?;
     }
@@ -76,6 +91,11 @@ async fn measure(command: &mut ScenarioCommand) -> anyhow::Result<ScenarioReport
             report.verify = Some(VerifyFindings::merge(report.verify.unwrap_or_default(), found));
         }
     }
+
     report.missed_objectives = command.slo.iter().flat_map(|objective| objective.misses(&report.sources)).collect();
+    report.missed_objectives.extend(report.memory.iter().filter_map(MemberMemory::find_miss));
+    if report.merges == Some(0) {
+        report.missed_objectives.push("flat memory: the run ended before the first merge".to_owned());
+    }
     Ok(report)
 }

@@ -32,6 +32,9 @@ pub struct ScenarioCommand {
     #[arg(long, value_name = "PAUSE", value_parser = settings::duration::parse)]
     #[arg(requires = "start", conflicts_with_all = ["target", "push", "query"])]
     pub(super) chaos: Option<Duration>,
+    /// Print the memory of that cluster's members over time. Exit with 3 unless it is flat and objects were merged.
+    #[arg(long, requires = "start", conflicts_with_all = ["chaos", "target", "push", "query"])]
+    pub(super) flat_memory: bool,
     /// Read back and check every row afterwards.
     #[arg(long)]
     pub(super) verify: bool,

@@ -65,6 +65,17 @@ impl LocalCluster {
         self.members.iter().filter(|member| member.role == role).map(|member| member.http.clone()).collect()
     }
 
+    /// Returns the name and process id of each member.
+    pub fn processes(&self) -> Vec<(String, u32)> {
+        self.members.iter().map(|member| (member.name.clone(), member.pid)).collect()
+    }
+
+    pub async fn count_merges(&self) -> anyhow::Result<u64> {
+        let page = self.client.get(format!("{}/metrics", self.urls("compactor")[0])).send().await?.text().await?;
+        let value = page.lines().find_map(|line| line.strip_prefix("ouro_compactor_jobs_total "));
+        Ok(value.context("the compactor does not report its merges")?.parse::<f64>()? as u64)
+    }
+
     /// Kills one member at a time, every other time an ingester, until `period` is over. Returns their names.
     pub async fn kill_members(&mut self, pause: Duration, period: Duration, seed: u64) -> anyhow::Result<Vec<String>> {
         let start = Instant::now();

@@ -11,6 +11,20 @@ pub const SURGE: Range<f64> = 0.35..0.75;
 /// `limits.ingestion_rate` in the chart's profile `community`, in bytes per second.
 const COMMUNITY_RATE_LIMIT: f64 = 256.0 * 1024.0;
 const TEMPLATES: u32 = 4;
+/// With these, an hour has many rounds of all background work, and caches are full early.
+const SOAK_VARIABLES: [(&str, &str); 11] = [
+    ("OURO_INGESTER__FLUSH__AGE", "30s"),
+    ("OURO_COMPACTOR__INTERVAL", "15s"),
+    ("OURO_COMPACTOR__SEGMENT_AGE", "2m"),
+    ("OURO_COMPACTOR__GRACE", "4m"),
+    ("OURO_COMPACTOR__WINDOW", "10m"),
+    ("OURO_COMPACTOR__DERIVE_BYTES", "2MiB"),
+    ("OURO_QUERIER__CACHE", "32MiB"),
+    ("OURO_QUERIER__INDEXES", "32MiB"),
+    ("OURO_QUERIER__RESULTS", "8MiB"),
+    ("OURO_QUERIER__SUMMARIES", "8MiB"),
+    ("OURO_QUERIER__SPANS", "32MiB"),
+];
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub enum LoadProfile {
@@ -20,6 +34,8 @@ pub enum LoadProfile {
     Community,
     /// 5,000 lines/s and 1,000 spans/s, and for a while ten times as many.
     Spike,
+    /// A steady 5,000 lines/s, 20,000 series and 500 spans/s, with frequent flushes and merges.
+    Soak,
 }
 
 #[derive(Debug, Clone)]
@@ -76,6 +92,7 @@ impl LoadProfile {
             Self::Pypi => (push("logs", 1, lines(500, 20, 500), 58_000.0, RateShape::Daily), scrapes(1, 100_000), 0.5),
             Self::Community => (push("logs", 500, lines(5, 1, 10), 1000.0, RateShape::Flat), scrapes(500, 100), 10.0),
             Self::Spike => (push("logs", 10, lines(50, 2, 250), 5000.0, RateShape::Spike), scrapes(10, 1000), 2.0),
+            Self::Soak => (push("logs", 4, lines(100, 4, 250), 5000.0, RateShape::Flat), scrapes(4, 5000), 1.0),
         };
         let queries = [logs.queried("logql", queries_per_second), metrics.queried("promql", queries_per_second)];
         let mut sources = [[logs, metrics], queries].concat();
@@ -86,16 +103,20 @@ impl LoadProfile {
             let queries = TrafficSource { shape: RateShape::Noise, ..noisy.queried("noisy-logql", 4.0) };
             sources.extend([noisy, queries]);
         }
-        if let Self::Spike = self {
-            let kind = WorkloadKind::Traces { lanes: 1, batch: 100, trace_spans: 20 };
-            let traces = push("traces", 10, kind, 1000.0, RateShape::Spike);
+        let spans = |trace_spans| WorkloadKind::Traces { lanes: 1, batch: 100, trace_spans };
+        let traces = match self {
+            Self::Spike => Some(push("traces", 10, spans(20), 1000.0, RateShape::Spike)),
+            Self::Soak => Some(push("traces", 4, spans(50), 500.0, RateShape::Flat)),
+            Self::Pypi | Self::Community => None,
+        };
+        if let Some(traces) = traces {
             let queries = traces.queried("traceql", queries_per_second);
             sources.extend([traces, queries]);
         }
         sources
     }
 
-    /// The limits that the profile assumes.
+    /// The settings that the profile assumes.
     pub fn server_variables(self, scale: f64) -> Vec<(&'static str, String)> {
         match self {
             Self::Pypi => vec![("OURO_LIMITS__SHARDS", "4".into())],
@@ -104,6 +125,7 @@ impl LoadProfile {
                 ("OURO_LIMITS__INGESTION_BURST", "8MiB".into()),
             ],
             Self::Spike => Vec::new(),
+            Self::Soak => SOAK_VARIABLES.map(|(name, value)| (name, value.to_owned())).to_vec(),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The results of a scenario, as text and as JSON.
 
+use super::memory::MemberMemory;
 use super::profile::{RateShape, SURGE, TrafficSource};
 use super::usage::RoleUsage;
 use crate::counters::{ErrorCount, LatencyHistogram, LoadCounters};
@@ -79,6 +80,8 @@ pub struct SourceSummary {
 pub struct ScenarioReport {
     pub sources: Vec<SourceSummary>,
     pub usage: BTreeMap<String, RoleUsage>,
+    pub memory: Vec<MemberMemory>,
+    pub merges: Option<u64>,
     pub killed: Vec<String>,
     pub verify: Option<VerifyFindings>,
     pub missed_objectives: Vec<String>,
@@ -109,6 +112,8 @@ impl fmt::Display for ScenarioReport {
         for (role, RoleUsage { cpu_seconds, peak_mib }) in &self.usage {
             writeln!(f, "{role}s: {cpu_seconds:.1} CPU s together, at most {peak_mib} MiB each")?;
         }
+        self.memory.iter().try_for_each(|member| writeln!(f, "{member}"))?;
+        self.merges.iter().try_for_each(|merges| writeln!(f, "merges: {merges}"))?;
         if !self.killed.is_empty() {
             writeln!(f, "killed: {}", self.killed.join(", "))?;
         }

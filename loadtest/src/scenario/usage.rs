@@ -21,13 +21,18 @@ impl RoleUsage {
         // utime and stime are fields 14 and 15. The name in field 2 may contain spaces.
         let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
         let ticks: f64 = times.map(|field| field.parse::<f64>().ok()).sum::<Option<f64>>()?;
-        let status = read_to_string(format!("/proc/{pid}/status")).ok()?;
-        let peak_kib: u64 = status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()?;
-        Some(RoleUsage { cpu_seconds: ticks / TICKS_PER_SECOND, peak_mib: peak_kib / 1024 })
+        Some(RoleUsage { cpu_seconds: ticks / TICKS_PER_SECOND, peak_mib: status_mib(pid, "VmHWM:")? })
     }
 
     pub fn include(&mut self, member: &RoleUsage) {
         self.cpu_seconds += member.cpu_seconds;
         self.peak_mib = self.peak_mib.max(member.peak_mib);
     }
+}
+
+/// Reads a size in the status of a process.
+pub fn status_mib(pid: u32, field: &str) -> Option<u64> {
+    let status = read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let kib: u64 = status.split_once(field)?.1.split_whitespace().next()?.parse().ok()?;
+    Some(kib / 1024)
 }
