@@ -20,10 +20,10 @@ ingester:
 querier:
   autoscaling: {enabled: true}
   resources:
-    requests: {cpu: 2500m, memory: 6Gi}
-    limits: {memory: 6Gi}
+    requests: {cpu: 3500m, memory: 8Gi}
+    limits: {memory: 8Gi}
 compactor:
   resources:
-    requests: {cpu: 2, memory: 4Gi}
-    limits: {memory: 4Gi}
+    requests: {cpu: 3, memory: 6Gi}
+    limits: {memory: 6Gi}
 networkPolicy: {enabled: true}

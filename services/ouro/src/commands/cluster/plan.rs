@@ -1,6 +1,7 @@
 //! `ouro plan`: estimates the size and cost of a cluster. docs/capacity.md has the measurements behind it.
 
 mod args;
+mod costs;
 mod estimate;
 
 pub use args::PlanArgs;

@@ -28,6 +28,12 @@ pub struct PlanArgs {
     /// How often queries parse each line, on average.
     #[arg(long, default_value = "50", value_parser = parse_amount)]
     pub reads_per_line: f64,
+    /// Searches for an id or a rare word over the whole retention, at the peak.
+    #[arg(long, default_value = "6", value_parser = parse_amount)]
+    pub searches_per_minute: f64,
+    /// Loads of the home page, at the peak.
+    #[arg(long, default_value = "6", value_parser = parse_amount)]
+    pub home_views_per_minute: f64,
     /// The outage of the object store that ingesters' disks must bridge at the peak.
     #[arg(long, default_value = "1h", value_parser = parse_period)]
     pub store_outage: Duration,

@@ -1,39 +1,14 @@
-//! The model: measured costs of a row, multiplied by the load, with headroom. It assumes three zones.
+//! The model: the costs of rows and requests, multiplied by the load, with headroom. It assumes three zones.
 
 use super::args::{PlanArgs, PlannedCompression};
+use super::costs::{
+    BENCHMARK_GB_PER_DAY, BUCKET_BYTES, CATALOG_BYTES_PER_BLOCK, DERIVE_CPU_SECONDS_PER_GB, HOME_CPU_SECONDS,
+    INDEX_BYTES_PER_GB, INGESTER_CPU_SECONDS, MEMORY_BYTES_PER_SERIES, MERGE_CPU_SECONDS, PARSE_CPU_SECONDS_PER_GB,
+    ROLLUP_BYTES_PER_GB, RowCost, SEARCH_CPU_SECONDS_PER_INDEX, SNAPPY_WRITES, WriteCosts, ZSTD_WRITES,
+};
 use model::Role;
 use serde::Serialize;
 use std::collections::BTreeMap;
-
-/// A cost for a GB of lines, and for a million samples.
-#[derive(Clone, Copy)]
-struct RowCost {
-    logs: f64,
-    metrics: f64,
-}
-
-/// The costs that depend on the compression of batches.
-struct WriteCosts {
-    distributor_cpu_seconds: RowCost,
-    /// Also the traffic to one replica.
-    journal_bytes: RowCost,
-}
-
-// Measured; docs/capacity.md names the command for each.
-const SNAPPY_WRITES: WriteCosts = WriteCosts {
-    distributor_cpu_seconds: RowCost { logs: 9.6, metrics: 3.3 },
-    journal_bytes: RowCost { logs: 286e6, metrics: 40e6 },
-};
-const ZSTD_WRITES: WriteCosts = WriteCosts {
-    distributor_cpu_seconds: RowCost { logs: 12.0, metrics: 3.3 },
-    journal_bytes: RowCost { logs: 147e6, metrics: 12e6 },
-};
-/// All three replicas together, with the flush.
-const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 22.3, metrics: 5.3 };
-const MERGE_CPU_SECONDS: RowCost = RowCost { logs: 7.5, metrics: 0.057 };
-const PARSE_CPU_SECONDS_PER_GB: f64 = 0.64;
-const BUCKET_BYTES: RowCost = RowCost { logs: 54e6, metrics: 0.9e6 };
-const MEMORY_BYTES_PER_SERIES: f64 = 500.0;
 
 // Chosen.
 /// Two zones can then carry the peak.
@@ -46,6 +21,22 @@ const ZONES: f64 = 3.0;
 const ZONE_CROSSINGS: f64 = 2.0 / 3.0 + 2.0;
 /// The upper bound. Large tenants need fewer.
 const MERGES_PER_ROW: f64 = 3.0;
+
+// From the default settings.
+/// A line is read in its segment, and in its last block.
+const DERIVE_PASSES: f64 = 2.0;
+/// `compactor.derive_bytes`.
+const MIN_DERIVED_BYTES_PER_DAY: f64 = 0.25 * GIB;
+/// `compactor.block_bytes`.
+const BLOCK_GB: f64 = 2.0 * GIB / 1e9;
+/// Indexes of past days are merged up to 4 GiB.
+const MEAN_INDEX_BYTES: f64 = 3.2 * GIB;
+/// Those of the current day, which are not merged yet.
+const MAX_RECENT_INDEXES: f64 = 15.0;
+/// With more series, a shard has a standby (`ingester.max_replay`).
+const MIN_STANDBY_SERIES: f64 = 25e3;
+/// An ingester keeps standbys only while all its heads fit into this share of their memory.
+const STANDBY_MEMORY_SHARE: f64 = 0.75;
 
 const DAY_SECONDS: f64 = 86_400.0;
 const GIB: f64 = (1 << 30) as f64;
@@ -83,25 +74,64 @@ impl IngestRate {
     }
 }
 
+/// The logs within the retention, if one tenant sends them all.
+struct StoredLogs {
+    gb_per_day: f64,
+    days: f64,
+}
+
+impl StoredLogs {
+    /// The lines that get derived objects.
+    fn derived_gb_per_day(&self) -> f64 {
+        if self.gb_per_day * BUCKET_BYTES.logs < MIN_DERIVED_BYTES_PER_DAY { 0.0 } else { self.gb_per_day }
+    }
+
+    fn derived_bytes(&self) -> f64 {
+        self.derived_gb_per_day() * self.days * (INDEX_BYTES_PER_GB + ROLLUP_BYTES_PER_GB)
+    }
+
+    fn derive_cores(&self) -> f64 {
+        self.derived_gb_per_day() / DAY_SECONDS * DERIVE_CPU_SECONDS_PER_GB * DERIVE_PASSES
+    }
+
+    fn blocks(&self) -> f64 {
+        self.gb_per_day * self.days / BLOCK_GB
+    }
+
+    /// For searches and the home page. The few blocks of a small tenant count as indexes.
+    fn lookup_cores(&self, args: &PlanArgs) -> f64 {
+        let indexes_per_day = (self.gb_per_day * INDEX_BYTES_PER_GB / MEAN_INDEX_BYTES).ceil();
+        let indexes = (indexes_per_day * self.days + MAX_RECENT_INDEXES).min(self.blocks());
+        let searches = args.searches_per_minute * indexes * SEARCH_CPU_SECONDS_PER_INDEX;
+        let home_views = args.home_views_per_minute * HOME_CPU_SECONDS * self.gb_per_day / BENCHMARK_GB_PER_DAY;
+        (searches + home_views) / 60.0
+    }
+}
+
 impl CapacityPlan {
     pub fn new(args: &PlanArgs) -> CapacityPlan {
         let lines_per_second = args.requests_per_day * args.lines_per_request / DAY_SECONDS;
         let million_samples = args.series / args.scrape_interval.as_secs_f64() / 1e6;
         let mean = IngestRate { log_gb: lines_per_second * args.line_bytes / 1e9, million_samples };
         let peak = IngestRate { log_gb: mean.log_gb * args.peak, million_samples };
-        let query_cores = peak.log_gb * args.reads_per_line * PARSE_CPU_SECONDS_PER_GB;
+        let stored =
+            StoredLogs { gb_per_day: mean.log_gb * DAY_SECONDS, days: args.retention.as_secs_f64() / DAY_SECONDS };
+
+        let query_cores = peak.log_gb * args.reads_per_line * PARSE_CPU_SECONDS_PER_GB + stored.lookup_cores(args);
+        let compactor_cores = mean.per_second(MERGE_CPU_SECONDS) * MERGES_PER_ROW + stored.derive_cores();
         let writes = match args.compression {
             PlannedCompression::Snappy => SNAPPY_WRITES,
             PlannedCompression::Zstd => ZSTD_WRITES,
         };
         let services = vec![
             ServiceSize::new(Role::Distributor, peak.per_second(writes.distributor_cpu_seconds), 2.0),
-            size_ingesters(args, &peak, &writes),
-            ServiceSize::new(Role::Querier, query_cores, 2.0),
-            ServiceSize::new(Role::Compactor, mean.per_second(MERGE_CPU_SECONDS) * MERGES_PER_ROW, 1.0),
+            size_ingesters(args, &peak, &writes).with_catalog(&stored),
+            ServiceSize::new(Role::Querier, query_cores, 2.0).with_catalog(&stored),
+            ServiceSize::new(Role::Compactor, compactor_cores, 1.0).with_catalog(&stored),
             ServiceSize::new(Role::Ruler, 0.0, 1.0),
         ];
-        let bucket_bytes = mean.per_second(BUCKET_BYTES) * args.retention.as_secs_f64();
+
+        let bucket_bytes = mean.per_second(BUCKET_BYTES) * args.retention.as_secs_f64() + stored.derived_bytes();
         let traffic_bytes = mean.per_second(writes.journal_bytes) * ZONE_CROSSINGS * 30.0 * DAY_SECONDS;
         let sum = |each: fn(&ServiceSize) -> f64| services.iter().map(|size| size.replicas * each(size)).sum::<f64>();
         let monthly_costs = BTreeMap::from([
@@ -132,10 +162,17 @@ impl ServiceSize {
         let (memory_gib, disk_gib) = match role {
             Role::Ruler => (0.5, 0.0),
             Role::Distributor => (1.0, 0.0),
-            // The disk is for the cache, or the inputs of a merge.
+            // The disk is for the inputs of a merge, and a derived object.
+            Role::Compactor => (2.0 * cores.ceil(), 15.0),
+            // The disk is for the cache.
             _ => (2.0 * cores.ceil(), 10.0),
         };
         ServiceSize { role, replicas, cores, memory_gib, disk_gib }
+    }
+
+    fn with_catalog(self, stored: &StoredLogs) -> ServiceSize {
+        let catalog_gib = stored.blocks() * CATALOG_BYTES_PER_BLOCK / GIB / TARGET_UTILIZATION;
+        ServiceSize { memory_gib: self.memory_gib + catalog_gib.round(), ..self }
     }
 }
 
@@ -144,7 +181,9 @@ fn size_ingesters(args: &PlanArgs, peak: &IngestRate, writes: &WriteCosts) -> Se
     let size = ServiceSize::new(Role::Ingester, peak.per_second(INGESTER_CPU_SECONDS), min_replicas);
     // Each zone has every row once.
     let share = ZONES / size.replicas;
-    let series_gib = share * args.series * MEMORY_BYTES_PER_SERIES / GIB / TARGET_UTILIZATION;
+    // When a zone is lost, each remaining replica has a head: as the leader or as the standby.
+    let usable_memory = if args.series < MIN_STANDBY_SERIES { 1.0 } else { STANDBY_MEMORY_SHARE };
+    let series_gib = share * args.series * MEMORY_BYTES_PER_SERIES / GIB / usable_memory / TARGET_UTILIZATION;
     let journal_gib = share * peak.per_second(writes.journal_bytes) * args.store_outage.as_secs_f64() / GIB;
     // As in the chart, the journal may fill 80 % of its volume.
     ServiceSize {
@@ -180,6 +219,18 @@ mod tests {
         }
         let ten_gb = plan("1e6 --line-bytes 1000 --series 0 --retention 10d").expect("valid");
         assert!((ten_gb.bucket_bytes as f64 - 10.0 * BUCKET_BYTES.logs).abs() < 2.0);
+    }
+
+    #[test]
+    fn searches_over_a_longer_retention_need_more_queriers() {
+        let cores = |flags: &str| {
+            let plan = plan(flags).expect("valid");
+            plan.services[2].replicas * plan.services[2].cores
+        };
+        assert!(cores("5e9 --retention 365d") > cores("5e9 --retention 7d"));
+        for load in ["5e9 --searches-per-minute 0", "1e5"] {
+            assert_eq!(cores(&format!("{load} --retention 365d")), cores(&format!("{load} --retention 7d")), "{load}");
+        }
     }
 
     #[test]

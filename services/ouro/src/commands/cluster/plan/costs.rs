@@ -1,0 +1,46 @@
+//! What rows and requests cost. All figures of a plan that come from measurements belong here.
+
+/// A cost for a GB of lines, and for a million samples.
+#[derive(Clone, Copy)]
+pub struct RowCost {
+    pub logs: f64,
+    pub metrics: f64,
+}
+
+/// The costs that depend on the compression of batches.
+pub struct WriteCosts {
+    pub distributor_cpu_seconds: RowCost,
+    /// Also the traffic to one replica.
+    pub journal_bytes: RowCost,
+}
+
+// Measured; docs/capacity.md names the command for each.
+pub const SNAPPY_WRITES: WriteCosts = WriteCosts {
+    distributor_cpu_seconds: RowCost { logs: 9.6, metrics: 3.3 },
+    journal_bytes: RowCost { logs: 286e6, metrics: 40e6 },
+};
+pub const ZSTD_WRITES: WriteCosts = WriteCosts {
+    distributor_cpu_seconds: RowCost { logs: 12.0, metrics: 3.3 },
+    journal_bytes: RowCost { logs: 147e6, metrics: 12e6 },
+};
+/// All three replicas together, with the flush.
+pub const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 22.3, metrics: 5.3 };
+pub const MERGE_CPU_SECONDS: RowCost = RowCost { logs: 7.5, metrics: 0.057 };
+pub const PARSE_CPU_SECONDS_PER_GB: f64 = 0.64;
+pub const BUCKET_BYTES: RowCost = RowCost { logs: 54e6, metrics: 0.9e6 };
+pub const MEMORY_BYTES_PER_SERIES: f64 = 500.0;
+
+/// In each ingester, querier and compactor.
+pub const CATALOG_BYTES_PER_BLOCK: f64 = 560.0;
+
+// Estimated from the formats, and not measured yet. `loadtest/logs/scale.py --days 7` prints each by its name.
+/// One pass over the lines, for both kinds of derived objects.
+pub const DERIVE_CPU_SECONDS_PER_GB: f64 = 7.0;
+pub const INDEX_BYTES_PER_GB: f64 = 9e6;
+pub const ROLLUP_BYTES_PER_GB: f64 = 0.35e6;
+/// A search for a rare word, with cold caches.
+pub const SEARCH_CPU_SECONDS_PER_INDEX: f64 = 0.025;
+/// The home page of a tenant with `BENCHMARK_GB_PER_DAY`.
+pub const HOME_CPU_SECONDS: f64 = 1.0;
+
+pub const BENCHMARK_GB_PER_DAY: f64 = 3100.0;
