@@ -8,17 +8,19 @@
 #![allow(unsafe_code)]
 
 use crate::random::{SPLITMIX_STEP, splitmix_output};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::cell::Cell;
 
-static ENTROPY_STATE: AtomicU64 = AtomicU64::new(0);
+thread_local! {
+    static ENTROPY_STATE: Cell<u64> = const { Cell::new(0) };
+}
 
-/// Sets the seed. Call it before the first use of a random number.
+/// Sets the seed of this thread. Call it before the first use of a random number.
 pub fn seed(seed: u64) {
-    ENTROPY_STATE.store(seed, Ordering::SeqCst);
+    ENTROPY_STATE.set(seed);
 }
 
 fn next_random() -> u64 {
-    splitmix_output(ENTROPY_STATE.fetch_add(SPLITMIX_STEP, Ordering::SeqCst))
+    splitmix_output(ENTROPY_STATE.replace(ENTROPY_STATE.get().wrapping_add(SPLITMIX_STEP)))
 }
 
 /// Fills the whole buffer, like `getrandom(2)`.
