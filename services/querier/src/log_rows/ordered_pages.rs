@@ -204,7 +204,7 @@ impl<'r> OrderedPages<'r> {
             }
             self.start_readahead()?;
             let Some(first) = self.opened.front_mut() else { return Ok(None) };
-            let PendingObject { name, times, ordinal } = &first.object;
+            let PendingObject { name, times, ordinal, .. } = &first.object;
             let ordinal = *ordinal;
             let scan: Option<PageIter<'r>> = match self.selection.limit {
                 _ if !self.selection.may_match(*times) => None,
