@@ -125,6 +125,26 @@ tests:
           - {labels: 'ALERTS{alertname="OuroRuleFileBad", alertstate="firing", job="ouro", instance="r-0", severity="warning"}', value: 1}
           - labels: 'ALERTS{alertname="OuroAlertsNotSent", alertstate="firing", job="ouro", instance="r-0", alertmanager="a", outcome="failed", severity="critical"}'
             value: 1
+  - name: only lasting slow syncs count as a slow disk
+    interval: 1m
+    input_series:
+      - {series: 'ouro_journal_write_seconds_total{instance="slow"}', values: '0+42x30'}
+      - {series: 'ouro_journal_entry_bytes_total{instance="slow"}', values: '0+1000x30'}
+      - {series: 'ouro_journal_rounds_total{instance="slow"}', values: '0+60x30'}
+      - {series: 'ouro_journal_write_seconds_total{instance="busy"}', values: '0+42x30'}
+      - {series: 'ouro_journal_entry_bytes_total{instance="busy"}', values: '0+2000000000x30'}
+      - {series: 'ouro_journal_rounds_total{instance="busy"}', values: '0+60x30'}
+      - {series: 'ouro_journal_write_seconds_total{instance="idle"}', values: '9x30'}
+      - {series: 'ouro_journal_entry_bytes_total{instance="idle"}', values: '9x30'}
+      - {series: 'ouro_journal_rounds_total{instance="idle"}', values: '9x30'}
+      - {series: 'ouro_journal_write_seconds_total{instance="stalled-once"}', values: '0x15 50x14'}
+      - {series: 'ouro_journal_entry_bytes_total{instance="stalled-once"}', values: '0+1000x30'}
+      - {series: 'ouro_journal_rounds_total{instance="stalled-once"}', values: '0+60x30'}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing", alertname="OuroDiskSlow"}
+        eval_time: 18m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="OuroDiskSlow", alertstate="firing", instance="slow", severity="warning"}', value: 1}
   - name: a limit that is nearly reached is told, by its part
     interval: 1m
     input_series:

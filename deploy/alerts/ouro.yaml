@@ -126,6 +126,19 @@ groups:
             Its disk has returned other bytes than were written. Other replicas repair that. Check the disk.
           runbook: docs/runbook.md#ourojournaldamaged
 
+      # Writing at 50 MB/s is not counted, so that a busy disk does not seem slow.
+      - alert: OuroDiskSlow
+        expr: |
+          (rate(ouro_journal_write_seconds_total[5m]) - rate(ouro_journal_entry_bytes_total[5m]) / 50e6)
+            / rate(ouro_journal_rounds_total[5m]) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'a sync of the journal of {{ $labels.instance }} takes {{ $value | humanizeDuration }}'
+          description: >-
+            Pushes and queries wait for this disk, unless faster ingesters lead its shards and form their majority.
+          runbook: docs/runbook.md#ourodiskslow
+
       - alert: OuroHeadsFilling
         expr: |
           sum by (namespace, job, instance) (ouro_head_memory_bytes)

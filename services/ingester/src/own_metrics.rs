@@ -26,6 +26,8 @@ pub fn write_counters(
     out.gauge("ouro_ingester_in_flight_bytes", "Batches being logged and applied.", &[], in_flight as f64);
     out.counter("ouro_journal_rounds_total", "Rounds written to the log.", &[], log.rounds);
     out.counter("ouro_journal_syncs_total", "Syncs of the log.", &[], log.syncs);
+    let help = "Time that rounds took to write and sync the log.";
+    out.float_counter("ouro_journal_write_seconds_total", help, &[], log.write_time.as_secs_f64());
     let help = "Bytes of entries written to the log. Followers receive them from leaders.";
     out.counter("ouro_journal_entry_bytes_total", help, &[], log.entry_bytes);
     let help = "Damaged entries and files of the log that were repaired or replaced.";
