@@ -53,6 +53,8 @@ pub struct PlacementLoop {
     readable_since: Option<(ShardCounts, Instant)>,
     /// The groups of the shards whose leaders did not report in the last round.
     leaderless_shards: watch::Sender<Vec<u64>>,
+    /// The steps of the last round. A transfer is planned again until the successor has built its head.
+    previous_steps: Vec<PlacementStep>,
 }
 
 impl PlacementLoop {
@@ -78,6 +80,7 @@ impl PlacementLoop {
             evicts_replicas: HashMap::new(),
             readable_since: None,
             leaderless_shards: watch::Sender::default(),
+            previous_steps: Vec::new(),
         }
     }
 
@@ -103,6 +106,7 @@ impl PlacementLoop {
         let Some(term) = self.control.leading_term() else {
             (self.leading_since, self.readable_since) = (None, None);
             self.away_since.clear();
+            self.previous_steps.clear();
             self.evicts_replicas.clear();
             self.shard_growth.observe(&[], Instant::now().into_std());
             return Ok(());
@@ -140,7 +144,8 @@ impl PlacementLoop {
         };
         let mut steps = control::placement::plan_steps(&self.table(), &ingesters, &found, &rules);
         steps.retain(|step| !promotes_stopping_node(step, &reports));
-        self.run_steps(steps).await;
+        self.run_steps(steps.clone()).await;
+        self.previous_steps = steps;
         self.forget_gone(&ingesters, &found).await
     }
 
@@ -168,7 +173,9 @@ impl PlacementLoop {
 
     async fn run_step(&self, step: PlacementStep) {
         let change = step.describe(&self.table());
-        tracing::info!("{change}");
+        if !self.previous_steps.contains(&step) {
+            tracing::info!("{change}");
+        }
         if let Err(error) = self.apply_step(&step).await {
             tracing::warn!(step = change, %error, "a placement step failed; will retry");
         }
