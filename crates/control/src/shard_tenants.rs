@@ -76,8 +76,8 @@ impl ShardTenants {
         self.saved_shards().count(signal) > 0
     }
 
-    /// Whether writers may use these shards. A former home that knew of fewer would hide the new ones from queries.
-    pub fn allows_writes(&self, shards: ShardCounts) -> bool {
+    /// Whether every home is certain to know these shards. One that knew of fewer would hide new ones from queries.
+    pub fn is_known_to_homes(&self, shards: ShardCounts) -> bool {
         let saved = self.saved_shards();
         shards.signals().all(|signal| !self.is_in_use(signal) || shards.count(signal) <= saved.count(signal))
     }
@@ -97,14 +97,13 @@ impl ShardTenants {
 
     /// Returns the command that makes a shard's list exact, if it needs one. `tenants` must include all that were in
     /// the head at some moment after this state was read.
-    pub fn plan_list(&self, shard: ShardId, readable: u32, mut tenants: BTreeSet<TenantId>) -> Option<GuestCommand> {
-        // A later leader may know only the saved number, and accept the tenants that are at home by that.
-        let saved = self.saved_shards().count(shard.signal);
-        let shard_count = if shard.index < saved { saved } else { readable };
-        if saved == 0 || shard.index >= shard_count {
+    pub fn plan_list(&self, shard: ShardId, mut tenants: BTreeSet<TenantId>) -> Option<GuestCommand> {
+        if !self.is_in_use(shard.signal) {
             return None;
         }
 
+        // The lowest number by which a later leader can take a tenant to be at home here, and not list it.
+        let shard_count = self.saved_shards().count(shard.signal).max(shard.index + 1);
         tenants.retain(|tenant| home_shard(tenant, shard.signal, shard_count) != Some(shard));
         let record = self.record(shard);
         let is_exact = record.shard_count == shard_count && self.list_guests(shard) == tenants;

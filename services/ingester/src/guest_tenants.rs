@@ -160,8 +160,7 @@ impl GuestTenants {
         let table = state.part::<PlacementTable>();
         let mut tenants = self.retain_writing_guests(shard.id, &term, &table);
         tenants.extend(shard.list_tenants()?);
-        let readable = table.readable().count(shard.id.signal);
-        let Some(command) = state.part::<ShardTenants>().plan_list(shard.id, readable, tenants) else { return Ok(()) };
+        let Some(command) = state.part::<ShardTenants>().plan_list(shard.id, tenants) else { return Ok(()) };
 
         // The revision may include the guests of a newer leader.
         shard.confirm_leadership(MAJORITY_TIMEOUT).await?;

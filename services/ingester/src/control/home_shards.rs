@@ -6,6 +6,7 @@ use control::placement::PlacementTable;
 use control::ring::home_shard;
 use control::shard_tenants::{GuestCommand, ShardTenants};
 use control::state::{ControlPart, ControlState, FeatureVersion};
+use futures::future::try_join_all;
 use model::{ShardId, Signal, TenantId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,6 +15,8 @@ use tokio::time::Instant;
 
 /// Longer than an election, and shorter than the time that members wait for a commit.
 const INFORM_TIMEOUT: Duration = Duration::from_secs(8);
+/// The placement loop waits this long for the leaders of all shards, and tries again in its next round.
+const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The readable shards of all signals. Zero while leaders do not list their guests.
 pub(super) fn count_shards(state: &ControlState) -> u32 {
@@ -40,8 +43,36 @@ impl ControlReplica {
         self.part()
     }
 
+    /// Fails when the control group changes its leader: pushes wait for this, and a lost machine never answers. The
+    /// command may still be committed then, and can be repeated.
     pub(crate) async fn commit_guests(&self, command: &GuestCommand) -> Result<(), IngesterError> {
-        check_cluster_reply(&self.commit_command(ShardTenants::TAG, command.encode().into(), true).await?)
+        let mut status = self.group()?.watch();
+        let leader = status.borrow().leader;
+        let commit = self.commit_command(ShardTenants::TAG, command.encode().into(), true);
+        tokio::select! {
+            biased;
+            reply = commit => check_cluster_reply(&reply?),
+            _ = status.wait_for(|status| status.leader != leader) => {
+                let why = "it no longer leads the control group".to_owned();
+                Err(IngesterError::PeerFailed { node: leader.map_or(0, |node| node.0), why })
+            }
+        }
+    }
+
+    /// Returns whether every home knows the readable shards now. While an ingester is absent, the leaders confirm that
+    /// themselves. If it returns and leads, it catches up before it names shards.
+    pub(crate) async fn announce_new_shards(&self) -> bool {
+        let table = self.part::<PlacementTable>();
+        if self.shard_tenants().is_known_to_homes(table.readable()) {
+            return true;
+        }
+
+        let deadline = Instant::now() + ANNOUNCE_TIMEOUT;
+        let mut calls = Vec::new();
+        for home in table.writable().all_shards() {
+            calls.push(self.shared.peers.request_catch_up(table.clone(), home, deadline));
+        }
+        try_join_all(calls).await.is_ok()
     }
 
     /// Returns once the leader of the tenant's home shard knows all that was committed before the call. Later leaders

@@ -58,8 +58,7 @@ impl PlacementLoop {
         self.readable_since = Some((shards, since));
         // The first shards have no readers that could miss them.
         let first = table.writable().total() == 0;
-        let is_known = now - since >= self.settings.readers_grace && self.control.shard_tenants().allows_writes(shards);
-        if first || is_known {
+        if first || (now - since >= self.settings.readers_grace && self.control.announce_new_shards().await) {
             self.commit(PlacementCommand::Write { shards }).await?;
         }
         Ok(())
