@@ -110,8 +110,7 @@ impl ShardHandover {
             if self.group.status().leader != Some(self.shard.me) {
                 continue;
             }
-            if self.shard.wait_until_serving(REPLAY_GRACE).await.is_err() {
-                self.yield_to_standby().await;
+            if !serve_or_yield(&self.shard, &self.group, self.choose_follower()).await {
                 continue;
             }
 
@@ -123,17 +122,6 @@ impl ShardHandover {
             {
                 self.renew_lease(node, false).await;
             }
-        }
-    }
-
-    /// The standby loses an election if another follower has a longer log or a shorter timeout.
-    async fn yield_to_standby(&self) {
-        let Some((standby, reply)) = self.choose_follower().await else { return };
-        if reply.is_ready
-            && !self.shard.is_serving()
-            && let Err(error) = self.group.transfer_leadership(standby).await
-        {
-            tracing::debug!(shard = %self.shard.id, %error, "leadership transfer failed");
         }
     }
 
@@ -160,6 +148,27 @@ impl ShardHandover {
     fn estimate_cost(&self) -> HeadCost {
         HeadCost::estimate(&self.shard.stats(), self.shard.profile().encodes_parts)
     }
+}
+
+/// Returns whether this leader serves after a short wait. Otherwise it gives way to a standby that is ready, which loses
+/// an election if another follower has a longer log or a shorter timeout.
+pub async fn serve_or_yield(
+    shard: &LocalShard,
+    group: &RaftGroup,
+    best_follower: impl Future<Output = Option<(NodeId, StandbyReply)>>,
+) -> bool {
+    if shard.wait_until_serving(REPLAY_GRACE).await.is_ok() {
+        return true;
+    }
+
+    if let Some((standby, reply)) = best_follower.await
+        && reply.is_ready
+        && !shard.is_serving()
+        && let Err(error) = group.transfer_leadership(standby).await
+    {
+        tracing::debug!(shard = %shard.id, %error, "leadership transfer failed");
+    }
+    false
 }
 
 /// Memory does not decide between two standbys: it varies, and both would have their leases renewed in turns.

@@ -1,6 +1,7 @@
 //! A shard on two nodes, of which the follower is asked for a head.
 
 use super::*;
+use crate::handover::serve_or_yield;
 use crate::standby_heads::StandbyHeads;
 use crate::standby_lease::STANDBY_LEASE;
 use model::{ByteSize, GroupId};
@@ -58,6 +59,11 @@ impl ShardPair {
         let logged = group(&self.leader).propose(ShardLogEntry::encode_batches(&[one_line_batch(n)])).await;
         let index = logged.expect("logged").index;
         wait_until(|| group(&self.follower).has_replayed(index)).await;
+    }
+
+    async fn offer_follower(&self, is_ready: bool) -> bool {
+        let reply = StandbyReply { is_standby: true, is_ready, spare_bytes: 0 };
+        serve_or_yield(&self.leader, group(&self.leader), std::future::ready(Some((VOTERS[1], reply)))).await
     }
 
     async fn stop(self) {
@@ -141,5 +147,23 @@ async fn a_successor_needs_its_parts_and_a_lease_but_no_spare_memory() {
     tokio::time::advance(STANDBY_LEASE).await;
     pair.heads.expire_leases();
     assert!(!group(&pair.follower).is_standby());
+    pair.stop().await;
+}
+
+#[tokio::test]
+async fn a_leader_yields_only_without_a_head_and_to_a_ready_standby() {
+    let pair = ShardPair::start().await;
+    pair.ask(Some(0), false).await;
+    pair.push_line(1).await;
+    assert!(pair.offer_follower(true).await);
+
+    // As during a replay, Raft leads and the shard does not serve.
+    pair.leader.change_leadership(None);
+    assert!(!pair.offer_follower(false).await);
+    assert_eq!(group(&pair.leader).status().leader, Some(VOTERS[0]));
+
+    assert!(!pair.offer_follower(true).await);
+    wait_until(|| pair.follower.is_serving()).await;
+    assert_eq!(pair.follower.stats().rows, 1);
     pair.stop().await;
 }
