@@ -7,16 +7,20 @@ use crate::group::ForcedLeadership;
 use crate::raft_protobuf::decode_change;
 use crate::replica::RaftReplica;
 use crate::replica_state::INITIAL_INDEX;
+use crate::shared::HostShared;
 use crate::state_machine::NodeId;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, ConfChangeType, Entry, EntryType, Snapshot};
 use std::collections::BTreeSet;
 
 impl RaftReplica {
-    pub(crate) fn force_leadership(&mut self, forced: &ForcedLeadership) {
+    pub(crate) fn force_leadership(&mut self, shared: &HostShared, forced: &ForcedLeadership) {
         if self.is_leader() {
             return;
         }
+
+        // Up to `used_through`, this log may differ from the lost leader's. A machine learns in `restore` to skip that.
+        self.stop_feeding(shared);
         self.inquiry = None;
         let term = self.node.raft.term.max(forced.term).max(self.store().state.removed_last.0) + 1;
         self.node.raft.become_follower(term, raft::INVALID_ID);

@@ -95,8 +95,9 @@ impl RoundRunner {
                 }
             }
             HostCommand::ForceLeader { group, forced, answer } => {
+                let shared = self.shared.clone();
                 if let Some(replica) = self.schedule(group) {
-                    replica.force_leadership(&forced);
+                    replica.force_leadership(&shared, &forced);
                     send_answer(answer, Ok(()));
                 }
             }

@@ -1,10 +1,11 @@
 //! Followers with `FollowerMode::KeepLog` that apply the log before they lead.
 
 use crate::world::{
-    CallRecorder, GROUP, ME, RaftTestCluster, SingleNode, deadline, open_recorded_as, open_with_recorder, propose,
-    settings, truncate_at_applied, wait_for_leadership, wait_until,
+    CallRecorder, GROUP, ME, RaftTestCluster, SingleNode, TestNetwork, deadline, open_recorded_as, open_with_recorder,
+    propose, settings, truncate_at_applied, wait_for_leadership, wait_until,
 };
-use ouro_consensus::{ConsensusError, ConsensusSettings, FollowerMode, NoPeers, NodeId, RaftHost};
+use ouro_consensus::stepper::HostStepper;
+use ouro_consensus::{ConsensusError, ConsensusSettings, FollowerMode, ForcedLeadership, NoPeers, NodeId, RaftHost};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -109,4 +110,49 @@ async fn a_replay_of_large_entries_takes_short_turns() {
         recorder.count() == 3
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_standby_is_restored_again_in_a_recovery() {
+    let cluster = start_cluster().await;
+    cluster.partition(STANDBY);
+    cluster.group(STANDBY).force_leadership(ForcedLeadership::default()).await.expect("is forced");
+    cluster.wait_for_leader_among(|node| node == STANDBY.0).await;
+    assert_eq!(cluster.recorder(STANDBY).entries(), ["a"]);
+    assert_eq!(cluster.recorder(STANDBY).calls().restored.len(), 2);
+}
+
+async fn run_ticks(steppers: &mut [HostStepper], ticks: usize) {
+    for _ in 0..ticks {
+        tokio::time::advance(settings().tick).await;
+        for stepper in &mut *steppers {
+            stepper.run_round().expect("runs");
+        }
+    }
+}
+
+/// Any other follower waits for 100 to 199 ticks.
+#[tokio::test(start_paused = true)]
+async fn a_standby_campaigns_as_soon_as_voters_accept_candidates() {
+    for seed in 0..3 {
+        let network = Arc::new(TestNetwork::default());
+        let voters = [ME, STANDBY];
+        let nodes = voters.map(|_| SingleNode::new(ConsensusSettings { election_ticks: 100, ..settings() }));
+        let mut steppers = Vec::new();
+        let [leader, standby] = [0, 1].map(|at: usize| {
+            let (host, stepper) = network.add_stepped_host(voters[at], &nodes[at], seed);
+            steppers.push(stepper);
+            open_recorded_as(&host, GROUP, &voters, FollowerMode::KeepLog).expect("opens").0
+        });
+        run_ticks(&mut steppers, 2).await;
+        leader.campaign();
+        standby.set_standby(true);
+        run_ticks(&mut steppers, 20).await;
+
+        // The leader is suspended. A candidate knows no leader.
+        run_ticks(&mut steppers[1..], 95).await;
+        assert_eq!(standby.status().leader, Some(ME), "seed {seed}");
+        run_ticks(&mut steppers[1..], 10).await;
+        assert_eq!(standby.status().leader, None, "seed {seed}");
+    }
 }

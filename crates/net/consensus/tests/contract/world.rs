@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use journal::faults::DiskFaults;
 use model::{ByteSize, GroupId, lock};
+use ouro_consensus::stepper::HostStepper;
 use ouro_consensus::{
     CommittedEntry, ConsensusError, ConsensusSettings, FollowerMode, GroupStatus, NoPeers, NodeId, RaftGroup, RaftHost,
     RaftTransport, StateMachine,
@@ -251,6 +252,16 @@ pub struct TestNetwork {
     serial: AtomicU64,
     /// The largest batch sent, in bytes.
     pub largest_batch: AtomicU64,
+}
+
+impl TestNetwork {
+    pub fn add_stepped_host(self: &Arc<Self>, id: NodeId, node: &SingleNode, seed: u64) -> (RaftHost, HostStepper) {
+        let link = Arc::new(TestTransport(id, self.clone()));
+        let opened = RaftHost::open_stepped(node.dir.path(), id, node.settings.clone(), link, Arc::default(), seed);
+        let (host, stepper) = opened.expect("opens");
+        lock(&self.hosts).insert(id.0, host.clone());
+        (host, stepper)
+    }
 }
 
 struct TestTransport(NodeId, Arc<TestNetwork>);
