@@ -213,7 +213,7 @@ impl LogTail {
         let heads = rows.backends.heads.query_arrived(&query, &self.log_positions).await?;
         let mut round = PollRound::default();
         for gap in FlushedGap::find_without_heads(rows, &heads, &self.log_positions).await {
-            let result = self.take_gap(rows, gap, &mut round).await;
+            let result = self.take_rows(rows, gap, Vec::new(), &mut round).await;
             self.finish_shard(result)?;
         }
         for head in heads {
@@ -233,15 +233,31 @@ impl LogTail {
         Ok(())
     }
 
-    /// Adds the flushed rows of a shard that was not polled, completely or not at all.
-    async fn take_gap(&mut self, rows: &TenantRows, gap: FlushedGap, round: &mut PollRound) -> Result<(), QueryError> {
+    /// Adds a shard's flushed rows and then those of its head, completely or not at all.
+    async fn take_rows(
+        &mut self,
+        rows: &TenantRows,
+        gap: FlushedGap,
+        head_pages: Vec<LogPage>,
+        round: &mut PollRound,
+    ) -> Result<(), QueryError> {
+        // Hide deleted rows like a query. The version includes the last delete request that the head knows.
         let catalog = rows.backends.catalog.at_least(gap.version).await?;
         let hidden = rows.hidden_rows(&catalog, TimeRange::ALL, gap.version)?;
-        let compute = &self.executor.compute;
-        let found = gap.read_new_rows(rows, &self.matchers, &self.contains, &mut self.seen_rows, compute).await?;
-        round.dropped.extend(found.dropped);
-        round.pages.extend(found.pages.into_iter().map(|page| hidden.remove_hidden(page)));
-        self.log_positions.insert(gap.shard, gap.through);
+
+        if gap.after < gap.through {
+            let compute = &self.executor.compute;
+            let found = gap.read_new_rows(rows, &self.matchers, &self.contains, &mut self.seen_rows, compute).await?;
+            round.dropped.extend(found.dropped);
+            round.pages.extend(found.pages);
+            self.log_positions.insert(gap.shard, gap.through);
+        }
+        round.pages.extend(head_pages);
+
+        // The shards before this one may not have known of a request.
+        if !hidden.is_empty() {
+            round.pages = std::mem::take(&mut round.pages).into_iter().map(|page| hidden.remove_hidden(page)).collect();
+        }
         Ok(())
     }
 
@@ -263,24 +279,12 @@ impl LogTail {
                 _ => {}
             }
         }
+
         let position = self.log_positions.get(&head.shard).copied().unwrap_or(0);
         pages.iter().for_each(|page| self.seen_rows.record(page));
-        if head.flushed > position {
-            let gap =
-                FlushedGap { shard: head.shard, after: position, through: head.flushed, version: head.catalog_version };
-            let mut found = gap
-                .read_new_rows(rows, &self.matchers, &self.contains, &mut self.seen_rows, &self.executor.compute)
-                .await?;
-            round.dropped.append(&mut found.dropped);
-            round.pages.append(&mut found.pages);
-        }
-        round.pages.append(&mut pages);
-        // Hide deleted rows like a query. The head's version includes the last delete request that it knows.
-        let catalog = rows.backends.catalog.at_least(head.catalog_version).await?;
-        let hidden = rows.hidden_rows(&catalog, TimeRange::ALL, head.catalog_version)?;
-        if !hidden.is_empty() {
-            round.pages = std::mem::take(&mut round.pages).into_iter().map(|page| hidden.remove_hidden(page)).collect();
-        }
+        let gap =
+            FlushedGap { shard: head.shard, after: position, through: head.flushed, version: head.catalog_version };
+        self.take_rows(rows, gap, pages, round).await?;
         round.has_more |= has_more;
         self.log_positions.insert(head.shard, through.max(position));
         Ok(())

@@ -5,6 +5,7 @@ mod aggregated;
 mod anywhere;
 mod cached;
 mod deleted;
+mod guest_shards;
 mod head_parts;
 mod held;
 mod log_scans;

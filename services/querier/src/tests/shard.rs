@@ -182,6 +182,15 @@ impl TestShard {
     }
 }
 
+/// Completes the answer of the home shard. Any other shard drops its guest together with the flushed rows.
+pub fn name_tenant_shards(shards: &[TestShard], asked: ShardId, position: &mut v1::HeadPosition) {
+    if control::ring::home_shard(&tenant(), asked.signal, shards.len() as u32) == Some(asked) {
+        let named = shards.iter().filter(|shard| shard.id == asked || shard.applied > shard.flushed.0);
+        position.tenant_shards = named.map(|shard| shard.id.index).collect();
+        position.version = shards.iter().map(|shard| shard.flushed.1).fold(position.version, u64::max);
+    }
+}
+
 /// The lines of a head.
 struct HeadLineSource(logs::LogHeadView, TimeRange);
 

@@ -2,7 +2,7 @@
 
 mod derived_objects;
 
-use super::shard::{OUTDATED_SHARD, TestHead, TestShard};
+use super::shard::{OUTDATED_SHARD, TestHead, TestShard, name_tenant_shards};
 use super::span_head::TestSpanHead;
 use crate::backends::QueryBackends;
 use crate::backends::split_thresholds::SplitThresholds;
@@ -50,6 +50,7 @@ const SMALL_SPLITS: SplitThresholds = SplitThresholds {
     rows_per_thread: 4,
     samples_per_partition: 20,
     bytes_per_slice: u64::MAX,
+    objects_per_slice: 4,
     share_search_after: Duration::ZERO,
     hedge_after: Duration::MAX,
 };
@@ -66,6 +67,7 @@ struct IngesterState {
     pool: Arc<HeadPartPool>,
     /// The signal whose shards do not answer.
     leaderless: Option<Signal>,
+    names_shards: bool,
 }
 
 /// Cheap to clone.
@@ -123,7 +125,14 @@ impl TestWorld {
             TestShard { id: ShardId::new(signal, index), head, applied: 0, flushed: (0, 0), pending_flush: None }
         };
         let all = (0..shards).map(shard).collect();
-        let mut state = IngesterState { shards: all, catalog: Catalog::default(), blocks: 0, pool, leaderless: None };
+        let mut state = IngesterState {
+            shards: all,
+            catalog: Catalog::default(),
+            blocks: 0,
+            pool,
+            leaderless: None,
+            names_shards: false,
+        };
         state.catalog.apply(
             &CatalogCommand::Lease(CompactionLease { holder: "one".into(), ..CompactionLease::default() }).encode(),
         );
@@ -258,6 +267,11 @@ impl TestWorld {
         for mut task in head.part_tasks() {
             while task.run_step().expect("encodes") {}
         }
+    }
+
+    /// Makes the tenant's home shard name the others, as in a cluster.
+    pub fn enable_home_shard(&self) {
+        self.ingesters.lock().names_shards = true;
     }
 
     pub fn remove_leaders(&self, signal: Signal) {
@@ -489,6 +503,11 @@ impl Read for FakeIngesters {
         let changed = state.catalog.deletes().changed_version();
         let together = request.accepts_batches && shard.index != OUTDATED_SHARD;
         let (mut replies, end) = state.shards[shard.index as usize].select(request, changed);
+        if state.names_shards
+            && let Some(Rows::Position(position)) = replies.first_mut()
+        {
+            name_tenant_shards(&state.shards, shard, position);
+        }
         drop(state);
         if together {
             let batch = replies.drain(1..).map(|reply| v1::SelectReply { reply: Some(reply) }).collect();
