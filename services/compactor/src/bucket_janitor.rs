@@ -2,7 +2,7 @@
 //! deletes objects that the catalog does not list.
 
 use crate::counters::CompactorCounters;
-use crate::derived;
+use crate::derived::{self, DerivedRemains};
 use crate::due_deletes::{self, DueDeletes};
 use crate::error::CompactorError;
 use crate::lease::{self, HeldLease};
@@ -38,6 +38,7 @@ pub struct BucketJanitor {
     /// Catalog versions of merges with damaged blocks that cannot be rebuilt, because their inputs are damaged too.
     damaged_merges: HashSet<u64>,
     removals: TenantRemovals,
+    remains: DerivedRemains,
 }
 
 impl BucketJanitor {
@@ -51,6 +52,7 @@ impl BucketJanitor {
             reported: None,
             damaged_merges: HashSet::new(),
             removals: TenantRemovals::default(),
+            remains: DerivedRemains::default(),
         }
     }
 
@@ -158,6 +160,7 @@ impl BucketJanitor {
         let merger = self.merger.clone();
         let BlockMerger { control, settings, .. } = &*merger;
         let catalog = self.current_catalog(lease).await?;
+        self.remains.follow_catalog(&catalog);
         let due = DueDeletes::new(catalog.deletes(), |request| ledger.is_due(request, settings.delete_delay));
         if due.is_empty() {
             self.removals = TenantRemovals::default();
@@ -181,6 +184,8 @@ impl BucketJanitor {
         }
         let catalog = self.current_catalog(lease).await?;
         clear.retain(|(tenant, request)| !due_deletes::has_rows_left(&catalog, tenant, request));
+        clear.retain(|(tenant, request)| self.remains.are_gone(&catalog, tenant, request));
+
         let mut deleted_tenants = HashMap::new();
         for (tenant, _) in
             due.requests().filter(|(tenant, request)| catalog.deletes().deletes_tenant(tenant, request, shards))

@@ -3,12 +3,15 @@
 //! - `job` describes one object to write, and `planner` selects the next job.
 //! - `job_loop` acquires a lease for it, and `writer` runs it.
 //! - `removal` takes objects out of the catalog that are useless, damaged or lost. Their sources get new ones.
+//! - `remains` tells when they have nothing left of a delete request's rows.
 
 mod job;
 mod job_loop;
 mod planner;
+mod remains;
 mod removal;
 mod writer;
 
 pub use job_loop::DerivedLoop;
+pub use remains::DerivedRemains;
 pub use removal::{check_derived, remove_lost};

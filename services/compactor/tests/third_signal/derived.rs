@@ -61,7 +61,9 @@ async fn deleted_and_expired_rows_leave_derived_objects() {
     let (process, compactor) = start_with_derived(folder.path(), ByteSize(0)).await;
     let before = process.catalog();
     delete_word(&process, &compactor, "a", "w0").await;
-    let rewritten = before.blocks().filter(|block| !process.catalog().contains(&block.name)).count();
+    let after = process.catalog();
+    assert!(after.all_derived_objects().flat_map(|entry| &entry.sources).all(|name| after.contains(name)));
+    let rewritten = before.blocks().filter(|block| !after.contains(&block.name)).count();
     assert_eq!(rewritten, 1, "the others lack the word");
     wait_for_derived(&process, &WORDS[1..]).await;
 
