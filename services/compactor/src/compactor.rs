@@ -4,7 +4,7 @@ use crate::bucket_janitor::BucketJanitor;
 use crate::control_group::ControlGroup;
 use crate::counters::CompactorCounters;
 use crate::damaged_objects::DamagedObjects;
-use crate::derived::DerivedLoop;
+use crate::derived::{DerivedLoop, JobLength};
 use crate::error::CompactorError;
 use crate::merge_loop::MergeLoop;
 use crate::merge_progress::MergeStatus;
@@ -56,9 +56,11 @@ impl Compactor {
     /// Runs until the process stops.
     pub async fn run(self, stopping: StopSignal) {
         let merger = self.merger.clone();
-        let derived = DerivedLoop::new(merger.clone(), self.counts.clone());
+        let short_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Short);
+        let long_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Long);
         tokio::select! {
-            () = Box::pin(derived.run()) => {}
+            () = Box::pin(short_jobs.run()) => {}
+            () = Box::pin(long_jobs.run()) => {}
             () = merger.retention.watch_held_rows(&merger.control) => {}
             () = self.merge_and_maintain(stopping) => {}
         }

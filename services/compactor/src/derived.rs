@@ -12,6 +12,7 @@ mod remains;
 mod removal;
 mod writer;
 
+pub use job::JobLength;
 pub use job_loop::DerivedLoop;
 pub use remains::DerivedRemains;
 pub use removal::{check_derived, remove_lost};

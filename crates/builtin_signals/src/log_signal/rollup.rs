@@ -18,7 +18,7 @@ pub struct RollupKind;
 
 impl DerivedKind for RollupKind {
     fn profile(&self) -> DerivedProfile {
-        DerivedProfile { name: ROLLUP_KIND, reads_whole_sources: true, max_bytes: MAX_ROLLUP_BYTES }
+        DerivedProfile { name: ROLLUP_KIND, reads_whole_sources: true, is_prompt: true, max_bytes: MAX_ROLLUP_BYTES }
     }
 
     fn build(&self, sources: DerivedSources<'_>, _: &Path, out: &mut dyn Write) -> Result<(), SignalError> {

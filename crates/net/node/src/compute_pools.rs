@@ -24,7 +24,7 @@ pub enum WorkKind {
     Writes,
     Flushes,
     Compactions,
-    /// One takes up to a minute, for which the many short steps of a merge must not wait.
+    /// A short and a long job. The many short steps of a merge must not wait for these.
     DerivedObjects,
 }
 
@@ -49,7 +49,7 @@ impl ComputePools {
             WorkPool::new("writes", width),
             WorkPool::new("flushes", 1),
             WorkPool::new("compactions", 1),
-            WorkPool::new("derived_objects", 1),
+            WorkPool::new("derived_objects", 2),
         ]);
         // Readers wait for disks and peers at times, so a few more of them keep the cores busy.
         let reads = ReadPermits::new(width * 2, RESERVED_READ_PERMITS);

@@ -16,6 +16,8 @@ pub struct DerivedProfile {
     pub name: &'static str,
     /// Whether a build reads most of each source, which is then copied from the bucket in large requests.
     pub reads_whole_sources: bool,
+    /// Whether each source gets an object at once. That suits a kind that is cheap to build and to merge.
+    pub is_prompt: bool,
     /// Objects are merged only up to this size together.
     pub max_bytes: u64,
 }

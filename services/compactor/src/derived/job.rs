@@ -5,6 +5,17 @@ use model::{Signal, TenantId, TimeRange};
 use signals::DerivedKind;
 use std::sync::Arc;
 
+/// A merge of so many sources of a prompt kind takes a few seconds.
+const MAX_SHORT_MERGE_SOURCES: usize = 32;
+
+/// A compactor runs one job of each length at a time, so that new sources do not wait for minutes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JobLength {
+    /// Builds and small merges of prompt kinds.
+    Short,
+    Long,
+}
+
 /// A tenant's derived objects of one kind.
 #[derive(Clone)]
 pub struct DerivedScope {
@@ -39,6 +50,11 @@ impl DerivedJob {
         inputs.sort_by_key(|input| input.max);
         let sources = inputs.iter().flat_map(|input| &input.sources).filter(|name| catalog.contains(name));
         DerivedJob { scope: scope.clone(), sources: sources.cloned().collect(), inputs }
+    }
+
+    pub fn length(&self) -> JobLength {
+        let is_small = self.inputs.is_empty() || self.sources.len() <= MAX_SHORT_MERGE_SOURCES;
+        if is_small && self.scope.kind.profile().is_prompt { JobLength::Short } else { JobLength::Long }
     }
 
     pub fn input_names(&self) -> Vec<String> {

@@ -1,9 +1,9 @@
-//! Runs one job after the other, concurrently with merges and with other compactors.
+//! Runs the jobs of one length in turn, concurrently with merges and with other compactors.
 //!
 //! Rows are deleted and expire only by objects that leave the catalog. So one rule removes their traces: a derived object
 //! is rewritten without such sources after `compactor.interval`, or else removed.
 
-use super::job::{DerivedJob, leased_object};
+use super::job::{DerivedJob, JobLength, leased_object};
 use super::planner::DerivedPlanner;
 use super::removal::{check_derived, remove_derived};
 use super::writer::write_object;
@@ -23,8 +23,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A tenant with 3 TB a day flushes a segment every 15 seconds.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// A tenant with 3 TB a day flushes a segment every 15 seconds.
+const PROMPT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// An outdated object is removed after this many failures, which take about ten minutes.
 const MAX_REWRITE_FAILURES: u32 = 7;
 
@@ -36,6 +37,7 @@ enum DerivedStep {
 pub struct DerivedLoop {
     merger: Arc<BlockMerger>,
     counters: Arc<CompactorCounters>,
+    length: JobLength,
     kinds: Vec<(Signal, Arc<dyn DerivedKind>)>,
     peer_jobs: PeerMerges,
     failed: FailedInputs,
@@ -43,29 +45,35 @@ pub struct DerivedLoop {
     outdated_since: HashMap<String, Instant>,
     /// The catalog version after the last step.
     catalog_version: u64,
+    /// The catalog version without further jobs, if any change of it should be noticed at once.
+    watched_version: Option<u64>,
 }
 
 impl DerivedLoop {
-    pub fn new(merger: Arc<BlockMerger>, counters: Arc<CompactorCounters>) -> DerivedLoop {
+    pub fn new(merger: Arc<BlockMerger>, counters: Arc<CompactorCounters>, length: JobLength) -> DerivedLoop {
         let mut kinds = Vec::new();
         for signal in merger.signals.iter() {
             kinds.extend(signal.derived_kinds().into_iter().map(|kind| (signal.profile().signal, kind)));
         }
+        kinds.retain(|(_, kind)| length == JobLength::Long || kind.profile().is_prompt);
+
         DerivedLoop {
             merger,
             counters,
+            length,
             kinds,
             peer_jobs: PeerMerges::default(),
             failed: FailedInputs::default(),
             outdated_since: HashMap::new(),
             catalog_version: 0,
+            watched_version: None,
         }
     }
 
     /// Never returns. It can be interrupted anywhere; the lease of its job then expires.
     pub async fn run(mut self) {
         loop {
-            tokio::time::sleep(self.poll_interval()).await;
+            self.wait_for_changes().await;
             if let Err(error) = self.run_steps().await {
                 // Merges and the maintenance report the same faults, less often.
                 tracing::debug!(%error, "cannot update derived objects, retrying");
@@ -73,6 +81,19 @@ impl DerivedLoop {
                 self.catalog_version = 0;
             }
         }
+    }
+
+    async fn wait_for_changes(&mut self) {
+        let deadline = Instant::now() + self.poll_interval();
+        if let Some(version) = self.watched_version.take() {
+            while Instant::now() + PROMPT_POLL_INTERVAL < deadline {
+                tokio::time::sleep(PROMPT_POLL_INTERVAL).await;
+                if self.merger.control.catalog(0).await.is_ok_and(|catalog| catalog.version() != version) {
+                    return;
+                }
+            }
+        }
+        tokio::time::sleep_until(deadline).await;
     }
 
     fn poll_interval(&self) -> Duration {
@@ -90,7 +111,12 @@ impl DerivedLoop {
             self.peer_jobs.follow(&merger.control, &leases, ttl).await?;
 
             match node::run_blocking(|| self.plan_step(&catalog)) {
-                None => return Ok(()),
+                None => {
+                    let has_large_tenant = catalog.all_derived_objects().next().is_some();
+                    self.watched_version =
+                        (self.length == JobLength::Short && has_large_tenant).then(|| catalog.version());
+                    return Ok(());
+                }
                 Some(DerivedStep::Remove(entry)) => self.catalog_version = remove_derived(&merger, &entry).await?,
                 Some(DerivedStep::Write(job)) => {
                     // In a wrong bucket, the sources would be other objects of the same names.
@@ -110,7 +136,8 @@ impl DerivedLoop {
         let settings = &*self.merger.settings;
         self.outdated_since.retain(|name, _| catalog.contains(name));
         let mut outdated = Vec::new();
-        for entry in catalog.all_derived_objects() {
+        let length = self.length;
+        for entry in catalog.all_derived_objects().filter(|_| length == JobLength::Long) {
             let remaining = entry.sources.iter().filter(|name| catalog.contains(name)).count();
             if remaining == 0 {
                 return Some(DerivedStep::Remove(entry.clone()));
@@ -126,8 +153,15 @@ impl DerivedLoop {
         let mut skipped = self.peer_jobs.inputs();
         skipped.extend(self.failed.waiting().chain(self.merger.damaged.names()));
         let kinds = &self.kinds;
-        let planner =
-            DerivedPlanner { catalog, settings, kinds, now: unix_millis(), skipped: &skipped, outdated: &outdated };
+        let planner = DerivedPlanner {
+            catalog,
+            settings,
+            kinds,
+            length,
+            now: unix_millis(),
+            skipped: &skipped,
+            outdated: &outdated,
+        };
         match outdated.iter().find(|entry| planner.scope_of(entry).is_none()) {
             Some(unknown) => Some(DerivedStep::Remove(unknown.clone())),
             None => planner.next_job().map(DerivedStep::Write),

@@ -3,7 +3,7 @@
 //! An object describes sources of one group: a tenant's segments, or its blocks of one window. It is built from a few
 //! sources, and then merged in tiers. A row is thus read once in its segment and once in its last block.
 
-use super::job::{DerivedJob, DerivedScope};
+use super::job::{DerivedJob, DerivedScope, JobLength};
 use crate::merge_planner::{MAX_LEVEL, is_small_block};
 use crate::settings::CompactorSettings;
 use control::catalog::{BlockEntry, Catalog, DerivedEntry};
@@ -16,8 +16,9 @@ use std::sync::Arc;
 /// The most sources of a build, and their stored bytes.
 const MAX_BUILD_SOURCES: usize = 64;
 const MAX_BUILD_BYTES: u64 = 512 << 20;
-/// This many objects of a level are merged.
+/// This many objects of a level are merged. A prompt kind has more levels, and a query reads all their objects.
 const TIER_OBJECTS: usize = 4;
+const PROMPT_TIER_OBJECTS: usize = 2;
 const MAX_MERGE_INPUTS: usize = 16;
 /// The names of an object's sources must fit into a log entry of the control group.
 const MAX_SOURCES: usize = 2048;
@@ -46,6 +47,8 @@ pub struct DerivedPlanner<'a> {
     pub catalog: &'a Catalog,
     pub settings: &'a CompactorSettings,
     pub kinds: &'a [(Signal, Arc<dyn DerivedKind>)],
+    /// Builds and merges of the other length are left out.
+    pub length: JobLength,
     /// In Unix milliseconds.
     pub now: i64,
     /// Damaged objects, and lease inputs that other compactors hold or that wait for a retry.
@@ -132,11 +135,13 @@ impl<'a> DerivedPlanner<'a> {
             }
         }
 
+        let is_own = |job: &DerivedJob| job.length() == self.length;
         groups.iter().find_map(|group| {
             let mut objects = mergeable.remove(&group.window).unwrap_or_default();
             // Tiers come before builds, so that a backlog leaves few objects too.
-            let job = self.tier_job(scope, &mut objects).or_else(|| self.build_job(scope, group, &covered));
-            let job = job.or_else(|| self.closing_job(scope, group.window, &mut objects))?;
+            let job =
+                self.tier_job(scope, &mut objects).filter(is_own).or_else(|| self.build_job(scope, group, &covered));
+            let job = job.or_else(|| self.closing_job(scope, group.window, &mut objects)).filter(is_own)?;
             Some((group.window, job))
         })
     }
@@ -149,12 +154,14 @@ impl<'a> DerivedPlanner<'a> {
     }
 
     fn build_job(&self, scope: &DerivedScope, group: &SourceGroup<'_>, covered: &HashSet<&str>) -> Option<DerivedJob> {
-        let mut waiting: Vec<_> = group.sources.iter().skip_while(|source| source.is_provisional).collect();
+        let is_prompt = scope.kind.profile().is_prompt;
+        let mut waiting: Vec<_> =
+            group.sources.iter().skip_while(|source| source.is_provisional && !is_prompt).collect();
         waiting.retain(|SourcePart { name, .. }| {
             !covered.contains(name) && self.is_available(scope, name) && !self.catalog.is_being_merged(name)
         });
         let is_enough = waiting.iter().map(|source| source.bytes).sum::<u64>() >= self.settings.derive_bytes.0 / 2;
-        if waiting.is_empty() || !(is_enough || self.is_closed(group.window)) {
+        if waiting.is_empty() || !(is_prompt || is_enough || self.is_closed(group.window)) {
             return None;
         }
 
@@ -165,11 +172,12 @@ impl<'a> DerivedPlanner<'a> {
     }
 
     fn tier_job(&self, scope: &DerivedScope, objects: &mut [&Arc<DerivedEntry>]) -> Option<DerivedJob> {
+        let tier_objects = if scope.kind.profile().is_prompt { PROMPT_TIER_OBJECTS } else { TIER_OBJECTS };
         objects.sort_by_key(|entry| (entry.level, entry.max));
         let tier = objects.chunk_by(|a, b| a.level == b.level).find(|tier| {
             // A result that is too large for another merge should be as full as it can be.
             let stays_small = tier.iter().map(|entry| entry.bytes).sum::<u64>() <= scope.kind.profile().max_bytes / 2;
-            (stays_small && tier.len() >= TIER_OBJECTS) || count_mergeable(scope, tier) < tier.len()
+            (stays_small && tier.len() >= tier_objects) || count_mergeable(scope, tier) < tier.len()
         })?;
         Some(DerivedJob::merge(scope, self.catalog, &tier[..count_mergeable(scope, tier)]))
     }

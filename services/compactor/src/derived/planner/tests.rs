@@ -11,11 +11,18 @@ use std::time::Duration;
 const MAX_OBJECT_BYTES: u64 = 1 << 30;
 const FLUSH_INTERVAL_MS: i64 = 15_000;
 
-struct PlannedKind;
+struct PlannedKind {
+    is_prompt: bool,
+}
 
 impl DerivedKind for PlannedKind {
     fn profile(&self) -> DerivedProfile {
-        DerivedProfile { name: "planned", reads_whole_sources: true, max_bytes: MAX_OBJECT_BYTES }
+        DerivedProfile {
+            name: "planned",
+            reads_whole_sources: true,
+            is_prompt: self.is_prompt,
+            max_bytes: MAX_OBJECT_BYTES,
+        }
     }
 
     fn build(&self, _: DerivedSources<'_>, _: &Path, _: &mut dyn Write) -> Result<(), SignalError> {
@@ -30,6 +37,9 @@ impl DerivedKind for PlannedKind {
 struct PlannedBucket {
     catalog: Catalog,
     settings: CompactorSettings,
+    is_prompt: bool,
+    /// Those of the jobs that run.
+    lengths: &'static [JobLength],
     now: i64,
     /// Bytes of sources that builds have read, and of derived objects.
     read_bytes: u64,
@@ -39,7 +49,15 @@ struct PlannedBucket {
 impl PlannedBucket {
     fn new() -> PlannedBucket {
         let settings = CompactorSettings { window: Duration::from_hours(2), ..CompactorSettings::default() };
-        PlannedBucket { catalog: catalog_with([]), settings, now: 0, read_bytes: 0, written_bytes: 0 }
+        PlannedBucket {
+            catalog: catalog_with([]),
+            settings,
+            is_prompt: false,
+            lengths: &[JobLength::Short, JobLength::Long],
+            now: 0,
+            read_bytes: 0,
+            written_bytes: 0,
+        }
     }
 
     fn apply(&mut self, command: CatalogCommand) {
@@ -84,8 +102,10 @@ impl PlannedBucket {
 
     fn next_job(&self, skipped: &HashSet<String>) -> Option<DerivedJob> {
         let PlannedBucket { catalog, settings, now, .. } = self;
-        let kinds = &[(Signal::Logs, Arc::new(PlannedKind) as Arc<dyn DerivedKind>)];
-        DerivedPlanner { catalog, settings, kinds, now: *now, skipped, outdated: &[] }.next_job()
+        let kinds = &[(Signal::Logs, Arc::new(PlannedKind { is_prompt: self.is_prompt }) as Arc<dyn DerivedKind>)];
+        self.lengths.iter().find_map(|&length| {
+            DerivedPlanner { catalog, settings, kinds, length, now: *now, skipped, outdated: &[] }.next_job()
+        })
     }
 
     /// Runs all jobs. A derived object has an eighth of the size of its sources.
@@ -136,8 +156,24 @@ fn three_terabytes_a_day_leave_few_objects_and_a_short_tail() {
 }
 
 #[test]
+fn a_prompt_kind_leaves_no_tail_while_a_long_job_runs() {
+    let mut bucket = PlannedBucket { is_prompt: true, lengths: &[JobLength::Short], ..PlannedBucket::new() };
+    (0..8).for_each(|_| bucket.flush(29 << 20));
+    for _ in 0..150 {
+        bucket.flush(29 << 20);
+        bucket.settle();
+        assert_eq!(bucket.count_reads().1, 0, "at {}", bucket.now);
+    }
+    assert!(bucket.catalog.all_derived_objects().all(|entry| entry.sources.len() <= 32));
+
+    bucket.lengths = &[JobLength::Short, JobLength::Long];
+    bucket.settle();
+    assert!(matches!(bucket.count_reads(), (..=8, 0)), "{:?}", bucket.count_reads());
+}
+
+#[test]
 fn a_small_tenant_gets_none() {
-    let mut bucket = PlannedBucket::new();
+    let mut bucket = PlannedBucket { is_prompt: true, ..PlannedBucket::new() };
     (0..200).for_each(|_| bucket.flush(1 << 20));
     bucket.settle();
     bucket.now *= 10;
