@@ -1,8 +1,9 @@
 //! Objects of older versions can be read.
 
 use block::SegmentReader;
+use block::period_index::{PERIOD_INDEX_KIND, PeriodIndex};
 use logs::{LineSelection, LogPartReader};
-use model::{LogPage, TenantId};
+use model::{LogPage, Signal, TenantId};
 use ouro_integrity::{LoadedObject, verify_object};
 
 /// 400 lines in two streams, 50 ms apart.
@@ -38,6 +39,30 @@ fn logs_of_version_3_are_read() {
 #[test]
 fn logs_of_version_4_are_read() {
     check(VERSION_4);
+}
+
+#[test]
+fn older_logs_get_a_period_index() {
+    let kinds = builtin_signals::default_registry().get(Signal::Logs).expect("a signal").derived_kinds();
+    let kind = kinds.iter().find(|kind| kind.profile().name == PERIOD_INDEX_KIND).expect("a kind");
+    let parts = [VERSION_3, VERSION_4].map(|data| {
+        SegmentReader::open(test_object(data)).expect("opens").tenant_sections(&TenantId::anonymous()).expect("there")
+    });
+    let mut bytes = Vec::new();
+    kind.build(&mut parts.iter().cloned().map(Ok), &std::env::temp_dir(), &mut bytes).expect("builds");
+    let index = PeriodIndex::from_bytes(bytes.into()).expect("opens");
+    let readers = parts.map(|part| LogPartReader::open(part).expect("opens"));
+
+    for n in (0..500).step_by(7) {
+        let selection = LineSelection { contains: vec![test_line(n)[7..43].to_owned()], ..LineSelection::all() };
+        let found = index.find_groups(&logs::period_query(&selection).expect("keys"), &[true; 2]).expect("reads");
+        for (reader, flags) in readers.iter().zip(found) {
+            let groups: Vec<u32> = (0..flags.len() as u32).filter(|group| flags[*group as usize]).collect();
+            let rows: usize =
+                reader.with_groups(&groups).pages(&selection).map(|page| page.expect("reads").len()).sum();
+            assert_eq!([groups.len(), rows], [usize::from(n < 400); 2], "line {n}");
+        }
+    }
 }
 
 fn check(data: &'static [u8]) {

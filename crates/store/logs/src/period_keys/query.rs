@@ -19,7 +19,12 @@ const MAX_TEXT_BYTES: usize = 512;
 
 /// Returns `None` if a period index cannot rule out any row of the selection.
 pub fn period_query(selection: &LineSelection) -> Option<KeyQuery> {
-    let query = of_condition(selection.hints.condition.as_deref()?, &selection.contains)?;
+    let of_exact =
+        |text: &String| of_text(&RequiredText { text: text.clone(), is_whole: false, may_be_in_stream: false }, true);
+    let query = match selection.hints.condition.as_deref() {
+        Some(condition) => of_condition(condition, &selection.contains)?,
+        None => all(selection.contains.iter().filter_map(of_exact))?,
+    };
     Some(KeyQuery::Any(vec![KeyQuery::key(UNINDEXED), query]))
 }
 
