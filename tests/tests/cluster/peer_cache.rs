@@ -64,9 +64,11 @@ async fn queriers_read_each_range_once_and_tolerate_crashed_peers() {
     let reads = s3.take_requests().into_iter().filter(|request| request.method == "GET" && !request.range.is_empty());
     let reads: Vec<(String, String)> = reads.map(|request| (request.path, request.range)).collect();
     let once: BTreeSet<&(String, String)> = reads.iter().collect();
-    // On a busy machine, a querier can be late. The others then read the store for a while.
-    let is_hedged = sum_metric(&cluster, &QUERIERS, "ouro_querier_peer_reads_hedged_total").await > 0.0;
-    assert!(!reads.is_empty() && (is_hedged || once.len() == reads.len()), "a range was read twice: {reads:?}");
+    // On a busy machine, a querier can be late. A hedge then reads its range again, and cancels the read of that querier,
+    // which may have to repeat it too.
+    let hedges = sum_metric(&cluster, &QUERIERS, "ouro_querier_peer_reads_hedged_total").await as usize;
+    let repeats = reads.len() - once.len();
+    assert!(!reads.is_empty() && repeats <= 2 * hedges, "{repeats} repeated reads for {hedges} hedges: {reads:?}");
     assert!(
         sum_metric(&cluster, &QUERIERS, "ouro_querier_peer_reads_total").await > 0.0,
         "no querier read from another one"

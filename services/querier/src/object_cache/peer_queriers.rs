@@ -40,10 +40,15 @@ impl PeerQueriers {
 
     /// Returns the querier that caches an object's subranges, unless it is this one or cannot get requests now.
     pub fn owner(&self, object: &str) -> Option<(String, ServiceLink)> {
+        self.ring_owner(object).filter(|(name, _)| !self.is_avoided(name))
+    }
+
+    /// Like [`Self::owner`], even if that querier cannot get requests now.
+    pub fn ring_owner(&self, object: &str) -> Option<(String, ServiceLink)> {
         let mesh = self.mesh.as_ref()?;
         let (members, ring) = self.ring(mesh);
         let name = *ring.replicas(object.as_bytes(), 1).first()?;
-        if name == mesh.me().name || self.is_avoided(name) {
+        if name == mesh.me().name {
             return None;
         }
         Some((name.to_owned(), mesh.link(members.by_name(name)?)))
@@ -138,7 +143,7 @@ impl PeerQueriers {
         lock(&self.avoided).insert(name.to_owned(), Instant::now() + SLOW_PEER_COOLDOWN);
     }
 
-    fn is_avoided(&self, name: &str) -> bool {
+    pub fn is_avoided(&self, name: &str) -> bool {
         let mut avoided = lock(&self.avoided);
         avoided.retain(|_, until| *until > Instant::now());
         avoided.contains_key(name)

@@ -209,7 +209,7 @@ impl SubrangeCache {
         if let Some(disk) = &self.state.disk {
             disk.wait_until_checked().await;
         }
-        if self.state.peers.owner(object).is_none() {
+        if self.state.peers.ring_owner(object).is_none() {
             let range = size.saturating_sub(len) / SUBRANGE_BYTES * SUBRANGE_BYTES..size;
             let _ = self.read_subranges(&object.into(), range, &RangeOrigin::Store, &ReadCosts::default()).await;
         }
@@ -226,7 +226,7 @@ impl SubrangeCache {
         let inner = &self.state;
         let peer = match origin {
             RangeOrigin::Store => None,
-            RangeOrigin::Peer => inner.peers.owner(object),
+            RangeOrigin::Peer => inner.peers.ring_owner(object),
             RangeOrigin::Head(client, part) => return client.read(part, range).await,
         };
         let Some((peer, link)) = peer else { return self.read_from_store(object, range, tally).await };
@@ -246,6 +246,10 @@ impl SubrangeCache {
             inner.counters.hedged_reads.fetch_add(1, Relaxed);
             self.read_from_store(object, range.clone(), tally).await
         };
+        if inner.peers.is_avoided(&peer) {
+            return Box::pin(from_store).await;
+        }
+
         let delay = inner.store_latency.hedge_delay(range.end.saturating_sub(range.start));
         // Boxed, so that the futures of reads from the cache stay small.
         Box::pin(inner.peers.hedge(&peer, from_peer, delay, from_store)).await
@@ -286,7 +290,7 @@ impl SubrangeCache {
             ("ouro_querier_peer_failures_total", "Reads from other queriers that failed.", peer_failures),
             (
                 "ouro_querier_peer_reads_hedged_total",
-                "Reads from other queriers that were late or failed, and went to the object store.",
+                "Reads that went to the object store because another querier was slow or failed.",
                 hedged_reads,
             ),
             ("ouro_querier_ranges_served_total", "Byte ranges served to other queriers.", served_to_peers),
