@@ -98,6 +98,10 @@ async fn send_query(
         (_, Some(since)) => since,
         (_, None) => return client.get(&format!("{base}/query"), &params).await,
     };
+
+    // Rollups answer only for windows that end at whole seconds.
+    let counts_lines = !matches!(language, QueryLanguage::Logs | QueryLanguage::Metrics);
+    let now = if counts_lines { Duration::from_secs(now.as_secs() + 1) } else { now };
     let start = now.saturating_sub(range);
     let step = (range.as_secs() / MAX_POINTS).max(1);
     params.extend([
