@@ -2,7 +2,7 @@
 
 use crate::backends::QueryBackends;
 use crate::error::QueryError;
-use crate::log_rows::log_task::evaluate_log_task;
+use crate::log_rows::log_task::{evaluate_log_task, evaluate_slice_task};
 use crate::log_rows::search_task::evaluate_search_task;
 use crate::metric_rows::series_task::evaluate_series_task;
 use crate::pushdown::served_task::ServedTask;
@@ -111,7 +111,10 @@ impl Slices for PeerTaskService {
             request.tenant.clone(),
             ByteSize(request.max_bytes),
             ByteSize(request.max_read),
-            move |backends, task| evaluate_search_task(backends, task, &request),
+            move |backends, task| match logql::is_metric_task(&request.task) {
+                true => evaluate_slice_task(backends, task, &request),
+                false => evaluate_search_task(backends, task, &request),
+            },
         )
     }
 }

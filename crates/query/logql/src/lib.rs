@@ -50,7 +50,7 @@ pub use error::{LogqlError, LogqlParseError};
 pub use line_filter::CompiledLineFilter;
 pub use line_parsers::logfmt::{LogfmtError, LogfmtMode, parse_pairs as parse_logfmt};
 pub use log_entry::{LogEntry, StreamEntries};
-pub use metric::{evaluate_instant, evaluate_range, evaluate_task};
+pub use metric::{evaluate_instant, evaluate_range, evaluate_task, is_metric_task};
 pub use options::{LinePreview, LogqlOptions, PARALLEL_SEARCH_AFTER};
 pub use parse::{parse, parse_with_budget};
 pub use patterns::mine_patterns;

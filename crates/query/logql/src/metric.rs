@@ -15,7 +15,7 @@ mod stored_rows;
 mod value_blocks;
 mod vector_aggregation;
 
-pub use pushdown::evaluate_task;
+pub use pushdown::{evaluate_task, is_metric_task};
 pub(crate) use range_aggregation::RangeSampler;
 pub(crate) use vector_aggregation::as_pushed_sum;
 

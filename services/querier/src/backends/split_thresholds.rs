@@ -12,6 +12,8 @@ pub struct SplitThresholds {
     pub samples_per_partition: u64,
     /// What the objects of a time slice of metrics may take.
     pub bytes_per_slice: u64,
+    /// The least number of objects in a time slice of logs.
+    pub objects_per_slice: usize,
     /// How long a search for lines reads objects before other queriers take part.
     pub share_search_after: Duration,
     /// The least age at which another querier's task is hedged.
@@ -32,6 +34,7 @@ impl Default for SplitThresholds {
             rows_per_thread: 1 << 15,
             samples_per_partition: 200_000,
             bytes_per_slice: u64::MAX,
+            objects_per_slice: 16,
             share_search_after: Duration::from_millis(150),
             hedge_after: Duration::from_millis(50),
         }

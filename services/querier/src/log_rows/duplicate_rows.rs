@@ -7,6 +7,7 @@
 //! whole objects show; only the others are indexed by row group.
 
 use crate::error::{QueryError, in_object};
+use crate::log_rows::ordered_pages::{ObjectOpener, PendingObject};
 use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
 use crate::log_rows::stream_index::StreamIndex;
 use crate::object_cache::object_readers::ObjectReaders;
@@ -21,6 +22,9 @@ use std::sync::Arc;
 
 /// The maximum number of ranges that cover a list of times.
 const MAX_TIME_RANGES: i64 = 8;
+/// Readers of this size fit into their cache, so only the rest counts as memory of the query.
+const UNCHARGED_READER_BYTES: usize = 32 << 20;
+const OBJECTS_PER_CHARGE: usize = 128;
 
 /// The time, and a hash of stream, line and metadata.
 type RowFingerprint = (i64, u128);
@@ -47,8 +51,9 @@ pub struct StoredStreams<'s> {
     /// The newest time of all runs.
     newest: i64,
     group_times: GroupTimesCache,
-    /// These are opened only for late rows of heads.
+    /// These, and the objects with the rows before `range`, are opened only for late rows of heads.
     summed: StreamIndex<SummedObjects>,
+    older: Vec<PendingObject>,
     charge: MemoryCharge,
 }
 
@@ -114,6 +119,7 @@ impl<'s> StoredStreams<'s> {
             newest,
             group_times: GroupTimesCache::default(),
             summed: StreamIndex::new(),
+            older: Vec::new(),
             charge,
         })
     }
@@ -130,10 +136,40 @@ impl<'s> StoredStreams<'s> {
         StoredStreams::new(tenant, object_readers, budget, row_groups, selection.range)
     }
 
-    /// Adds objects that share no rows with the others, but perhaps with heads.
-    pub fn with_summed(mut self, summed: StreamIndex<SummedObjects>) -> Result<StoredStreams<'s>, QueryError> {
+    /// Like [`Self::open`], for the row groups that period indexes have left. Charges the memory of the readers.
+    pub fn open_groups(
+        opener: ObjectOpener<'s>,
+        objects: &[PendingObject],
+        selection: &LineSelection,
+    ) -> Result<StoredStreams<'s>, QueryError> {
+        let ObjectOpener { readers, tenant, budget } = opener;
+        let mut row_groups = Vec::new();
+        let mut reader_bytes = 0usize;
+        let mut charge = budget.charge();
+        for some in objects.chunks(OBJECTS_PER_CHARGE) {
+            let names: Vec<String> = some.iter().map(|object| object.name.clone()).collect();
+            for opened in select_row_groups(readers, tenant, &names, selection, budget)? {
+                reader_bytes += opened.reader.memory_bytes();
+                let object = some.iter().find(|object| *object.name == *opened.name);
+                row_groups.extend(opened.keep_groups(object.and_then(|object| object.groups.as_deref())));
+            }
+            charge.resize(reader_bytes.saturating_sub(UNCHARGED_READER_BYTES))?;
+        }
+
+        let mut stored = StoredStreams::new(tenant, readers, budget, row_groups, selection.range)?;
+        charge.release();
+        stored.charge.add(reader_bytes.saturating_sub(UNCHARGED_READER_BYTES))?;
+        Ok(stored)
+    }
+
+    /// Adds objects that may share rows only with heads.
+    pub fn with_unopened(
+        mut self,
+        summed: StreamIndex<SummedObjects>,
+        older: Vec<PendingObject>,
+    ) -> Result<Self, QueryError> {
         self.charge.add(summed.memory_bytes())?;
-        Ok(StoredStreams { summed, ..self })
+        Ok(StoredStreams { summed, older, ..self })
     }
 
     /// Returns the rows that an earlier row group has too, by range and row group.
@@ -254,7 +290,7 @@ impl<'s> StoredStreams<'s> {
     pub fn remove_stored(&mut self, page: LogPage) -> Result<LogPage, QueryError> {
         let key = logs::stream_key(page.labels.as_packed());
         let times = page.times.iter().fold(TimeRange::EMPTY, |all, time| all.union(TimeRange::new(*time, *time)));
-        let page = self.remove_summed(page, key, times)?;
+        let page = self.remove_unopened(page, key, times)?;
         if times.min > self.newest {
             return Ok(page);
         }
@@ -272,8 +308,11 @@ impl<'s> StoredStreams<'s> {
         Ok(remove_rows(page, &stored))
     }
 
-    fn remove_summed(&self, page: LogPage, key: u64, range: TimeRange) -> Result<LogPage, QueryError> {
-        let objects = self.summed.overlapping(key, range).flat_map(|objects| objects.iter());
+    fn remove_unopened(&self, page: LogPage, key: u64, range: TimeRange) -> Result<LogPage, QueryError> {
+        let summed = self.summed.overlapping(key, range).flat_map(|objects| objects.iter());
+        let older: &[PendingObject] = if range.min < self.range.min { &self.older } else { &[] };
+        let older = older.iter().filter(|own| own.times.overlaps(range)).map(|own| (&own.name, own.times));
+        let objects = summed.map(|(name, times)| (name, *times)).chain(older);
         let objects = objects.filter(|(_, times)| page.times.iter().any(|time| times.contains(*time)));
         let objects: Vec<String> = objects.map(|(name, _)| name.clone()).collect();
         if objects.is_empty() {
@@ -318,7 +357,6 @@ fn remove_rows(page: LogPage, repeats: &HashSet<RowFingerprint>) -> LogPage {
     if left.len() == page.len() { page } else { page.select_rows(left) }
 }
 
-/// Removes rows from pages.
 pub fn remove_rows_from_pages<'a>(repeats: Arc<HashSet<RowFingerprint>>, pages: PageIter<'a>) -> PageIter<'a> {
     Box::new(pages.map(move |page| page.map(|page| remove_rows(page, &repeats))))
 }

@@ -5,12 +5,15 @@
 //! sent it twice. Leaders therefore return lines up to the newest time in objects and in their parts unevaluated.
 //!
 //! Other queriers evaluate row groups of objects. Each preferably gets the objects that the ring assigns to it, because
-//! it may have them in its cache.
+//! it may have them in its cache. Of a query with very many objects, each gets a time slice instead.
 
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
-use crate::log_rows::log_task::evaluate_log_task;
+use crate::log_rows::log_task::{evaluate_log_task, evaluate_slice_task};
 use crate::log_rows::row_group_ranges::{RowGroupRange, assign_row_groups};
+use crate::log_rows::search_queue;
+use crate::log_rows::search_task::encode_object;
+use crate::log_rows::time_slices::{TimeSlice, divide_slices};
 use crate::pushdown::head_pushdown::collect_head_answers;
 use crate::pushdown::peer_tasks::{PeerTasks, task_client};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
@@ -19,7 +22,7 @@ use control::catalog::ObjectName;
 use eval::source::{PartialResult, RemoteTasks};
 use model::{LogPage, TimeRange};
 use std::sync::atomic::Ordering::Relaxed;
-use transport::v1::{self, LogTaskRequest};
+use transport::v1::{self, LogTaskRequest, SearchTaskRequest};
 
 /// The partial results of all leaders for the lines in their heads.
 pub struct LogHeadPartials {
@@ -109,4 +112,38 @@ pub fn share_with_peers<'r>(
         tasks.spawn(name, request.clone(), async move { task_client(link).fold_lines(request).await });
     }
     (own, Some(tasks.into_remote(evaluate_log_task)))
+}
+
+/// Sends some of the slices to other queriers. Returns the rest, which this querier evaluates.
+pub fn share_slices<'r>(
+    rows: &'r TenantRows,
+    slices: Vec<TimeSlice>,
+    task: &[u8],
+) -> (Vec<TimeSlice>, RemoteTasks<'r>) {
+    let total: u128 = slices.iter().map(TimeSlice::weight).sum();
+    let mut peers = rows.backends.peers.available();
+    peers.truncate((total / u128::from(rows.backends.splits.rows_per_peer)).saturating_sub(1) as usize);
+    let mut parts = divide_slices(slices, 1 + peers.len()).into_iter();
+    let mut own = parts.next().unwrap_or_default();
+
+    let mut tasks = PeerTasks::new(rows);
+    for (part, (name, link)) in parts.zip(peers).filter(|(part, _)| !part.is_empty()) {
+        let TimeSlice { range, objects } = TimeSlice::join(&part);
+        if !objects.iter().all(search_queue::is_stored) {
+            own.extend(part);
+            continue;
+        }
+        let request = SearchTaskRequest {
+            tenant: rows.tenant.to_string(),
+            objects: objects.iter().map(encode_object).collect(),
+            min_time: range.min,
+            max_time: range.max,
+            task: Bytes::copy_from_slice(task),
+            max_bytes: rows.budget.limit(),
+            max_read: rows.budget.remaining_read(),
+            ..SearchTaskRequest::default()
+        };
+        tasks.spawn(name, request.clone(), async move { task_client(link).search_lines(request).await });
+    }
+    (own, tasks.into_remote(evaluate_slice_task))
 }

@@ -3,17 +3,16 @@
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
 use crate::log_rows::duplicate_rows::{self, StoredStreams};
-use crate::log_rows::group_share::GroupShare;
 use crate::log_rows::head_pages::head_pages;
 use crate::log_rows::line_counts::count_lines;
 use crate::log_rows::log_pushdown::{self, LogHeadPartials};
-use crate::log_rows::ordered_pages::{ObjectOpener, OrderedPages, PageSelection, PendingObject};
-use crate::log_rows::rollups::{self, SumPlan};
-use crate::log_rows::row_group_ranges::select_row_groups;
+use crate::log_rows::object_plan::{MetricSources, keep_candidates, list_objects, object_opener};
+use crate::log_rows::ordered_pages::{OrderedPages, PageSelection};
+use crate::log_rows::rollups;
 use crate::log_rows::row_group_view::{RowGroupView, split_into_producers};
-use crate::log_rows::shared_search::{SearchQuery, SearchScope, SharedSearch};
+use crate::log_rows::shared_search::{LaterObjects, SearchQuery, SearchScope, SharedSearch};
 use crate::log_rows::tail_start::TailStart;
-use crate::rows::period_indexes::CandidateGroups;
+use crate::log_rows::time_slices::{TimeSlice, add_slices_to_runs};
 use crate::rows::signal_reader::{LabelValues, SignalReader};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use delete_filter::HiddenRows;
@@ -26,6 +25,9 @@ use model::{Labels, Matcher, Signal, TimeGrid, TimeRange};
 use std::sync::Arc;
 use stored_logs::row_batches::line_selection;
 use transport::v1::{PartUse, SelectKind};
+
+/// A search reads this many objects before it asks the period indexes of all others. One for a common word ends there.
+const FIRST_LOOKUP_OBJECTS: usize = 64;
 
 #[derive(Clone)]
 pub struct LogReader {
@@ -103,45 +105,11 @@ impl LogReader {
         Ok((snapshot, wanted, limit))
     }
 
-    /// Returns what the period indexes leave of a snapshot's objects.
-    fn find_candidates(&self, snapshot: &RowSnapshot, wanted: &LineSelection) -> Result<CandidateGroups, QueryError> {
-        let candidates = CandidateGroups::find(&self.rows, snapshot, || logs::period_query(wanted))?;
-        wanted.hints.stats.record(|counts| {
-            counts.objects_skipped += candidates.skipped_objects;
-            counts.groups_skipped += candidates.skipped_groups;
-        });
-        Ok(candidates)
-    }
-
-    /// Returns an index of the streams in objects, which finds duplicate lines.
-    fn stored_streams(&self, snapshot: &RowSnapshot, wanted: &LineSelection) -> Result<StoredStreams<'_>, QueryError> {
-        let TenantRows { backends, tenant, budget, .. } = &self.rows;
-        let candidates = self.find_candidates(snapshot, wanted)?;
-        let objects: Vec<String> =
-            snapshot.objects.iter().filter(|name| candidates.has_object(name)).cloned().collect();
-        let mut group_ranges = Vec::new();
-        for group_range in select_row_groups(&backends.object_readers, tenant, &objects, wanted, budget)? {
-            let groups = candidates.groups_of(&group_range.name);
-            group_ranges.extend(group_range.keep_groups(groups));
-        }
-        StoredStreams::new(tenant, &backends.object_readers, budget, group_ranges, wanted.range)
-    }
-
-    /// Returns the sums of the objects that rollups answer for, and the streams of all others.
-    fn metric_sources(
-        &self,
-        snapshot: &mut RowSnapshot,
-        view: &RowGroupView,
-    ) -> Result<(RowProducer<'_>, StoredStreams<'_>), QueryError> {
-        let (sums, summed) = SumPlan::take_objects(&self.rows, snapshot, view)?;
-        let stored = self.stored_streams(snapshot, &view.selection)?.with_summed(summed)?;
-        Ok((sums.into_producer(&self.rows, view.clone()), stored))
-    }
-
     /// Returns all selected lines without duplicates, in any order.
     fn all_lines(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
         let (snapshot, wanted, _) = self.log_snapshot(selection)?;
-        let mut stored = self.stored_streams(&snapshot, &wanted)?;
+        let objects = keep_candidates(&self.rows, &snapshot.catalog, list_objects(&self.rows, &snapshot), &wanted)?;
+        let mut stored = StoredStreams::open_groups(object_opener(&self.rows), &objects, &wanted)?;
         let (group_ranges, repeated) = stored.split_duplicates()?;
         let view = self.row_group_view(wanted, snapshot.hidden, TimeGrid::ALL);
         let heads = duplicate_rows::remove_stored_from_pages(stored, head_pages(snapshot.heads, None));
@@ -254,16 +222,8 @@ impl LogSource for LogReader {
         let cutoff = selection.cutoff.clone().filter(|_| self.tail_start.is_none());
         let order = selection.direction;
         let (mut snapshot, wanted, limit) = self.log_snapshot(selection)?;
-        let candidates = self.find_candidates(&snapshot, &wanted)?;
-        let names = std::mem::take(&mut snapshot.objects).into_iter().filter(|name| candidates.has_object(name));
-        let object = |(ordinal, name): (u64, String)| PendingObject {
-            times: snapshot.object_times(&name, &self.rows.tenant),
-            groups: candidates.groups_of(&name).map(<[u32]>::to_vec),
-            share: GroupShare::ALL,
-            name,
-            ordinal,
-        };
-        let mut objects: Vec<PendingObject> = (0..).zip(names).map(object).collect();
+        let rows = &self.rows;
+        let mut objects = list_objects(rows, &snapshot);
         if order == LogDirection::Backward {
             objects.reverse();
             // The heads come first. If they take long, a second thread should search the objects meanwhile, and the
@@ -274,14 +234,15 @@ impl LogSource for LogReader {
         let head_version = snapshot.heads.common_catalog_version();
         let view = self.row_group_view(wanted.clone(), snapshot.hidden, TimeGrid::ALL);
         let heads = single_scan(head_pages(snapshot.heads, cutoff.clone()));
-        let rows = &self.rows;
-        let opener =
-            ObjectOpener { readers: &rows.backends.object_readers, tenant: &rows.tenant, budget: &rows.budget };
-        let pages =
-            OrderedPages::new(opener, PageSelection { selection: wanted, order, limit, cutoff }, objects.into_iter());
+
+        let later = objects.split_off(FIRST_LOOKUP_OBJECTS.min(objects.len()));
+        let later = LaterObjects { rows, catalog: snapshot.catalog.clone(), objects: later };
+        let first = keep_candidates(rows, &snapshot.catalog, objects, &wanted)?;
+        let wanted = PageSelection { selection: wanted, order, limit, cutoff };
+        let pages = OrderedPages::new(object_opener(rows), wanted, first.into_iter());
         let scope =
             self.search.as_deref().map(|query| SearchScope { rows, query, catalog: snapshot.catalog, head_version });
-        let stored = SharedSearch::new(pages, scope);
+        let stored = SharedSearch::new(pages, later, scope);
 
         let scans: PageScans<'_> = match order {
             LogDirection::Backward => Box::new(heads.chain(stored)),
@@ -298,15 +259,16 @@ impl LogSource for LogReader {
         let all = LogSelection { limit: None, cutoff: None, ..selection.clone() };
         let (mut snapshot, ..) = self.log_snapshot(&all)?;
         let view = self.metric_view(selection, snapshot.hidden.clone());
-        let (sums, mut stored) = self.metric_sources(&mut snapshot, &view)?;
+        let MetricSources { sums, mut stored, stored_view, older } =
+            MetricSources::open(&self.rows, &mut snapshot, &view)?;
         let (group_ranges, repeated) = stored.split_duplicates()?;
-        let mut runs = split_into_producers(group_ranges, ways, &view);
+        let mut runs = split_into_producers(group_ranges, ways, &stored_view);
         let heads = duplicate_rows::remove_stored_from_pages(stored, head_pages(snapshot.heads, None));
-        let rest = produce_pages(Box::new(view.deduplicated_pages(repeated).chain(view.filter_pages(heads))));
+        let rest = produce_pages(Box::new(stored_view.deduplicated_pages(repeated).chain(view.filter_pages(heads))));
         // Heads have few lines outside of row groups, so these share a thread if no other is idle.
         let last = if runs.len() < ways { None } else { runs.pop() };
         runs.push(chain_producers(last.into_iter().chain([sums, rest]).collect()));
-        Ok(runs)
+        Ok(add_slices_to_runs(runs, older, object_opener(&self.rows), &view, ways)?)
     }
 
     fn push_down(
@@ -323,18 +285,30 @@ impl LogSource for LogReader {
             return Ok(None);
         };
         let view = self.metric_view(selection, snapshot.hidden.clone());
-        let (sums, mut stored) = self.metric_sources(&mut snapshot, &view)?;
+        let MetricSources { sums, mut stored, stored_view, older } =
+            MetricSources::open(&self.rows, &mut snapshot, &view)?;
         let (group_ranges, repeated) = stored.split_duplicates()?;
-        let lines = lines.into_iter().map(|page| stored.remove_stored(page)).collect::<Result<Vec<_>, _>>()?;
-        let (own, remote) = log_pushdown::share_with_peers(&self.rows, group_ranges, query.range, task);
-        let divide = move |ways: usize| {
-            let lines = view.filter_pages(Box::new(lines.into_iter().map(Ok)));
-            let rest = produce_pages(Box::new(view.deduplicated_pages(repeated).chain(lines)));
-            let mut all = split_into_producers(own, ways, &view);
+        let lines = duplicate_rows::remove_stored_from_pages(stored, Box::new(lines.into_iter().map(Ok)));
+
+        // A peer gets only one task, so the smaller part stays here.
+        let stored_rows: u128 = group_ranges.iter().map(|range| u128::from(range.row_count())).sum();
+        let (own, older, remote) = if older.iter().map(TimeSlice::weight).sum::<u128>() > stored_rows {
+            let (older, remote) = log_pushdown::share_slices(&self.rows, older, task);
+            (group_ranges, older, Some(remote))
+        } else {
+            let (own, remote) =
+                log_pushdown::share_with_peers(&self.rows, group_ranges, stored_view.selection.range, task);
+            (own, older, remote)
+        };
+
+        let divide = move |ways: usize| -> Result<_, SourceError> {
+            let lines = view.filter_pages(lines);
+            let rest = produce_pages(Box::new(stored_view.deduplicated_pages(repeated).chain(lines)));
+            let mut all = split_into_producers(own, ways, &stored_view);
             // These are few, so they do not need a thread of their own.
             let last = all.pop().into_iter().chain([sums, rest]).collect();
             all.push(chain_producers(last));
-            Ok(all)
+            Ok(add_slices_to_runs(all, older, object_opener(&self.rows), &view, ways)?)
         };
         Ok(Some(PushdownPlan { local: Some(Box::new(divide)), finished: partials, remote }))
     }

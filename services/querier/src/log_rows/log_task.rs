@@ -1,16 +1,19 @@
-//! Evaluates row groups of a LogQL metric query for another querier.
+//! Evaluates row groups or time slices of a LogQL metric query for another querier.
 
 use crate::backends::QueryBackends;
 use crate::error::QueryError;
+use crate::log_rows::ordered_pages::ObjectOpener;
 use crate::log_rows::row_group_ranges::select_row_groups;
 use crate::log_rows::row_group_view::{RowGroupView, split_into_producers};
+use crate::log_rows::search_task::decode_object;
+use crate::log_rows::time_slices::{TimeSlice, add_slices_to_runs};
 use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_counters::ReadCounters;
 use eval::source::{LogSelection, LogSource, PageIter, RowProducer, SourceError};
 use logs::LineSelection;
 use model::TimeRange;
 use std::sync::Arc;
-use transport::v1::{LogTaskRequest, RowGroupSpan};
+use transport::v1::{LogTaskRequest, RowGroupSpan, SearchTaskRequest, SearchedObject};
 
 /// Sends the partial result and the costs to the caller. Blocks.
 pub fn evaluate_log_task(
@@ -18,24 +21,60 @@ pub fn evaluate_log_task(
     task: &ServedTask<'_>,
     request: &LogTaskRequest,
 ) -> Result<(), QueryError> {
+    let range = TimeRange::new(request.min_time, request.max_time);
     let source = PeerLogSource {
         backends,
         task,
         row_groups: &request.row_groups,
-        range: TimeRange::new(request.min_time, request.max_time),
+        objects: &[],
+        range,
         counters: ReadCounters::default(),
     };
-    logql::evaluate_task(&source, &request.task, &task.logql_options(), &mut |message| task.send_partial(message))?;
-    Ok(task.send_costs(&source.counters)?)
+    source.evaluate(&request.task)
 }
 
-/// Row groups that another querier wants to have evaluated.
+/// Like [`evaluate_log_task`], for a time slice. Released queriers would not remove its duplicates, so it comes in the
+/// request of a search, which they refuse.
+pub fn evaluate_slice_task(
+    backends: &QueryBackends,
+    task: &ServedTask<'_>,
+    request: &SearchTaskRequest,
+) -> Result<(), QueryError> {
+    let range = TimeRange::new(request.min_time, request.max_time);
+    let source = PeerLogSource {
+        backends,
+        task,
+        row_groups: &[],
+        objects: &request.objects,
+        range,
+        counters: ReadCounters::default(),
+    };
+    source.evaluate(&request.task)
+}
+
+/// Rows that another querier wants to have evaluated.
 struct PeerLogSource<'q> {
     backends: &'q QueryBackends,
     task: &'q ServedTask<'q>,
+    /// These have no duplicates.
     row_groups: &'q [RowGroupSpan],
+    objects: &'q [SearchedObject],
     range: TimeRange,
     counters: ReadCounters,
+}
+
+impl PeerLogSource<'_> {
+    fn evaluate(&self, encoded: &[u8]) -> Result<(), QueryError> {
+        let task = self.task;
+        logql::evaluate_task(self, encoded, &task.logql_options(), &mut |message| task.send_partial(message))?;
+        Ok(task.send_costs(&self.counters)?)
+    }
+
+    fn time_slices(&self) -> Vec<TimeSlice> {
+        let mut newest = TimeSlice { range: self.range, objects: self.objects.iter().map(decode_object).collect() };
+        let older = newest.split_off_older(self.backends.splits.objects_per_slice);
+        [newest].into_iter().chain(older).filter(|slice| !slice.objects.is_empty()).collect()
+    }
 }
 
 impl LogSource for PeerLogSource<'_> {
@@ -69,7 +108,10 @@ impl LogSource for PeerLogSource<'_> {
             rows_per_thread: self.backends.splits.rows_per_thread,
         };
         let view = view.with_partial_cache(self.backends.results.as_ref(), tenant, selection.partials.as_ref());
-        let runs = split_into_producers(group_ranges, ways, &view).into_iter();
+
+        let opener = ObjectOpener { readers: &self.backends.object_readers, tenant, budget };
+        let runs = split_into_producers(group_ranges, ways, &view);
+        let runs = add_slices_to_runs(runs, self.time_slices(), opener, &view, ways)?.into_iter();
         Ok(runs.map(|run| self.counters.wrap_producer(run, budget)).collect())
     }
 }

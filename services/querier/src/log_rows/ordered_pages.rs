@@ -93,7 +93,7 @@ impl PageSelection {
         self.cutoff.as_ref().map_or(self.selection.range, |cutoff| cutoff.clip(self.selection.range))
     }
 
-    fn may_match(&self, times: TimeRange) -> bool {
+    pub fn may_match(&self, times: TimeRange) -> bool {
         self.useful_range().overlaps(times)
     }
 
@@ -149,6 +149,10 @@ impl<'r> OrderedPages<'r> {
             }
         }
         rest
+    }
+
+    pub fn append_objects(&mut self, objects: Vec<PendingObject>) {
+        self.pending.extend(objects);
     }
 
     /// Continues with other objects, and keeps the readahead that it has reached.

@@ -64,7 +64,7 @@ impl<R: Clone> RowGroupRange<R> {
     /// Returns the parts of it within some ascending row groups. `None` stands for all.
     pub fn keep_groups(self, groups: Option<&[u32]>) -> Vec<RowGroupRange<R>> {
         let Some(groups) = groups else { return vec![self] };
-        let runs = groups.chunk_by(|before, next| before + 1 == *next);
+        let runs = groups.chunk_by(|before, next| before.checked_add(1) == Some(*next));
         runs.filter_map(|run| self.intersect_groups(run[0] as usize..run[0] as usize + run.len())).collect()
     }
 

@@ -10,7 +10,7 @@ use crate::result_cache::ResultCache;
 use delete_filter::HiddenRows;
 use eval::source::{PageIter, PartialEvent, PartialSpec, RowBatch, RowProducer, RowSink, SourceError};
 use logs::LineSelection;
-use model::{TenantId, TimeGrid};
+use model::{TenantId, TimeGrid, TimeRange};
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -97,6 +97,12 @@ impl RowGroupView {
             PartialCache::new(results.clone(), tenant, spec, discover)
         });
         RowGroupView { partials, ..self }
+    }
+
+    pub fn within(&self, range: TimeRange) -> RowGroupView {
+        let mut view = self.clone();
+        view.selection.range = view.selection.range.intersect(range);
+        view
     }
 
     /// Removes hidden rows from pages and adds levels.

@@ -35,19 +35,8 @@ impl SearchQueue {
         rows: &TenantRows,
         catalog: &Catalog,
     ) -> SearchQueue {
-        let min_rows = rows.backends.splits.rows_per_peer.div_ceil(OBJECTS_PER_PEER);
-        let mut row_count = 0;
-        for object in &mut objects {
-            let name = stored_name(&object.name);
-            let in_segment = || Some(catalog.segment(name)?.tenant(&rows.tenant)?.rows);
-            // The catalog does not list the parts of heads, which have one row group.
-            let stored = catalog.block(name).map(|block| block.rows).or_else(in_segment).unwrap_or(TYPICAL_GROUP_ROWS);
-            let in_groups = object.groups.as_ref().map_or(stored, |groups| groups.len() as u64 * TYPICAL_GROUP_ROWS);
-
-            let total = stored.min(in_groups).max(min_rows);
-            object.share = GroupShare { start: 0, end: total, total };
-            row_count += total;
-        }
+        objects.iter_mut().for_each(|object| estimate_share(object, rows, catalog));
+        let row_count = objects.iter().map(|object| object.share.width()).sum();
         SearchQueue { objects, wants_newest, row_count }
     }
 
@@ -87,7 +76,19 @@ impl SearchQueue {
     }
 }
 
+/// Selects all of an object, with its estimated number of rows as the width of the share.
+pub fn estimate_share(object: &mut PendingObject, rows: &TenantRows, catalog: &Catalog) {
+    let name = stored_name(&object.name);
+    let in_segment = || Some(catalog.segment(name)?.tenant(&rows.tenant)?.rows);
+    // The catalog does not list the parts of heads, which have one row group.
+    let stored = catalog.block(name).map(|block| block.rows).or_else(in_segment).unwrap_or(TYPICAL_GROUP_ROWS);
+    let in_groups = object.groups.as_ref().map_or(stored, |groups| groups.len() as u64 * TYPICAL_GROUP_ROWS);
+
+    let total = stored.min(in_groups).max(rows.backends.splits.rows_per_peer.div_ceil(OBJECTS_PER_PEER));
+    object.share = GroupShare { start: 0, end: total, total };
+}
+
 /// False for parts of heads, and for what is left of damaged objects.
-fn is_stored(object: &PendingObject) -> bool {
+pub fn is_stored(object: &PendingObject) -> bool {
     ObjectName::parse(&object.name).is_some()
 }

@@ -31,7 +31,7 @@ pub(super) fn encode_object(object: &PendingObject) -> SearchedObject {
     }
 }
 
-fn decode_object(object: &SearchedObject) -> PendingObject {
+pub(super) fn decode_object(object: &SearchedObject) -> PendingObject {
     PendingObject {
         name: object.name.clone(),
         times: TimeRange::new(object.min_time, object.max_time),

@@ -7,7 +7,8 @@
 //! The engine drops duplicates, so a hedge may pass on some lines of a batch before its peer answers with all.
 
 use crate::error::QueryError;
-use crate::log_rows::ordered_pages::{OrderedPages, PageSelection, empty_scan};
+use crate::log_rows::object_plan::keep_candidates;
+use crate::log_rows::ordered_pages::{OrderedPages, PageSelection, PendingObject, empty_scan};
 use crate::log_rows::search_queue::{SearchBatch, SearchQueue};
 use crate::log_rows::search_task::encode_object;
 use crate::pushdown::peer_tasks::{PeerTasks, TaskAnswer, TaskHedge, task_client};
@@ -68,10 +69,29 @@ impl SearchScope<'_> {
     }
 }
 
+/// The objects of a search whose period indexes are not asked yet.
+pub(super) struct LaterObjects<'r> {
+    pub rows: &'r TenantRows,
+    pub catalog: Arc<Catalog>,
+    pub objects: Vec<PendingObject>,
+}
+
+impl LaterObjects<'_> {
+    /// Passes on those that neither the cutoff nor an index rules out. Blocks.
+    fn move_to(&mut self, pages: &mut OrderedPages<'_>) -> Result<(), QueryError> {
+        let mut objects = std::mem::take(&mut self.objects);
+        objects.retain(|object| pages.selection().may_match(object.times));
+        let objects = keep_candidates(self.rows, &self.catalog, objects, &pages.selection().selection)?;
+        pages.append_objects(objects);
+        Ok(())
+    }
+}
+
 /// The scans of this querier, and the lines that others have found. It returns empty scans while it waits for them, so
 /// that the engine can show its lines and notice a cancellation.
 pub(super) struct SharedSearch<'r> {
     pages: OrderedPages<'r>,
+    later: LaterObjects<'r>,
     /// `None` once it is decided whether the search is divided.
     scope: Option<SearchScope<'r>>,
     started: Option<Instant>,
@@ -79,8 +99,31 @@ pub(super) struct SharedSearch<'r> {
 }
 
 impl<'r> SharedSearch<'r> {
-    pub fn new(pages: OrderedPages<'r>, scope: Option<SearchScope<'r>>) -> SharedSearch<'r> {
-        SharedSearch { pages, scope, started: None, scheduler: None }
+    pub fn new(pages: OrderedPages<'r>, later: LaterObjects<'r>, scope: Option<SearchScope<'r>>) -> SharedSearch<'r> {
+        SharedSearch { pages, later, scope, started: None, scheduler: None }
+    }
+
+    fn next_scan(&mut self) -> Result<Option<PageIter<'r>>, SourceError> {
+        // Not before the first scan, whose lines may set the cutoff.
+        if let Some(started) = self.started
+            && let Some(scope) =
+                self.scope.take_if(|scope| started.elapsed() >= scope.rows.backends.splits.share_search_after)
+            && (scope.query.searched.is_some() || !scope.rows.backends.peers.available().is_empty())
+        {
+            self.later.move_to(&mut self.pages)?;
+            self.scheduler = Some(BatchScheduler::new(&scope, &mut self.pages));
+        }
+        if let Some(scheduler) = &mut self.scheduler {
+            return Ok(scheduler.next_scan(&mut self.pages)?);
+        }
+
+        self.started.get_or_insert_with(Instant::now);
+        let scan = self.pages.next().transpose()?;
+        if scan.is_some() || self.later.objects.is_empty() {
+            return Ok(scan);
+        }
+        self.later.move_to(&mut self.pages)?;
+        Ok(Some(empty_scan()))
     }
 }
 
@@ -88,19 +131,7 @@ impl<'r> Iterator for SharedSearch<'r> {
     type Item = Result<PageIter<'r>, SourceError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if let Some(scheduler) = &mut self.scheduler {
-            return scheduler.next_scan(&mut self.pages).map_err(SourceError::from).transpose();
-        }
-
-        let started = *self.started.get_or_insert_with(Instant::now);
-        let scan = self.pages.next()?;
-        if let Some(scope) =
-            self.scope.take_if(|scope| started.elapsed() >= scope.rows.backends.splits.share_search_after)
-            && (scope.query.searched.is_some() || !scope.rows.backends.peers.available().is_empty())
-        {
-            self.scheduler = Some(BatchScheduler::new(&scope, &mut self.pages));
-        }
-        Some(scan)
+        self.next_scan().transpose()
     }
 }
 

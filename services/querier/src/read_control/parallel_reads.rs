@@ -101,6 +101,16 @@ pub fn map_in_parallel<I: Sync, T: Send>(
     takes_long: impl Fn(&I) -> bool,
     work: impl Fn(&I) -> Result<T, QueryError> + Sync,
 ) -> Result<Vec<T>, QueryError> {
+    map_on_threads(MAX_PARALLEL_ITEMS, items, takes_long, work)
+}
+
+/// Like [`map_in_parallel`], with up to `max_threads` items at a time.
+pub fn map_on_threads<I: Sync, T: Send>(
+    max_threads: usize,
+    items: &[I],
+    takes_long: impl Fn(&I) -> bool,
+    work: impl Fn(&I) -> Result<T, QueryError> + Sync,
+) -> Result<Vec<T>, QueryError> {
     let long: Vec<usize> = (0..items.len()).filter(|at| takes_long(&items[*at])).collect();
     let next = AtomicUsize::new(0);
     let take = || long.get(next.fetch_add(1, Relaxed)).copied();
@@ -108,8 +118,10 @@ pub fn map_in_parallel<I: Sync, T: Send>(
         || std::iter::from_fn(take).map(|at| Ok((at, work(&items[at])?))).collect::<Result<Vec<_>, QueryError>>();
     let span = Span::current();
     let done = thread::scope(|scope| {
-        let threads: Vec<_> =
-            (1..long.len().min(MAX_PARALLEL_ITEMS)).map(|_| scope.spawn(|| span.in_scope(some))).collect();
+        // If the system refuses a thread, the others do its work.
+        let threads: Vec<_> = (1..long.len().min(max_threads))
+            .map_while(|_| thread::Builder::new().spawn_scoped(scope, || span.in_scope(some)).ok())
+            .collect();
         let own = some();
         let others = threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)));
         std::iter::once(own).chain(others).collect::<Result<Vec<_>, _>>()

@@ -1,11 +1,14 @@
 //! Asks a tenant's period indexes which objects and row groups a query need not read.
 
 use crate::error::QueryError;
-use crate::read_control::parallel_reads::map_in_parallel;
+use crate::read_control::parallel_reads::map_on_threads;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use block::period_index::{KeyQuery, PERIOD_INDEX_KIND, PeriodIndex, PeriodIndexError};
-use control::catalog::DerivedEntry;
+use control::catalog::{Catalog, DerivedEntry};
 use std::collections::{HashMap, HashSet};
+
+/// A lookup waits for up to ten reads in a row, so those for a week of a large tenant must all run at once.
+const MAX_PARALLEL_LOOKUPS: usize = 160;
 
 /// What the indexes leave of a query's objects.
 #[derive(Default)]
@@ -24,14 +27,25 @@ impl CandidateGroups {
         snapshot: &RowSnapshot,
         new_query: impl FnOnce() -> Option<KeyQuery>,
     ) -> Result<CandidateGroups, QueryError> {
+        CandidateGroups::find_among(rows, &snapshot.catalog, snapshot.objects.iter(), new_query)
+    }
+
+    /// Like [`Self::find`], with only the indexes of some objects.
+    pub fn find_among<'o>(
+        rows: &TenantRows,
+        catalog: &Catalog,
+        objects: impl Iterator<Item = &'o String>,
+        new_query: impl FnOnce() -> Option<KeyQuery>,
+    ) -> Result<CandidateGroups, QueryError> {
         let mut candidates = CandidateGroups::default();
-        let mut indexes = snapshot.catalog.derived_objects(&rows.tenant, rows.signal, PERIOD_INDEX_KIND).peekable();
+        let mut indexes = catalog.derived_objects(&rows.tenant, rows.signal, PERIOD_INDEX_KIND).peekable();
         let Some(query) = indexes.peek().and_then(|_| new_query()) else { return Ok(candidates) };
 
         // The alias of a damaged object is the name of no source, so it is read whole.
-        let objects: HashSet<&String> = snapshot.objects.iter().collect();
+        let objects: HashSet<&String> = objects.collect();
         let indexes: Vec<_> = indexes.filter(|entry| entry.sources.iter().any(|name| objects.contains(name))).collect();
-        let found = map_in_parallel(
+        let found = map_on_threads(
+            MAX_PARALLEL_LOOKUPS,
             &indexes,
             |_| true,
             |entry| {
@@ -70,11 +84,11 @@ fn look_up(
     query: &KeyQuery,
     objects: &HashSet<&String>,
 ) -> Result<Vec<Vec<bool>>, PeriodIndexError> {
-    let object = rows.backends.object_readers.open_derived(entry, &rows.budget);
     let index = PeriodIndex::open(entry.bytes, |range| {
         rows.budget.count_read(range.end - range.start);
         rows.budget.check().map_err(std::io::Error::other)?;
-        Ok(object.read(range)?)
+        // Opened for each read, so that nearby reads start no readahead.
+        Ok(rows.backends.object_readers.open_derived(entry, &rows.budget).read(range)?)
     })?;
     let wanted: Vec<bool> = entry.sources.iter().map(|name| objects.contains(name)).collect();
     index.find_groups(query, &wanted)

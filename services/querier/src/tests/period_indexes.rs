@@ -61,6 +61,7 @@ fn searches_read_only_the_row_groups_with_their_texts() {
         (r#"|= "kage-111""#, 1),
         (r#"|= "package-1599""#, 3),
         (r#"|= "number1""#, 0),
+        (r#"| search "PACKAGE-777""#, 2),
         (r#"!= "package-777""#, 0),
         (r#"|~ "(?i)PACKAGE-777|row999""#, 1),
         (r#"| json | note="a\nrow777""#, 2),
@@ -68,6 +69,27 @@ fn searches_read_only_the_row_groups_with_their_texts() {
     ] {
         assert_eq!(check(&world, &rows, stages).objects_skipped, 2 * skipped_objects, "{stages}");
     }
+}
+
+#[test]
+fn a_search_that_ends_early_does_not_ask_for_older_objects() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let line = |at: i64| if at > 5 { "newer" } else { "older" }.to_owned();
+    let rows: Vec<Row> = (1..=70).map(|at| Row { stream: 0, time: at * SECOND, line: line(at), trace: None }).collect();
+    for row in &rows {
+        append_lines(&world, 0, &[row]);
+        world.write_segment(0);
+        world.drop_flushed(0);
+    }
+    world.derive_object(PERIOD_INDEX_KIND);
+    assert_eq!(check(&world, &rows, r#"|= "older""#).objects_skipped, 2 * 65);
+    assert_eq!(check(&world, &rows, r#"|= "newer""#).objects_skipped, 2 * 5);
+
+    let _within = RUNTIME.enter();
+    let expr = logql::parse(r#"{app="api"} |= "newer""#).expect("a query");
+    let options = logql::LogqlOptions::default();
+    logql::select_entries(&world.log_reader(), &expr, 0, i64::MAX, 3, LogDirection::Backward, &options).expect("lines");
+    assert_eq!(options.scan_stats.counts().objects_skipped, 0);
 }
 
 #[test]

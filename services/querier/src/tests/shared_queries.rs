@@ -81,6 +81,37 @@ fn the_first_querier_does_not_open_what_peers_search() {
 }
 
 #[test]
+fn a_long_count_is_divided_by_time_and_counts_repeated_lines_once() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let row = |at: i64| Row { stream: 0, time: at * SECOND, line: format!("row {at}"), trace: None };
+    let rows: Vec<Row> = (1..=402).map(row).collect();
+    // Each of 80 segments repeats two lines of the one before.
+    for object in rows.windows(7).step_by(5) {
+        append_lines(&world, 0, &Vec::from_iter(object));
+        world.write_segment(0);
+        world.drop_flushed(0);
+    }
+    let _within = RUNTIME.enter();
+
+    let expr = logql::parse(r#"sum(count_over_time({app="api"} |= "row" [30s]))"#).expect("a query");
+    let count = |source: &dyn LogSource| {
+        let counts = logql::evaluate_range(source, &expr, 0, 420 * SECOND, 30 * SECOND, &LogqlOptions::default());
+        collect_points(counts.expect("counts"))
+    };
+    let want = count(&single_log_source(&rows));
+    world.add_queriers(&[true, true]);
+    assert_eq!(count(&world.log_reader()), want);
+    assert_eq!(world.peer_task_counts(), (2, 0));
+    assert!(opened_objects(&world) < 40);
+
+    // The head repeats lines of several slices, and a querier refuses its task.
+    append_lines(&world, 0, &[&rows[3], &rows[200], &rows[400]]);
+    world.add_queriers(&[false]);
+    assert_eq!(count(&world.log_reader()), want);
+    assert_eq!(count(&world.log_reader().with_levels()), want);
+}
+
+#[test]
 fn a_single_large_object_is_divided() {
     let (world, memory) = many_objects();
     world.merge_objects(0, OBJECTS as usize, u64::MAX);

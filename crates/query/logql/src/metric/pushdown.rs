@@ -72,6 +72,11 @@ impl SampleCollector<'_> {
     }
 }
 
+/// Whether a task is one for [`evaluate_task`], and not a search. Both begin with the text of their query.
+pub fn is_metric_task(task: &[u8]) -> bool {
+    postcard::take_from_bytes::<&str>(task).is_ok_and(|(query, _)| matches!(parse(query), Ok(LogqlExpr::Metric(_))))
+}
+
 /// Evaluates a task over the rows of a source, and passes the partial result to `emit` in messages. `options` has the
 /// resource limits; the other values are part of the task.
 pub fn evaluate_task(
