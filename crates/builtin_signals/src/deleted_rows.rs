@@ -8,14 +8,19 @@ use metrics::MetricPartReader;
 use model::TimeRange;
 use traces::TracePartReader;
 
+/// Selects at least the lines of a request, in all streams.
+pub fn select_by_text(request: &DeleteRequest) -> Result<LineSelection, BuiltinSignalError> {
+    let mut selection = LineSelection { range: request.range(), ..LineSelection::all() };
+    if let Ok(expr) = logql::parse(&request.query) {
+        selection.contains = logql::entries::required_texts(&expr)?;
+        selection.hints.condition = logql::entries::index_condition(&expr)?;
+    }
+    Ok(selection)
+}
+
 pub fn has_deleted_lines(reader: &LogPartReader, request: &DeleteRequest) -> Result<bool, BuiltinSignalError> {
     let selector = DeleteSelector::parse(request.signal, &request.query)?;
-    let selection = LineSelection {
-        matchers: selector.matchers.clone(),
-        range: request.range(),
-        contains: logql::parse(&request.query).map_or(Ok(Vec::new()), |expr| logql::entries::required_texts(&expr))?,
-        ..LineSelection::all()
-    };
+    let selection = LineSelection { matchers: selector.matchers.clone(), ..select_by_text(request)? };
 
     for page in reader.pages(&selection) {
         let page = page?;

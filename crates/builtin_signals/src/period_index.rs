@@ -1,8 +1,10 @@
 //! Period indexes as a kind of derived objects. Those of logs and traces differ only in their keys.
 
+use crate::deleted_rows::select_by_text;
 use crate::error::BuiltinSignalError;
-use block::PartSections;
 use block::period_index::{PERIOD_INDEX_KIND, PeriodIndex, PeriodIndexBuilder, PeriodIndexError, merge_indexes};
+use block::{ObjectSource, PartSections};
+use control::deletes::DeleteRequest;
 use logs::LogPartReader;
 use signals::{DerivedInput, DerivedKind, DerivedProfile, DerivedSources, SignalError};
 use std::io::Write;
@@ -39,6 +41,23 @@ impl DerivedKind for PeriodIndexKind {
         let opened: Result<Vec<_>, _> = inputs.iter().map(open_input).collect();
         Ok(opened.and_then(|inputs| merge_indexes(&inputs, out)).map_err(BuiltinSignalError::from)?)
     }
+
+    fn find_unaffected(
+        &self,
+        object: &dyn ObjectSource,
+        source_count: usize,
+        request: &DeleteRequest,
+    ) -> Result<Vec<usize>, SignalError> {
+        let query = match self {
+            PeriodIndexKind::Logs => logs::period_query(&select_by_text(request)?),
+            PeriodIndexKind::Traces => None,
+        };
+        let Some(query) = query else { return Ok(Vec::new()) };
+
+        let found = open_index(object).and_then(|index| index.find_groups(&query, &vec![true; source_count]));
+        let groups = found.map_err(BuiltinSignalError::from)?;
+        Ok((0..source_count).filter(|source| !groups[*source].contains(&true)).collect())
+    }
 }
 
 fn add_logs(builder: &mut PeriodIndexBuilder<'_>, part: Arc<dyn PartSections>) -> Result<(), BuiltinSignalError> {
@@ -59,6 +78,10 @@ fn add_traces(builder: &mut PeriodIndexBuilder<'_>, part: Arc<dyn PartSections>)
 }
 
 fn open_input(input: &DerivedInput) -> Result<(PeriodIndex<'_>, Vec<bool>), PeriodIndexError> {
-    let index = PeriodIndex::open(input.object.size()?, move |range| Ok(input.object.read(range)?))?;
+    let index = open_index(&*input.object)?;
     Ok((index, input.positions.iter().map(Option::is_some).collect()))
+}
+
+fn open_index(object: &dyn ObjectSource) -> Result<PeriodIndex<'_>, PeriodIndexError> {
+    PeriodIndex::open(object.size()?, move |range| Ok(object.read(range)?))
 }

@@ -163,7 +163,7 @@ fn segment_has_rows(segment: &SegmentEntry, tenant: &TenantId, request: &DeleteR
         && (segment.has_rows(tenant, request.range()) || (request.is_whole_tenant() && is_bare(segment)))
 }
 
-fn block_has_rows(block: &BlockEntry, tenant: &TenantId, request: &DeleteRequest) -> bool {
+pub fn block_has_rows(block: &BlockEntry, tenant: &TenantId, request: &DeleteRequest) -> bool {
     request_covers_block(block, tenant, request) && !block.without.contains(&request.version)
 }
 

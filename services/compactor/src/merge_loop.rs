@@ -163,9 +163,9 @@ impl MergeLoop {
 
     /// Runs a job. Inputs that cannot be read are left out of the next ones.
     async fn run_job(&mut self, job: &MergeJob, lease: &HeldLease) -> Result<(), CompactorError> {
-        if let Some(version) = self.merger.mark_if_unaffected(job, lease).await? {
-            self.counters.unaffected_blocks.fetch_add(1, Ordering::Relaxed);
-            self.catalog_version = version;
+        if let Some(marked) = self.merger.mark_unaffected(job, lease).await? {
+            self.counters.unaffected_blocks.fetch_add(marked.count as u64, Ordering::Relaxed);
+            self.catalog_version = marked.catalog_version;
             return Ok(());
         }
 

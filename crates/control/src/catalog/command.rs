@@ -45,8 +45,8 @@ pub enum CatalogCommand {
     /// Replaces derived objects by at most one. Adding one needs the lease of this epoch, and sources that are all in
     /// the catalog and in no other object of the kind.
     ReplaceDerived { epoch: u64, removed: Vec<String>, added: Option<DerivedEntry> },
-    /// Records that a block has no rows of these delete requests. Accepted only under a lease on it.
-    MarkUnaffected { epoch: u64, block: String, requests: Vec<u64> },
+    /// Records that blocks have no rows of these delete requests. Blocks never change, so any lease will do.
+    MarkUnaffected { epoch: u64, blocks: Vec<String>, requests: Vec<u64> },
     /// Confirms that the blocks added in this version are undamaged: their inputs may be deleted, unless they are being
     /// merged. Accepted only under the maintenance lease of this epoch.
     Settle { version: u64, epoch: u64 },

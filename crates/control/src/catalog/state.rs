@@ -206,8 +206,8 @@ impl Catalog {
             Ok(CatalogCommand::ReplaceDerived { epoch, removed, added }) => {
                 self.replace_derived(epoch, &removed, added)
             }
-            Ok(CatalogCommand::MarkUnaffected { epoch, block, requests }) => {
-                self.mark_unaffected(epoch, block, &requests)
+            Ok(CatalogCommand::MarkUnaffected { epoch, blocks, requests }) => {
+                self.mark_unaffected(epoch, &blocks, &requests)
             }
             Ok(CatalogCommand::Settle { version, .. }) => {
                 self.merge_records.confirm(version, |name| self.merges.lease_on(name).is_some());
@@ -260,18 +260,24 @@ impl Catalog {
         self.derived.clear();
     }
 
-    fn mark_unaffected(&mut self, epoch: u64, name: String, requests: &[u64]) -> CatalogReply {
-        let Some(block) = self.block(&name) else { return CatalogReply::Gone { version: self.version } };
-        if !self.may_replace(epoch, &[name]) {
+    fn mark_unaffected(&mut self, epoch: u64, names: &[String], requests: &[u64]) -> CatalogReply {
+        if !self.has_lease(epoch) {
             return CatalogReply::Fenced { epoch: self.epoch() };
         }
 
-        let open = self.deletes.tenant_requests(&block.tenant).iter().filter(|request| request.is_open());
-        let is_absent = |version: &u64| requests.contains(version) || block.without.contains(version);
-        let without = open.map(|request| request.version).filter(is_absent).collect();
-        let marked = BlockEntry { without, ..BlockEntry::clone(block) };
-        self.blocks.insert(Arc::new(marked));
+        for name in names {
+            let Some(block) = self.block(name) else { continue };
+            let open = self.deletes.tenant_requests(&block.tenant).iter().filter(|request| request.is_open());
+            let is_absent = |version: &u64| requests.contains(version) || block.without.contains(version);
+            let without = open.map(|request| request.version).filter(is_absent).collect();
+            let marked = BlockEntry { without, ..BlockEntry::clone(block) };
+            self.blocks.insert(Arc::new(marked));
+        }
         self.increment_version()
+    }
+
+    fn has_lease(&self, epoch: u64) -> bool {
+        self.lease.is_held_under(epoch) || self.merges.held.iter().any(|lease| lease.epoch == epoch)
     }
 
     fn set_shard(&mut self, shard: ShardId, next: ShardEntry) {

@@ -14,7 +14,9 @@ use crate::options::LogqlOptions;
 use crate::plan::{LogPlan, PlanOutput};
 use eval::budget::EvalBudget;
 use eval::source::{LogDirection, LogSource};
+use log_columns::TextCondition;
 use model::TimeRange;
+use std::sync::Arc;
 
 /// Evaluates a log query: returns at most `limit` lines with `start_ns <= time < end_ns`, the earliest (`Forward`) or
 /// the latest (`Backward`), grouped by labels.
@@ -63,8 +65,17 @@ pub fn select_entries(
 /// # Errors
 /// Fails if a stage cannot be compiled, or for a metric query.
 pub fn required_texts(expr: &LogqlExpr) -> Result<Vec<String>, LogqlError> {
+    Ok(plan_log_query(expr)?.contains())
+}
+
+/// Like [`required_texts`], in the form that an index can look up.
+pub fn index_condition(expr: &LogqlExpr) -> Result<Option<Arc<TextCondition>>, LogqlError> {
+    Ok(plan_log_query(expr)?.condition)
+}
+
+fn plan_log_query(expr: &LogqlExpr) -> Result<LogPlan, LogqlError> {
     match expr {
-        LogqlExpr::Log(log) => Ok(LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, 0)?.contains()),
+        LogqlExpr::Log(log) => Ok(LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, 0)?),
         _ => Err(LogqlError::WrongQueryType("expected a log query, got a metric query")),
     }
 }

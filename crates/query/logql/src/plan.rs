@@ -40,7 +40,7 @@ pub(crate) struct LogPlan {
     dropped: Vec<PipelineStage>,
     /// Has one step for each of `stages`.
     pub pipeline: Arc<LogPipeline>,
-    condition: Option<Arc<TextCondition>>,
+    pub condition: Option<Arc<TextCondition>>,
 }
 
 /// The stages while rules change them.

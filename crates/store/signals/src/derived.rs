@@ -5,6 +5,7 @@
 
 use crate::error::SignalError;
 use block::{ObjectSource, PartSections};
+use control::deletes::DeleteRequest;
 use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
@@ -34,7 +35,7 @@ pub struct DerivedInput {
     pub positions: Vec<Option<u32>>,
 }
 
-/// Both methods block, and need bounded memory. `scratch` is an existing folder for unnamed temporary files. Whatever
+/// The methods block, and need bounded memory. `scratch` is an existing folder for unnamed temporary files. Whatever
 /// is read from a derived object must have a checksum.
 pub trait DerivedKind: Send + Sync {
     fn profile(&self) -> DerivedProfile;
@@ -44,4 +45,14 @@ pub trait DerivedKind: Send + Sync {
 
     /// Writes one object for the remaining sources of one or more objects, without reading these sources.
     fn merge(&self, inputs: &[DerivedInput], scratch: &Path, out: &mut dyn Write) -> Result<(), SignalError>;
+
+    /// Returns the positions of sources that certainly have no rows of a delete request.
+    fn find_unaffected(
+        &self,
+        _object: &dyn ObjectSource,
+        _source_count: usize,
+        _request: &DeleteRequest,
+    ) -> Result<Vec<usize>, SignalError> {
+        Ok(Vec::new())
+    }
 }

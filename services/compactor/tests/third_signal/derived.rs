@@ -75,6 +75,21 @@ async fn deleted_and_expired_rows_leave_derived_objects() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_delete_opens_no_block_that_a_derived_object_rules_out() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (process, compactor) = start_with_derived(folder.path(), ByteSize(0)).await;
+    wait_until("the blocks are verified", async || process.catalog().merge_records().is_empty()).await;
+    let before = process.catalog();
+    for block in before.blocks() {
+        process.store.put(&block.name, vec![0u8; block.bytes as usize].into()).await.expect("written");
+    }
+
+    delete_word(&process, &compactor, "a", "absent").await;
+    assert!(before.blocks().all(|block| process.catalog().contains(&block.name)));
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn listings_and_merges_find_lost_and_damaged_objects() {
     let folder = tempfile::tempdir().expect("a folder");
     let (process, compactor) = start_with_derived(folder.path(), ByteSize(0)).await;

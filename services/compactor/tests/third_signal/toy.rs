@@ -1,6 +1,6 @@
 //! A third signal, as one implementation of one trait. A row is a time and a word, and a selector is such a word.
 
-use block::{PartDamage, PartSections, TenantPart};
+use block::{ObjectSource, PartDamage, PartSections, TenantPart};
 use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use model::{Labels, Matcher, Reason, Signal, TenantId, TimeRange};
@@ -187,8 +187,7 @@ impl DerivedKind for ToyIndex {
     fn merge(&self, inputs: &[DerivedInput], _: &Path, out: &mut dyn Write) -> Result<(), SignalError> {
         let mut merged = Vec::new();
         for DerivedInput { object, positions } in inputs {
-            let json = object.size().and_then(|size| object.read(0..size)).map_err(internal)?;
-            let sources: Vec<Vec<ToyRow>> = serde_json::from_slice(&json).map_err(internal)?;
+            let sources = read_index(&**object)?;
             for (rows, position) in sources.into_iter().zip(positions).filter(|(_, position)| position.is_some()) {
                 assert_eq!(*position, Some(merged.len() as u32));
                 merged.push(rows);
@@ -196,6 +195,21 @@ impl DerivedKind for ToyIndex {
         }
         serde_json::to_writer(out, &merged).map_err(internal)
     }
+
+    fn find_unaffected(
+        &self,
+        object: &dyn ObjectSource,
+        source_count: usize,
+        request: &DeleteRequest,
+    ) -> Result<Vec<usize>, SignalError> {
+        let sources = read_index(object)?;
+        Ok((0..source_count).filter(|source| sources[*source].iter().all(|(_, word)| *word != request.query)).collect())
+    }
+}
+
+fn read_index(object: &dyn ObjectSource) -> Result<Vec<Vec<ToyRow>>, SignalError> {
+    let json = object.size().and_then(|size| object.read(0..size)).map_err(internal)?;
+    serde_json::from_slice(&json).map_err(internal)
 }
 
 fn decode_batch(batch: &ShardBatch) -> Result<Vec<ToyRow>, SignalError> {

@@ -47,7 +47,7 @@ impl Catalog {
     ) -> CatalogReply {
         if let Some(added) = added {
             // Once the lease has ended, the janitor may delete the object.
-            if !self.lease.is_held_under(epoch) && self.merges.held.iter().all(|lease| lease.epoch != epoch) {
+            if !self.has_lease(epoch) {
                 return CatalogReply::Fenced { epoch: self.epoch() };
             }
             if !self.are_sources_free(&added, removed) {

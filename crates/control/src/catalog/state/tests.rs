@@ -147,7 +147,7 @@ fn a_source_is_in_one_derived_object_of_a_kind() {
 #[test]
 fn newer_commands_wait_for_their_feature_version() {
     let replace = CatalogCommand::ReplaceDerived { epoch: 0, removed: Vec::new(), added: None };
-    let mark = CatalogCommand::MarkUnaffected { epoch: 0, block: String::new(), requests: Vec::new() };
+    let mark = CatalogCommand::MarkUnaffected { epoch: 0, blocks: Vec::new(), requests: Vec::new() };
     let mut catalog = Catalog::default();
     for command in [replace, mark] {
         let reply = catalog.apply_at(&command.encode(), FeatureVersion::KEPT_TOKENS);

@@ -2,4 +2,5 @@
 
 mod bit_flips;
 mod deleted_rows;
+mod derived_kinds;
 mod older;
