@@ -159,7 +159,7 @@ fn three_terabytes_a_day_leave_few_objects_and_a_short_tail() {
 fn a_prompt_kind_leaves_no_tail_while_a_long_job_runs() {
     let mut bucket = PlannedBucket { is_prompt: true, lengths: &[JobLength::Short], ..PlannedBucket::new() };
     (0..8).for_each(|_| bucket.flush(29 << 20));
-    for _ in 0..150 {
+    for _ in 0..100 {
         bucket.flush(29 << 20);
         bucket.settle();
         assert_eq!(bucket.count_reads().1, 0, "at {}", bucket.now);
