@@ -31,7 +31,7 @@ pub use health::{
     MeasuredRequests, RequestFigures, SLOWDOWN_HISTORY_SECONDS, TroubleKind, judge_applications,
 };
 pub use line_reading::{LineSeverity, fold_event};
-pub use overview::{ErrorReport, OverviewReport, build_overview, list_errors};
+pub use overview::{ErrorReport, OverviewReport, build_overview, list_errors, overview_steps};
 pub use report::{InsightInput, PatternReport};
-pub use steps::{COARSE_RESOLUTION_SECONDS, SecondsInterval};
-pub use summary::{LogSummary, SUMMARY_VERSION, SummaryBuilder, SummaryDetail, SummaryFold};
+pub use steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval};
+pub use summary::{LogSummary, SUMMARY_VERSION, StepFold, SummaryBuilder, SummaryDetail, SummaryFold};

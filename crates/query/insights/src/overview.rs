@@ -8,7 +8,7 @@ use crate::report::{
     patterns_of,
 };
 use crate::statistics::duration_quantile;
-use crate::steps::{CountSteps, SecondsInterval, sum_of, to_seconds};
+use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval, sum_of, to_seconds};
 use crate::tally::ApplicationTally;
 use line_reading::is_host_refusal;
 use model::Labels;
@@ -58,6 +58,11 @@ pub struct ApplicationReport {
     pub newest_error: Option<PatternReport>,
     pub release: Option<ReleaseReport>,
     pub settings_url: Option<String>,
+}
+
+/// The steps of [`build_overview`] and [`list_errors`] if a summary counts by the minute.
+pub fn overview_steps(interval: SecondsInterval) -> CountSteps {
+    CountSteps::new(interval, MAX_STEPS, COARSE_RESOLUTION_SECONDS)
 }
 
 /// Describes each application that has a verdict, the worst first. `measured` is by name.

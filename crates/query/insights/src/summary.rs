@@ -3,10 +3,12 @@
 mod encoding;
 mod fold;
 mod folded_stream;
+mod step_fold;
 mod stream_totals;
 
 pub use encoding::SUMMARY_VERSION;
 pub use fold::{SummaryDetail, SummaryFold};
+pub use step_fold::StepFold;
 pub(crate) use stream_totals::{PatternRole, RequestsByOutcome, StreamTotals};
 
 use crate::statistics::duration_bucket;

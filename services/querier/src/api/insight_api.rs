@@ -88,7 +88,8 @@ impl InsightRequest {
     fn overview(&self, context: &QueryContext) -> Result<Value, QueryError> {
         let interval = self.interval(context)?;
         let matchers = self.matchers()?;
-        let logs = summarize(context, &matchers, interval, interval.start, interval.end - HABIT_SECONDS)?;
+        let logs =
+            summarize(context, &SummaryRequest::for_overview(&matchers, interval, interval.end - HABIT_SECONDS))?;
         let mut measured = MeasuredApplications::new();
         let mut warnings = Vec::new();
         if let Err(error) = measure_figures(context, interval, &mut measured) {
@@ -112,7 +113,7 @@ impl InsightRequest {
         let interval = self.interval(context)?;
         let matchers = self.matchers()?;
         let limit = self.request.parse_count("limit", DEFAULT_ERRORS, MAX_ERRORS)?;
-        let logs = summarize(context, &matchers, interval, interval.start, interval.start)?;
+        let logs = summarize(context, &SummaryRequest::for_overview(&matchers, interval, interval.start))?;
         let list = |input: &InsightInput<'_>| insights::list_errors(input, interval, limit);
         charged_json(context, self.with_input(context, &logs, &matchers, interval.start, list)?)
     }
@@ -123,7 +124,8 @@ impl InsightRequest {
         let wants_last_week = self.wants_last_week(interval)?;
         let compared = insights::compared_interval(interval);
         let history_start = compared.start.min(interval.start - HISTORY_SECONDS);
-        let logs = summarize(context, &matchers, compared, history_start, interval.end - HABIT_SECONDS)?;
+        let logs =
+            summarize(context, &SummaryRequest::new(&matchers, compared, history_start, interval.end - HABIT_SECONDS))?;
         let mut warnings = Vec::new();
         let verdicts = judge(context, &logs, &matchers, interval, &mut MeasuredApplications::new(), &mut warnings);
         let findings = ApplicationFinding::list(verdicts);
@@ -136,7 +138,8 @@ impl InsightRequest {
                 return Ok(insights::find_changes(input, selection));
             }
             let baseline = insights::week_earlier(selection);
-            let earlier = summarize(context, &matchers, baseline, baseline.start, baseline.start)?;
+            let earlier =
+                summarize(context, &SummaryRequest::new(&matchers, baseline, baseline.start, baseline.start))?;
             Ok::<_, QueryError>(insights::compare_with_last_week(input, &earlier.summaries, selection))
         })??;
         report.findings = findings;
@@ -231,19 +234,10 @@ fn charged_json(context: &QueryContext, report: impl Serialize) -> Result<Value,
     Ok(json!(report))
 }
 
-/// Lines are counted within `interval`. Those since `history_start` are added, unless they are too many.
-/// Reports may use only those since `patterns_start`.
-fn summarize(
-    context: &QueryContext,
-    matchers: &[Matcher],
-    interval: SecondsInterval,
-    patterns_start: i64,
-    history_start: i64,
-) -> Result<SummarizedLogs, QueryError> {
-    let request = SummaryRequest::new(matchers, interval, patterns_start, history_start);
+fn summarize(context: &QueryContext, request: &SummaryRequest) -> Result<SummarizedLogs, QueryError> {
     let mut logs = SummarizedLogs { summaries: Vec::new(), complete_since: request.history_start };
     for reader in context.logs.tenants() {
-        let (summaries, since) = summarize_logs(reader, &request, &*context.spare_threads)?;
+        let (summaries, since) = summarize_logs(reader, request, &*context.spare_threads)?;
         logs.summaries.extend(summaries);
         logs.complete_since = logs.complete_since.max(since);
     }

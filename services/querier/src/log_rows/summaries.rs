@@ -30,9 +30,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use stored_logs::summaries::{read_summary, usual_resolution};
 use transport::v1::{PartUse, SelectKind};
 
-/// A short interval is counted by the minute if the tenant has stored more rows within it.
-const MAX_ZOOMED_ROWS: f64 = 5e6;
-
 /// Returns summaries, and the second since which they have all selected lines. They may have other lines too.
 pub fn summarize_logs(
     reader: &LogReader,
@@ -43,8 +40,8 @@ pub fn summarize_logs(
     let range = tenant_rows.retention.clip(request.minutes_since(request.history_start));
     let wanted = LineSelection { matchers: request.matchers.clone(), range, ..LineSelection::all() };
     let mut snapshot = take_snapshot(tenant_rows, &wanted)?;
-    let is_zoomed =
-        request.is_zoomed && estimate_rows(tenant_rows, &snapshot, request.interval.nanoseconds()) <= MAX_ZOOMED_ROWS;
+    let is_zoomed = request.is_zoomed
+        && estimate_rows(tenant_rows, &snapshot, request.interval.nanoseconds()) <= request.max_zoomed_rows as f64;
     let request = &SummaryRequest { is_zoomed, ..request.clone() };
     let SummaryInputs { folded, groups, complete_since } = find_inputs(tenant_rows, &mut snapshot, request, &wanted)?;
 

@@ -1,11 +1,13 @@
 //! Which lines a request of the crate `insights` needs, and in which detail.
 
-use insights::{COARSE_RESOLUTION_SECONDS, SecondsInterval};
+use insights::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval};
 use model::clock::unix_nanos;
 use model::{Matcher, TimeRange};
 
 /// Lines are counted by the second for requests up to this length.
 const MAX_FINE_SECONDS: i64 = 20 * 60;
+const MAX_ZOOMED_ROWS: u64 = 5_000_000;
+const MAX_FOLDED_BYTES: u64 = 256 << 20;
 /// The most rows of history that come from the summaries of row groups. Only rollups give a longer one.
 pub const MAX_HISTORY_ROWS: u64 = 50_000_000;
 
@@ -26,6 +28,12 @@ pub struct SummaryRequest {
     pub history_start: i64,
     /// Whether the lines of the interval are counted by the second, which means reading them.
     pub is_zoomed: bool,
+    /// They are counted by the minute anyway if the tenant has stored more rows within the interval.
+    pub max_zoomed_rows: u64,
+    /// Summaries of rollups may take this much for the history, and as much for the interval if there are `steps`.
+    pub max_folded_bytes: u64,
+    /// Those of the report, if they are known in advance. Older lines of a long interval are then kept only by step.
+    pub steps: Option<CountSteps>,
 }
 
 impl SummaryRequest {
@@ -37,7 +45,22 @@ impl SummaryRequest {
     ) -> SummaryRequest {
         let history_start = history_start.min(patterns_start);
         let is_zoomed = interval.seconds() <= MAX_FINE_SECONDS;
-        SummaryRequest { matchers: matchers.to_vec(), interval, patterns_start, history_start, is_zoomed }
+        SummaryRequest {
+            matchers: matchers.to_vec(),
+            interval,
+            patterns_start,
+            history_start,
+            is_zoomed,
+            max_zoomed_rows: MAX_ZOOMED_ROWS,
+            max_folded_bytes: MAX_FOLDED_BYTES,
+            steps: None,
+        }
+    }
+
+    /// For the home page and its list of errors.
+    pub fn for_overview(matchers: &[Matcher], interval: SecondsInterval, history_start: i64) -> SummaryRequest {
+        let steps = Some(insights::overview_steps(interval));
+        SummaryRequest { steps, ..SummaryRequest::new(matchers, interval, interval.start, history_start) }
     }
 
     /// The whole minutes from a second to the end of the interval, in nanoseconds.

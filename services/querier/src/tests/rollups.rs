@@ -72,8 +72,13 @@ fn count_by_step(reader: &LogReader, range: TimeRange, step: Option<i64>) -> BTr
 
 /// Returns the home page, the errors and the changes.
 fn reports(reader: &LogReader, matchers: &[Matcher], interval: SecondsInterval) -> serde_json::Value {
-    let request = SummaryRequest::new(matchers, interval, 0, 0);
-    let (summaries, complete_since) = summarize_logs(reader, &request, &|| None).expect("summaries");
+    reports_of(reader, &SummaryRequest::new(matchers, interval, 0, 0))
+}
+
+fn reports_of(reader: &LogReader, request: &SummaryRequest) -> serde_json::Value {
+    let matchers = &request.matchers[..];
+    let interval = request.interval;
+    let (summaries, complete_since) = summarize_logs(reader, request, &|| None).expect("summaries");
     let summaries = &summaries[..];
     let measured = &BTreeMap::new();
     let verdicts = insights::judge_applications(&HealthInput { summaries, matchers, measured, now: interval.end - 1 });
@@ -111,6 +116,41 @@ fn sources_are_not_opened() {
     let home = reports(&reader, &[Matcher::equal("app", "web")], SecondsInterval { start: 0, end: 7200 });
     assert_eq!(home[0]["applications"][0]["lines"], rows.iter().filter(|row| row.stream == 2).count());
     assert!(world.scope().backends.object_readers.is_empty());
+}
+
+#[test]
+fn a_short_range_with_many_rows_is_not_read() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    flush_rows(&world, &Vec::from_iter(&ordered_rows(&mut seeded_choices(0))[..60]));
+    world.derive_object(ROLLUP_KIND).expect("a rollup");
+
+    let _within = RUNTIME.enter();
+    let mut request = SummaryRequest::new(&[], SecondsInterval { start: 0, end: 900 }, 0, 0);
+    for max_zoomed_rows in [59, 61] {
+        request.max_zoomed_rows = max_zoomed_rows;
+        summarize_logs(&world.log_reader(), &request, &|| None).expect("summaries");
+        assert_eq!(world.scope().backends.object_readers.is_empty(), max_zoomed_rows < 60);
+    }
+}
+
+#[test]
+fn summaries_that_do_not_fit_are_folded_into_one() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let rows = ordered_rows(&mut seeded_choices(0));
+    let mut rollups = Vec::new();
+    for segment in Vec::from_iter(&rows).chunks(120) {
+        flush_rows(&world, segment);
+        rollups.extend(world.derive_object(ROLLUP_KIND));
+    }
+    world.lose_object(&rollups[2]);
+
+    let _within = RUNTIME.enter();
+    let reader = world.log_reader();
+    let whole = SummaryRequest::for_overview(&[], SecondsInterval { start: 0, end: 7200 }, 0);
+    let folded = SummaryRequest { max_folded_bytes: 0, ..whole.clone() };
+    let count = |request: &SummaryRequest| summarize_logs(&reader, request, &|| None).expect("summaries").0.len();
+    assert_eq!(count(&folded) + 4, count(&whole));
+    assert_eq!(reports_of(&reader, &folded)[0], reports_of(&reader, &whole)[0]);
 }
 
 /// Stores rows, of which some are late or sent twice. The choices do not depend on `has_rollups`.

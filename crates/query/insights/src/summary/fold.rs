@@ -221,7 +221,7 @@ impl SeriesSums {
 
     fn finish(self, pattern: u32, resolution: u32) -> CountSeries {
         let times = TimeRange::new(self.first.0, self.last.0);
-        // Only a malformed input has times before its first line, which could not be encoded.
+        // Times before the first line could not be encoded.
         let first_second = to_seconds(times.min) as u32;
         let round = |time: u32| time.max(first_second) / resolution * resolution;
 

@@ -103,7 +103,7 @@ impl StreamTotals {
 }
 
 impl LineTotals {
-    fn add(&mut self, line: LineTotals, count: f32) {
+    pub(super) fn add(&mut self, line: LineTotals, count: f32) {
         self.events += line.events * count;
         self.errors += line.errors * count;
         self.routine_lines += line.routine_lines * count;

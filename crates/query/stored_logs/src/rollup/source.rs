@@ -68,3 +68,20 @@ impl RollupSource {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_frame_is_left_out() {
+        for (extra_bytes, memory_bytes, is_kept) in
+            [(7, MAX_SOURCE_BYTES, true), (8, 0, false), (0, MAX_SOURCE_BYTES + 1, false)]
+        {
+            let mut source = RollupSource { times: TimeRange::EMPTY, rows: 7, frames: Default::default() };
+            let bytes = vec![0; FREE_FRAME_BYTES as usize + extra_bytes];
+            source.add_frame(RollupSection::Streams, EncodedFrame { bytes, memory_bytes });
+            assert_eq!(source.frames.iter().any(Option::is_some), is_kept);
+        }
+    }
+}

@@ -4,9 +4,9 @@ use super::*;
 use crate::summaries::read_or_compute_summary;
 use crate::test_parts::{TestRow, fill_head, flush_head, noise};
 use block::MemorySections;
-use insights::{HealthInput, InsightInput, LogSummary, SecondsInterval, SummaryDetail};
+use insights::{HealthInput, InsightInput, LogSummary, SecondsInterval, StepFold, SummaryDetail};
 use logs::{LineSelection, LogPartReader, LogStoreError};
-use model::{Labels, TimeGrid, TimeRange};
+use model::{Labels, Matcher, TimeGrid, TimeRange};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -136,6 +136,41 @@ fn each_detail_gives_the_answers_that_it_is_for() {
     let expected = answers(&of_groups.concat());
     for (detail, count) in [(SummaryDetail::Habits, 1), (SummaryDetail::Patterns, 2), (SummaryDetail::Full, 4)] {
         assert_eq!(answers(&folded(detail))[..count], expected[..count], "{detail:?}");
+    }
+}
+
+#[test]
+fn a_fold_by_step_gives_the_same_overview_in_less_memory() {
+    let parts = [0..10_100, 10_100..20_200].map(|numbers| open_part(&test_rows(numbers)));
+    let rollup = write_rollup(parts.iter().map(RollupSource::compute)).expect("writes");
+    let spans = read_directory(&rollup, 2).expect("a directory").sources;
+    let section = RollupSection::Summary(SummaryDetail::Full);
+    let decode = |span: &RollupSpan| decode_summary(&read_frame(&rollup, span, section)).expect("decodes");
+    let whole: Vec<_> = spans.iter().map(decode).map(Arc::new).collect();
+
+    for (start, matchers) in [(-90, vec![]), (-604_321, vec![]), (-9_999_999, vec![Matcher::equal("app", "a")])] {
+        let matchers = &matchers[..];
+        let interval = SecondsInterval { start, end: 10_101 };
+        let overview = |summaries: &[Arc<LogSummary>]| {
+            let measured = &BTreeMap::new();
+            let verdicts = insights::judge_applications(&HealthInput { summaries, matchers, measured, now: 10_100 });
+            let input = InsightInput {
+                summaries,
+                complete_since: start,
+                matchers,
+                settings_url: "",
+                read_event: &|_, _, _| None,
+                reserve: &|_| true,
+            };
+            let errors = insights::list_errors(&input, interval, 20);
+            format!("{:?} {errors:?}", insights::build_overview(&input, interval, measured, verdicts))
+        };
+
+        let mut fold = StepFold::new(insights::overview_steps(interval), matchers);
+        spans.iter().for_each(|span| fold.add(decode(span)));
+        let folded = Arc::new(fold.finish());
+        assert!(folded.memory_bytes() < whole[0].memory_bytes() + whole[1].memory_bytes());
+        assert_eq!(overview(&[folded]), overview(&whole), "since {start}");
     }
 }
 

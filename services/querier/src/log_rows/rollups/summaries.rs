@@ -6,15 +6,17 @@ use crate::error::QueryError;
 use crate::log_rows::summary_request::{MAX_HISTORY_ROWS, SummaryRequest, judged_second};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use delete_filter::HiddenRows;
-use insights::{LogSummary, SLOWDOWN_HISTORY_SECONDS, SummaryDetail, selects_whole_applications};
+use insights::{
+    LogSummary, SLOWDOWN_HISTORY_SECONDS, SecondsInterval, StepFold, SummaryDetail, selects_whole_applications,
+};
 use model::{Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::sync::Arc;
 use stored_logs::rollup::{RollupSection, decode_summary};
 
-/// The history ends where its summaries take this much, or this part of `limits.query_memory`.
-const MAX_HISTORY_BYTES: u64 = 256 << 20;
-const HISTORY_MEMORY_DIVISOR: u64 = 4;
+/// [`SummaryRequest::max_folded_bytes`] is limited to this part of `limits.query_memory`.
+const MEMORY_DIVISOR: u64 = 4;
+const FULL_SUMMARY: RollupSection = RollupSection::Summary(SummaryDetail::Full);
 
 pub struct FoldedSummary {
     pub times: TimeRange,
@@ -51,12 +53,22 @@ pub fn take_summaries(
             && run.has(RollupSection::Summary(detail))
     });
 
-    let runs = count_selected_rows(rows, runs, &request.matchers, &snapshot.hidden)?;
-    let mut plan = plan_summaries(rows, runs, request)?;
+    let mut runs = count_selected_rows(rows, runs, &request.matchers, &snapshot.hidden)?;
+    runs.sort_by_key(|(_, run)| Reverse(run.span.times.max));
+    let max_bytes = request.max_folded_bytes.min(rows.budget.limit() / MEMORY_DIVISOR);
+    let by_step = match request.steps {
+        Some(steps) => {
+            let excess = take_excess(&mut runs, request.interval, max_bytes);
+            Some(fold_by_step(rows, &excess, StepFold::new(steps, &request.matchers), &mut snapshot.objects)?)
+        }
+        None => None,
+    };
+
+    let mut plan = plan_summaries(rows, runs, request, max_bytes)?;
     read_missing(rows, &mut plan)?;
     plan.retain(|planned| !planned.is_missing());
     remove_sources(&mut snapshot.objects, plan.iter().map(|planned| &planned.run));
-    Ok(plan.into_iter().map(|planned| planned.folded).filter(|folded| folded.rows > 0).collect())
+    Ok(plan.into_iter().map(|planned| planned.folded).chain(by_step).filter(|folded| folded.rows > 0).collect())
 }
 
 /// Leaves out the runs whose summaries mix selected rows with hidden or other ones.
@@ -82,27 +94,69 @@ fn count_selected_rows(
     Ok(counted)
 }
 
-/// Chooses the frame of each run, charges it, and looks for it in the cache.
+/// Removes the runs within the interval whose summaries exceed `max_bytes` together with those before them.
+fn take_excess(runs: &mut Vec<(u64, SourceRun)>, interval: SecondsInterval, max_bytes: u64) -> Vec<(u64, SourceRun)> {
+    let past = SecondsInterval { end: judged_second(interval), ..interval }.nanoseconds();
+    let mut bytes = 0;
+    let excess = runs.extract_if(.., |(selected_rows, run)| {
+        let is_counted = *selected_rows > 0 && past.contains(run.span.times.min) && past.contains(run.span.times.max);
+        let Some(frame) = run.span.frame(FULL_SUMMARY).filter(|_| is_counted) else { return false };
+        bytes += frame.memory_bytes as u64;
+        bytes > max_bytes
+    });
+    excess.collect()
+}
+
+/// Decodes one frame at a time, and removes the sources of the readable ones from `objects`.
+fn fold_by_step(
+    rows: &TenantRows,
+    runs: &[(u64, SourceRun)],
+    mut fold: StepFold<'_>,
+    objects: &mut Vec<String>,
+) -> Result<FoldedSummary, QueryError> {
+    let wanted = runs.iter().map(|(_, run)| (run, FULL_SUMMARY)).collect();
+    let mut charge = rows.budget.charge();
+    let mut added = Vec::new();
+    for frame in read_frames(rows, wanted, |_, frame| decode_summary(frame)) {
+        let (position, Some(summary)) = frame? else { continue };
+        charge.resize(fold.memory_bytes() + summary.memory_bytes())?;
+        fold.add(summary);
+        added.push(&runs[position]);
+    }
+    remove_sources(objects, added.iter().map(|(_, run)| run));
+
+    let summary = Arc::new(fold.finish());
+    drop(charge);
+    rows.budget.hold(summary.memory_bytes())?;
+    let selected_rows = added.iter().map(|(selected_rows, _)| *selected_rows).sum();
+    Ok(FoldedSummary { times: summary.times(), rows: selected_rows, summary: Some(summary) })
+}
+
+/// `history_rows` are those between these times and the interval.
+fn choose_detail(request: &SummaryRequest, times: TimeRange, history_rows: u64) -> SummaryDetail {
+    let durations = request.minutes_since(judged_second(request.interval) - SLOWDOWN_HISTORY_SECONDS);
+    let needs_durations = history_rows <= MAX_HISTORY_ROWS && times.overlaps(durations);
+    match request.is_history(times) && !needs_durations {
+        false => SummaryDetail::Full,
+        true if times.overlaps(request.minutes_since(request.patterns_start)) => SummaryDetail::Patterns,
+        true => SummaryDetail::Habits,
+    }
+}
+
+/// Chooses the frame of each run, charges it, and looks for it in the cache. The newest run comes first.
 fn plan_summaries(
     rows: &TenantRows,
-    mut runs: Vec<(u64, SourceRun)>,
+    runs: Vec<(u64, SourceRun)>,
     request: &SummaryRequest,
+    max_history_bytes: u64,
 ) -> Result<Vec<PlannedSummary>, QueryError> {
-    runs.sort_by_key(|(_, run)| Reverse(run.span.times.max));
-    let max_history_bytes = MAX_HISTORY_BYTES.min(rows.budget.limit() / HISTORY_MEMORY_DIVISOR);
-    let durations = request.minutes_since(judged_second(request.interval) - SLOWDOWN_HISTORY_SECONDS);
     let mut history_rows = 0;
     let mut history_bytes = 0;
     let mut plan = Vec::new();
 
     for (selected_rows, run) in runs {
         let times = run.span.times;
-        let needs_durations = history_rows <= MAX_HISTORY_ROWS && times.overlaps(durations);
-        let section = RollupSection::Summary(match request.is_history(times) && !needs_durations {
-            false => SummaryDetail::Full,
-            true if times.overlaps(request.minutes_since(request.patterns_start)) => SummaryDetail::Patterns,
-            true => SummaryDetail::Habits,
-        });
+        let section = RollupSection::Summary(choose_detail(request, times, history_rows));
         let is_history = request.is_history(times) && selected_rows > 0;
         history_rows += if is_history { selected_rows } else { 0 };
         let Some(frame) = run.span.frame(section) else { continue };
@@ -137,5 +191,25 @@ fn read_missing(rows: &TenantRows, plan: &mut [PlannedSummary]) -> Result<(), Qu
 impl PlannedSummary {
     fn is_missing(&self) -> bool {
         self.is_needed && self.folded.summary.is_none()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn older_lines_get_less_detail() {
+        let hour = |number: i64| SecondsInterval { start: 3600 * number, end: 3600 * (number + 1) };
+        let request = SummaryRequest::new(&[], hour(100), hour(76).start, 0);
+        for (number, history_rows, expected) in [
+            (100, u64::MAX, SummaryDetail::Full),
+            (71, MAX_HISTORY_ROWS, SummaryDetail::Full),
+            (76, MAX_HISTORY_ROWS + 1, SummaryDetail::Patterns),
+            (75, MAX_HISTORY_ROWS + 1, SummaryDetail::Habits),
+            (69, 0, SummaryDetail::Habits),
+        ] {
+            assert_eq!(choose_detail(&request, hour(number).nanoseconds(), history_rows), expected, "hour {number}");
+        }
     }
 }
