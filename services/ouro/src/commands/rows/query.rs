@@ -100,8 +100,7 @@ async fn send_query(
     };
 
     // Rollups answer only for windows that end at whole seconds.
-    let counts_lines = !matches!(language, QueryLanguage::Logs | QueryLanguage::Metrics);
-    let now = if counts_lines { Duration::from_secs(now.as_secs() + 1) } else { now };
+    let now = if language == QueryLanguage::LogMetrics { Duration::from_secs(now.as_secs() + 1) } else { now };
     let start = now.saturating_sub(range);
     let step = (range.as_secs() / MAX_POINTS).max(1);
     params.extend([
