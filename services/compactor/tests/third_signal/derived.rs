@@ -61,7 +61,9 @@ async fn deleted_and_expired_rows_leave_derived_objects() {
     let (process, compactor) = start_with_derived(folder.path(), ByteSize(0)).await;
     let before = process.catalog();
     delete_word(&process, &compactor, "a", "w0").await;
-    let rewritten = before.blocks().filter(|block| !process.catalog().contains(&block.name)).count();
+    let after = process.catalog();
+    assert!(after.all_derived_objects().flat_map(|entry| &entry.sources).all(|name| after.contains(name)));
+    let rewritten = before.blocks().filter(|block| !after.contains(&block.name)).count();
     assert_eq!(rewritten, 1, "the others lack the word");
     wait_for_derived(&process, &WORDS[1..]).await;
 
@@ -69,6 +71,21 @@ async fn deleted_and_expired_rows_leave_derived_objects() {
     wait_for_derived(&process, &WORDS[1..6]).await;
     call(ouro_compactor::router(compactor), Method::POST, "/compactor/delete_tenant", "a").await;
     wait_for_derived(&process, &[]).await;
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_delete_opens_no_block_that_a_derived_object_rules_out() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (process, compactor) = start_with_derived(folder.path(), ByteSize(0)).await;
+    wait_until("the blocks are verified", async || process.catalog().merge_records().is_empty()).await;
+    let before = process.catalog();
+    for block in before.blocks() {
+        process.store.put(&block.name, vec![0u8; block.bytes as usize].into()).await.expect("written");
+    }
+
+    delete_word(&process, &compactor, "a", "absent").await;
+    assert!(before.blocks().all(|block| process.catalog().contains(&block.name)));
     process.stop().await;
 }
 

@@ -98,6 +98,9 @@ async fn send_query(
         (_, Some(since)) => since,
         (_, None) => return client.get(&format!("{base}/query"), &params).await,
     };
+
+    // Rollups answer only for windows that end at whole seconds.
+    let now = if language == QueryLanguage::LogMetrics { Duration::from_secs(now.as_secs() + 1) } else { now };
     let start = now.saturating_sub(range);
     let step = (range.as_secs() / MAX_POINTS).max(1);
     params.extend([
