@@ -2546,6 +2546,408 @@ pub mod elections_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// A slice of the hash space of one signal.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Shard {
+    /// 1 logs, 2 metrics.
+    #[prost(uint32, tag = "1")]
+    pub signal: u32,
+    #[prost(uint32, tag = "2")]
+    pub index: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AppendRequest {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<Shard>,
+    /// A log entry of batches, as the shard's log keeps it.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub entry: ::prost::bytes::Bytes,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AppendReply {
+    /// One for each batch of the entry.
+    #[prost(message, repeated, tag = "1")]
+    pub outcomes: ::prost::alloc::vec::Vec<Outcome>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Outcome {
+    #[prost(message, repeated, tag = "1")]
+    pub refused: ::prost::alloc::vec::Vec<Refusal>,
+    /// The shard has applied this batch before, so nothing was stored.
+    #[prost(bool, tag = "2")]
+    pub repeated_batch: bool,
+    /// Queries may miss the rows until Groups.ListGuest has succeeded for the tenant. From feature version 6 on.
+    #[prost(bool, tag = "3")]
+    pub is_unlisted: bool,
+}
+/// Rows that the leader refused, with a text for the client.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Refusal {
+    #[prost(string, tag = "1")]
+    pub text: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "2")]
+    pub rows: u32,
+    /// A stable name of the reason. May be empty.
+    #[prost(string, tag = "3")]
+    pub reason: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FlushRequest {
+    /// Answer only when the catalog lists segments with all rows that were acknowledged before. Otherwise the flush is
+    /// only scheduled.
+    #[prost(bool, tag = "1")]
+    pub wait: bool,
+    #[prost(message, optional, tag = "2")]
+    pub shard: ::core::option::Option<Shard>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FlushReply {}
+/// Generated client implementations.
+pub mod ingest_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    #[derive(Debug, Clone)]
+    pub struct IngestClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl<T> IngestClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> IngestClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            IngestClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Logs batches of rows; answers once a majority has them on disk and they can be read.
+        pub async fn append(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AppendRequest>,
+        ) -> std::result::Result<tonic::Response<super::AppendReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Ingest/Append");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Ingest", "Append"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Writes the head of a shard to the object store. This ingester must lead the shard.
+        pub async fn flush(
+            &mut self,
+            request: impl tonic::IntoRequest<super::FlushRequest>,
+        ) -> std::result::Result<tonic::Response<super::FlushReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Ingest/Flush");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Ingest", "Flush"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod ingest_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with IngestServer.
+    #[async_trait]
+    pub trait Ingest: std::marker::Send + std::marker::Sync + 'static {
+        /// Logs batches of rows; answers once a majority has them on disk and they can be read.
+        async fn append(
+            &self,
+            request: tonic::Request<super::AppendRequest>,
+        ) -> std::result::Result<tonic::Response<super::AppendReply>, tonic::Status>;
+        /// Writes the head of a shard to the object store. This ingester must lead the shard.
+        async fn flush(
+            &self,
+            request: tonic::Request<super::FlushRequest>,
+        ) -> std::result::Result<tonic::Response<super::FlushReply>, tonic::Status>;
+    }
+    #[derive(Debug)]
+    pub struct IngestServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> IngestServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for IngestServer<T>
+    where
+        T: Ingest,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/ouro.v1.Ingest/Append" => {
+                    #[allow(non_camel_case_types)]
+                    struct AppendSvc<T: Ingest>(pub Arc<T>);
+                    impl<T: Ingest> tonic::server::UnaryService<super::AppendRequest>
+                    for AppendSvc<T> {
+                        type Response = super::AppendReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AppendRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ingest>::append(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AppendSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ouro.v1.Ingest/Flush" => {
+                    #[allow(non_camel_case_types)]
+                    struct FlushSvc<T: Ingest>(pub Arc<T>);
+                    impl<T: Ingest> tonic::server::UnaryService<super::FlushRequest>
+                    for FlushSvc<T> {
+                        type Response = super::FlushReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FlushRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ingest>::flush(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = FlushSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for IngestServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "ouro.v1.Ingest";
+    impl<T> tonic::server::NamedService for IngestServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GroupsRequest {
     /// Selects one group. Zero selects all.
@@ -2710,6 +3112,32 @@ pub struct DrainReply {
     pub groups: ::prost::alloc::vec::Vec<u64>,
     #[prost(string, repeated, tag = "3")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListGuestRequest {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<Shard>,
+    #[prost(string, tag = "2")]
+    pub tenant: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListGuestReply {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CatchUpRequest {
+    #[prost(message, optional, tag = "1")]
+    pub shard: ::core::option::Option<Shard>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CatchUpReply {}
+/// How long the syncs of the journal take. See `control::placement::SyncTimes`.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SyncReport {
+    #[prost(uint64, tag = "1")]
+    pub latest_ms: u64,
+    #[prost(uint64, tag = "2")]
+    pub usual_ms: u64,
+    #[prost(uint64, tag = "3")]
+    pub worst_ms: u64,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -2986,14 +3414,12 @@ pub mod groups_client {
                     )
                 })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Groups/Standby",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/Standby");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.Groups", "Standby"));
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Groups", "Standby"));
             self.inner.unary(req, path, codec).await
         }
+        /// Answers once all queries of a tenant ask a shard that this node leads.
         pub async fn list_guest(
             &mut self,
             request: impl tonic::IntoRequest<super::ListGuestRequest>,
@@ -3007,14 +3433,12 @@ pub mod groups_client {
                     )
                 })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Groups/ListGuest",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/ListGuest");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.Groups", "ListGuest"));
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Groups", "ListGuest"));
             self.inner.unary(req, path, codec).await
         }
+        /// Answers once this node has all that the control group had committed before the call, and still leads the shard.
         pub async fn catch_up(
             &mut self,
             request: impl tonic::IntoRequest<super::CatchUpRequest>,
@@ -3028,12 +3452,9 @@ pub mod groups_client {
                     )
                 })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Groups/CatchUp",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/CatchUp");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.Groups", "CatchUp"));
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Groups", "CatchUp"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -3087,10 +3508,12 @@ pub mod groups_server {
             &self,
             request: tonic::Request<super::StandbyRequest>,
         ) -> std::result::Result<tonic::Response<super::StandbyReply>, tonic::Status>;
+        /// Answers once all queries of a tenant ask a shard that this node leads.
         async fn list_guest(
             &self,
             request: tonic::Request<super::ListGuestRequest>,
         ) -> std::result::Result<tonic::Response<super::ListGuestReply>, tonic::Status>;
+        /// Answers once this node has all that the control group had committed before the call, and still leads the shard.
         async fn catch_up(
             &self,
             request: tonic::Request<super::CatchUpRequest>,
@@ -3555,408 +3978,6 @@ pub mod groups_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "ouro.v1.Groups";
     impl<T> tonic::server::NamedService for GroupsServer<T> {
-        const NAME: &'static str = SERVICE_NAME;
-    }
-}
-/// A slice of the hash space of one signal.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Shard {
-    /// 1 logs, 2 metrics.
-    #[prost(uint32, tag = "1")]
-    pub signal: u32,
-    #[prost(uint32, tag = "2")]
-    pub index: u32,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct AppendRequest {
-    #[prost(message, optional, tag = "1")]
-    pub shard: ::core::option::Option<Shard>,
-    /// A log entry of batches, as the shard's log keeps it.
-    #[prost(bytes = "bytes", tag = "2")]
-    pub entry: ::prost::bytes::Bytes,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct AppendReply {
-    /// One for each batch of the entry.
-    #[prost(message, repeated, tag = "1")]
-    pub outcomes: ::prost::alloc::vec::Vec<Outcome>,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct Outcome {
-    #[prost(message, repeated, tag = "1")]
-    pub refused: ::prost::alloc::vec::Vec<Refusal>,
-    /// The shard has applied this batch before, so nothing was stored.
-    #[prost(bool, tag = "2")]
-    pub repeated_batch: bool,
-    /// Queries may miss the rows until Groups.ListGuest has succeeded for the tenant. From feature version 6 on.
-    #[prost(bool, tag = "3")]
-    pub is_unlisted: bool,
-}
-/// Rows that the leader refused, with a text for the client.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Refusal {
-    #[prost(string, tag = "1")]
-    pub text: ::prost::alloc::string::String,
-    #[prost(uint32, tag = "2")]
-    pub rows: u32,
-    /// A stable name of the reason. May be empty.
-    #[prost(string, tag = "3")]
-    pub reason: ::prost::alloc::string::String,
-}
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct FlushRequest {
-    /// Answer only when the catalog lists segments with all rows that were acknowledged before. Otherwise the flush is
-    /// only scheduled.
-    #[prost(bool, tag = "1")]
-    pub wait: bool,
-    #[prost(message, optional, tag = "2")]
-    pub shard: ::core::option::Option<Shard>,
-}
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct FlushReply {}
-/// Generated client implementations.
-pub mod ingest_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
-    use tonic::codegen::http::Uri;
-    #[derive(Debug, Clone)]
-    pub struct IngestClient<T> {
-        inner: tonic::client::Grpc<T>,
-    }
-    impl<T> IngestClient<T>
-    where
-        T: tonic::client::GrpcService<tonic::body::Body>,
-        T::Error: Into<StdError>,
-        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
-        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
-    {
-        pub fn new(inner: T) -> Self {
-            let inner = tonic::client::Grpc::new(inner);
-            Self { inner }
-        }
-        pub fn with_origin(inner: T, origin: Uri) -> Self {
-            let inner = tonic::client::Grpc::with_origin(inner, origin);
-            Self { inner }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> IngestClient<InterceptedService<T, F>>
-        where
-            F: tonic::service::Interceptor,
-            T::ResponseBody: Default,
-            T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
-        {
-            IngestClient::new(InterceptedService::new(inner, interceptor))
-        }
-        /// Compress requests with the given encoding.
-        ///
-        /// This requires the server to support it otherwise it might respond with an
-        /// error.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.inner = self.inner.send_compressed(encoding);
-            self
-        }
-        /// Enable decompressing responses.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.inner = self.inner.accept_compressed(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.inner = self.inner.max_decoding_message_size(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.inner = self.inner.max_encoding_message_size(limit);
-            self
-        }
-        /// Logs batches of rows; answers once a majority has them on disk and they can be read.
-        pub async fn append(
-            &mut self,
-            request: impl tonic::IntoRequest<super::AppendRequest>,
-        ) -> std::result::Result<tonic::Response<super::AppendReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Ingest/Append");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Ingest", "Append"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Writes the head of a shard to the object store. This ingester must lead the shard.
-        pub async fn flush(
-            &mut self,
-            request: impl tonic::IntoRequest<super::FlushRequest>,
-        ) -> std::result::Result<tonic::Response<super::FlushReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Ingest/Flush");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Ingest", "Flush"));
-            self.inner.unary(req, path, codec).await
-        }
-    }
-}
-/// Generated server implementations.
-pub mod ingest_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with IngestServer.
-    #[async_trait]
-    pub trait Ingest: std::marker::Send + std::marker::Sync + 'static {
-        /// Logs batches of rows; answers once a majority has them on disk and they can be read.
-        async fn append(
-            &self,
-            request: tonic::Request<super::AppendRequest>,
-        ) -> std::result::Result<tonic::Response<super::AppendReply>, tonic::Status>;
-        /// Writes the head of a shard to the object store. This ingester must lead the shard.
-        async fn flush(
-            &self,
-            request: tonic::Request<super::FlushRequest>,
-        ) -> std::result::Result<tonic::Response<super::FlushReply>, tonic::Status>;
-    }
-    #[derive(Debug)]
-    pub struct IngestServer<T> {
-        inner: Arc<T>,
-        accept_compression_encodings: EnabledCompressionEncodings,
-        send_compression_encodings: EnabledCompressionEncodings,
-        max_decoding_message_size: Option<usize>,
-        max_encoding_message_size: Option<usize>,
-    }
-    impl<T> IngestServer<T> {
-        pub fn new(inner: T) -> Self {
-            Self::from_arc(Arc::new(inner))
-        }
-        pub fn from_arc(inner: Arc<T>) -> Self {
-            Self {
-                inner,
-                accept_compression_encodings: Default::default(),
-                send_compression_encodings: Default::default(),
-                max_decoding_message_size: None,
-                max_encoding_message_size: None,
-            }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
-        where
-            F: tonic::service::Interceptor,
-        {
-            InterceptedService::new(Self::new(inner), interceptor)
-        }
-        /// Enable decompressing requests with the given encoding.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.accept_compression_encodings.enable(encoding);
-            self
-        }
-        /// Compress responses with the given encoding, if the client supports it.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.send_compression_encodings.enable(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.max_decoding_message_size = Some(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.max_encoding_message_size = Some(limit);
-            self
-        }
-    }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for IngestServer<T>
-    where
-        T: Ingest,
-        B: Body + std::marker::Send + 'static,
-        B::Error: Into<StdError> + std::marker::Send + 'static,
-    {
-        type Response = http::Response<tonic::body::Body>;
-        type Error = std::convert::Infallible;
-        type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
-            Poll::Ready(Ok(()))
-        }
-        fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            match req.uri().path() {
-                "/ouro.v1.Ingest/Append" => {
-                    #[allow(non_camel_case_types)]
-                    struct AppendSvc<T: Ingest>(pub Arc<T>);
-                    impl<T: Ingest> tonic::server::UnaryService<super::AppendRequest>
-                    for AppendSvc<T> {
-                        type Response = super::AppendReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AppendRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ingest>::append(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = AppendSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/ouro.v1.Ingest/Flush" => {
-                    #[allow(non_camel_case_types)]
-                    struct FlushSvc<T: Ingest>(pub Arc<T>);
-                    impl<T: Ingest> tonic::server::UnaryService<super::FlushRequest>
-                    for FlushSvc<T> {
-                        type Response = super::FlushReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::FlushRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ingest>::flush(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = FlushSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
-            }
-        }
-    }
-    impl<T> Clone for IngestServer<T> {
-        fn clone(&self) -> Self {
-            let inner = self.inner.clone();
-            Self {
-                inner,
-                accept_compression_encodings: self.accept_compression_encodings,
-                send_compression_encodings: self.send_compression_encodings,
-                max_decoding_message_size: self.max_decoding_message_size,
-                max_encoding_message_size: self.max_encoding_message_size,
-            }
-        }
-    }
-    /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "ouro.v1.Ingest";
-    impl<T> tonic::server::NamedService for IngestServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
@@ -5927,7 +5948,7 @@ pub mod slices_client {
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Slices", "FoldLines"));
             self.inner.server_streaming(req, path, codec).await
         }
-        /// Searches some objects for the first lines of a log query.
+        /// Searches some objects for the first lines of a log query, or evaluates a LogQL task with a time slice of them.
         pub async fn search_lines(
             &mut self,
             request: impl tonic::IntoRequest<super::SearchTaskRequest>,
@@ -5944,9 +5965,12 @@ pub mod slices_client {
                     )
                 })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Slices/SearchLines");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Slices/SearchLines",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Slices", "SearchLines"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Slices", "SearchLines"));
             self.inner.server_streaming(req, path, codec).await
         }
     }
@@ -5992,11 +6016,14 @@ pub mod slices_server {
             >
             + std::marker::Send
             + 'static;
-        /// Searches some objects for the first lines of a log query.
+        /// Searches some objects for the first lines of a log query, or evaluates a LogQL task with a time slice of them.
         async fn search_lines(
             &self,
             request: tonic::Request<super::SearchTaskRequest>,
-        ) -> std::result::Result<tonic::Response<Self::SearchLinesStream>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<Self::SearchLinesStream>,
+            tonic::Status,
+        >;
     }
     /// Served by queriers: each call evaluates a part of another querier's query. The result is complete when the stream ends.
     #[derive(Debug)]
@@ -6252,29 +6279,4 @@ pub mod slices_server {
     impl<T> tonic::server::NamedService for SlicesServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ListGuestRequest {
-    #[prost(message, optional, tag = "1")]
-    pub shard: ::core::option::Option<Shard>,
-    #[prost(string, tag = "2")]
-    pub tenant: ::prost::alloc::string::String,
-}
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ListGuestReply {}
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct CatchUpRequest {
-    #[prost(message, optional, tag = "1")]
-    pub shard: ::core::option::Option<Shard>,
-}
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct CatchUpReply {}
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct SyncReport {
-    #[prost(uint64, tag = "1")]
-    pub latest_ms: u64,
-    #[prost(uint64, tag = "2")]
-    pub usual_ms: u64,
-    #[prost(uint64, tag = "3")]
-    pub worst_ms: u64,
 }
