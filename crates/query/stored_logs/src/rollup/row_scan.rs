@@ -12,7 +12,6 @@ use line_reading::{CLASS_VERSION, LineClassifier, STORED_LABELS};
 use log_columns::{ReadFailed, StoredRows, TextColumn};
 use logs::{LineSelection, LogPartReader, LogStoreError, VisitedRows};
 use model::{Labels, LogPage, TimeRange};
-use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use wire::discover::DETECTED_LEVEL;
@@ -28,8 +27,7 @@ const SERIES_BYTES: usize = 320;
 /// Returns the streams of a part, and its sums.
 pub fn scan_rows(reader: &LogPartReader) -> Result<(StreamList, SumTable), LogStoreError> {
     let mut streams = list_streams(reader);
-    let mut other_metadata = Some(BTreeSet::new());
-    let mut numbering = None;
+    let mut metadata = MetadataNames::default();
     let mut compared_rows = HashSet::new();
     let mut table = SumTable::default();
 
@@ -37,29 +35,46 @@ pub fn scan_rows(reader: &LogPartReader) -> Result<(StreamList, SumTable), LogSt
     reader.pages(&selection).visit(|visited| {
         let VisitedRows::Stored(batch) = visited else { return ControlFlow::Continue(()) };
         let Some(stream) = streams.get_mut(batch.labels()) else { return ControlFlow::Continue(()) };
-        if numbering.replace(batch.numbering()) != numbering {
-            other_metadata = other_metadata.take().and_then(|names| add_metadata_names(names, batch));
-        }
 
         // If rows cannot be read, the scan fails with the cause.
-        let added = stream.find_new_rows(batch, &mut compared_rows).and_then(|rows| table.add_rows(batch, &rows));
+        let added = stream.find_new_rows(batch, &mut compared_rows).and_then(|rows| {
+            metadata.add_rows(batch, &rows)?;
+            table.add_rows(batch, &rows)
+        });
         added.map_or(ControlFlow::Break(()), ControlFlow::Continue)
     })?;
 
     let streams = streams.into_iter().map(|(labels, stream)| (labels, stream.finish())).collect();
+    let other_metadata = (!metadata.is_full()).then_some(metadata.names);
     Ok((StreamList { streams, other_metadata }, table))
 }
 
-fn add_metadata_names(names: BTreeSet<String>, batch: &dyn StoredRows) -> Option<BTreeSet<String>> {
-    let names = RefCell::new(names);
-    let are_unknown = batch.may_have_metadata(&|name| {
-        let mut names = names.borrow_mut();
-        if !SUMMED_METADATA.contains(&name) {
-            names.insert(name.to_owned());
+/// The names of the structured metadata by which rows are not summed.
+#[derive(Default)]
+struct MetadataNames {
+    names: BTreeSet<String>,
+}
+
+impl MetadataNames {
+    fn is_full(&self) -> bool {
+        self.names.len() > MAX_METADATA_NAMES
+    }
+
+    fn is_new(&self, name: &str) -> bool {
+        !self.is_full() && !SUMMED_METADATA.contains(&name) && !self.names.contains(name)
+    }
+
+    fn add_rows(&mut self, batch: &mut dyn StoredRows, rows: &[u32]) -> Result<(), ReadFailed> {
+        if self.is_full() || rows.is_empty() || !batch.may_have_metadata(&|name| self.is_new(name)) {
+            return Ok(());
         }
-        names.len() > MAX_METADATA_NAMES
-    });
-    (!are_unknown).then(|| names.into_inner())
+        for (name, _) in batch.read_metadata(rows)?.iter().flat_map(Labels::iter) {
+            if self.is_new(name) {
+                self.names.insert(name.to_owned());
+            }
+        }
+        Ok(())
+    }
 }
 
 struct ScannedStream {
