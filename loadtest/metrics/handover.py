@@ -14,18 +14,16 @@ import os
 import signal
 import subprocess
 import sys
-import tempfile
 import time
-import urllib.request
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from server import LoadtestError, process_cpu_seconds
+from dev_cluster import DevCluster, send
+from server import LoadtestError
 
 LARGE_TENANT = "load-0"
 TENANTS = [LARGE_TENANT, *(f"small-{number}" for number in range(5))]
@@ -33,41 +31,9 @@ MAX_PAUSE_SECONDS = {"TERM": 1, "KILL": 5}
 # Longer than a stop may take.
 PROBE_SECONDS = 30
 PROBE_INTERVAL_SECONDS = 0.1
-REQUEST_TIMEOUT_SECONDS = 120
 
 
-def send(url: str, tenant: str, body: Any = None) -> bytes:
-    """Retries until the request succeeds."""
-    data = None if body is None else json.dumps(body).encode()
-    headers = {"X-Scope-OrgID": tenant, "Content-Type": "application/json", "Cache-Control": "no-store"}
-    deadline = time.monotonic() + REQUEST_TIMEOUT_SECONDS
-    while True:
-        try:
-            with urllib.request.urlopen(urllib.request.Request(url, data, headers), timeout=REQUEST_TIMEOUT_SECONDS) as response:
-                content: bytes = response.read()
-                return content
-        except OSError as error:
-            if time.monotonic() > deadline:
-                raise LoadtestError(f"{url}: {error}") from None
-            time.sleep(PROBE_INTERVAL_SECONDS)
-
-
-class DevCluster:
-    def __init__(self, ouro: Path, base_port: int, stack: ExitStack) -> None:
-        folder = stack.enter_context(tempfile.TemporaryDirectory())
-        command = [str(ouro), "dev", "--json", "--data", folder, "--base-port", str(base_port)]
-        process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
-        stack.callback(process.terminate)
-        line = process.stdout.readline() if process.stdout else b""
-        if not line:
-            raise LoadtestError("`ouro dev` did not start; try another --base-port")
-
-        started = json.loads(line)
-        self.ouro = ouro
-        self.push_url: str = started["push"]
-        self.query_url: str = started["query"]
-        self.pids: dict[str, int] = {member["name"]: member["pid"] for member in started["members"]}
-
+class ProbedCluster(DevCluster):
     def write(self, tenant: str) -> None:
         metric = {"name": "probe", "gauge": {"dataPoints": [{"timeUnixNano": str(time.time_ns()), "asDouble": 1}]}}
         send(f"{self.push_url}/otlp/v1/metrics", tenant, {"resourceMetrics": [{"scopeMetrics": [{"metrics": [metric]}]}]})
@@ -83,14 +49,6 @@ class DevCluster:
         rows = [line.split() for line in table.splitlines() if line.startswith("metrics")]
         return max(rows, key=lambda row: int(row[3]))[1]
 
-    def wait_until_idle(self) -> None:
-        """The series arrived faster than scrapes would bring them, so a standby may be behind."""
-        for _ in range(REQUEST_TIMEOUT_SECONDS):
-            before = sum(map(process_cpu_seconds, self.pids.values()))
-            time.sleep(1)
-            if sum(map(process_cpu_seconds, self.pids.values())) - before < 0.2:
-                return
-
 
 def find_longest_pause(request: Callable[[str], None], tenant: str) -> float:
     longest = 0.0
@@ -104,10 +62,11 @@ def find_longest_pause(request: Callable[[str], None], tenant: str) -> float:
 
 def measure(args: argparse.Namespace, signal_name: str) -> bool:
     with ExitStack() as stack:
-        cluster = DevCluster(args.bin / "ouro", args.base_port, stack)
+        cluster = ProbedCluster(args.bin / "ouro", args.base_port, stack)
         push = [args.bin / "loadtest", "history", "--target", cluster.push_url, "--tenant", LARGE_TENANT, "--series", args.series,
                 "--targets", max(1, args.series // 1000), "--span", f"{args.samples - 1}m", "--step", "1m"]
         subprocess.run([str(word) for word in push], check=True, stdout=subprocess.DEVNULL)
+        # The series arrived faster than scrapes would bring them, so a standby may be behind.
         cluster.wait_until_idle()
         for tenant in TENANTS:
             cluster.write(tenant)
