@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout};
 use transport::{ServiceLink, link};
 
@@ -43,8 +44,14 @@ impl LinkPool {
         LinkPool::with_opener(move |to| connect(connector.clone(), to))
     }
 
-    /// Creates a pool with a custom way to open links.
+    /// Creates a pool with a custom way to open links. Their tasks run on the current runtime, so that any thread can
+    /// ask for a link.
     pub fn with_opener(make: impl Fn(LinkTarget) -> ServiceLink + Send + Sync + 'static) -> LinkPool {
+        let runtime = Handle::current();
+        let make = move |to| {
+            let _within = runtime.enter();
+            make(to)
+        };
         LinkPool { make: Arc::new(make), made: Arc::default() }
     }
 
@@ -83,4 +90,17 @@ pub(crate) async fn open_stream(
 fn timeout_error(address: &str) -> io::Error {
     let text = format!("{address} did not accept the connection within {CONNECT_TIMEOUT:?}");
     io::Error::new(io::ErrorKind::TimedOut, text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_thread_without_a_runtime_can_open_a_link() {
+        let refuse = |_: http::Uri| std::future::ready(Err::<TokioIo<TcpStream>, _>(timeout_error("a:1")));
+        let pool = LinkPool::with_opener(move |_| link::connect_with(tower::service_fn(refuse)));
+        let to = LinkTarget { address: "a:1".to_owned(), expect: ExpectedPeer { role: None, name: None } };
+        assert!(std::thread::spawn(move || drop(pool.link_to(&to))).join().is_ok());
+    }
 }
