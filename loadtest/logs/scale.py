@@ -27,7 +27,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from logs.insights import ALL_STREAMS
 from logs.scale_bucket import Json, ScaleBucket, read_metric
-from logs.scale_data import DAY, PACKAGE, RARE_WORD, fill_bucket
+from logs.scale_data import DAY, PACKAGE, RARE_WORD, add_stand_in, fill_bucket
 from server import LoadtestError, Server
 
 FULL_SCALE_GB = 10
@@ -211,11 +211,15 @@ def measure_deletes(bucket: ScaleBucket, store: DistantStore, requests: CheckedR
 
 
 def load_data(bucket: ScaleBucket, gb: float, days: float) -> Json:
-    saved = bucket.folder / f"pushed-{gb:g}-gb-{days:g}-days.json"
-    if not saved.exists():
+    real, saved = (bucket.folder / f"pushed-{gb:g}-gb-{count:g}-days.json" for count in (0, days))
+    if not saved.exists() and not real.exists():
         if any(bucket.folder.glob("*")):
             raise LoadtestError(f"{bucket.folder} has other or incomplete data: remove it, or choose another --data")
-        saved.write_text(json.dumps(fill_bucket(bucket, gb, days)))
+        real.write_text(json.dumps(fill_bucket(bucket, gb)))
+    if not saved.exists():
+        data = json.loads(real.read_text())
+        real.unlink()
+        saved.write_text(json.dumps(add_stand_in(bucket, data, days)))
     return dict(json.loads(saved.read_text()))
 
 
@@ -244,7 +248,7 @@ def main() -> None:
     parser.add_argument("--bin", type=Path, default=Path("target/release"))
     parser.add_argument("--gb", type=float, default=FULL_SCALE_GB, help="lines that are really pushed")
     parser.add_argument("--days", type=float, default=0, help="the length of the stand-in before them")
-    parser.add_argument("--data", type=Path, help="keeps the data in this folder, or uses what an equal run left there")
+    parser.add_argument("--data", type=Path, help="keeps the data in this folder, or continues with that of a run without --days")
     parser.add_argument("--latency", type=int, default=20, help="ms before each answer of the store")
     parser.add_argument("--runs", type=int, default=3)
     args = parser.parse_args()

@@ -16,8 +16,8 @@ DAY = 86_400
 PACKAGE = "pyaio-textsql"
 RARE_WORD = "parseutils-testpy"
 # Lines a second in the stand-in's last 25 hours, and before.
-RECENT_THIN_RATE = 200
-OLD_THIN_RATE = 20
+RECENT_THIN_RATE = 50
+OLD_THIN_RATE = 2
 # As the compactor leaves them: full indexes, and tiers of four for the newest blocks.
 FULL_INDEX_BYTES = 3.2 * 2**30
 MAX_INDEX_SOURCES = 2048
@@ -55,20 +55,22 @@ def push_thin_blocks(bucket: ScaleBucket, start: int, end: int) -> list[Json]:
     return pushes
 
 
-def set_blocks_aside(bucket: ScaleBucket) -> Json:
-    """Hides blocks and rollups from the compactor, which would merge their derived objects with those of real lines."""
-    with bucket.edit_catalog() as catalog:
-        rollups = {name: entry for name, entry in catalog["derived"].items() if entry["kind"] == "rollup"}
-        entries = {"blocks": catalog["blocks"], "derived": rollups}
-        catalog.update(blocks={}, derived={}, origins=[])
-    aside = (bucket.objects / "blocks" / TENANT / "logs").rename(bucket.folder / "aside")
-    for index in aside.glob("*.index.drv"):
-        index.unlink()
-    return entries
+def move_entries(thin: ScaleBucket, bucket: ScaleBucket) -> Json:
+    """Moves blocks and rollups, under epochs that real objects do not have. Returns their entries of the catalog."""
+    def rename(name: str) -> str:
+        return name.replace("/logs/0000", "/logs/0001")
+
+    catalog = thin.read_catalog()
+    blocks = [{**block, "flushed": []} for block in catalog["blocks"].values()]
+    rollups = [{**entry, "sources": list(map(rename, entry["sources"]))} for entry in catalog["derived"].values() if entry["kind"] == "rollup"]
+    for entry in blocks + rollups:
+        (thin.objects / entry["name"]).rename(bucket.objects / rename(entry["name"]))
+        entry["name"] = rename(entry["name"])
+    return {part: {entry["name"]: entry for entry in entries} for part, entries in (("blocks", blocks), ("derived", rollups))}
 
 
 def write_index(bucket: ScaleBucket, sample: str, sources: int) -> Path:
-    path: Path = bucket.folder / f"aside/index-of-{sources}"
+    path: Path = bucket.folder / f"stand-in/index-of-{sources}"
     if not path.exists():
         print(f"writing an index of {sources} blocks", flush=True)
         rows = round(60 * LINES_PER_SECOND * bucket.scale)
@@ -77,14 +79,17 @@ def write_index(bucket: ScaleBucket, sample: str, sources: int) -> Path:
     return path
 
 
-def add_stand_in(bucket: ScaleBucket, entries: Json) -> None:
-    """Brings back what was set aside, with indexes of the size that full blocks would have."""
+def add_stand_in(bucket: ScaleBucket, data: Json, days: float) -> Json:
+    """Adds thin blocks before the real ones, with indexes of the size that full blocks would have."""
+    first = data["start"] - round(days * DAY / 60) * 60
+    thin = ScaleBucket(bucket.programs, bucket.folder / "stand-in", bucket.scale)
+    pushes = push_thin_blocks(thin, first, data["start"])
+    entries = move_entries(thin, bucket)
+
     with bucket.edit_catalog() as catalog:
         sample = max(catalog["blocks"].values(), key=lambda block: block["rows"])["name"]
         for part, named in entries.items():
             catalog[part].update(named)
-            for name in named:
-                (bucket.folder / "aside" / Path(name).name).rename(bucket.objects / name)
 
         bytes_per_block = write_index(bucket, sample, 8).stat().st_size / 8
         full = min(MAX_INDEX_SOURCES, int(FULL_INDEX_BYTES / bytes_per_block))
@@ -99,6 +104,7 @@ def add_stand_in(bucket: ScaleBucket, entries: Json) -> None:
                 "min": blocks[0]["min"], "max": blocks[count - 1]["max"], "sources": [block["name"] for block in blocks[:count]],
             }
             del blocks[:count]
+    return {**data, "first": first, "pushes": pushes + data["pushes"]}
 
 
 def compact_and_measure(bucket: ScaleBucket, gb: float) -> dict[str, float]:
@@ -118,17 +124,13 @@ def compact_and_measure(bucket: ScaleBucket, gb: float) -> dict[str, float]:
     return {name: total / gb for name, total in totals.items()}
 
 
-def fill_bucket(bucket: ScaleBucket, gb: float, days: float) -> Json:
+def fill_bucket(bucket: ScaleBucket, gb: float) -> Json:
     """Returns what was pushed, and what it cost."""
     rate = max(1, round(LINES_PER_SECOND * bucket.scale))
     half_seconds = round(gb * 1e9 / LINE_BYTES / rate / 2)
     end = int(time.time()) // 60 * 60
     middle = end - half_seconds
     start = middle - half_seconds
-    first = start - round(days * DAY / 60) * 60
-
-    thin = push_thin_blocks(bucket, first, start) if first < start else []
-    entries = set_blocks_aside(bucket) if thin else {}
 
     with bucket.change() as server:
         older = push(bucket, server, start, middle, rate)
@@ -140,8 +142,6 @@ def fill_bucket(bucket: ScaleBucket, gb: float, days: float) -> Json:
         newer = push(bucket, server, middle, end, rate)
         bucket.wait_for_compactor(server)
 
-    if thin:
-        add_stand_in(bucket, entries)
-    times = {"first": first, "start": start, "middle": middle, "end": end}
+    times = {"first": start, "start": start, "middle": middle, "end": end}
     real_gb = (older["raw_bytes"] + newer["raw_bytes"]) / 1e9
-    return {**times, "real_gb": real_gb, "pushes": [*thin, older, planted, newer], "samples": older["samples"], "costs": costs}
+    return {**times, "real_gb": real_gb, "pushes": [older, planted, newer], "samples": older["samples"], "costs": costs}
