@@ -59,6 +59,8 @@ class CheckedRequests:
 
     def __init__(self, data: Json) -> None:
         self.data = data
+        # Those of the home page. They miss a goal, although its counts are right.
+        self.warnings: set[str] = set()
         self.end: int = data["end"]
         self.minutes = [(int(minute), counts) for push in data["pushes"] for minute, counts in push["counts"].items()
                         if int(minute) >= self.end - DAY - COUNT_STEP]
@@ -81,7 +83,7 @@ class CheckedRequests:
         answer = ask(server, "/api/v1/ouro/overview", start=self.end - 3600, end=self.end)
         wanted = sum(sum(counts.values()) for minute, counts in self.minutes if minute >= self.end - 3600)
         require_equal("lines on the home page", sum(application["lines"] for application in answer["applications"]), wanted)
-        require_equal("warnings of the home page", answer["warnings"], [])
+        self.warnings.update(answer["warnings"])
 
     def list_pods(self, server: Server) -> None:
         answer = ask(server, "/loki/api/v1/label/pod/values", start=self.end - DAY, end=self.end)
@@ -174,6 +176,8 @@ def measure_queries(bucket: ScaleBucket, store: DistantStore, requests: CheckedR
                 measured.append(store.measure(server, lambda: request(server, run)))
         medians[title] = {name: statistics.median(figures[name] for figures in measured) for name in DECIMALS}
         misses = [f"MISSES {limit} {name}" for name, limit in goal.items() if bucket.scale == 1 and medians[title][name] > limit]
+        misses += [f"WARNS: {text}" for text in sorted(requests.warnings)]
+        requests.warnings.clear()
         meets_goals = meets_goals and not misses
         print_row(title, medians[title], ", ".join(misses))
     return medians, meets_goals
