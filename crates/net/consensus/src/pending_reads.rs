@@ -13,7 +13,7 @@ pub(crate) struct PendingReads {
 }
 
 struct ReadConfirmation {
-    serial: u64,
+    first_serial: u64,
     started_tick: u64,
     answers: Vec<AnswerSender<u64>>,
 }
@@ -27,31 +27,27 @@ impl PendingReads {
         self.waiting.is_empty() && self.in_flight.is_none()
     }
 
-    pub(crate) fn has_waiting(&self) -> bool {
-        !self.waiting.is_empty()
-    }
-
-    /// Starts a request for all waiting reads. Returns None if another is in flight: it started before these reads, so
-    /// its result would be too old for them.
+    /// Starts a request for all waiting reads, or repeats an unanswered one. Reads that came after the first attempt of
+    /// a request wait for the next, because its result would be too old for them.
     pub(crate) fn start_request(&mut self, node: u64, now: u64) -> Option<Vec<u8>> {
-        if self.in_flight.is_some() || self.waiting.is_empty() {
-            return None;
+        match &mut self.in_flight {
+            Some(asked) if now >= asked.started_tick + RETRY_TICKS => asked.started_tick = now,
+            None if !self.waiting.is_empty() => {
+                let answers = std::mem::take(&mut self.waiting);
+                self.in_flight = Some(ReadConfirmation { first_serial: self.serial + 1, started_tick: now, answers });
+            }
+            _ => return None,
         }
         self.serial += 1;
-        self.in_flight = Some(ReadConfirmation {
-            serial: self.serial,
-            started_tick: now,
-            answers: std::mem::take(&mut self.waiting),
-        });
         Some(request_context(node, self.serial))
     }
 
-    /// The reads of a confirmed request. Empty if the request was repeated since.
+    /// The reads of a confirmed request. Any attempt counts, because a slow member may answer each one only after the
+    /// next has started.
     pub(crate) fn take_confirmed(&mut self, node: u64, answered: &[u8]) -> Vec<AnswerSender<u64>> {
-        match self.in_flight.take_if(|asked| request_context(node, asked.serial) == answered) {
-            Some(asked) => asked.answers,
-            None => Vec::new(),
-        }
+        let is_answered = |serial| request_context(node, serial) == answered;
+        let confirmed = self.in_flight.take_if(|asked| (asked.first_serial..=self.serial).any(is_answered));
+        confirmed.map(|asked| asked.answers).unwrap_or_default()
     }
 
     /// Takes all reads, when no confirmation is needed.
@@ -61,12 +57,9 @@ impl PendingReads {
         all
     }
 
-    /// Drops reads whose callers gave up, and requeues the reads of an unanswered request.
-    pub(crate) fn tick(&mut self, now: u64) {
-        if let Some(mut asked) = self.in_flight.take_if(|asked| now >= asked.started_tick + RETRY_TICKS) {
-            asked.answers.append(&mut self.waiting);
-            self.waiting = asked.answers;
-        }
+    /// Drops reads whose callers gave up.
+    pub(crate) fn drop_abandoned(&mut self) {
+        self.in_flight.take_if(|asked| asked.answers.iter().all(|answer| answer.is_closed()));
         self.waiting.retain(|answer| !answer.is_closed());
     }
 }
@@ -95,16 +88,17 @@ mod tests {
         let first = reads.start_request(3, 10).expect("asks");
         add(&mut reads);
         assert_eq!(reads.start_request(3, 10), None, "the third came after the question");
-        reads.tick(13);
         assert_eq!(reads.start_request(3, 13), None);
-        reads.tick(14);
-        let second = reads.start_request(3, 14).expect("asks again, for all three");
-        assert!(reads.take_confirmed(3, &first).is_empty() && reads.take_confirmed(4, &second).is_empty());
-        assert_eq!(reads.take_confirmed(3, &second).len(), 3);
+        let second = reads.start_request(3, 14).expect("asks again");
+        assert!(reads.take_confirmed(4, &second).is_empty());
+        assert_eq!(reads.take_confirmed(3, &first).len(), 2, "a late answer counts");
+        let third = reads.start_request(3, 15).expect("asks for the last read");
+        assert!(reads.take_confirmed(3, &second).is_empty());
+        assert_eq!(reads.take_confirmed(3, &third).len(), 1);
         assert!(reads.is_idle());
         add(&mut reads);
         drop(kept);
-        reads.tick(20);
-        assert!(!reads.has_waiting(), "who gave up is forgotten");
+        reads.drop_abandoned();
+        assert!(reads.is_idle(), "who gave up is forgotten");
     }
 }

@@ -221,7 +221,7 @@ impl RaftReplica {
             false => self.tick_without_campaign(election_ticks),
         };
         if !self.reads.is_idle() {
-            self.reads.tick(now);
+            self.reads.drop_abandoned();
             wants = true;
         }
         if !self.sent_snapshots.is_empty() {

@@ -17,7 +17,7 @@ impl RaftReplica {
             // Followers apply nothing in this mode.
             self.refuse_reads();
         }
-        if !self.reads.has_waiting() {
+        if self.reads.is_idle() {
             return;
         }
         let raft = &self.node.raft;
