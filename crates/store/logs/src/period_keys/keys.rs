@@ -12,7 +12,7 @@ pub const MIN_NAME_BYTES: usize = 5;
 pub const CODED_BYTES: usize = 10;
 const CODE_BITS: usize = 5;
 /// and a few bits of the hashes of its beginnings with these lengths.
-const HASHED_LENGTHS: [usize; 3] = [13, 16, 20];
+pub const HASHED_LENGTHS: [usize; 3] = [13, 16, 20];
 const HASH_BITS: usize = 4;
 /// Is set in the key of the suffix that is the whole name.
 pub const NAME_START: u64 = 1;

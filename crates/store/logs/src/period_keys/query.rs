@@ -1,15 +1,16 @@
 //! Turns the texts of a search into a condition that the keys of every row group with such a text meet.
 
 use super::keys::{
-    BulkMarker, CODED_BYTES, MAX_WORD_BYTES, MIN_NAME_BYTES, NAME_START, NO_UPPER_CASE, NameTerm, UNINDEXED,
-    UUID_HEAD_BYTES, characters_of, count_letters, is_lower_case, piece_keys, suffix_keys, suffix_starts, uuid_keys,
-    visit_names, word_characters, word_key,
+    BulkMarker, CODED_BYTES, HASHED_LENGTHS, MAX_WORD_BYTES, MIN_NAME_BYTES, NAME_START, NO_UPPER_CASE, NameTerm,
+    UNINDEXED, UUID_HEAD_BYTES, characters_of, count_letters, is_lower_case, piece_keys, suffix_keys, suffix_starts,
+    uuid_keys, visit_names, word_characters, word_key,
 };
 use crate::search_index::{TextTerm, fold_case, visit_terms};
 use crate::selection::LineSelection;
 use block::period_index::KeyQuery;
 use log_columns::{RequiredText, TextCondition};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
 
 /// Each lookup costs requests in every index, so only the longest terms of a text, and words of a name, are used.
@@ -121,16 +122,15 @@ impl SearchedName {
         Some(KeyQuery::Any(vec![in_bulk_name, self.of_suffixes()]))
     }
 
-    /// A key says little about the later bytes of its suffix, so the end of a long name is looked up too, and the
-    /// middle of a very long one.
+    /// A key says little about the later bytes of its suffix, and names that are made of the same words share keys. So
+    /// the suffixes whose hashes or codes reach just to the end are looked up too, and one from the middle.
     fn of_suffixes(&self) -> KeyQuery {
         let name = &self.folded[..];
         // The code after the last byte shows whether a name ends there.
         let last = (name.len() + usize::from(self.ends_name)).saturating_sub(CODED_BYTES);
-        let middle = if last > CODED_BYTES { last / 2 } else { last };
+        let hashed = HASHED_LENGTHS.iter().map(|len| name.len().saturating_sub(*len));
         let start_near = |at: usize| suffix_starts(name).rfind(|start| *start <= at);
-        let mut starts: Vec<usize> = [0, last, middle].into_iter().filter_map(start_near).collect();
-        starts.dedup();
+        let starts: BTreeSet<usize> = hashed.chain([0, last / 2, last]).filter_map(start_near).collect();
 
         let of_suffix = |start: usize| {
             let keys = suffix_keys(&name[start..]);

@@ -95,6 +95,15 @@ fn a_rare_name_is_ruled_out_although_its_grams_and_words_are_there() {
 }
 
 #[test]
+fn a_name_is_ruled_out_although_many_have_its_beginning_and_one_its_end() {
+    let name = |seed| fill_in("parseutils-######", seed);
+    let ends = (1000..1040).map(|seed| name(seed).replace("parseu", "len"));
+    let keys = collect(&Vec::from_iter((0..500).map(name).chain(ends)).join(" "), usize::MAX);
+    let kept = (1000..1040).filter(|seed| may_have(&keys, &name(*seed), Exact)).count();
+    assert!(kept <= 4, "{kept}");
+}
+
+#[test]
 fn versions_add_no_names() {
     assert_eq!(collect_lines("/requests-##.#.tar.gz"), collect_lines("requests"));
 }
