@@ -4,6 +4,7 @@ use super::object_location;
 use crate::args::InspectArgs;
 use crate::output::table::format_table;
 use anyhow::Context;
+use control::catalog::object_name::is_derived;
 use integrity::{ObjectInspection, PartInspection};
 use model::ByteSize;
 
@@ -12,6 +13,10 @@ const MAX_CONTENT_LINES: usize = 20;
 
 pub async fn inspect_object(args: InspectArgs) -> anyhow::Result<()> {
     let found = object_location::locate_object(&args.object, &args.store)?;
+    if found.name.as_deref().is_some_and(is_derived) {
+        anyhow::bail!("{} is a derived object; only segments and blocks can be inspected", args.object);
+    }
+
     let object = found.object;
     let signals = builtin_signals::default_registry();
     let inspection = tokio::task::spawn_blocking(move || integrity::inspect_object(object, &signals)).await?;

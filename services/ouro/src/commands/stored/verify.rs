@@ -27,8 +27,12 @@ pub async fn verify_objects(args: VerifyArgs) -> anyhow::Result<()> {
         return verify_tenant_absent(all, tenant).await;
     }
 
-    // Their checksums are in the catalog, and the compactor compares them.
-    all.retain(|(_, object)| !object.name.as_deref().is_some_and(is_derived));
+    let derived = all.extract_if(.., |(_, object)| object.name.as_deref().is_some_and(is_derived)).count();
+    if derived > 0 {
+        println!("{derived} derived objects are left out: the compactor checks them against the catalog");
+    }
+    anyhow::ensure!(!all.is_empty(), "there is no segment or block to verify");
+
     let count = all.len();
     let damaged = read_objects(all).await?;
     anyhow::ensure!(damaged == 0, "{damaged} of {count} objects are damaged");
