@@ -131,7 +131,6 @@ async fn check_entries(node: &SingleNode, lost: &BTreeSet<usize>, case: &str) {
         assert!(recorder.entries() == expected, "{case}: {} entries instead of {}", recorder.count(), expected.len());
         propose(&group, "goes on").await;
     }
-    host.shutdown().await;
 }
 
 #[tokio::test]

@@ -304,6 +304,16 @@ pub fn voters() -> Vec<NodeId> {
     vec![NodeId(1), NodeId(2), NodeId(3)]
 }
 
+/// The network and its hosts refer to each other, so they would run until the program ends.
+impl Drop for RaftTestCluster {
+    fn drop(&mut self) {
+        for node in Vec::from_iter(self.nodes.keys().map(|node| NodeId(*node))) {
+            self.recorder(node).is_paused.store(false, Relaxed);
+            self.stop_node(node);
+        }
+    }
+}
+
 impl RaftTestCluster {
     pub fn new(settings: ConsensusSettings) -> RaftTestCluster {
         RaftTestCluster::with_mode(settings, FollowerMode::Apply)
