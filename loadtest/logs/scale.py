@@ -240,7 +240,7 @@ def print_costs(costs: Figures, medians: dict[str, Figures], catalog: Json) -> N
     derived = costs["INDEX_BYTES_PER_GB"] + costs["ROLLUP_BYTES_PER_GB"]
     print(f"derived objects are {derived / (derived + costs['BUCKET_BYTES.logs']):.1%} of the stored bytes of real blocks")
     indexes = sum(entry["kind"] == "index" for entry in catalog["derived"].values())
-    of_queries = {"SEARCH_CPU_SECONDS_PER_INDEX": medians["a rare word, all days"]["CPU s"] / max(indexes, 1),
+    of_queries = {"SEARCH_CPU_SECONDS_PER_INDEX": medians["a UUID, all days"]["CPU s"] / max(indexes, 1),
                   "HOME_CPU_SECONDS": medians["Home, last hour"]["CPU s"]}
     print("costs for `ouro plan`; those of the compactor and the bucket are for a GB of real lines:")
     for name, value in (costs | of_queries).items():

@@ -20,10 +20,11 @@ ingester:
 querier:
   autoscaling: {enabled: true}
   resources:
-    requests: {cpu: 3500m, memory: 8Gi}
-    limits: {memory: 8Gi}
-compactor:
-  resources:
     requests: {cpu: 3, memory: 6Gi}
     limits: {memory: 6Gi}
+compactor:
+  replicas: 3
+  resources:
+    requests: {cpu: 1500m, memory: 4Gi}
+    limits: {memory: 4Gi}
 networkPolicy: {enabled: true}

@@ -10,6 +10,9 @@ use crate::output::table::format_table;
 use estimate::{CapacityPlan, ServiceSize};
 use model::ByteSize;
 
+/// About what the default of `ingester.control_size` holds.
+const MAX_DEFAULT_BLOCKS: u64 = 2_000_000;
+
 pub fn print_plan(args: &PlanArgs) -> anyhow::Result<()> {
     let plan = CapacityPlan::new(args);
     if args.json {
@@ -33,6 +36,9 @@ pub fn print_plan(args: &PlanArgs) -> anyhow::Result<()> {
     let costs = plan.monthly_costs.iter().chain([(&"total", &plan.monthly_total)]);
     let costs: Vec<_> = costs.map(|(item, cost)| vec![item.to_string(), format!("{cost:.0}")]).collect();
     println!("{}", format_table(&["cost", "a month"], &costs));
+    if plan.blocks > MAX_DEFAULT_BLOCKS {
+        println!("The catalog will list {} blocks, so raise ingester.control_size.", plan.blocks);
+    }
     println!("This is an estimate. --help lists the assumed load and prices.");
     Ok(())
 }

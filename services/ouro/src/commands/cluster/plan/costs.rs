@@ -33,14 +33,14 @@ pub const MEMORY_BYTES_PER_SERIES: f64 = 500.0;
 /// In each ingester, querier and compactor.
 pub const CATALOG_BYTES_PER_BLOCK: f64 = 560.0;
 
-// Estimated from the formats, and not measured yet. `loadtest/logs/scale.py --days 7` prints each by its name.
+// Measured by `loadtest/logs/scale.py --days 7`, which prints each by its name.
 /// One pass over the lines, for both kinds of derived objects.
-pub const DERIVE_CPU_SECONDS_PER_GB: f64 = 7.0;
-pub const INDEX_BYTES_PER_GB: f64 = 9e6;
-pub const ROLLUP_BYTES_PER_GB: f64 = 0.35e6;
-/// A search for a rare word, with cold caches.
-pub const SEARCH_CPU_SECONDS_PER_INDEX: f64 = 0.025;
+pub const DERIVE_CPU_SECONDS_PER_GB: f64 = 17.2;
+pub const INDEX_BYTES_PER_GB: f64 = 10.1e6;
+pub const ROLLUP_BYTES_PER_GB: f64 = 0.9e6;
+/// A search for an id, with cold caches.
+pub const SEARCH_CPU_SECONDS_PER_INDEX: f64 = 0.006;
 /// The home page of a tenant with `BENCHMARK_GB_PER_DAY`.
-pub const HOME_CPU_SECONDS: f64 = 1.0;
+pub const HOME_CPU_SECONDS: f64 = 2.8;
 
 pub const BENCHMARK_GB_PER_DAY: f64 = 3100.0;

@@ -48,6 +48,7 @@ pub struct CapacityPlan {
     pub services: Vec<ServiceSize>,
     pub log_shards: u32,
     pub bucket_bytes: u64,
+    pub blocks: u64,
     pub monthly_costs: BTreeMap<&'static str, f64>,
     pub monthly_total: f64,
 }
@@ -119,6 +120,8 @@ impl CapacityPlan {
 
         let query_cores = peak.log_gb * args.reads_per_line * PARSE_CPU_SECONDS_PER_GB + stored.lookup_cores(args);
         let compactor_cores = mean.per_second(MERGE_CPU_SECONDS) * MERGES_PER_ROW + stored.derive_cores();
+        // A compactor builds indexes on one thread.
+        let min_compactors = stored.derive_cores() / TARGET_UTILIZATION;
         let writes = match args.compression {
             PlannedCompression::Snappy => SNAPPY_WRITES,
             PlannedCompression::Zstd => ZSTD_WRITES,
@@ -127,7 +130,7 @@ impl CapacityPlan {
             ServiceSize::new(Role::Distributor, peak.per_second(writes.distributor_cpu_seconds), 2.0),
             size_ingesters(args, &peak, &writes).with_catalog(&stored),
             ServiceSize::new(Role::Querier, query_cores, 2.0).with_catalog(&stored),
-            ServiceSize::new(Role::Compactor, compactor_cores, 1.0).with_catalog(&stored),
+            ServiceSize::new(Role::Compactor, compactor_cores, min_compactors).with_catalog(&stored),
             ServiceSize::new(Role::Ruler, 0.0, 1.0),
         ];
 
@@ -147,6 +150,7 @@ impl CapacityPlan {
             services,
             log_shards: round_up(peak.log_gb / MAX_SHARD_GB_PER_SECOND, 4.0) as u32,
             bucket_bytes: bucket_bytes as u64,
+            blocks: stored.blocks() as u64,
             monthly_total: monthly_costs.values().sum(),
             monthly_costs,
         }
@@ -231,6 +235,12 @@ mod tests {
         for load in ["5e9 --searches-per-minute 0", "1e5"] {
             assert_eq!(cores(&format!("{load} --retention 365d")), cores(&format!("{load} --retention 7d")), "{load}");
         }
+    }
+
+    #[test]
+    fn each_busy_thread_for_indexes_has_a_compactor() {
+        let compactors = ["1e6", "5e9"].map(|load| plan(load).expect("valid").services[3].replicas);
+        assert_eq!(compactors, [1.0, 3.0]);
     }
 
     #[test]
