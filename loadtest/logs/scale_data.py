@@ -62,7 +62,8 @@ def move_entries(thin: ScaleBucket, bucket: ScaleBucket) -> Json:
 
     catalog = thin.read_catalog()
     blocks = [{**block, "flushed": []} for block in catalog["blocks"].values()]
-    rollups = [{**entry, "sources": list(map(rename, entry["sources"]))} for entry in catalog["derived"].values() if entry["kind"] == "rollup"]
+    rollups = [{**entry, "sources": list(map(rename, entry["sources"]))}
+               for entry in catalog["derived"].values() if entry["kind"] == "rollup"]
     for entry in blocks + rollups:
         (thin.objects / entry["name"]).rename(bucket.objects / rename(entry["name"]))
         entry["name"] = rename(entry["name"])
