@@ -95,7 +95,7 @@ def main() -> None:
         cluster = DevCluster(args.bin / "ouro", args.base_port, stack, "--queriers=3", "--ingesters=1", "--zones=1")
         options = [f"--target={cluster.push_url}", f"--start={start}", f"--end={end}", f"--rate={args.lines // RANGE_SECONDS}"]
         subprocess.run([args.bin / "loadtest", "backfill", *options], check=True, stdout=subprocess.DEVNULL)
-        send(f"{cluster.query_url}/flush?wait=true", TENANT, {})
+        subprocess.run([cluster.ouro, "flush", "--address", cluster.query_url], check=True, stdout=subprocess.DEVNULL)
         cluster.wait_until_idle()
 
         print("| Query | Third querier | s | CPU s of each |\n|---|---|---|---|")
