@@ -8,12 +8,16 @@ use crate::translate::translation_error;
 use bytes::Bytes;
 use delete_filter::{HiddenSpans, expired_requests};
 use model::{Signal, TimeRange};
-use spans::requests::{RefusedSpan, SpanDefect, check_request, remove_hidden};
+use spans::requests::{RefusedSpan, SpanDefect, check_request, drop_attributes, remove_hidden};
 use wire::batch::BodyFormat;
 
 /// Checks an uncompressed body. `payload` is the body as received, if it was compressed by snappy.
 pub fn check(body: Vec<u8>, payload: Option<Bytes>, rules: &CheckContext<'_>) -> Result<CheckedPush, PushError> {
     let limits = rules.admitted.limits();
+    let reduced = drop_attributes(&body, &limits.otlp);
+    let payload = payload.filter(|_| reduced.is_none());
+    let body = reduced.unwrap_or(body);
+
     let mut refused = RefusalSummary::default();
     let on_refusal = |span: RefusedSpan<'_>| {
         refused.add(discard_reason(span.defect, rules), 1, || explain_refusal(&span, rules));
@@ -24,6 +28,7 @@ pub fn check(body: Vec<u8>, payload: Option<Bytes>, rules: &CheckContext<'_>) ->
     let payload = payload.filter(|_| checked.rewritten.is_none());
     let body = checked.rewritten.unwrap_or(body);
     add_to_counter(&rules.counters.span_values_truncated, checked.truncated_values);
+
     let mut push = CheckedPush {
         format: BodyFormat::Opaque(Signal::Traces),
         body,

@@ -11,8 +11,8 @@ pub struct OtlpSettings {
     pub index_attributes: Vec<String>,
     /// `limits.otlp.index_log_attributes`: log record attributes (and `severity_text`) that become stream labels.
     pub index_log_attributes: Vec<String>,
-    /// `limits.otlp.drop_attributes`: resource, scope and log record attributes that are not stored. A `*` at the end
-    /// matches any suffix.
+    /// `limits.otlp.drop_attributes`: attributes of logs and spans that are not stored: those of resources, scopes, log
+    /// records, spans, events and links. A `*` at the end matches any suffix.
     pub drop_attributes: Vec<String>,
     /// `limits.otlp.naming`: how metric and label names are translated.
     pub naming: OtlpNaming,
@@ -61,6 +61,17 @@ impl OtlpNaming {
     /// Whether characters that are invalid in classic Prometheus names become underscores.
     pub fn has_escaping(self) -> bool {
         matches!(self, OtlpNaming::UnderscoreEscapingWithSuffixes | OtlpNaming::UnderscoreEscapingWithoutSuffixes)
+    }
+}
+
+impl OtlpSettings {
+    /// Whether `drop_attributes` matches this key.
+    #[inline]
+    pub fn drops_attribute(&self, key: &[u8]) -> bool {
+        self.drop_attributes.iter().any(|pattern| match pattern.as_bytes() {
+            [start @ .., b'*'] => key.starts_with(start),
+            whole => key == whole,
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! Prepares pushes of spans for the log of a shard, which has them as OTLP's `ExportTraceServiceRequest`.
 //!
 //! - [`zipkin`] translates Zipkin's JSON to such a request.
+//! - [`drop_attributes`] removes the attributes that are not to be stored.
 //! - [`check_request`] removes the spans that cannot be stored, and repairs texts. `crate::SpanBatch` accepts its result,
 //!   and takes a bounded multiple of its size.
 //! - [`remove_hidden`] removes the spans that a filter selects, such as that of a shorter retention.
@@ -8,6 +9,7 @@
 
 mod check;
 mod copy;
+mod dropped;
 mod head;
 mod hidden;
 mod inspect;
@@ -18,6 +20,7 @@ mod split;
 pub mod zipkin;
 
 pub use check::{CheckedSpans, check_request};
+pub use dropped::drop_attributes;
 pub use hidden::{RemainingSpans, remove_hidden};
 pub use refusal::{RefusedSpan, SpanDefect};
 pub use split::{SpanRequestPart, split_request};

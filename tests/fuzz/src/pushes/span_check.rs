@@ -2,13 +2,17 @@
 
 use model::ByteSize;
 use spans::SpanBatch;
-use spans::requests::{check_request, split_request};
-use tenancy::TraceLimits;
+use spans::requests::{check_request, drop_attributes, split_request};
+use tenancy::{OtlpSettings, TraceLimits};
 use wire::otlp::{OtlpSignal, from_json};
 
 pub const SEEDS: &[&[u8]] = &[b"\n%\x12#\x12!\n\x100123456789abcdef\x12\x0801234567*\x03GET"];
 
 fn check(body: &[u8]) {
+    let otlp = OtlpSettings { drop_attributes: vec!["a*".into()], ..OtlpSettings::default() };
+    let reduced = drop_attributes(body, &otlp);
+    let body = reduced.as_deref().unwrap_or(body);
+
     let limits = TraceLimits { max_value_size: ByteSize(8), max_attribute_keys: 4, ..TraceLimits::default() };
     let Ok(checked) = check_request(body, &limits, usize::MAX, |_| true, |span| drop(span.explain())) else { return };
     let kept = checked.rewritten.as_deref().unwrap_or(body);

@@ -7,6 +7,9 @@ pub const MAX_KEY_BYTES: usize = 1024;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SpanMessage {
+    Request,
+    ResourceSpans,
+    ScopeSpans,
     Resource,
     Scope,
     Span,
@@ -65,6 +68,11 @@ impl SpanMessage {
             (AnyValue, 6) => Nested(Map),
             (AnyValue, 7) => Bytes,
             (Map, 1) => Nested(KeyValue),
+            (Self::Request, 1) => Nested(Self::ResourceSpans),
+            (Self::ResourceSpans, 1) => Nested(Resource),
+            (Self::ResourceSpans, 2) => Nested(Self::ScopeSpans),
+            (Self::ScopeSpans, 1) => Nested(Scope),
+            (Self::ScopeSpans, 2) => Nested(Span),
             _ => Unknown,
         }
     }

@@ -4,11 +4,11 @@ use encoding::protobuf::{put_bytes, put_message};
 use model::{ByteSize, TimeRange};
 use ouro_spans::fixture::{PlainSpan, PlainValue, encode_request};
 use ouro_spans::otlp::{repeated, span_field};
-use ouro_spans::requests::{CheckedSpans, SpanRequestPart, check_request, split_request};
-use ouro_spans::{OtlpWriter, SpanBatch, SpanTable, TraceId};
+use ouro_spans::requests::{CheckedSpans, SpanRequestPart, check_request, drop_attributes, split_request};
+use ouro_spans::{OtlpWriter, SpanBatch, SpanColumns, SpanTable, TraceId};
 use proptest::prelude::*;
 use std::borrow::Cow;
-use tenancy::TraceLimits;
+use tenancy::{OtlpSettings, TraceLimits};
 
 fn limits() -> TraceLimits {
     TraceLimits {
@@ -172,12 +172,33 @@ fn the_copies_of_a_resource_count_against_the_limit() {
     }
 }
 
+fn without_secrets(body: Vec<u8>) -> Vec<u8> {
+    let otlp = OtlpSettings { drop_attributes: vec!["s".into(), "t*".into()], ..OtlpSettings::default() };
+    drop_attributes(&body, &otlp).unwrap_or(body)
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, rng_seed: prop::test_runner::RngSeed::Fixed(1), ..Default::default() })]
 
     #[test]
+    fn a_request_becomes_the_one_without_the_dropped_attributes(keys in prop::array::uniform10(0..5usize)) {
+        let request = |kept_names: usize| {
+            let attributes = |level: usize| -> Vec<_> {
+                let kept = keys[2 * level..][..2].iter().filter(|key| **key < kept_names);
+                kept.map(|key| (["st", "at", "s", "t", "token"][*key].to_owned(), text(&"s".repeat(70)))).collect()
+            };
+            let mut rich = PlainSpan { attributes: attributes(0), resource: attributes(1), ..span(2) };
+            rich.scope_attributes = attributes(4);
+            rich.events.push((1, "s".into(), attributes(2)));
+            rich.links.push((8, 9, attributes(3)));
+            encode_request(&[span(1), rich, span(3)])
+        };
+        prop_assert_eq!(without_secrets(request(5)), request(2));
+    }
+
+    #[test]
     fn what_is_kept_of_a_damaged_request_can_be_stored(damage in prop::collection::vec(any::<(usize, u8)>(), 1..4)) {
-        let mut rich = span(1).with("a", nested(2)).with("b", text("ü"));
+        let mut rich = span(1).with("a", nested(2)).with("s", text("secret")).with("b", text("ü"));
         rich.events.push((1, "event".into(), vec![("a".into(), PlainValue::Double(0.5))]));
         rich.links.push((8, 9, vec![("a".into(), PlainValue::Bool(true))]));
         let mut body = encode_request(&[PlainSpan { scope_name: "scope".into(), ..rich }, span(2)]);
@@ -185,11 +206,13 @@ proptest! {
             let position = position % body.len();
             body[position] = byte;
         }
+        let body = without_secrets(body);
         if let Ok(checked) = check_request(&body, &limits(), usize::MAX, |start| start < 1000, |span| drop(span.explain())) {
             let kept = checked.rewritten.unwrap_or(body);
             let mut batch = SpanBatch::default();
             prop_assert_eq!(batch.add_request(&kept), Ok(()));
             prop_assert_eq!(batch.span_count(), checked.spans as usize);
+            prop_assert!(batch.finish().attribute_keys().iter().all(|key| &*key.name != "s"));
             prop_assert_eq!(check(&kept).0.rewritten, None);
         }
     }

@@ -299,10 +299,7 @@ impl LogTranslation<'_> {
     }
 
     fn is_dropped(&self, key: &str) -> bool {
-        self.mapping.otlp.drop_attributes.iter().any(|pattern| match pattern.strip_suffix('*') {
-            Some(start) => key.starts_with(start),
-            None => pattern == key,
-        })
+        self.mapping.otlp.drops_attribute(key.as_bytes())
     }
 
     fn flatten(
