@@ -17,7 +17,7 @@ use bytes::Bytes;
 use control::catalog::{CatalogCommand, CatalogReply, SegmentEntry};
 use model::clock::unix_millis;
 use node::{ComputePools, ProcessFault, ProcessHealth, StopSignal, WorkKind};
-use objects::{ObjectStorage, ObjectStorageError};
+use objects::{ObjectStorage, ObjectStorageError, UploadBody};
 use outbound::backoff::RetryBackoff;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -135,10 +135,10 @@ impl HeadFlusher {
     }
 
     async fn write_segment(&self, shard: &LocalShard, frozen: Arc<FrozenRows>, term: u64) -> Result<(), IngesterError> {
-        let (entry, data) = self.encode_segment(shard, frozen, term).instrument(child_span!("encode")).await?;
+        let (entry, pieces) = self.encode_segment(shard, frozen, term).instrument(child_span!("encode")).await?;
         fail::fail_point!("flush::after_encode");
         let span = child_span!("upload", object = entry.name, rows = entry.rows, bytes = entry.bytes);
-        self.upload(&entry.name, data).instrument(span).await;
+        self.upload(&entry.name, pieces).instrument(span).await;
         fail::fail_point!("flush::after_upload");
         self.commit_segment(shard, entry).instrument(child_span!("commit")).await
     }
@@ -149,7 +149,7 @@ impl HeadFlusher {
         shard: &LocalShard,
         frozen: Arc<FrozenRows>,
         term: u64,
-    ) -> Result<(SegmentEntry, Bytes), IngesterError> {
+    ) -> Result<(SegmentEntry, Vec<Bytes>), IngesterError> {
         let created = unix_millis();
         let after = frozen.after;
         let through = frozen.through;
@@ -158,18 +158,19 @@ impl HeadFlusher {
             .run(WorkKind::Flushes, move || {
                 let parts = frozen.rows.encode()?;
                 let series: HashMap<_, _> = parts.iter().map(|part| (part.tenant.clone(), part.series)).collect();
-                let (data, directory) = block::write_segment(meta, parts);
-                let mut entry = integrity::segment_entry(&meta, &directory, data.len() as u64);
+                let (pieces, directory) = block::write_segment_pieces(meta, parts);
+                let size_bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
+                let mut entry = integrity::segment_entry(&meta, &directory, size_bytes);
                 entry.tenants.iter_mut().for_each(|part| part.size.series = series[&part.tenant]);
-                Ok((entry, data))
+                Ok((entry, pieces))
             })
             .await
     }
 
     /// Retries until the upload succeeds. Meanwhile the rows stay readable in the head, and writes continue.
-    async fn upload(&self, name: &str, data: Bytes) {
+    async fn upload(&self, name: &str, pieces: Vec<Bytes>) {
         let mut backoff = RetryBackoff::new(Duration::from_millis(200), self.settings.retry);
-        while let Err(error) = self.store.put(name, data.clone()).await {
+        while let Err(error) = self.store.put_body(name, UploadBody::Pieces(pieces.clone())).await {
             self.counters.failures.fetch_add(1, Ordering::Relaxed);
             self.health.report(ProcessFault::Upload, Some(error.to_string()));
             tokio::time::sleep(backoff.next_pause()).await;

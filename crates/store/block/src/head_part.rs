@@ -5,7 +5,7 @@
 //! a part can be dropped at any time.
 
 use crate::directory::{BlockMeta, SectionEntry};
-use crate::part::TenantPart;
+use crate::part::{MemorySections, TenantPart};
 use bytes::Bytes;
 use model::{ByteSize, Signal, TenantId, TimeRange, lock};
 use std::collections::HashMap;
@@ -47,6 +47,12 @@ impl HeadPart {
     pub fn section(&self, kind: u8) -> &[u8] {
         let section = self.sections.iter().find(|section| section.kind == kind);
         section.map_or(&[], |section| &self.data[section.offset as usize..][..section.len as usize])
+    }
+
+    /// Returns all sections, which share the memory of the part.
+    pub fn sections(&self) -> MemorySections {
+        let kinds = self.sections.iter().map(|section| section.kind);
+        MemorySections(kinds.map(|kind| (kind, self.data.slice_ref(self.section(kind)))).collect())
     }
 }
 

@@ -24,4 +24,4 @@ pub use error::BlockError;
 pub use head_part::{HEAD_PART_LEASE, HeadPart, HeadPartPool};
 pub use part::{MemorySections, ObjectSource, PartSections, TenantPart};
 pub use segment::SegmentReader;
-pub use writer::{write_block, write_block_pieces, write_segment};
+pub use writer::{write_block, write_block_pieces, write_segment, write_segment_pieces};

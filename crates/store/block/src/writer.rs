@@ -13,10 +13,15 @@ const SEGMENT_VERSION: u16 = 1;
 pub(crate) const TRAILER_BYTES: usize = 32;
 
 /// Writes a segment. Each tenant may have only one part. Returns its bytes and its directory.
-pub fn write_segment(meta: SegmentMeta, mut parts: Vec<TenantPart>) -> (Bytes, ContainerDirectory) {
-    parts.sort_by(|a, b| a.tenant.cmp(&b.tenant));
-    let (pieces, directory) = assemble(ContainerMeta::Segment(meta), parts);
+pub fn write_segment(meta: SegmentMeta, parts: Vec<TenantPart>) -> (Bytes, ContainerDirectory) {
+    let (pieces, directory) = write_segment_pieces(meta, parts);
     (pieces.concat().into(), directory)
+}
+
+/// Like [`write_segment`], but returns consecutive pieces, without copying the sections.
+pub fn write_segment_pieces(meta: SegmentMeta, mut parts: Vec<TenantPart>) -> (Vec<Bytes>, ContainerDirectory) {
+    parts.sort_by(|a, b| a.tenant.cmp(&b.tenant));
+    assemble(ContainerMeta::Segment(meta), parts)
 }
 
 /// Writes a block. Returns its bytes and its directory.

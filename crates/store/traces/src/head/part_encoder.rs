@@ -6,7 +6,7 @@ use super::lock;
 use crate::error::TraceStoreError;
 use crate::settings::TraceStoreSettings;
 use crate::{EncodedRowGroup, TracePartReader, TracePartWriter, add_span_counts, encode_row_group};
-use block::{HeadPart, HeadPartPool, MemorySections, TenantPart};
+use block::{HeadPart, HeadPartPool, TenantPart};
 use bytes::Bytes;
 use model::TenantId;
 use spans::{ColumnResult, GatheredSpans, SpanBatch, SpanTable};
@@ -105,9 +105,7 @@ impl<'e> SpanPartBuilder<'e> {
     }
 
     pub fn copy_part(&mut self, part: Arc<HeadPart>) -> Result<(), TraceStoreError> {
-        let kinds = (0..=u8::MAX).filter(|kind| !part.section(*kind).is_empty());
-        let sections = kinds.map(|kind| (kind, Bytes::copy_from_slice(part.section(kind)))).collect();
-        let reader = TracePartReader::open(Arc::new(MemorySections(sections)))?;
+        let reader = TracePartReader::open(Arc::new(part.sections()))?;
         for group in 0..reader.row_groups().len() {
             self.writer.push(reader.copy_row_group(group)?);
         }
