@@ -1,7 +1,5 @@
 //! Reads Alertmanager's configuration file. Fields that Ouro does not have are refused by name.
 
-mod template_files;
-
 use crate::notifications::alert::{LabelMap, PostedAlert};
 use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::inhibition::{InhibitRule, InhibitRuleText};
@@ -20,7 +18,6 @@ use serde_json::json;
 use settings::yaml::{self, YamlError, YamlLimits, YamlNode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
-use template_files::find_template_files;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// All configurations share one parsed copy.
@@ -203,7 +200,7 @@ fn load_templates(
     match source {
         ConfigSource::Tenant { template_files, .. } => files.extend(template_files.clone()),
         ConfigSource::Operator { folder } => {
-            for file in patterns.iter().flat_map(|pattern| find_template_files(folder, pattern)) {
+            for file in patterns.iter().flat_map(|pattern| settings::matching_files(&folder.join(pattern))) {
                 let name = file.display().to_string();
                 let bytes = std::fs::read(file).or_else(|error| invalid(format!("templates: {name}: {error}")))?;
                 // Go reads templates in any encoding.

@@ -23,7 +23,7 @@ pub mod yaml;
 
 pub use error::SettingsError;
 pub use excerpt::SettingsExcerpt;
-pub use file_pattern::matching_files;
+pub use file_pattern::{matching_files, matching_paths};
 pub use load::SettingsSources;
 pub use memory_limit::{MemoryLimit, MemorySettings};
 pub use secrets::{redact_key, redact_text, redact_url, render_toml};

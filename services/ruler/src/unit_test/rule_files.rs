@@ -4,7 +4,6 @@ use super::format::RuleTestFile;
 use crate::error::RulerError;
 use crate::files::{self, GroupOrigin};
 use crate::group::{GroupSource, RuleGroup};
-use globset::GlobBuilder;
 use model::{RuleLanguage, TenantId};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -36,11 +35,12 @@ fn find_rule_files(
     warnings: &mut Vec<String>,
 ) -> Result<Vec<PathBuf>, RulerError> {
     let place = test_path.display().to_string();
-    let folder = test_path.parent().unwrap_or(test_path);
+    let folder = test_path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut paths = Vec::new();
     for pattern in patterns {
-        let matching = expand_pattern(folder, pattern)
+        let mut matching = settings::matching_paths(folder, Path::new(pattern))
             .map_err(|error| RulerError::File { place: place.clone(), why: format!("rule_files: {error}") })?;
+        matching.retain(|path| path.is_file());
         if matching.is_empty() {
             warnings.push(format!("{place}: rule_files: no file matches {pattern}"));
         }
@@ -50,23 +50,5 @@ fn find_rule_files(
             }
         }
     }
-    Ok(paths)
-}
-
-/// Any part of the path can have `*`, `?` and `[a-z]`.
-fn expand_pattern(folder: &Path, pattern: &str) -> Result<Vec<PathBuf>, globset::Error> {
-    let mut paths = vec![if folder.as_os_str().is_empty() { ".".into() } else { folder.to_owned() }];
-    for part in Path::new(pattern) {
-        let text = part.to_string_lossy();
-        if !text.contains(['*', '?', '[']) {
-            paths.iter_mut().for_each(|path| path.push(part));
-            continue;
-        }
-        let glob = GlobBuilder::new(&text).build()?.compile_matcher();
-        let entries = paths.iter().filter_map(|path| path.read_dir().ok()).flatten().flatten();
-        paths = entries.filter(|entry| glob.is_match(entry.file_name())).map(|entry| entry.path()).collect();
-    }
-    paths.retain(|path| path.is_file());
-    paths.sort();
     Ok(paths)
 }

@@ -8,7 +8,6 @@ use exposition::{
     BUCKET_LABEL, ExposedValue, ExpositionError, ExpositionFormat, ExpositionItem, ExpositionParser, LabelBuffer,
     MetricKind, ParserOptions, QUANTILE_LABEL, write_bound,
 };
-use globset::Glob;
 use model::Labels;
 use std::fs::File;
 use std::io::{self, Read};
@@ -143,20 +142,15 @@ impl TextfileRound<'_> {
 
 /// Returns the pattern itself if nothing matches it.
 fn find_folders(files: &HostFiles, pattern: &Path) -> Vec<PathBuf> {
-    let mut folders = vec![PathBuf::new()];
-    for part in pattern.iter().map(|part| part.to_string_lossy()) {
-        let Some(glob) = Glob::new(&part).ok().filter(|_| part.contains(['*', '?', '['])) else {
-            folders.iter_mut().for_each(|folder| folder.push(&*part));
-            continue;
-        };
-        let matcher = glob.compile_matcher();
-        for folder in std::mem::take(&mut folders) {
-            let names = files.list(&folder.to_string_lossy()).unwrap_or_default();
-            folders.extend(names.iter().filter(|name| matcher.is_match(name)).map(|name| folder.join(name)));
-        }
+    // A plain path is not opened here, because its file system may hang.
+    if !pattern.to_string_lossy().contains(['*', '?', '[']) {
+        return vec![pattern.to_owned()];
     }
-    folders.retain(|folder| folder == pattern || files.path(folder).is_dir());
-    folders.sort();
+
+    let root = files.path("/");
+    let found = settings::matching_paths(&root, pattern.strip_prefix("/").unwrap_or(pattern)).unwrap_or_default();
+    let host_path = |path: &PathBuf| Some(Path::new("/").join(path.strip_prefix(&root).ok()?));
+    let folders: Vec<_> = found.iter().filter(|path| path.is_dir()).filter_map(host_path).collect();
     if folders.is_empty() { vec![pattern.to_owned()] } else { folders }
 }
 
