@@ -2,10 +2,11 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use model::InvalidSetting;
+use outbound::{ConfigOrigin, ConnectionConfig, HttpClientConfig, OutboundError};
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenancy::RelabelRules;
 
@@ -112,10 +113,33 @@ pub struct AlertmanagerSettings {
     pub bearer_token_file: PathBuf,
     /// The file with the CA certificates for the Alertmanager. Empty for those of the system.
     pub ca: PathBuf,
+    /// Prometheus's `http_config`, in place of `user`, `password_file`, `bearer_token_file` and `ca`.
+    pub http_config: Option<AlertmanagerConnection>,
     /// Additional headers of each request. `X-Scope-OrgID` is the tenant of the alerts unless it is set here.
     pub headers: RequestHeaders,
     /// Relabeling for this Alertmanager only, applied after `ruler.alert_relabel_configs`.
     pub alert_relabel_configs: RelabelRules,
+}
+
+/// A valid `http_config`. All of it is hidden when settings are printed.
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(try_from = "HttpClientConfig")]
+pub struct AlertmanagerConnection(pub ConnectionConfig);
+
+impl TryFrom<HttpClientConfig> for AlertmanagerConnection {
+    type Error = OutboundError;
+
+    fn try_from(keys: HttpClientConfig) -> Result<AlertmanagerConnection, OutboundError> {
+        let connection = ConfigOrigin::OperatorReceivers { folder: Path::new("") }.connection(&keys)?;
+        connection.check_usable()?;
+        Ok(AlertmanagerConnection(connection))
+    }
+}
+
+impl Serialize for AlertmanagerConnection {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str("<hidden>")
+    }
 }
 
 /// Request headers by name. Values that look like secrets are hidden when settings are printed.
@@ -176,6 +200,7 @@ impl Default for AlertmanagerSettings {
             password_file: PathBuf::new(),
             bearer_token_file: PathBuf::new(),
             ca: PathBuf::new(),
+            http_config: None,
             headers: RequestHeaders::default(),
             alert_relabel_configs: RelabelRules::default(),
         }
@@ -217,6 +242,11 @@ impl RulerSettings {
             }
             if !alertmanager.user.is_empty() && !alertmanager.bearer_token_file.as_os_str().is_empty() {
                 return Err(invalid("user and bearer_token_file: one of them can be set"));
+            }
+            let files = [&alertmanager.password_file, &alertmanager.bearer_token_file, &alertmanager.ca];
+            let has_own_keys = !alertmanager.user.is_empty() || files.iter().any(|file| !file.as_os_str().is_empty());
+            if has_own_keys && alertmanager.http_config.is_some() {
+                return Err(invalid("with http_config, set credentials and certificates only there"));
             }
             alertmanager.header_map().map_err(|why| invalid(&format!("headers.{why}")))?;
         }

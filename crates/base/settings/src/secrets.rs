@@ -68,7 +68,7 @@ fn has_secret_word(name: &str) -> bool {
 
 /// Whether an error may quote this wrong value. A secret can be under a misspelled key, or within a list or table.
 pub(crate) fn may_quote(key: &str, value: &str) -> bool {
-    let is_free_form = key.split('.').any(|name| ["headers", "options"].contains(&name));
+    let is_free_form = key.split('.').any(|name| ["headers", "options", "http_config"].contains(&name));
     !is_free_form && !is_secret(key, value) && !value.contains('{')
 }
 

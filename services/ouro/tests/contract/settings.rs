@@ -122,6 +122,9 @@ fn secrets_are_neither_printed_nor_quoted_in_errors() {
         ("", ("OURO_TRACES__URL", "me:987654@localhost"), "traces.url"),
         ("", ("OURO_OBJECTS__OPTIONS", "{token=987654}"), "in quotes"),
         ("", ("OURO_TENANTS__A__HA__CLUSTER_LABEL", "true"), "cluster_label = \"true\""),
+        ("ruler.alertmanagers = [{url='http://a', http_config.bearer_token='987654'}]", (key, "a"), "http_config = "),
+        ("ruler.alertmanagers = [{url='http://a', http_config.basic_auth='987654'}]", (key, "a"), "basic_auth"),
+        ("ruler.alertmanagers = [{url='http://a', user='u', http_config={}}]", (key, "a"), "only there"),
         ("objects.options.token = 987654", (key, "a"), "objects.options.token: expected a string"),
         ("\nobjects.options.token = '987654", (key, "a"), "line 2"),
     ] {

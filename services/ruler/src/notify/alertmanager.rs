@@ -185,6 +185,10 @@ fn limit_count(queue: &mut VecDeque<QueuedAlert>, max_count: usize) {
 }
 
 fn connection_config(settings: &AlertmanagerSettings) -> ConnectionConfig {
+    if let Some(connection) = &settings.http_config {
+        return connection.0.clone();
+    }
+
     let file = |path: &Path| (!path.as_os_str().is_empty()).then(|| SecretSource::File(path.to_owned()));
     let basic = (!settings.user.is_empty()).then(|| HttpAuthorization::Basic {
         username: SecretSource::Text(settings.user.clone()),

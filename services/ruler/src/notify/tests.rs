@@ -85,7 +85,10 @@ async fn secrets_come_from_files_and_a_tenant_header_can_be_set() {
     let file = dir.path().join("secret");
     let base = AlertmanagerSettings { url, ..Default::default() };
     let headers = RequestHeaders(BTreeMap::from([("X-Scope-OrgID".to_owned(), "all".to_owned())]));
+    let keys = serde_json::json!({"authorization": {"type": "Key", "credentials_file": file}});
+    let http_config = serde_json::from_value(keys).expect("valid");
     for (settings, secret, authorization, org) in [
+        (AlertmanagerSettings { http_config, ..base.clone() }, "k", "Key k", "a"),
         (AlertmanagerSettings { bearer_token_file: file.clone(), ..base.clone() }, "t1\n", "Bearer t1", "a"),
         (AlertmanagerSettings { bearer_token_file: file.clone(), headers, ..base.clone() }, "t2", "Bearer t2", "all"),
         (AlertmanagerSettings { user: "u".into(), password_file: file.clone(), ..base }, "p\n", "Basic dTpw", "a"),
