@@ -6,6 +6,9 @@
 //! 2. A leader names shards only after it has caught up with the control group in its own term.
 //! 3. A guest is dropped only when its rows are flushed. The command fails if any guest was added since that was seen.
 //!
+//! The shard logs each guest after rule 1, and revokes that before rule 3. Later leaders therefore accept its pushes
+//! without asking anybody.
+//!
 //! Times and settings only decide how long an idle guest stays listed. A single process lists nothing.
 
 use crate::control::ControlReplica;
@@ -20,11 +23,13 @@ use control::state::FeatureVersion;
 use futures::future::join_all;
 use model::{ShardId, TenantId, lock};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::LimitTable;
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep, timeout_at};
+use wire::batch::ShardLogEntry;
 
 const UPDATE_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a majority of a shard or of the control group may take to answer.
@@ -48,11 +53,13 @@ struct LeaderTerm {
     begun: Instant,
     caught_up: OnceCell<()>,
     guests: Mutex<BTreeMap<TenantId, WritingGuest>>,
+    /// The shard's log may list more than `guests`.
+    has_forgotten_guests: AtomicBool,
 }
 
 struct WritingGuest {
     last_write: Instant,
-    /// Set once the tenant's home shard knows of it.
+    /// Set once the tenant's home shard knows of it. Shared while it is being listed.
     listed: Arc<OnceCell<()>>,
 }
 
@@ -96,10 +103,12 @@ impl GuestTenants {
     pub async fn list_guest(&self, id: ShardId, tenant: &TenantId) -> Result<(), IngesterError> {
         let shard = self.shards.find(id)?;
         shard.confirm_leadership(MAJORITY_TIMEOUT).await?;
-        let listed = self.current_term(&shard)?.record_write(tenant);
+        let term = self.current_term(&shard)?;
+        let listed = term.record_write(tenant);
         let list = || async {
             self.control.commit_guests(&GuestCommand::Add { shard: id, tenant: tenant.clone() }).await?;
-            self.control.inform_home_shard(tenant, id.signal).await
+            self.control.inform_home_shard(tenant, id.signal).await?;
+            shard.log_urgent(ShardLogEntry::GuestListed { term: term.number, tenant: tenant.clone() }).await
         };
         listed.get_or_try_init(list).await.copied()
     }
@@ -142,7 +151,7 @@ impl GuestTenants {
             sleep(UPDATE_INTERVAL).await;
             let mut led = self.shards.all();
             led.retain(|shard| shard.is_serving() && self.lists_guests());
-            lock(&self.terms).retain(|id, _| led.iter().any(|shard| shard.id == *id));
+            lock(&self.terms).retain(|id, _| self.shards.find(*id).is_ok_and(|shard| shard.is_serving()));
 
             let results = join_all(led.iter().map(|shard| self.update_list(shard))).await;
             for error in results.into_iter().filter_map(Result::err) {
@@ -158,7 +167,11 @@ impl GuestTenants {
         // The order matters: the revision, then the guests that write, then the head.
         let state = self.control.state();
         let table = state.part::<PlacementTable>();
-        let mut tenants = self.retain_writing_guests(shard.id, &term, &table);
+        let mut tenants = self.retain_writing_guests(shard, &term, &table)?;
+        if term.has_forgotten_guests.load(Relaxed) {
+            shard.log_urgent(ShardLogEntry::GuestsKept(tenants.iter().cloned().collect())).await?;
+            term.has_forgotten_guests.store(false, Relaxed);
+        }
         tenants.extend(shard.list_tenants()?);
         let Some(command) = state.part::<ShardTenants>().plan_list(shard.id, tenants) else { return Ok(()) };
 
@@ -170,16 +183,29 @@ impl GuestTenants {
         Ok(())
     }
 
-    /// Forgets idle guests, and returns the others.
-    fn retain_writing_guests(&self, shard: ShardId, term: &LeaderTerm, table: &PlacementTable) -> BTreeSet<TenantId> {
-        let writable = table.writable().count(shard.signal);
+    /// Forgets idle guests without rows in the head, and returns the others.
+    fn retain_writing_guests(
+        &self,
+        shard: &LocalShard,
+        term: &LeaderTerm,
+        table: &PlacementTable,
+    ) -> Result<BTreeSet<TenantId>, IngesterError> {
+        let signal = shard.id.signal;
+        let writable = table.writable().count(signal);
+        let in_head = BTreeSet::from_iter(shard.list_tenants()?);
+
         let mut guests = lock(&term.guests);
+        let count = guests.len();
         guests.retain(|tenant, guest| {
-            let own_shards = tenant_shards(tenant, shard.signal, writable, self.limits.tenant_limits(tenant).shards);
-            let is_expected = own_shards.contains(&shard.index);
-            guest.last_write.elapsed() < if is_expected { EXPECTED_GUEST_IDLE_TIME } else { OTHER_GUEST_IDLE_TIME }
+            let own_shards = tenant_shards(tenant, signal, writable, self.limits.tenant_limits(tenant).shards);
+            let is_expected = own_shards.contains(&shard.id.index);
+            let idle_time = if is_expected { EXPECTED_GUEST_IDLE_TIME } else { OTHER_GUEST_IDLE_TIME };
+            // Its `GuestListed` must not follow the revocation.
+            let is_being_listed = Arc::strong_count(&guest.listed) > 1;
+            guest.last_write.elapsed() < idle_time || in_head.contains(tenant) || is_being_listed
         });
-        guests.keys().cloned().collect()
+        term.has_forgotten_guests.fetch_or(guests.len() < count, Relaxed);
+        Ok(guests.keys().cloned().collect())
     }
 
     fn lists_guests(&self) -> bool {
@@ -200,7 +226,10 @@ impl GuestTenants {
         }
 
         let begun = Instant::now();
-        let term = Arc::new(LeaderTerm { number, begun, caught_up: OnceCell::new(), guests: Mutex::default() });
+        let inherit = |tenant| (tenant, WritingGuest { last_write: begun, listed: Arc::new(OnceCell::from(())) });
+        let guests = Mutex::new(shard.listed_guests()?.into_iter().map(inherit).collect());
+        let has_forgotten_guests = AtomicBool::new(false);
+        let term = Arc::new(LeaderTerm { number, begun, caught_up: OnceCell::new(), guests, has_forgotten_guests });
         terms.insert(shard.id, term.clone());
         Ok(term)
     }

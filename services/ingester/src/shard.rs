@@ -64,6 +64,8 @@ struct ShardState {
     rows_through: u64,
     /// The same for each tenant in the head.
     tenants: HashMap<TenantId, u64>,
+    /// The guests whose queries are certain to ask this shard; see `guest_tenants`.
+    listed_guests: BTreeSet<TenantId>,
     /// The last entry with a payload in Zstandard.
     zstd_through: u64,
     /// Frozen rows that wait to be flushed, oldest first.
@@ -96,6 +98,7 @@ impl ShardState {
             oldest_arrival: None,
             rows_through: 0,
             tenants: HashMap::new(),
+            listed_guests: BTreeSet::new(),
             zstd_through: 0,
             frozen: VecDeque::new(),
             is_serving: false,
@@ -214,6 +217,12 @@ impl LocalShard {
         Ok(state.tenants.keys().cloned().collect())
     }
 
+    pub fn listed_guests(&self) -> Result<BTreeSet<TenantId>, IngesterError> {
+        let state = self.lock();
+        self.check_serving(&state)?;
+        Ok(state.listed_guests.clone())
+    }
+
     /// Waits until a majority has confirmed this node as the leader, and the head has all committed entries.
     pub async fn confirm_leadership(&self, timeout: Duration) -> Result<(), IngesterError> {
         let confirmed = self.group()?.read_index(Instant::now() + timeout).await;
@@ -295,15 +304,21 @@ impl LocalShard {
             if self.stats().active_rows == 0 {
                 return Ok(None);
             }
-            let logged = group.propose_urgent(ShardLogEntry::encode_batches(&[])).await;
-            logged.map_err(|source| IngesterError::Consensus { shard: self.id, source })?;
+            self.log_urgent(ShardLogEntry::Batches(Vec::new())).await?;
         }
         self.next_to_flush()
     }
 
-    /// The snapshot for a flush: its position, and the ids of the batches before it.
+    /// Logs and applies a small entry, even if the journal is full.
+    pub async fn log_urgent(&self, entry: ShardLogEntry) -> Result<(), IngesterError> {
+        let logged = self.group()?.propose_urgent(entry.encode()).await;
+        logged.map(drop).map_err(|source| IngesterError::Consensus { shard: self.id, source })
+    }
+
+    /// The snapshot for a flush: its position, the ids of the batches before it, and the guests.
     pub fn snapshot(&self, flushed: FlushPosition) -> Bytes {
-        shard_snapshot::encode_snapshot(flushed, &self.lock().recent_batches, flushed.through)
+        let state = self.lock();
+        shard_snapshot::encode_snapshot(flushed, &state.recent_batches, &state.listed_guests, flushed.through)
     }
 
     /// Stores decoded batches until they are applied.
@@ -322,10 +337,11 @@ impl LocalShard {
         *state = ShardState::empty(self.new_head());
         match shard_snapshot::decode_snapshot(data) {
             None => state.failure = Some(IngesterError::Snapshot(self.id).to_string()),
-            Some((flushed, recent)) => {
+            Some((flushed, recent, guests)) => {
                 // A catalog that was rebuilt has other versions than the snapshot.
                 state.flushed = if known.through >= flushed.through { known } else { flushed };
                 state.recent_batches = recent;
+                state.listed_guests = guests;
                 state.applied = index.max(state.flushed.through);
             }
         }

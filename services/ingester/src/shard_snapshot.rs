@@ -1,13 +1,16 @@
-//! The snapshot of a shard: how far it is flushed, and the ids of recent batches.
+//! The snapshot of a shard: how far it is flushed, the ids of recent batches, and its listed guests.
 //!
 //! Format: version byte 1, `u64 flushed`, `u64 version`, then for each batch `u64 index`, `u128 id`, oldest first.
+//! With guests, that is preceded by byte 2, `u32 length` and a log entry `GuestsKept`.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use model::BatchId;
-use std::collections::{HashSet, VecDeque};
+use model::{BatchId, TenantId};
+use std::collections::{BTreeSet, HashSet, VecDeque};
+use wire::batch::{ShardLogEntry, take_prefixed};
 
 /// The number of recent batches in which repeats are detected. A count and not a time, so that all replicas agree.
 const MAX_RECENT_BATCHES: usize = 8192;
+const GUESTS_MARK: u8 = 2;
 
 /// The log index up to which a shard's rows are in segments, and the catalog version that contains them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -45,8 +48,21 @@ impl RecentBatches {
 }
 
 /// Encodes the snapshot at log index `through`. Later batches are left out, because they will be replayed.
-pub fn encode_snapshot(flushed: FlushPosition, recent: &RecentBatches, through: u64) -> Bytes {
+/// `guests` may be newer: replaying their entries leads to the same set.
+pub fn encode_snapshot(
+    flushed: FlushPosition,
+    recent: &RecentBatches,
+    guests: &BTreeSet<TenantId>,
+    through: u64,
+) -> Bytes {
     let mut out = BytesMut::with_capacity(17 + 24 * recent.order.len());
+    if !guests.is_empty() {
+        let entry = ShardLogEntry::GuestsKept(guests.iter().cloned().collect()).encode();
+        out.put_u8(GUESTS_MARK);
+        out.put_u32_le(entry.len() as u32);
+        out.put_slice(&entry);
+    }
+
     out.put_u8(1);
     out.put_u64_le(flushed.through);
     out.put_u64_le(flushed.version);
@@ -58,10 +74,18 @@ pub fn encode_snapshot(flushed: FlushPosition, recent: &RecentBatches, through: 
 }
 
 /// Returns None if the bytes are malformed.
-pub fn decode_snapshot(mut data: Bytes) -> Option<(FlushPosition, RecentBatches)> {
+pub fn decode_snapshot(mut data: Bytes) -> Option<(FlushPosition, RecentBatches, BTreeSet<TenantId>)> {
     if data.is_empty() {
         return Some(Default::default()); // the one that a shard begins with
     }
+    let mut guests = BTreeSet::new();
+    if data[0] == GUESTS_MARK {
+        data.advance(1);
+        let entry = take_prefixed(&mut data).and_then(ShardLogEntry::decode);
+        let Ok(ShardLogEntry::GuestsKept(tenants)) = entry else { return None };
+        guests.extend(tenants);
+    }
+
     if data.len() < 17 || data.get_u8() != 1 {
         return None;
     }
@@ -71,7 +95,7 @@ pub fn decode_snapshot(mut data: Bytes) -> Option<(FlushPosition, RecentBatches)
         let index = data.get_u64_le();
         recent.add(index, BatchId(data.get_u128_le()));
     }
-    data.is_empty().then_some((flushed, recent))
+    data.is_empty().then_some((flushed, recent, guests))
 }
 
 #[cfg(test)]
@@ -96,8 +120,8 @@ mod tests {
             assert!(recent.add(n, BatchId(n.into())));
         }
         let flushed = FlushPosition { through: 3, version: 8 };
-        let data = encode_snapshot(flushed, &recent, 3);
-        let (back, mut recent) = decode_snapshot(data.clone()).expect("reads");
+        let data = encode_snapshot(flushed, &recent, &BTreeSet::new(), 3);
+        let (back, mut recent, _) = decode_snapshot(data.clone()).expect("reads");
         assert_eq!(back, flushed);
         assert!(!recent.add(9, BatchId(3)) && recent.add(9, BatchId(4)));
         for len in 1..data.len() {

@@ -24,7 +24,7 @@ impl StateMachine for ShardStateMachine {
     }
 
     fn apply(&mut self, entry: CommittedEntry) -> Bytes {
-        self.shard.apply(entry.index, entry.data, entry.handle).encode_to_vec().into()
+        self.shard.apply(entry).encode_to_vec().into()
     }
 
     fn restore(&mut self, index: u64, snapshot: Bytes) {

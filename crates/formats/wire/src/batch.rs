@@ -6,6 +6,7 @@
 //! `BatchHeader::encode` for the header. Entries have no checksum, because the log's records have one.
 //!
 //! Kind 3 is kind 1 with at least one payload in Zstandard. Versions that cannot read such payloads refuse the entry.
+//! From feature version 6 on, kind 4 has `u64 term` and a tenant, and kind 5 any number of `u32 length, tenant`.
 
 use crate::payload;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -16,6 +17,8 @@ const ENTRY_VERSION: u8 = 1;
 const KIND_BATCHES: u8 = 1;
 const KIND_FLUSHED: u8 = 2;
 const KIND_ZSTD_BATCHES: u8 = 3;
+const KIND_GUEST_LISTED: u8 = 4;
+const KIND_GUESTS_KEPT: u8 = 5;
 /// The other bits of such a format are the code of its signal.
 const OPAQUE_FORMAT_FLAG: u8 = 0x80;
 
@@ -27,6 +30,10 @@ pub enum ShardLogEntry {
     /// All entries up to and including log index `through` are in the object store, since version `version` of the
     /// catalog.
     Flushed { through: u64, version: u64 },
+    /// All queries of the tenant ask this shard. Counts only if it was logged in this term.
+    GuestListed { term: u64, tenant: TenantId },
+    /// Revokes `GuestListed` for all other tenants.
+    GuestsKept(Vec<TenantId>),
 }
 
 /// Rows of one tenant for one shard.
@@ -112,6 +119,19 @@ impl ShardLogEntry {
                 out.put_u64_le(*version);
                 out.freeze()
             }
+            ShardLogEntry::GuestListed { term, tenant } => {
+                [&[ENTRY_VERSION, KIND_GUEST_LISTED][..], &term.to_le_bytes(), tenant.as_str().as_bytes()]
+                    .concat()
+                    .into()
+            }
+            ShardLogEntry::GuestsKept(tenants) => {
+                let mut out = vec![ENTRY_VERSION, KIND_GUESTS_KEPT];
+                for tenant in tenants {
+                    out.put_u32_le(tenant.as_str().len() as u32);
+                    out.put_slice(tenant.as_str().as_bytes());
+                }
+                out.into()
+            }
         }
     }
 
@@ -154,12 +174,28 @@ impl ShardLogEntry {
             (ENTRY_VERSION, KIND_FLUSHED) if data.len() == 16 => {
                 Ok(ShardLogEntry::Flushed { through: data.get_u64_le(), version: data.get_u64_le() })
             }
+            (ENTRY_VERSION, KIND_GUEST_LISTED) => {
+                Ok(ShardLogEntry::GuestListed { term: data.try_get_u64_le()?, tenant: decode_tenant(&data)? })
+            }
+            (ENTRY_VERSION, KIND_GUESTS_KEPT) => {
+                let mut tenants = Vec::new();
+                while data.has_remaining() {
+                    tenants.push(decode_tenant(&take_prefixed(&mut data)?)?);
+                }
+                Ok(ShardLogEntry::GuestsKept(tenants))
+            }
             _ => Err(DecodeError::UnknownEntry { version, kind }),
         }
     }
 }
 
-fn take_prefixed(data: &mut Bytes) -> Result<Bytes, DecodeError> {
+fn decode_tenant(name: &[u8]) -> Result<TenantId, DecodeError> {
+    let name = std::str::from_utf8(name).map_err(|_| DecodeError::Utf8)?;
+    TenantId::new(name).map_err(|_| DecodeError::InvalidTenant)
+}
+
+/// Takes a `u32` length and that many bytes.
+pub fn take_prefixed(data: &mut Bytes) -> Result<Bytes, DecodeError> {
     if data.len() < 4 {
         return Err(DecodeError::Truncated);
     }
@@ -223,9 +259,7 @@ impl BatchHeader {
         let code = data.try_get_u8()?;
         let format = BodyFormat::from_code(code).ok_or(DecodeError::UnknownFormat { code })?;
         let len = usize::from(data.try_get_u8()?);
-        let name = data.get(..len).ok_or(DecodeError::Truncated)?;
-        let name = std::str::from_utf8(name).map_err(|_| DecodeError::Utf8)?;
-        let tenant = TenantId::new(name).map_err(|_| DecodeError::InvalidTenant)?;
+        let tenant = decode_tenant(data.get(..len).ok_or(DecodeError::Truncated)?)?;
         data.advance(len);
         let rows = data.try_get_u32_le()?;
         let body_len = data.try_get_u32_le()?;
@@ -274,6 +308,9 @@ mod tests {
             ShardLogEntry::Batches(vec![]),
             ShardLogEntry::Batches(vec![batch(0), batch(3)]),
             ShardLogEntry::Flushed { through: 12, version: 99 },
+            ShardLogEntry::GuestListed { term: 3, tenant: TenantId::anonymous() },
+            ShardLogEntry::GuestsKept(vec![]),
+            ShardLogEntry::GuestsKept(vec![TenantId::anonymous(); 2]),
         ] {
             assert_eq!(ShardLogEntry::decode(entry.encode()).expect("decodes"), entry);
         }

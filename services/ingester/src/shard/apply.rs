@@ -4,6 +4,7 @@ use super::{LocalShard, ShardState};
 use crate::error::IngesterError;
 use crate::shard_snapshot::FlushPosition;
 use bytes::Bytes;
+use consensus::CommittedEntry;
 use signals::PayloadLocation;
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
@@ -12,12 +13,21 @@ use wire::batch::{ShardBatch, ShardLogEntry};
 
 impl LocalShard {
     /// Applies one log entry. The reply has the outcome of each batch.
-    pub fn apply(&self, index: u64, data: Bytes, handle: Option<journal::EntryHandle>) -> v1::AppendReply {
+    pub fn apply(&self, entry: CommittedEntry) -> v1::AppendReply {
+        let CommittedEntry { index, term, data, handle } = entry;
         let mut state = self.lock();
         let reply = match ShardLogEntry::decode(data.clone()) {
             Ok(ShardLogEntry::Batches(batches)) => self.apply_batches(&mut state, index, &data, &batches, handle),
             Ok(ShardLogEntry::Flushed { through, version }) => {
                 self.apply_flushed(&mut state, FlushPosition { through, version });
+                v1::AppendReply::default()
+            }
+            Ok(ShardLogEntry::GuestListed { term: listed_in, tenant }) => {
+                state.listed_guests.extend((listed_in == term).then_some(tenant));
+                v1::AppendReply::default()
+            }
+            Ok(ShardLogEntry::GuestsKept(kept)) => {
+                state.listed_guests = kept.into_iter().filter(|tenant| state.listed_guests.contains(tenant)).collect();
                 v1::AppendReply::default()
             }
             Err(error) => {

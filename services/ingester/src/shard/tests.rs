@@ -23,7 +23,7 @@ impl StateMachine for TestShardMachine {
     }
 
     fn apply(&mut self, entry: CommittedEntry) -> Bytes {
-        self.0.apply(entry.index, entry.data, entry.handle).encode_to_vec().into()
+        self.0.apply(entry).encode_to_vec().into()
     }
 
     fn restore(&mut self, index: u64, snapshot: Bytes) {
@@ -89,6 +89,28 @@ async fn a_repeated_batch_is_stored_once_after_a_rebuild() {
         assert_eq!(shard.stats().rows, rows, "{flushed_batches} batches are flushed");
         host.shutdown().await;
     }
+}
+
+#[tokio::test]
+async fn listed_guests_follow_the_log_and_survive_in_snapshots() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let (host, shard) = open_shard(dir.path(), &FlushSettings::default()).await;
+    let term = shard.group().expect("attached").status().term;
+    let [kept, dropped, late] = ["kept", "dropped", "late"].map(|name| TenantId::new(name).expect("a name"));
+    for entry in [
+        ShardLogEntry::GuestListed { term, tenant: kept.clone() },
+        ShardLogEntry::GuestListed { term, tenant: dropped },
+        ShardLogEntry::GuestListed { term: term - 1, tenant: late.clone() },
+        ShardLogEntry::GuestsKept(vec![kept.clone(), late]),
+    ] {
+        shard.log_urgent(entry).await.expect("logged");
+    }
+
+    let snapshot = shard.snapshot(FlushPosition::default());
+    assert!((1..snapshot.len()).all(|len| shard_snapshot::decode_snapshot(snapshot.slice(..len)).is_none()));
+    shard.restore(0, snapshot, FlushPosition::default());
+    assert_eq!(shard.lock().listed_guests, BTreeSet::from([kept]));
+    host.shutdown().await;
 }
 
 /// Frozen rows never exceed the size of a segment, even if the object store is unavailable or the log is replayed, and

@@ -2,7 +2,7 @@
 
 use wire::batch::ShardLogEntry;
 
-pub const SEEDS: &[&[u8]] = &[b"\x01\0\0\0\0\0\0\0"];
+pub const SEEDS: &[&[u8]] = &[b"\x01\0\0\0\0\0\0\0", b"\x01\x04\x07\0\0\0\0\0\0\0a", b"\x01\x05\x01\0\0\0a"];
 
 pub fn run(data: &[u8]) {
     let Ok(entry) = ShardLogEntry::decode(data.to_vec().into()) else { return };

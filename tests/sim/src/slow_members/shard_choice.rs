@@ -1,9 +1,9 @@
-//! Follows a tenant that writes to other shards than its home, deletes rows, and gets a new home. Each read begins
-//! right after an acknowledgement.
+//! Follows a tenant that writes to other shards than its home, deletes rows, gets a new home, and writes without the
+//! control group. Each read begins right after an acknowledgement.
 
 use crate::simulation::{self, Simulation};
-use crate::{clients, faults};
-use anyhow::{Context, Result, ensure};
+use crate::{clients, faults, ingester_process, scenario};
+use anyhow::{Context, Result, bail, ensure};
 use control::deletes::DeleteCommand;
 use control::ring::home_shard;
 use distributor::{LeaderAppender, ShardAppender};
@@ -11,11 +11,13 @@ use mesh::ShardDirectory;
 use model::{ShardId, Signal, TenantId};
 use querier::simulation::SimulatedQuerier;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 const SLOW_PACKET_DELAY: Duration = Duration::from_millis(600);
 /// Long enough for a shard to flush a guest and drop it.
 const GUEST_EXPIRY: Duration = Duration::from_secs(15);
+/// Long enough for a restart and some elections.
+const RESTART_TIME: Duration = Duration::from_secs(40);
 /// Two for each of four ingesters.
 const GROWN_SHARDS: u32 = 8;
 
@@ -67,7 +69,8 @@ pub async fn check_tenant(sim: &Simulation, distributor: ShardDirectory, querier
     tenant.check_one_head_is_asked().await?;
 
     // A distributor that has missed the growth.
-    tenant.write_and_read(home).await
+    tenant.write_and_read(home).await?;
+    tenant.check_restart_without_control_group().await
 }
 
 fn find_leader(sim: &Simulation, shard: ShardId) -> Option<String> {
@@ -91,13 +94,57 @@ impl MovingTenant<'_> {
     }
 
     async fn write_and_read(&mut self, shard: ShardId) -> Result<()> {
+        self.write(shard).await?;
+        self.check_read().await
+    }
+
+    async fn write(&mut self, shard: ShardId) -> Result<()> {
         self.written += 1;
         let lines = [format!("line {:04}", self.written)];
         let batch = clients::build_batch(self.id.clone(), &lines, self.written);
         let refusal = clients::append_until_answered(self.sim, &self.appender, shard, batch).await;
         ensure!(refusal.is_none(), "a line was refused: {refusal:?}");
         self.lines.extend(lines);
-        self.check_read().await
+        Ok(())
+    }
+
+    /// New leaders accept a guest that their shard has listed, and none that it has dropped.
+    async fn check_restart_without_control_group(&mut self) -> Result<()> {
+        let sim = self.sim;
+        let survivors = [2, 3].map(simulation::ingester_name);
+        let nodes: Vec<_> = survivors.iter().filter_map(|name| sim.process(name)).map(|process| process.id).collect();
+        let keeps_majority = |shard: &ShardId| {
+            let status = sim.serving_leaders().get(&shard.group()).map(|group| group.status());
+            status.is_some_and(|status| nodes.iter().all(|node| status.voters.contains(node)))
+        };
+        let home = self.home()?;
+        let shards = (0..GROWN_SHARDS).map(|index| ShardId::new(Signal::Logs, index));
+        let shards: Vec<ShardId> = shards.filter(|shard| *shard != home).filter(keeps_majority).collect();
+        let [dropped, in_snapshot, in_log, ..] = shards[..] else { bail!("only {shards:?} have moved") };
+
+        self.write_and_read(dropped).await?;
+        for _ in 0..GUEST_EXPIRY.as_secs() {
+            self.write(in_snapshot).await?;
+            sleep(Duration::from_secs(1)).await;
+        }
+        self.write(in_log).await?;
+        for name in sim.running_names() {
+            ingester_process::crash_ingester(sim, &name).await;
+        }
+        for name in &survivors {
+            ingester_process::start_ingester(sim, name, None).await;
+        }
+
+        for shard in [in_snapshot, in_log] {
+            timeout(RESTART_TIME, self.write(shard)).await.with_context(|| format!("{shard} refuses its guest"))??;
+        }
+        ensure!(timeout(GUEST_EXPIRY, self.write(dropped)).await.is_err(), "{dropped} accepts a dropped guest");
+
+        faults::start_all_missing(sim).await;
+        scenario::wait_healthy(sim).await;
+        // The retry of that line.
+        self.written -= 1;
+        self.write_and_read(dropped).await
     }
 
     async fn delete_and_read(&mut self, other_querier: &SimulatedQuerier) -> Result<()> {
