@@ -73,6 +73,8 @@ pub fn evaluate_logs(
         if emit(HeadReply::Encoded(message.into()), size) { Ok(()) } else { Err(EvalError::Cancelled) }
     })?;
     let [pages, lines, bytes] = source.counts.map(AtomicU64::into_inner);
-    emit(HeadReply::PushdownEnd(PushdownEnd { series: Vec::new(), pages, lines, bytes }), 0);
+    let series = view.stream_keys(tenant, matchers);
+    let size = size_of_val(&series[..]);
+    emit(HeadReply::PushdownEnd(PushdownEnd { series, pages, lines, bytes }), size);
     Ok(())
 }

@@ -16,15 +16,9 @@ pub struct CommitReply {
 }
 /// Generated client implementations.
 pub mod rules_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
     pub struct RulesClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -44,22 +38,16 @@ pub mod rules_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> RulesClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> RulesClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             RulesClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -102,11 +90,7 @@ pub mod rules_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Rules/Commit");
             let mut req = request.into_request();
@@ -117,13 +101,7 @@ pub mod rules_client {
 }
 /// Generated server implementations.
 pub mod rules_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with RulesServer.
     #[async_trait]
@@ -155,10 +133,7 @@ pub mod rules_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -202,10 +177,7 @@ pub mod rules_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -213,21 +185,12 @@ pub mod rules_server {
                 "/ouro.v1.Rules/Commit" => {
                     #[allow(non_camel_case_types)]
                     struct CommitSvc<T: Rules>(pub Arc<T>);
-                    impl<T: Rules> tonic::server::UnaryService<super::CommitRequest>
-                    for CommitSvc<T> {
+                    impl<T: Rules> tonic::server::UnaryService<super::CommitRequest> for CommitSvc<T> {
                         type Response = super::CommitReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CommitRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::CommitRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Rules>::commit(&inner, request).await
-                            };
+                            let fut = async move { <T as Rules>::commit(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -240,38 +203,20 @@ pub mod rules_server {
                         let method = CommitSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -307,15 +252,9 @@ pub struct FetchAlertingReply {
 }
 /// Generated client implementations.
 pub mod alerting_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
     pub struct AlertingClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -335,22 +274,16 @@ pub mod alerting_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> AlertingClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> AlertingClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             AlertingClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -393,11 +326,7 @@ pub mod alerting_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Alerting/Commit");
             let mut req = request.into_request();
@@ -408,18 +337,11 @@ pub mod alerting_client {
         pub async fn fetch(
             &mut self,
             request: impl tonic::IntoRequest<super::FetchAlertingRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::FetchAlertingReply>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::FetchAlertingReply>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Alerting/Fetch");
             let mut req = request.into_request();
@@ -430,13 +352,7 @@ pub mod alerting_client {
 }
 /// Generated server implementations.
 pub mod alerting_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with AlertingServer.
     #[async_trait]
@@ -450,10 +366,7 @@ pub mod alerting_server {
         async fn fetch(
             &self,
             request: tonic::Request<super::FetchAlertingRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::FetchAlertingReply>,
-            tonic::Status,
-        >;
+        ) -> std::result::Result<tonic::Response<super::FetchAlertingReply>, tonic::Status>;
     }
     #[derive(Debug)]
     pub struct AlertingServer<T> {
@@ -476,10 +389,7 @@ pub mod alerting_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -523,10 +433,7 @@ pub mod alerting_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -534,21 +441,12 @@ pub mod alerting_server {
                 "/ouro.v1.Alerting/Commit" => {
                     #[allow(non_camel_case_types)]
                     struct CommitSvc<T: Alerting>(pub Arc<T>);
-                    impl<T: Alerting> tonic::server::UnaryService<super::CommitRequest>
-                    for CommitSvc<T> {
+                    impl<T: Alerting> tonic::server::UnaryService<super::CommitRequest> for CommitSvc<T> {
                         type Response = super::CommitReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CommitRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::CommitRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Alerting>::commit(&inner, request).await
-                            };
+                            let fut = async move { <T as Alerting>::commit(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -561,14 +459,8 @@ pub mod alerting_server {
                         let method = CommitSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -577,23 +469,12 @@ pub mod alerting_server {
                 "/ouro.v1.Alerting/Fetch" => {
                     #[allow(non_camel_case_types)]
                     struct FetchSvc<T: Alerting>(pub Arc<T>);
-                    impl<
-                        T: Alerting,
-                    > tonic::server::UnaryService<super::FetchAlertingRequest>
-                    for FetchSvc<T> {
+                    impl<T: Alerting> tonic::server::UnaryService<super::FetchAlertingRequest> for FetchSvc<T> {
                         type Response = super::FetchAlertingReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::FetchAlertingRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::FetchAlertingRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Alerting>::fetch(&inner, request).await
-                            };
+                            let fut = async move { <T as Alerting>::fetch(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -606,38 +487,20 @@ pub mod alerting_server {
                         let method = FetchSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -732,15 +595,9 @@ pub struct PlacementReply {
 }
 /// Generated client implementations.
 pub mod control_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
     pub struct ControlClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -760,22 +617,16 @@ pub mod control_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> ControlClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> ControlClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             ControlClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -818,11 +669,7 @@ pub mod control_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/Delete");
             let mut req = request.into_request();
@@ -833,25 +680,15 @@ pub mod control_client {
         pub async fn remove_tenant(
             &mut self,
             request: impl tonic::IntoRequest<super::RemoveTenantRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::RemoveTenantReply>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::RemoveTenantReply>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Control/RemoveTenant",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/RemoveTenant");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.Control", "RemoveTenant"));
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Control", "RemoveTenant"));
             self.inner.unary(req, path, codec).await
         }
         /// The whole catalog, once it is at least at version `at_least`.
@@ -862,11 +699,7 @@ pub mod control_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/Catalog");
             let mut req = request.into_request();
@@ -881,11 +714,7 @@ pub mod control_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/Propose");
             let mut req = request.into_request();
@@ -900,15 +729,9 @@ pub mod control_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Control/Placement",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/Placement");
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Control", "Placement"));
             self.inner.unary(req, path, codec).await
@@ -917,13 +740,7 @@ pub mod control_client {
 }
 /// Generated server implementations.
 pub mod control_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with ControlServer.
     #[async_trait]
@@ -937,10 +754,7 @@ pub mod control_server {
         async fn remove_tenant(
             &self,
             request: tonic::Request<super::RemoveTenantRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::RemoveTenantReply>,
-            tonic::Status,
-        >;
+        ) -> std::result::Result<tonic::Response<super::RemoveTenantReply>, tonic::Status>;
         /// The whole catalog, once it is at least at version `at_least`.
         async fn catalog(
             &self,
@@ -978,10 +792,7 @@ pub mod control_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -1025,10 +836,7 @@ pub mod control_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -1036,21 +844,12 @@ pub mod control_server {
                 "/ouro.v1.Control/Delete" => {
                     #[allow(non_camel_case_types)]
                     struct DeleteSvc<T: Control>(pub Arc<T>);
-                    impl<T: Control> tonic::server::UnaryService<super::DeleteRequest>
-                    for DeleteSvc<T> {
+                    impl<T: Control> tonic::server::UnaryService<super::DeleteRequest> for DeleteSvc<T> {
                         type Response = super::DeleteReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::DeleteRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::DeleteRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Control>::delete(&inner, request).await
-                            };
+                            let fut = async move { <T as Control>::delete(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1063,14 +862,8 @@ pub mod control_server {
                         let method = DeleteSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1079,23 +872,12 @@ pub mod control_server {
                 "/ouro.v1.Control/RemoveTenant" => {
                     #[allow(non_camel_case_types)]
                     struct RemoveTenantSvc<T: Control>(pub Arc<T>);
-                    impl<
-                        T: Control,
-                    > tonic::server::UnaryService<super::RemoveTenantRequest>
-                    for RemoveTenantSvc<T> {
+                    impl<T: Control> tonic::server::UnaryService<super::RemoveTenantRequest> for RemoveTenantSvc<T> {
                         type Response = super::RemoveTenantReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RemoveTenantRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::RemoveTenantRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Control>::remove_tenant(&inner, request).await
-                            };
+                            let fut = async move { <T as Control>::remove_tenant(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1108,14 +890,8 @@ pub mod control_server {
                         let method = RemoveTenantSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1124,21 +900,12 @@ pub mod control_server {
                 "/ouro.v1.Control/Catalog" => {
                     #[allow(non_camel_case_types)]
                     struct CatalogSvc<T: Control>(pub Arc<T>);
-                    impl<T: Control> tonic::server::UnaryService<super::CatalogRequest>
-                    for CatalogSvc<T> {
+                    impl<T: Control> tonic::server::UnaryService<super::CatalogRequest> for CatalogSvc<T> {
                         type Response = super::CatalogReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CatalogRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::CatalogRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Control>::catalog(&inner, request).await
-                            };
+                            let fut = async move { <T as Control>::catalog(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1151,14 +918,8 @@ pub mod control_server {
                         let method = CatalogSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1167,21 +928,12 @@ pub mod control_server {
                 "/ouro.v1.Control/Propose" => {
                     #[allow(non_camel_case_types)]
                     struct ProposeSvc<T: Control>(pub Arc<T>);
-                    impl<T: Control> tonic::server::UnaryService<super::ProposeRequest>
-                    for ProposeSvc<T> {
+                    impl<T: Control> tonic::server::UnaryService<super::ProposeRequest> for ProposeSvc<T> {
                         type Response = super::ProposeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ProposeRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::ProposeRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Control>::propose(&inner, request).await
-                            };
+                            let fut = async move { <T as Control>::propose(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1194,14 +946,8 @@ pub mod control_server {
                         let method = ProposeSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1210,21 +956,12 @@ pub mod control_server {
                 "/ouro.v1.Control/Placement" => {
                     #[allow(non_camel_case_types)]
                     struct PlacementSvc<T: Control>(pub Arc<T>);
-                    impl<T: Control> tonic::server::UnaryService<super::PlacementRequest>
-                    for PlacementSvc<T> {
+                    impl<T: Control> tonic::server::UnaryService<super::PlacementRequest> for PlacementSvc<T> {
                         type Response = super::PlacementReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::PlacementRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::PlacementRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Control>::placement(&inner, request).await
-                            };
+                            let fut = async move { <T as Control>::placement(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1237,38 +974,20 @@ pub mod control_server {
                         let method = PlacementSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -1353,15 +1072,9 @@ pub struct WatchEnd {
 }
 /// Generated client implementations.
 pub mod control_plane_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
     pub struct ControlPlaneClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -1381,22 +1094,16 @@ pub mod control_plane_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> ControlPlaneClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> ControlPlaneClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             ControlPlaneClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -1439,56 +1146,33 @@ pub mod control_plane_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.ControlPlane/Commit",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.ControlPlane/Commit");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.ControlPlane", "Commit"));
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.ControlPlane", "Commit"));
             self.inner.unary(req, path, codec).await
         }
         /// Returns the changes that bring the caller's copy of a part up to date.
         pub async fn watch(
             &mut self,
             request: impl tonic::IntoRequest<super::WatchRequest>,
-        ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::WatchReply>>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::WatchReply>>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.ControlPlane/Watch",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.ControlPlane/Watch");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.ControlPlane", "Watch"));
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.ControlPlane", "Watch"));
             self.inner.server_streaming(req, path, codec).await
         }
     }
 }
 /// Generated server implementations.
 pub mod control_plane_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with ControlPlaneServer.
     #[async_trait]
@@ -1499,9 +1183,7 @@ pub mod control_plane_server {
             request: tonic::Request<super::CommitPartRequest>,
         ) -> std::result::Result<tonic::Response<super::CommitReply>, tonic::Status>;
         /// Server streaming response type for the Watch method.
-        type WatchStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::WatchReply, tonic::Status>,
-            >
+        type WatchStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::WatchReply, tonic::Status>>
             + std::marker::Send
             + 'static;
         /// Returns the changes that bring the caller's copy of a part up to date.
@@ -1531,10 +1213,7 @@ pub mod control_plane_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -1578,10 +1257,7 @@ pub mod control_plane_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -1589,23 +1265,12 @@ pub mod control_plane_server {
                 "/ouro.v1.ControlPlane/Commit" => {
                     #[allow(non_camel_case_types)]
                     struct CommitSvc<T: ControlPlane>(pub Arc<T>);
-                    impl<
-                        T: ControlPlane,
-                    > tonic::server::UnaryService<super::CommitPartRequest>
-                    for CommitSvc<T> {
+                    impl<T: ControlPlane> tonic::server::UnaryService<super::CommitPartRequest> for CommitSvc<T> {
                         type Response = super::CommitReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CommitPartRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::CommitPartRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as ControlPlane>::commit(&inner, request).await
-                            };
+                            let fut = async move { <T as ControlPlane>::commit(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1618,14 +1283,8 @@ pub mod control_plane_server {
                         let method = CommitSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1634,24 +1293,13 @@ pub mod control_plane_server {
                 "/ouro.v1.ControlPlane/Watch" => {
                     #[allow(non_camel_case_types)]
                     struct WatchSvc<T: ControlPlane>(pub Arc<T>);
-                    impl<
-                        T: ControlPlane,
-                    > tonic::server::ServerStreamingService<super::WatchRequest>
-                    for WatchSvc<T> {
+                    impl<T: ControlPlane> tonic::server::ServerStreamingService<super::WatchRequest> for WatchSvc<T> {
                         type Response = super::WatchReply;
                         type ResponseStream = T::WatchStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::WatchRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::WatchRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as ControlPlane>::watch(&inner, request).await
-                            };
+                            let fut = async move { <T as ControlPlane>::watch(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1664,38 +1312,20 @@ pub mod control_plane_server {
                         let method = WatchSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -1742,15 +1372,9 @@ pub struct FetchCredentialsReply {
 }
 /// Generated client implementations.
 pub mod credentials_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
     pub struct CredentialsClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -1770,22 +1394,16 @@ pub mod credentials_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> CredentialsClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> CredentialsClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             CredentialsClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -1828,18 +1446,11 @@ pub mod credentials_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Credentials/Commit",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Credentials/Commit");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.Credentials", "Commit"));
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Credentials", "Commit"));
             self.inner.unary(req, path, codec).await
         }
         /// Records that credentials were used. Unlike `Commit`, every role may call this.
@@ -1850,39 +1461,23 @@ pub mod credentials_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Credentials/RecordUse",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Credentials/RecordUse");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.Credentials", "RecordUse"));
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Credentials", "RecordUse"));
             self.inner.unary(req, path, codec).await
         }
         pub async fn fetch(
             &mut self,
             request: impl tonic::IntoRequest<super::FetchCredentialsRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::FetchCredentialsReply>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::FetchCredentialsReply>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Credentials/Fetch",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Credentials/Fetch");
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Credentials", "Fetch"));
             self.inner.unary(req, path, codec).await
@@ -1891,13 +1486,7 @@ pub mod credentials_client {
 }
 /// Generated server implementations.
 pub mod credentials_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with CredentialsServer.
     #[async_trait]
@@ -1915,10 +1504,7 @@ pub mod credentials_server {
         async fn fetch(
             &self,
             request: tonic::Request<super::FetchCredentialsRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::FetchCredentialsReply>,
-            tonic::Status,
-        >;
+        ) -> std::result::Result<tonic::Response<super::FetchCredentialsReply>, tonic::Status>;
     }
     #[derive(Debug)]
     pub struct CredentialsServer<T> {
@@ -1941,10 +1527,7 @@ pub mod credentials_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -1988,10 +1571,7 @@ pub mod credentials_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -1999,23 +1579,12 @@ pub mod credentials_server {
                 "/ouro.v1.Credentials/Commit" => {
                     #[allow(non_camel_case_types)]
                     struct CommitSvc<T: Credentials>(pub Arc<T>);
-                    impl<
-                        T: Credentials,
-                    > tonic::server::UnaryService<super::CommitRequest>
-                    for CommitSvc<T> {
+                    impl<T: Credentials> tonic::server::UnaryService<super::CommitRequest> for CommitSvc<T> {
                         type Response = super::CommitReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CommitRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::CommitRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Credentials>::commit(&inner, request).await
-                            };
+                            let fut = async move { <T as Credentials>::commit(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -2028,14 +1597,8 @@ pub mod credentials_server {
                         let method = CommitSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2044,23 +1607,12 @@ pub mod credentials_server {
                 "/ouro.v1.Credentials/RecordUse" => {
                     #[allow(non_camel_case_types)]
                     struct RecordUseSvc<T: Credentials>(pub Arc<T>);
-                    impl<
-                        T: Credentials,
-                    > tonic::server::UnaryService<super::RecordUseRequest>
-                    for RecordUseSvc<T> {
+                    impl<T: Credentials> tonic::server::UnaryService<super::RecordUseRequest> for RecordUseSvc<T> {
                         type Response = super::CommitReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RecordUseRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::RecordUseRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Credentials>::record_use(&inner, request).await
-                            };
+                            let fut = async move { <T as Credentials>::record_use(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -2073,14 +1625,8 @@ pub mod credentials_server {
                         let method = RecordUseSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2089,23 +1635,12 @@ pub mod credentials_server {
                 "/ouro.v1.Credentials/Fetch" => {
                     #[allow(non_camel_case_types)]
                     struct FetchSvc<T: Credentials>(pub Arc<T>);
-                    impl<
-                        T: Credentials,
-                    > tonic::server::UnaryService<super::FetchCredentialsRequest>
-                    for FetchSvc<T> {
+                    impl<T: Credentials> tonic::server::UnaryService<super::FetchCredentialsRequest> for FetchSvc<T> {
                         type Response = super::FetchCredentialsReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::FetchCredentialsRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::FetchCredentialsRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Credentials>::fetch(&inner, request).await
-                            };
+                            let fut = async move { <T as Credentials>::fetch(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -2118,38 +1653,20 @@ pub mod credentials_server {
                         let method = FetchSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -2200,15 +1717,9 @@ pub struct ElectedReply {
 }
 /// Generated client implementations.
 pub mod elections_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
     pub struct ElectionsClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -2228,22 +1739,16 @@ pub mod elections_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> ElectionsClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> ElectionsClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             ElectionsClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -2286,11 +1791,7 @@ pub mod elections_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Elections/Elect");
             let mut req = request.into_request();
@@ -2305,15 +1806,9 @@ pub mod elections_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Elections/Elected",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Elections/Elected");
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Elections", "Elected"));
             self.inner.unary(req, path, codec).await
@@ -2322,13 +1817,7 @@ pub mod elections_client {
 }
 /// Generated server implementations.
 pub mod elections_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with ElectionsServer.
     #[async_trait]
@@ -2365,10 +1854,7 @@ pub mod elections_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -2412,10 +1898,7 @@ pub mod elections_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -2423,21 +1906,12 @@ pub mod elections_server {
                 "/ouro.v1.Elections/Elect" => {
                     #[allow(non_camel_case_types)]
                     struct ElectSvc<T: Elections>(pub Arc<T>);
-                    impl<T: Elections> tonic::server::UnaryService<super::ElectRequest>
-                    for ElectSvc<T> {
+                    impl<T: Elections> tonic::server::UnaryService<super::ElectRequest> for ElectSvc<T> {
                         type Response = super::ElectReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ElectRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::ElectRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Elections>::elect(&inner, request).await
-                            };
+                            let fut = async move { <T as Elections>::elect(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -2450,14 +1924,8 @@ pub mod elections_server {
                         let method = ElectSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2466,21 +1934,12 @@ pub mod elections_server {
                 "/ouro.v1.Elections/Elected" => {
                     #[allow(non_camel_case_types)]
                     struct ElectedSvc<T: Elections>(pub Arc<T>);
-                    impl<T: Elections> tonic::server::UnaryService<super::ElectedRequest>
-                    for ElectedSvc<T> {
+                    impl<T: Elections> tonic::server::UnaryService<super::ElectedRequest> for ElectedSvc<T> {
                         type Response = super::ElectedReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ElectedRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::ElectedRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Elections>::elected(&inner, request).await
-                            };
+                            let fut = async move { <T as Elections>::elected(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -2493,38 +1952,20 @@ pub mod elections_server {
                         let method = ElectedSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -2604,15 +2045,9 @@ pub struct FlushRequest {
 pub struct FlushReply {}
 /// Generated client implementations.
 pub mod ingest_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
     pub struct IngestClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -2632,22 +2067,16 @@ pub mod ingest_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> IngestClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> IngestClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             IngestClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -2690,11 +2119,7 @@ pub mod ingest_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Ingest/Append");
             let mut req = request.into_request();
@@ -2709,11 +2134,7 @@ pub mod ingest_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Ingest/Flush");
             let mut req = request.into_request();
@@ -2724,13 +2145,7 @@ pub mod ingest_client {
 }
 /// Generated server implementations.
 pub mod ingest_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with IngestServer.
     #[async_trait]
@@ -2767,10 +2182,7 @@ pub mod ingest_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -2814,10 +2226,7 @@ pub mod ingest_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -2825,21 +2234,12 @@ pub mod ingest_server {
                 "/ouro.v1.Ingest/Append" => {
                     #[allow(non_camel_case_types)]
                     struct AppendSvc<T: Ingest>(pub Arc<T>);
-                    impl<T: Ingest> tonic::server::UnaryService<super::AppendRequest>
-                    for AppendSvc<T> {
+                    impl<T: Ingest> tonic::server::UnaryService<super::AppendRequest> for AppendSvc<T> {
                         type Response = super::AppendReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AppendRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::AppendRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ingest>::append(&inner, request).await
-                            };
+                            let fut = async move { <T as Ingest>::append(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -2852,14 +2252,8 @@ pub mod ingest_server {
                         let method = AppendSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2868,21 +2262,12 @@ pub mod ingest_server {
                 "/ouro.v1.Ingest/Flush" => {
                     #[allow(non_camel_case_types)]
                     struct FlushSvc<T: Ingest>(pub Arc<T>);
-                    impl<T: Ingest> tonic::server::UnaryService<super::FlushRequest>
-                    for FlushSvc<T> {
+                    impl<T: Ingest> tonic::server::UnaryService<super::FlushRequest> for FlushSvc<T> {
                         type Response = super::FlushReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::FlushRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::FlushRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ingest>::flush(&inner, request).await
-                            };
+                            let fut = async move { <T as Ingest>::flush(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -2895,38 +2280,20 @@ pub mod ingest_server {
                         let method = FlushSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -3215,15 +2582,9 @@ impl Change {
 }
 /// Generated client implementations.
 pub mod groups_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
     pub struct GroupsClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -3243,22 +2604,16 @@ pub mod groups_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> GroupsClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> GroupsClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             GroupsClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -3301,11 +2656,7 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/Status");
             let mut req = request.into_request();
@@ -3320,11 +2671,7 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/Change");
             let mut req = request.into_request();
@@ -3339,11 +2686,7 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/Drain");
             let mut req = request.into_request();
@@ -3354,50 +2697,30 @@ pub mod groups_client {
         pub async fn record_recovery(
             &mut self,
             request: impl tonic::IntoRequest<super::RecoveryRecord>,
-        ) -> std::result::Result<
-            tonic::Response<super::RecordRecoveryReply>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::RecordRecoveryReply>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Groups/RecordRecovery",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/RecordRecovery");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.Groups", "RecordRecovery"));
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Groups", "RecordRecovery"));
             self.inner.unary(req, path, codec).await
         }
         /// Makes this node the only voter of a group without a majority. Answers when it leads the group.
         pub async fn force_leader(
             &mut self,
             request: impl tonic::IntoRequest<super::ForceLeaderRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ForceLeaderReply>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::ForceLeaderReply>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Groups/ForceLeader",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/ForceLeader");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.Groups", "ForceLeader"));
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Groups", "ForceLeader"));
             self.inner.unary(req, path, codec).await
         }
         /// Asks a follower to keep a head of a shard for some seconds, and reports its progress.
@@ -3408,11 +2731,7 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/Standby");
             let mut req = request.into_request();
@@ -3427,11 +2746,7 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/ListGuest");
             let mut req = request.into_request();
@@ -3446,11 +2761,7 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/CatchUp");
             let mut req = request.into_request();
@@ -3461,13 +2772,7 @@ pub mod groups_client {
 }
 /// Generated server implementations.
 pub mod groups_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with GroupsServer.
     #[async_trait]
@@ -3491,18 +2796,12 @@ pub mod groups_server {
         async fn record_recovery(
             &self,
             request: tonic::Request<super::RecoveryRecord>,
-        ) -> std::result::Result<
-            tonic::Response<super::RecordRecoveryReply>,
-            tonic::Status,
-        >;
+        ) -> std::result::Result<tonic::Response<super::RecordRecoveryReply>, tonic::Status>;
         /// Makes this node the only voter of a group without a majority. Answers when it leads the group.
         async fn force_leader(
             &self,
             request: tonic::Request<super::ForceLeaderRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ForceLeaderReply>,
-            tonic::Status,
-        >;
+        ) -> std::result::Result<tonic::Response<super::ForceLeaderReply>, tonic::Status>;
         /// Asks a follower to keep a head of a shard for some seconds, and reports its progress.
         async fn standby(
             &self,
@@ -3540,10 +2839,7 @@ pub mod groups_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -3587,10 +2883,7 @@ pub mod groups_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -3598,21 +2891,12 @@ pub mod groups_server {
                 "/ouro.v1.Groups/Status" => {
                     #[allow(non_camel_case_types)]
                     struct StatusSvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::GroupsRequest>
-                    for StatusSvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::GroupsRequest> for StatusSvc<T> {
                         type Response = super::GroupsReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::GroupsRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::GroupsRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Groups>::status(&inner, request).await
-                            };
+                            let fut = async move { <T as Groups>::status(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -3625,14 +2909,8 @@ pub mod groups_server {
                         let method = StatusSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3641,21 +2919,12 @@ pub mod groups_server {
                 "/ouro.v1.Groups/Change" => {
                     #[allow(non_camel_case_types)]
                     struct ChangeSvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::ChangeRequest>
-                    for ChangeSvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::ChangeRequest> for ChangeSvc<T> {
                         type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ChangeRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::ChangeRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Groups>::change(&inner, request).await
-                            };
+                            let fut = async move { <T as Groups>::change(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -3668,14 +2937,8 @@ pub mod groups_server {
                         let method = ChangeSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3684,21 +2947,12 @@ pub mod groups_server {
                 "/ouro.v1.Groups/Drain" => {
                     #[allow(non_camel_case_types)]
                     struct DrainSvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::DrainRequest>
-                    for DrainSvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::DrainRequest> for DrainSvc<T> {
                         type Response = super::DrainReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::DrainRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::DrainRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Groups>::drain(&inner, request).await
-                            };
+                            let fut = async move { <T as Groups>::drain(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -3711,14 +2965,8 @@ pub mod groups_server {
                         let method = DrainSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3727,21 +2975,12 @@ pub mod groups_server {
                 "/ouro.v1.Groups/RecordRecovery" => {
                     #[allow(non_camel_case_types)]
                     struct RecordRecoverySvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::RecoveryRecord>
-                    for RecordRecoverySvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::RecoveryRecord> for RecordRecoverySvc<T> {
                         type Response = super::RecordRecoveryReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RecoveryRecord>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::RecoveryRecord>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Groups>::record_recovery(&inner, request).await
-                            };
+                            let fut = async move { <T as Groups>::record_recovery(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -3754,14 +2993,8 @@ pub mod groups_server {
                         let method = RecordRecoverySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3770,23 +3003,12 @@ pub mod groups_server {
                 "/ouro.v1.Groups/ForceLeader" => {
                     #[allow(non_camel_case_types)]
                     struct ForceLeaderSvc<T: Groups>(pub Arc<T>);
-                    impl<
-                        T: Groups,
-                    > tonic::server::UnaryService<super::ForceLeaderRequest>
-                    for ForceLeaderSvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::ForceLeaderRequest> for ForceLeaderSvc<T> {
                         type Response = super::ForceLeaderReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ForceLeaderRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::ForceLeaderRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Groups>::force_leader(&inner, request).await
-                            };
+                            let fut = async move { <T as Groups>::force_leader(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -3799,14 +3021,8 @@ pub mod groups_server {
                         let method = ForceLeaderSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3815,21 +3031,12 @@ pub mod groups_server {
                 "/ouro.v1.Groups/Standby" => {
                     #[allow(non_camel_case_types)]
                     struct StandbySvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::StandbyRequest>
-                    for StandbySvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::StandbyRequest> for StandbySvc<T> {
                         type Response = super::StandbyReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::StandbyRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::StandbyRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Groups>::standby(&inner, request).await
-                            };
+                            let fut = async move { <T as Groups>::standby(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -3842,14 +3049,8 @@ pub mod groups_server {
                         let method = StandbySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3858,21 +3059,12 @@ pub mod groups_server {
                 "/ouro.v1.Groups/ListGuest" => {
                     #[allow(non_camel_case_types)]
                     struct ListGuestSvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::ListGuestRequest>
-                    for ListGuestSvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::ListGuestRequest> for ListGuestSvc<T> {
                         type Response = super::ListGuestReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ListGuestRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::ListGuestRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Groups>::list_guest(&inner, request).await
-                            };
+                            let fut = async move { <T as Groups>::list_guest(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -3885,14 +3077,8 @@ pub mod groups_server {
                         let method = ListGuestSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3901,21 +3087,12 @@ pub mod groups_server {
                 "/ouro.v1.Groups/CatchUp" => {
                     #[allow(non_camel_case_types)]
                     struct CatchUpSvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::CatchUpRequest>
-                    for CatchUpSvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::CatchUpRequest> for CatchUpSvc<T> {
                         type Response = super::CatchUpReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CatchUpRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::CatchUpRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Groups>::catch_up(&inner, request).await
-                            };
+                            let fut = async move { <T as Groups>::catch_up(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -3928,38 +3105,20 @@ pub mod groups_server {
                         let method = CatchUpSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -4014,15 +3173,9 @@ pub struct SendRequest {
 pub struct SendReply {}
 /// Generated client implementations.
 pub mod gossip_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
     pub struct GossipClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -4042,22 +3195,16 @@ pub mod gossip_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> GossipClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> GossipClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             GossipClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -4100,11 +3247,7 @@ pub mod gossip_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Gossip/Tell");
             let mut req = request.into_request();
@@ -4115,22 +3258,13 @@ pub mod gossip_client {
         pub async fn find_member(
             &mut self,
             request: impl tonic::IntoRequest<super::FindMemberRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::FindMemberReply>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::FindMemberReply>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Gossip/FindMember",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Gossip/FindMember");
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Gossip", "FindMember"));
             self.inner.unary(req, path, codec).await
@@ -4139,13 +3273,7 @@ pub mod gossip_client {
 }
 /// Generated server implementations.
 pub mod gossip_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with GossipServer.
     #[async_trait]
@@ -4182,10 +3310,7 @@ pub mod gossip_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -4229,10 +3354,7 @@ pub mod gossip_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -4240,21 +3362,12 @@ pub mod gossip_server {
                 "/ouro.v1.Gossip/Tell" => {
                     #[allow(non_camel_case_types)]
                     struct TellSvc<T: Gossip>(pub Arc<T>);
-                    impl<T: Gossip> tonic::server::UnaryService<super::GossipRequest>
-                    for TellSvc<T> {
+                    impl<T: Gossip> tonic::server::UnaryService<super::GossipRequest> for TellSvc<T> {
                         type Response = super::GossipReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::GossipRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::GossipRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gossip>::tell(&inner, request).await
-                            };
+                            let fut = async move { <T as Gossip>::tell(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -4267,14 +3380,8 @@ pub mod gossip_server {
                         let method = TellSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -4283,21 +3390,12 @@ pub mod gossip_server {
                 "/ouro.v1.Gossip/FindMember" => {
                     #[allow(non_camel_case_types)]
                     struct FindMemberSvc<T: Gossip>(pub Arc<T>);
-                    impl<T: Gossip> tonic::server::UnaryService<super::FindMemberRequest>
-                    for FindMemberSvc<T> {
+                    impl<T: Gossip> tonic::server::UnaryService<super::FindMemberRequest> for FindMemberSvc<T> {
                         type Response = super::FindMemberReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::FindMemberRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::FindMemberRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gossip>::find_member(&inner, request).await
-                            };
+                            let fut = async move { <T as Gossip>::find_member(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -4310,38 +3408,20 @@ pub mod gossip_server {
                         let method = FindMemberSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -4365,15 +3445,9 @@ pub mod gossip_server {
 }
 /// Generated client implementations.
 pub mod raft_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
     pub struct RaftClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -4393,22 +3467,16 @@ pub mod raft_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> RaftClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> RaftClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             RaftClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -4451,11 +3519,7 @@ pub mod raft_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Raft/Send");
             let mut req = request.into_streaming_request();
@@ -4466,13 +3530,7 @@ pub mod raft_client {
 }
 /// Generated server implementations.
 pub mod raft_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with RaftServer.
     #[async_trait]
@@ -4504,10 +3562,7 @@ pub mod raft_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -4551,10 +3606,7 @@ pub mod raft_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -4562,23 +3614,15 @@ pub mod raft_server {
                 "/ouro.v1.Raft/Send" => {
                     #[allow(non_camel_case_types)]
                     struct SendSvc<T: Raft>(pub Arc<T>);
-                    impl<
-                        T: Raft,
-                    > tonic::server::ClientStreamingService<super::SendRequest>
-                    for SendSvc<T> {
+                    impl<T: Raft> tonic::server::ClientStreamingService<super::SendRequest> for SendSvc<T> {
                         type Response = super::SendReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
                         fn call(
                             &mut self,
                             request: tonic::Request<tonic::Streaming<super::SendRequest>>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Raft>::send(&inner, request).await
-                            };
+                            let fut = async move { <T as Raft>::send(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -4591,38 +3635,20 @@ pub mod raft_server {
                         let method = SendSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.client_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -4888,10 +3914,7 @@ pub struct Matcher {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SelectReply {
-    #[prost(
-        oneof = "select_reply::Reply",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13"
-    )]
+    #[prost(oneof = "select_reply::Reply", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13")]
     pub reply: ::core::option::Option<select_reply::Reply>,
 }
 /// Nested message and enum types in `SelectReply`.
@@ -4966,8 +3989,8 @@ pub struct ValueList {
 /// The last reply of a pushdown.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PushdownEnd {
-    /// Metrics: the lower half of the id of each evaluated series. If two shards have the same series, the caller must
-    /// evaluate the task itself.
+    /// Metrics: the lower half of the id of each evaluated series. Logs: the key of each selected stream, also in parts.
+    /// If two shards have the same one, the caller must evaluate the task itself.
     #[prost(fixed64, repeated, tag = "1")]
     pub series: ::prost::alloc::vec::Vec<u64>,
     /// Logs: the pages, lines and bytes that were evaluated.
@@ -5184,15 +4207,9 @@ impl PartUse {
 }
 /// Generated client implementations.
 pub mod read_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     /// Served by ingesters.
     #[derive(Debug, Clone)]
     pub struct ReadClient<T> {
@@ -5213,22 +4230,16 @@ pub mod read_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> ReadClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> ReadClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             ReadClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -5267,18 +4278,11 @@ pub mod read_client {
         pub async fn select(
             &mut self,
             request: impl tonic::IntoRequest<super::SelectRequest>,
-        ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::SelectReply>>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::SelectReply>>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Read/Select");
             let mut req = request.into_request();
@@ -5293,11 +4297,7 @@ pub mod read_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Read/ReadPart");
             let mut req = request.into_request();
@@ -5308,21 +4308,13 @@ pub mod read_client {
 }
 /// Generated server implementations.
 pub mod read_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with ReadServer.
     #[async_trait]
     pub trait Read: std::marker::Send + std::marker::Sync + 'static {
         /// Server streaming response type for the Select method.
-        type SelectStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::SelectReply, tonic::Status>,
-            >
+        type SelectStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::SelectReply, tonic::Status>>
             + std::marker::Send
             + 'static;
         /// Reads the head of a shard. The first reply is a HeadPosition.
@@ -5358,10 +4350,7 @@ pub mod read_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -5405,10 +4394,7 @@ pub mod read_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -5416,24 +4402,13 @@ pub mod read_server {
                 "/ouro.v1.Read/Select" => {
                     #[allow(non_camel_case_types)]
                     struct SelectSvc<T: Read>(pub Arc<T>);
-                    impl<
-                        T: Read,
-                    > tonic::server::ServerStreamingService<super::SelectRequest>
-                    for SelectSvc<T> {
+                    impl<T: Read> tonic::server::ServerStreamingService<super::SelectRequest> for SelectSvc<T> {
                         type Response = super::SelectReply;
                         type ResponseStream = T::SelectStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::SelectRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::SelectRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Read>::select(&inner, request).await
-                            };
+                            let fut = async move { <T as Read>::select(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -5446,14 +4421,8 @@ pub mod read_server {
                         let method = SelectSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
@@ -5462,21 +4431,12 @@ pub mod read_server {
                 "/ouro.v1.Read/ReadPart" => {
                     #[allow(non_camel_case_types)]
                     struct ReadPartSvc<T: Read>(pub Arc<T>);
-                    impl<T: Read> tonic::server::UnaryService<super::ReadPartRequest>
-                    for ReadPartSvc<T> {
+                    impl<T: Read> tonic::server::UnaryService<super::ReadPartRequest> for ReadPartSvc<T> {
                         type Response = super::ReadPartReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ReadPartRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::ReadPartRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Read>::read_part(&inner, request).await
-                            };
+                            let fut = async move { <T as Read>::read_part(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -5489,38 +4449,20 @@ pub mod read_server {
                         let method = ReadPartSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -5544,15 +4486,9 @@ pub mod read_server {
 }
 /// Generated client implementations.
 pub mod ranges_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     /// Served by queriers, which divide the cache of objects among themselves.
     #[derive(Debug, Clone)]
     pub struct RangesClient<T> {
@@ -5573,22 +4509,16 @@ pub mod ranges_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> RangesClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> RangesClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             RangesClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -5631,11 +4561,7 @@ pub mod ranges_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Ranges/Read");
             let mut req = request.into_request();
@@ -5646,13 +4572,7 @@ pub mod ranges_client {
 }
 /// Generated server implementations.
 pub mod ranges_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with RangesServer.
     #[async_trait]
@@ -5685,10 +4605,7 @@ pub mod ranges_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -5732,10 +4649,7 @@ pub mod ranges_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -5743,21 +4657,12 @@ pub mod ranges_server {
                 "/ouro.v1.Ranges/Read" => {
                     #[allow(non_camel_case_types)]
                     struct ReadSvc<T: Ranges>(pub Arc<T>);
-                    impl<T: Ranges> tonic::server::UnaryService<super::RangeRequest>
-                    for ReadSvc<T> {
+                    impl<T: Ranges> tonic::server::UnaryService<super::RangeRequest> for ReadSvc<T> {
                         type Response = super::RangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RangeRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::RangeRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ranges>::read(&inner, request).await
-                            };
+                            let fut = async move { <T as Ranges>::read(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -5770,38 +4675,20 @@ pub mod ranges_server {
                         let method = ReadSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -5825,15 +4712,9 @@ pub mod ranges_server {
 }
 /// Generated client implementations.
 pub mod slices_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     /// Served by queriers: each call evaluates a part of another querier's query. The result is complete when the stream ends.
     #[derive(Debug, Clone)]
     pub struct SlicesClient<T> {
@@ -5854,22 +4735,16 @@ pub mod slices_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> SlicesClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> SlicesClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             SlicesClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -5908,18 +4783,12 @@ pub mod slices_client {
         pub async fn fold(
             &mut self,
             request: impl tonic::IntoRequest<super::SeriesTaskRequest>,
-        ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>, tonic::Status>
+        {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Slices/Fold");
             let mut req = request.into_request();
@@ -5930,18 +4799,12 @@ pub mod slices_client {
         pub async fn fold_lines(
             &mut self,
             request: impl tonic::IntoRequest<super::LogTaskRequest>,
-        ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>, tonic::Status>
+        {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Slices/FoldLines");
             let mut req = request.into_request();
@@ -5952,46 +4815,29 @@ pub mod slices_client {
         pub async fn search_lines(
             &mut self,
             request: impl tonic::IntoRequest<super::SearchTaskRequest>,
-        ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>, tonic::Status>
+        {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/ouro.v1.Slices/SearchLines",
-            );
+            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Slices/SearchLines");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("ouro.v1.Slices", "SearchLines"));
+            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Slices", "SearchLines"));
             self.inner.server_streaming(req, path, codec).await
         }
     }
 }
 /// Generated server implementations.
 pub mod slices_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with SlicesServer.
     #[async_trait]
     pub trait Slices: std::marker::Send + std::marker::Sync + 'static {
         /// Server streaming response type for the Fold method.
-        type FoldStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::PeerTaskReply, tonic::Status>,
-            >
+        type FoldStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::PeerTaskReply, tonic::Status>>
             + std::marker::Send
             + 'static;
         /// Evaluates a PromQL task with one partition of the series in some objects.
@@ -6000,9 +4846,7 @@ pub mod slices_server {
             request: tonic::Request<super::SeriesTaskRequest>,
         ) -> std::result::Result<tonic::Response<Self::FoldStream>, tonic::Status>;
         /// Server streaming response type for the FoldLines method.
-        type FoldLinesStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::PeerTaskReply, tonic::Status>,
-            >
+        type FoldLinesStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::PeerTaskReply, tonic::Status>>
             + std::marker::Send
             + 'static;
         /// Evaluates a LogQL task with some row groups.
@@ -6011,19 +4855,14 @@ pub mod slices_server {
             request: tonic::Request<super::LogTaskRequest>,
         ) -> std::result::Result<tonic::Response<Self::FoldLinesStream>, tonic::Status>;
         /// Server streaming response type for the SearchLines method.
-        type SearchLinesStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::PeerTaskReply, tonic::Status>,
-            >
+        type SearchLinesStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::PeerTaskReply, tonic::Status>>
             + std::marker::Send
             + 'static;
         /// Searches some objects for the first lines of a log query, or evaluates a LogQL task with a time slice of them.
         async fn search_lines(
             &self,
             request: tonic::Request<super::SearchTaskRequest>,
-        ) -> std::result::Result<
-            tonic::Response<Self::SearchLinesStream>,
-            tonic::Status,
-        >;
+        ) -> std::result::Result<tonic::Response<Self::SearchLinesStream>, tonic::Status>;
     }
     /// Served by queriers: each call evaluates a part of another querier's query. The result is complete when the stream ends.
     #[derive(Debug)]
@@ -6047,10 +4886,7 @@ pub mod slices_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -6094,10 +4930,7 @@ pub mod slices_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -6105,24 +4938,13 @@ pub mod slices_server {
                 "/ouro.v1.Slices/Fold" => {
                     #[allow(non_camel_case_types)]
                     struct FoldSvc<T: Slices>(pub Arc<T>);
-                    impl<
-                        T: Slices,
-                    > tonic::server::ServerStreamingService<super::SeriesTaskRequest>
-                    for FoldSvc<T> {
+                    impl<T: Slices> tonic::server::ServerStreamingService<super::SeriesTaskRequest> for FoldSvc<T> {
                         type Response = super::PeerTaskReply;
                         type ResponseStream = T::FoldStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::SeriesTaskRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::SeriesTaskRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Slices>::fold(&inner, request).await
-                            };
+                            let fut = async move { <T as Slices>::fold(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -6135,14 +4957,8 @@ pub mod slices_server {
                         let method = FoldSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
@@ -6151,24 +4967,13 @@ pub mod slices_server {
                 "/ouro.v1.Slices/FoldLines" => {
                     #[allow(non_camel_case_types)]
                     struct FoldLinesSvc<T: Slices>(pub Arc<T>);
-                    impl<
-                        T: Slices,
-                    > tonic::server::ServerStreamingService<super::LogTaskRequest>
-                    for FoldLinesSvc<T> {
+                    impl<T: Slices> tonic::server::ServerStreamingService<super::LogTaskRequest> for FoldLinesSvc<T> {
                         type Response = super::PeerTaskReply;
                         type ResponseStream = T::FoldLinesStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::LogTaskRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::LogTaskRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Slices>::fold_lines(&inner, request).await
-                            };
+                            let fut = async move { <T as Slices>::fold_lines(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -6181,14 +4986,8 @@ pub mod slices_server {
                         let method = FoldLinesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
@@ -6197,24 +4996,13 @@ pub mod slices_server {
                 "/ouro.v1.Slices/SearchLines" => {
                     #[allow(non_camel_case_types)]
                     struct SearchLinesSvc<T: Slices>(pub Arc<T>);
-                    impl<
-                        T: Slices,
-                    > tonic::server::ServerStreamingService<super::SearchTaskRequest>
-                    for SearchLinesSvc<T> {
+                    impl<T: Slices> tonic::server::ServerStreamingService<super::SearchTaskRequest> for SearchLinesSvc<T> {
                         type Response = super::PeerTaskReply;
                         type ResponseStream = T::SearchLinesStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::SearchTaskRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::SearchTaskRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Slices>::search_lines(&inner, request).await
-                            };
+                            let fut = async move { <T as Slices>::search_lines(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -6227,38 +5015,20 @@ pub mod slices_server {
                         let method = SearchLinesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
+                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
+                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }

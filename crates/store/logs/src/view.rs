@@ -159,6 +159,18 @@ impl LogHeadView {
         }
     }
 
+    /// Returns the distinct keys of the streams that meet all matchers, at any time and also in parts.
+    pub fn stream_keys(&self, tenant: &TenantId, matchers: &[Matcher]) -> Vec<u64> {
+        let mut keys = Vec::new();
+        for batches in self.generations.iter().filter_map(|generation| generation.batches(tenant)) {
+            let names = batches.streams.all_labels();
+            keys.extend(names.iter().filter(|labels| Matcher::all_match(matchers, *labels)).map(stream_key));
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        keys
+    }
+
     /// Upper bound of the tenant's rows within the range: all rows of the batches that overlap it.
     pub fn max_rows(&self, tenant: &TenantId, range: TimeRange) -> u64 {
         let rows_of =

@@ -20,7 +20,6 @@ use bytes::Bytes;
 use eval::source::{PartialResult, PushdownPlan};
 use metrics::SeriesProjection;
 use model::{Labels, Matcher, TimeRange};
-use std::collections::HashSet;
 use std::sync::atomic::Ordering::Relaxed;
 use transport::rows::encode_matchers;
 use transport::v1::{SelectKind, SeriesTaskRequest};
@@ -46,11 +45,6 @@ pub async fn evaluate_in_heads(
         return Ok(None);
     }
     let Some(all) = collect_head_answers(rows, heads.heads).await? else { return Ok(None) };
-    let with_series = all.iter().filter(|answer| !answer.series.is_empty());
-    let mut seen = HashSet::new();
-    if with_series.count() > 1 && !all.iter().flat_map(|answer| &answer.series).all(|id| seen.insert(*id)) {
-        return Ok(None);
-    }
     rows.backends.pushdown_counters.evaluated_in_heads.fetch_add(1, Relaxed);
     Ok(Some(all.into_iter().map(|answer| answer.partial).collect()))
 }

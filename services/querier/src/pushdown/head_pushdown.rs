@@ -6,6 +6,7 @@ use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::TenantRows;
 use eval::source::PartialResult;
 use model::{LogPage, Reason};
+use std::collections::HashSet;
 use transport::v1::PushdownEnd;
 use transport::v1::select_reply::Reply;
 
@@ -15,8 +16,8 @@ const MAX_UNEVALUATED_BYTES: usize = 16 << 20;
 /// The answer of one leader.
 pub struct HeadAnswer {
     pub partial: PartialResult,
-    /// The ids of the series that it evaluated.
-    pub series: Vec<u64>,
+    /// The ids of its selected series or streams.
+    series: Vec<u64>,
     /// The lines that it did not evaluate.
     pub lines: Vec<LogPage>,
 }
@@ -38,7 +39,14 @@ pub async fn collect_head_answers(
             Err(error) => rows.partial.skip_shard(shard, error)?,
         }
     }
-    Ok(Some(all))
+    Ok((!have_common_series(&all)).then_some(all))
+}
+
+/// A series or stream that has changed its shard is in two heads, and so may be the rows of a retried push.
+fn have_common_series(answers: &[HeadAnswer]) -> bool {
+    let with_series = answers.iter().filter(|answer| !answer.series.is_empty());
+    let mut seen = HashSet::new();
+    with_series.count() > 1 && !answers.iter().flat_map(|answer| &answer.series).all(|id| seen.insert(*id))
 }
 
 /// Returns `None` if the answer has too many lines, or is incomplete because the leader runs an older version.

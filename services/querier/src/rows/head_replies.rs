@@ -3,7 +3,7 @@
 use crate::backends::shard_heads::HeadStream;
 use crate::error::QueryError;
 use crate::read_control::partial_response::PartialResponse;
-use crate::read_control::read_budget::ReadBudget;
+use crate::read_control::read_budget::{MemoryCharge, ReadBudget};
 use model::ShardId;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,6 +47,10 @@ impl HeadReplies {
     /// Counts bytes of received rows.
     pub fn count_read(&self, bytes: usize) {
         self.budget.count_read(bytes as u64);
+    }
+
+    pub fn new_charge(&self) -> MemoryCharge {
+        self.budget.charge()
     }
 
     /// Returns the next reply and its shard.

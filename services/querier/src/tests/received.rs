@@ -117,6 +117,26 @@ proptest! {
             prop_assert_eq!(bytes, count(&|row| row.line.len() as f64), "bytes {}", state);
         }
     }
+
+    #[test]
+    fn a_push_that_is_retried_on_another_shard_counts_once(all in random_logs::rows(1..40), mut chance in any_choices()) {
+        let world = TestWorld::new(Signal::Logs, 3);
+        let mut received = Vec::new();
+        for batch in all.chunks(10) {
+            for _ in 0..2 {
+                chance.flush_and_merge(&world, 3);
+                append_lines(&world, chance.choose(3) as u32, &batch.iter().collect::<Vec<_>>());
+            }
+            received.extend(batch);
+
+            let _within = RUNTIME.enter();
+            let expected = deduplicate_rows(&received).len();
+            let counts = query_counts(&world, r#"sum(count_over_time({app=~".+"}[1h]))"#);
+            prop_assert_eq!(counts.into_values().sum::<f64>(), expected as f64);
+            let lines = query_lines(&world, TimeRange::new(0, 200 * SECOND), 100, LogDirection::Backward);
+            prop_assert_eq!(lines.into_values().flatten().count(), expected);
+        }
+    }
 }
 
 #[test]

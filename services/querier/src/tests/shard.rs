@@ -99,6 +99,7 @@ impl TestShard {
             TestHead::Traces(_) => {}
             TestHead::Logs(head) if request.kind() == v1::SelectKind::Pushdown => {
                 let view = lines.unwrap_or_else(|| head.view());
+                let series = view.stream_keys(&tenant, &matchers);
                 let mut range = range;
                 if let Some(after) = stored_until {
                     let stored = TimeRange::new(range.min, range.max.min(after));
@@ -116,7 +117,7 @@ impl TestShard {
                 if let Err(error) = folded {
                     return (replies, Err(status::grpc_status(error.reason(), error.to_string())));
                 }
-                replies.push(Rows::PushdownEnd(v1::PushdownEnd::default()));
+                replies.push(Rows::PushdownEnd(v1::PushdownEnd { series, ..v1::PushdownEnd::default() }));
             }
             TestHead::Logs(head) => {
                 let selection =
