@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Measures how much of the same queries each ingester answers, before and after a cluster grows.
 
-    loadtest/tenants/read_share.py [--ouro target/release/ouro] [--ingesters 12] [--tenants 500] [--rounds 10] [--max-share 0.334]
+    loadtest/tenants/read_share.py [--ouro target/release/ouro] [--ingesters 12] [--tenants 500] [--rounds 3] [--max-share 0.334]
 
 It starts three ingesters, and reads back the unflushed logs and metrics of every tenant, `--rounds` times. Then it adds
-ingesters and does that again. The CPU time of an idle period is subtracted. Exits with 1 if a row is missing or doubled,
-or if the mean or the busiest ingester takes more than `--max-share` of its former CPU time.
+ingesters and does that again. Exits with 1 if a row is missing or doubled, or if the mean or the busiest ingester
+serves more than `--max-share` of its former reads. CPU time depends on other work, so it is only reported: during the
+queries, and during a pause of the same length after each round.
 """
 
 import argparse
@@ -14,7 +15,8 @@ import statistics
 import sys
 import tempfile
 import time
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
@@ -22,44 +24,54 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from server import LoadtestError
 from tenants.spread import CONTROL_VOTERS, LocalCluster, TenantLoad, push_until_settled, send
 
-IDLE_SECONDS = 20
+QUICK_GROWTH = {"ingester.placement.settle": "3s", "ingester.placement.readers_grace": "3s", "ingester.placement.moves": 12}
+# Longer than these waits.
+QUIET_SECONDS = 6
 # Shards drop the tenants that have left them, and encode the lines of those that have stopped sending.
-SETTLE_SECONDS = 10
+SETTLE_SECONDS = 8
+READS = "ouro_head_reads_total"
+CPU_SECONDS = "process_cpu_seconds_total"
 
 
-def read_cpu(cluster: LocalCluster) -> list[float]:
-    return [cluster.read_metric(name, "process_cpu_seconds_total") for name in cluster.ingesters()]
+@contextmanager
+def add_increase(cluster: LocalCluster, series: str, totals: dict[str, float]) -> Iterator[None]:
+    before = {name: cluster.read_metric(name, series) for name in totals}
+    yield
+    for name in totals:
+        totals[name] += cluster.read_metric(name, series) - before[name]
 
 
 def measure_reads(cluster: LocalCluster, load: TenantLoad, rounds: int) -> list[float]:
-    """Returns the CPU seconds of each ingester."""
-    push_until_settled(cluster, load)
+    """Returns the reads that each ingester has served."""
+    push_until_settled(cluster, load, QUIET_SECONDS)
     send(f"{cluster.urls['ingester-0']}/flush?wait=true", {})
     load.push_round()
     time.sleep(SETTLE_SECONDS)
     load.for_each_tenant(load.verify)
 
-    before_idle = read_cpu(cluster)
-    time.sleep(IDLE_SECONDS)
-    before_reads = read_cpu(cluster)
-    begun = time.monotonic()
+    reads, busy, idle = (dict.fromkeys(cluster.ingesters(), 0.0) for _ in range(3))
     for _ in range(rounds):
-        load.for_each_tenant(load.verify)
-    idle_periods = (time.monotonic() - begun) / IDLE_SECONDS
+        with add_increase(cluster, READS, reads), add_increase(cluster, CPU_SECONDS, busy):
+            begun = time.monotonic()
+            load.for_each_tenant(load.verify)
+            seconds = time.monotonic() - begun
+        with add_increase(cluster, CPU_SECONDS, idle):
+            time.sleep(seconds)
 
-    readings = zip(before_idle, before_reads, read_cpu(cluster))
-    seconds = [last - middle - (middle - first) * idle_periods for first, middle, last in readings]
-    print(f"| {len(seconds)} | {statistics.mean(seconds):.2f} | {max(seconds):.2f} |")
-    return seconds
+    cells = [f"{statistics.mean(column.values()):.{digits}f} / {max(column.values()):.{digits}f}"
+             for column, digits in [(reads, 0), (busy, 2), (idle, 2)]]
+    print(f"| {len(reads)} | {' | '.join(cells)} |")
+    return list(reads.values())
 
 
 def run(cluster: LocalCluster, args: argparse.Namespace) -> None:
+    cluster.ingester_settings = QUICK_GROWTH
     for number in range(len(CONTROL_VOTERS)):
         cluster.start("ingester", number)
     cluster.start("distributor", 0)
     cluster.start("querier", 0)
     load = TenantLoad(cluster, args.tenants)
-    print("| Ingesters | CPU s for reads, mean | of the busiest |\n|---|---|---|")
+    print("| Ingesters | reads, mean / most | CPU s during queries | during pauses |\n|---|---|---|---|")
     few = measure_reads(cluster, load, args.rounds)
 
     for number in range(len(CONTROL_VOTERS), args.ingesters):
@@ -67,7 +79,7 @@ def run(cluster: LocalCluster, args: argparse.Namespace) -> None:
     many = measure_reads(cluster, load, args.rounds)
 
     shares = [statistics.mean(many) / statistics.mean(few), max(many) / max(few)]
-    print(f"| share | {shares[0]:.2f} | {shares[1]:.2f} |")
+    print(f"| share | {shares[0]:.2f} / {shares[1]:.2f} | | |")
     if max(shares) > args.max_share:
         raise LoadtestError(f"ingesters keep more than {args.max_share} of their reads")
 
@@ -77,7 +89,7 @@ def main() -> None:
     parser.add_argument("--ouro", default="target/release/ouro")
     parser.add_argument("--ingesters", type=int, default=12)
     parser.add_argument("--tenants", type=int, default=500)
-    parser.add_argument("--rounds", type=int, default=10)
+    parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--max-share", type=float, default=0.334)
     args = parser.parse_args()
     if args.ingesters <= len(CONTROL_VOTERS) or min(args.tenants, args.rounds) < 1:

@@ -60,7 +60,7 @@ def send(url: str, body: Any = None, tenant: str = "anonymous") -> str:
 
 
 class LocalCluster:
-    """Members on this machine. They set only what a cluster requires."""
+    """Members on this machine. They set only what a cluster requires, and `ingester_settings`."""
 
     def __init__(self, ouro: str, folder: Path, stack: ExitStack) -> None:
         self.ouro = ouro
@@ -68,6 +68,7 @@ class LocalCluster:
         self.stack = stack
         self.urls: dict[str, str] = {}
         self.seeds: list[str] = []
+        self.ingester_settings: dict[str, Any] = {}
         self.run_certs("init", "--cluster", "ouro")
 
     def run_certs(self, *args: str) -> None:
@@ -93,7 +94,7 @@ class LocalCluster:
         if role != "distributor":
             settings |= {"data": f"{self.folder}/{name}", "objects.url": f"file://{self.folder}/objects"}
         if role == "ingester":
-            settings["ingester.placement.control"] = CONTROL_VOTERS
+            settings |= {"ingester.placement.control": CONTROL_VOTERS} | self.ingester_settings
         config = self.folder / f"{name}.toml"
         config.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in settings.items()))
         with (self.folder / f"{name}.log").open("wb") as log:
@@ -170,13 +171,13 @@ def describe_settled_placement(cluster: LocalCluster) -> Any:
     return [(shard["leader"], [replica["member"] for replica in shard["replicas"]]) for shard in shards]
 
 
-def push_until_settled(cluster: LocalCluster, load: TenantLoad) -> float:
+def push_until_settled(cluster: LocalCluster, load: TenantLoad, quiet_seconds: float = QUIET_SECONDS) -> float:
     """Returns the seconds until the last change of the placement."""
     begun = time.monotonic()
     changed = begun
     next_round = begun
     previous = None
-    while time.monotonic() - changed < QUIET_SECONDS:
+    while time.monotonic() - changed < quiet_seconds:
         if time.monotonic() - begun > SETTLE_TIMEOUT_SECONDS:
             raise LoadtestError(f"the placement has not settled after {SETTLE_TIMEOUT_SECONDS} s")
         if time.monotonic() >= next_round:

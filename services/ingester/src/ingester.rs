@@ -30,7 +30,7 @@ use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode};
 use objects::ObjectStorage;
 use signals::{HeadContext, ShardQuery, SignalRegistry};
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use telemetry::Exposition;
@@ -68,6 +68,7 @@ struct IngesterShared {
     /// The size limit of the journal.
     journal_limit: ByteSize,
     read_permits: Arc<Semaphore>,
+    head_reads: AtomicU64,
     in_flight: InFlightBytes,
     counters: Arc<FlushCounters>,
     claims: BucketClaims,
@@ -206,6 +207,7 @@ impl Ingester {
             memory: settings.memory.clone(),
             journal_limit,
             read_permits: Arc::new(Semaphore::new(settings.reads)),
+            head_reads: AtomicU64::new(0),
             in_flight: InFlightBytes::new(settings.memory.in_flight),
             counters: supervisor.flusher.counters.clone(),
             claims,
@@ -422,6 +424,7 @@ impl Ingester {
         };
         let inner = &self.inner;
         let shard = inner.shards.find(shard).map_err(|e| e.status())?;
+        inner.head_reads.fetch_add(1, Ordering::Relaxed);
         let messages =
             select::select_from_head(&shard, query, &inner.read_permits, &inner.compute, &inner.guests).await;
         messages.map_err(|e| e.status())
@@ -448,6 +451,8 @@ impl Ingester {
         crate::own_metrics::write_limits(out, &inner.memory, inner.journal_limit);
         crate::own_metrics::write_disk(out, &inner.host, inner.journal_limit);
         out.gauge("ouro_head_part_bytes", "Memory of encoded lines in heads.", &[], inner.head_parts.used().0 as f64);
+        let reads = inner.head_reads.load(Ordering::Relaxed);
+        out.counter("ouro_head_reads_total", "Requests of queriers to heads.", &[], reads);
         inner.control.write_metrics(out);
         out.gauge("ouro_ingester_draining", "1 after `ouro drain`.", &[], self.evicts_replicas().into());
         let help = "Memory of heads that do not serve yet.";
