@@ -179,7 +179,7 @@ pub fn compare_with_last_week(
     let baseline =
         SecondsInterval { start: selected.start - WEEK_SECONDS, end: selected.start - WEEK_SECONDS + length };
     let steps = CountSteps { start: selected.start - length, ..selected };
-    let earlier = TallySource { summaries: earlier, counted: baseline, shift_seconds: WEEK_SECONDS - length };
+    let earlier = TallySource { summaries: earlier, shift_seconds: WEEK_SECONDS - length, ..input.source(baseline) };
     let tally = LogTally::new(&[input.source(selected.interval()), earlier], input.matchers, steps, input.reserve);
     let has_baseline = sum_of(&tally.total(|application| &application.line_counts), 0..count) > 0;
     let comparison =

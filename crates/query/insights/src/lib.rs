@@ -4,6 +4,7 @@
 //!   are stored and cached. Those of many row groups can be folded into one by application.
 //! - `health` judges each application by the summaries and metrics of its last days.
 //! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns.
+//!   `long_tail` bounds their number in tallies and folds.
 //! - `overview` and `changes` build their responses of a tally, with the tests in `statistics`.
 //! - [`traces`] tells from spans where the time of views and tasks goes.
 
@@ -11,6 +12,7 @@ mod application;
 mod changes;
 mod explanation;
 mod health;
+mod long_tail;
 mod overview;
 mod report;
 mod statistics;

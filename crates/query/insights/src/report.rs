@@ -99,9 +99,11 @@ impl InsightInput<'_> {
         inside.map(|summary| summary.resolution_seconds).max().unwrap_or(1)
     }
 
+    /// Of the messages, only errors and refused hosts have titles in this tally.
     pub(crate) fn tally(&self, interval: SecondsInterval, max_steps: i64) -> LogTally<'_> {
         let steps = CountSteps::new(interval, max_steps, self.resolution(interval));
-        LogTally::new(&[self.source(steps.interval())], self.matchers, steps, self.reserve)
+        let source = TallySource { names_only_errors: true, ..self.source(steps.interval()) };
+        LogTally::new(&[source], self.matchers, steps, self.reserve)
     }
 
     /// Returns the releases of all applications since the first step.
@@ -113,7 +115,7 @@ impl InsightInput<'_> {
     }
 
     pub(crate) fn source(&self, counted: SecondsInterval) -> TallySource<'_> {
-        TallySource { summaries: self.summaries, counted, shift_seconds: 0 }
+        TallySource { summaries: self.summaries, counted, shift_seconds: 0, names_only_errors: false }
     }
 
     /// Describes a pattern, with its count in the steps `counted`.

@@ -9,7 +9,7 @@ mod stream_totals;
 pub use encoding::SUMMARY_VERSION;
 pub use fold::{SummaryDetail, SummaryFold};
 pub use step_fold::StepFold;
-pub(crate) use stream_totals::{PatternRole, RequestsByOutcome, StreamTotals};
+pub(crate) use stream_totals::{PatternRole, RequestsByOutcome, StreamTotals, find_role};
 
 use crate::statistics::duration_bucket;
 use crate::steps::to_seconds;

@@ -1,13 +1,15 @@
 //! Adds summaries up by application, on the steps of one request.
 
 use crate::application::{ApplicationKey, application_of};
+use crate::long_tail::{PatternSums, TailLimit, add_sums, without_title};
 use crate::statistics::{BurstHistory, DURATION_BUCKETS};
 use crate::steps::{CountSteps, SecondsInterval, add_counts, to_seconds};
 use crate::summary::{CountSeries, LogSummary, RELEASE_LABELS, StreamSummary};
 use crate::variants::generalize_titles;
 use hashbrown::HashMap;
-use line_reading::{LinePattern, LineSeverity, PatternKind};
+use line_reading::{LinePattern, LineSeverity, PatternKind, is_host_refusal};
 use model::{Labels, Matcher, TimeRange};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -28,9 +30,19 @@ pub struct TallySource<'s> {
     pub counted: SecondsInterval,
     /// Is added to a time to find its step.
     pub shift_seconds: i64,
+    /// Whether the report names no other messages than errors and refused hosts.
+    pub names_only_errors: bool,
 }
 
 impl TallySource<'_> {
+    fn reduce_pattern<'p>(&self, pattern: &'p LinePattern) -> Cow<'p, LinePattern> {
+        let is_named = !self.names_only_errors
+            || pattern.kind != PatternKind::Message
+            || pattern.is_error()
+            || is_host_refusal(&pattern.title);
+        if is_named { Cow::Borrowed(pattern) } else { Cow::Owned(without_title(pattern)) }
+    }
+
     fn step_of(&self, steps: CountSteps, time: i64) -> Option<usize> {
         steps.index(time + self.shift_seconds).filter(|_| (self.counted.start..self.counted.end).contains(&time))
     }
@@ -41,7 +53,45 @@ pub struct LogTally<'s> {
     pub applications: BTreeMap<ApplicationKey<'s>, ApplicationTally<'s>>,
     /// Lines in each step.
     pub streams: HashMap<&'s Labels, Vec<u64>>,
-    patterns_by_severity: [usize; LineSeverity::ALL.len()],
+    room: PatternRoom,
+}
+
+/// Limits the patterns of all applications.
+#[derive(Default)]
+struct PatternRoom {
+    by_severity: [usize; LineSeverity::ALL.len()],
+    has_overflowed: bool,
+    /// Those that were charged and have been merged since. New ones take their memory.
+    freed: usize,
+}
+
+impl PatternRoom {
+    /// Returns the pattern under which a new one is counted.
+    fn admit(&mut self, pattern: &LinePattern) -> LinePattern {
+        let is_full = self.by_severity[pattern.severity as usize] >= MAX_PATTERNS;
+        self.has_overflowed |= is_full;
+        if is_full { pattern.overflow() } else { pattern.clone() }
+    }
+
+    /// Counts a new pattern, and returns the bytes to charge for it.
+    fn occupy(&mut self, pattern: &LinePattern, steps: CountSteps) -> usize {
+        self.by_severity[pattern.severity as usize] += 1;
+        if self.freed > 0 {
+            self.freed -= 1;
+            return 0;
+        }
+        size_of::<PatternTally<'_>>() + pattern.title.len() + size_of::<u64>() * steps.count()
+    }
+
+    fn shorten_tail(&mut self, ApplicationTally { patterns, tail, .. }: &mut ApplicationTally<'_>) {
+        let before = patterns.len();
+        if tail.is_reached(before) {
+            patterns.keys().for_each(|pattern| self.by_severity[pattern.severity as usize] -= 1);
+            tail.shorten(patterns, usize::MAX);
+            patterns.keys().for_each(|pattern| self.by_severity[pattern.severity as usize] += 1);
+            self.freed += before - patterns.len();
+        }
+    }
 }
 
 pub struct ApplicationTally<'s> {
@@ -55,6 +105,7 @@ pub struct ApplicationTally<'s> {
     pub line_counts: Vec<u64>,
     pub error_counts: Vec<u64>,
     pub patterns: HashMap<LinePattern, PatternTally<'s>>,
+    tail: TailLimit,
     pub durations: [u64; DURATION_BUCKETS],
     pub releases: BTreeMap<&'s str, TimeRange>,
 }
@@ -70,7 +121,11 @@ pub struct PatternTally<'s> {
     pub is_merged: bool,
 }
 
-impl<'s> PatternTally<'s> {
+impl<'s> PatternSums for PatternTally<'s> {
+    fn lines(&self) -> u64 {
+        self.counts.iter().sum()
+    }
+
     fn merge(&mut self, other: &PatternTally<'s>) {
         add_counts(&mut self.counts, &other.counts);
         self.bursts.merge(other.bursts);
@@ -89,12 +144,8 @@ impl<'s> LogTally<'s> {
         steps: CountSteps,
         reserve: MemoryReserver<'_>,
     ) -> LogTally<'s> {
-        let mut tally = LogTally {
-            steps,
-            applications: BTreeMap::new(),
-            streams: HashMap::new(),
-            patterns_by_severity: Default::default(),
-        };
+        let mut tally =
+            LogTally { steps, applications: BTreeMap::new(), streams: HashMap::new(), room: PatternRoom::default() };
         'sources: for source in sources {
             for summary in source.summaries {
                 let is_selected = |number: &usize| Matcher::all_match(matchers, &summary.streams[*number].labels);
@@ -112,14 +163,15 @@ impl<'s> LogTally<'s> {
 
     /// Names the limits that were reached.
     pub fn warnings(&self) -> Vec<String> {
-        let patterns = self.patterns_by_severity.into_iter().max().unwrap_or(0);
-        [(self.applications.len(), MAX_APPLICATIONS, "applications"), (patterns, MAX_PATTERNS, "patterns")]
-            .into_iter()
-            .filter(|(count, limit, _)| count >= limit)
-            .map(|(_, limit, what)| {
-                format!("only {limit} {what} were examined; select fewer streams or a shorter time")
-            })
-            .collect()
+        let has_all_applications = self.applications.len() < MAX_APPLICATIONS;
+        [
+            (!has_all_applications, MAX_APPLICATIONS, "applications"),
+            (self.room.has_overflowed, MAX_PATTERNS, "patterns"),
+        ]
+        .into_iter()
+        .filter(|(is_reached, ..)| *is_reached)
+        .map(|(_, limit, what)| format!("only {limit} {what} were examined; select fewer streams or a shorter time"))
+        .collect()
     }
 
     /// Adds the counts of all applications.
@@ -158,18 +210,15 @@ impl<'s> LogTally<'s> {
                 example,
                 is_merged: false,
             };
-            let pattern = &summary.patterns[series.pattern as usize];
-            let tally = match application.patterns.get_mut(pattern) {
+
+            self.room.shorten_tail(application);
+            let pattern = source.reduce_pattern(&summary.patterns[series.pattern as usize]);
+            let tally = match application.patterns.get_mut(&*pattern) {
                 Some(known) => known,
-                None => {
-                    let count = &mut self.patterns_by_severity[pattern.severity as usize];
-                    *count += 1;
-                    let pattern = if *count > MAX_PATTERNS { pattern.overflow() } else { pattern.clone() };
-                    application.patterns.entry(pattern).or_insert_with_key(|pattern| {
-                        added_bytes += size_of_val(&seen) + pattern.title.len() + size_of_val(&lines[..]);
-                        PatternTally { counts: Vec::new(), ..seen }
-                    })
-                }
+                None => application.patterns.entry(self.room.admit(&pattern)).or_insert_with_key(|pattern| {
+                    added_bytes += self.room.occupy(pattern, steps);
+                    PatternTally { counts: Vec::new(), ..seen }
+                }),
             };
             tally.merge(&seen);
             add_series(series, origin.map(|origin| &origin.squares[..]), steps, source, tally, &mut lines);
@@ -234,6 +283,7 @@ impl<'s> ApplicationTally<'s> {
             line_counts: vec![0; steps.count()],
             error_counts: vec![0; steps.count()],
             patterns: HashMap::new(),
+            tail: TailLimit::default(),
             durations: [0; DURATION_BUCKETS],
             releases: BTreeMap::new(),
         }
@@ -241,9 +291,8 @@ impl<'s> ApplicationTally<'s> {
 
     /// The patterns that can be shown, and that may have lines within the steps.
     pub fn titled_patterns(&self) -> impl Iterator<Item = (&LinePattern, &PatternTally<'s>)> {
-        self.patterns
-            .iter()
-            .filter(|(pattern, tally)| pattern.kind != PatternKind::Untitled && !tally.counts.is_empty())
+        let titled = self.patterns.iter().filter(|(pattern, _)| pattern.is_error() || !pattern.title.is_empty());
+        titled.filter(|(pattern, tally)| pattern.kind != PatternKind::Untitled && !tally.counts.is_empty())
     }
 
     /// Returns the second at which a new error first appears within a minute from `start`, or else `start`.
@@ -280,7 +329,7 @@ impl<'s> ApplicationTally<'s> {
             }
             tally.is_merged = title.as_ref().is_some_and(|title| *title != pattern.title);
             let pattern = LinePattern { title: title.unwrap_or(pattern.title), ..pattern };
-            self.patterns.entry(pattern).and_modify(|known| known.merge(&tally)).or_insert(tally);
+            add_sums(&mut self.patterns, pattern, tally);
         }
     }
 }

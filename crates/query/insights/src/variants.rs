@@ -6,14 +6,14 @@ use line_reading::{LinePattern, PatternKind, WILDCARD};
 /// The least fraction of words that the patterns of a cluster share with its first one.
 const MIN_SIMILARITY: f64 = 0.65;
 /// A word is variable if it has this many values in a cluster. Sites have more routes than that.
-const MIN_WORD_VARIANTS: usize = 12;
-const MIN_ROUTE_VARIANTS: usize = 50;
+pub const MIN_WORD_VARIANTS: usize = 12;
+pub const MIN_ROUTE_VARIANTS: usize = 50;
 /// A pattern is compared with this many clusters, the newest first.
 const MAX_COMPARED_CLUSTERS: usize = 64;
 
 /// Returns the new title of each pattern that has a variable word. `patterns` must be sorted.
 pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
-    let words: Vec<Vec<&str>> = patterns.iter().map(|pattern| split_words(&pattern.title)).collect();
+    let words: Vec<Vec<&str>> = patterns.iter().map(|pattern| split_words(&pattern.title).collect()).collect();
     let mut clusters: HashMap<_, Vec<Vec<usize>>> = HashMap::new();
     for (at, pattern) in patterns.iter().enumerate() {
         let request = pattern.request().map(|[method, _, status]| (method, status));
@@ -28,8 +28,11 @@ pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
     for cluster in clusters.values().flatten().filter(|cluster| cluster.len() >= MIN_WORD_VARIANTS) {
         let least =
             if patterns[cluster[0]].kind == PatternKind::Request { MIN_ROUTE_VARIANTS } else { MIN_WORD_VARIANTS };
-        let variants = |position: usize| cluster.iter().map(|at| words[*at][position]).collect::<HashSet<_>>().len();
-        let is_variable: Vec<bool> = (0..words[cluster[0]].len()).map(|position| variants(position) >= least).collect();
+        let has_variants = |position: usize| {
+            let mut values = HashSet::new();
+            cluster.iter().any(|at| values.insert(words[*at][position]) && values.len() >= least)
+        };
+        let is_variable: Vec<bool> = (0..words[cluster[0]].len()).map(has_variants).collect();
         for at in cluster {
             let parts = words[*at].iter().zip(&is_variable).flat_map(|(word, is_variable)| {
                 let (text, separator) = word.split_at(word.trim_end_matches(SEPARATORS).len());
@@ -44,8 +47,8 @@ pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
 const SEPARATORS: [char; 3] = [' ', '=', '"'];
 
 /// Each word includes the separator after it.
-fn split_words(title: &str) -> Vec<&str> {
-    title.split_inclusive(SEPARATORS).collect()
+pub fn split_words(title: &str) -> impl Iterator<Item = &str> {
+    title.split_inclusive(SEPARATORS)
 }
 
 fn is_similar(first: &[&str], other: &[&str]) -> bool {

@@ -7,6 +7,7 @@ use model::{Matcher, TimeRange};
 /// Lines are counted by the second for requests up to this length.
 const MAX_FINE_SECONDS: i64 = 20 * 60;
 const MAX_ZOOMED_ROWS: u64 = 5_000_000;
+const MAX_CUT_ROWS: u64 = 100_000;
 const MAX_FOLDED_BYTES: u64 = 256 << 20;
 /// The most rows of history that come from the summaries of row groups. Only rollups give a longer one.
 pub const MAX_HISTORY_ROWS: u64 = 50_000_000;
@@ -30,6 +31,8 @@ pub struct SummaryRequest {
     pub is_zoomed: bool,
     /// They are counted by the minute anyway if the tenant has stored more rows within the interval.
     pub max_zoomed_rows: u64,
+    /// The rollup replaces an object with more rows even if `patterns_start` is within it.
+    pub max_cut_rows: u64,
     /// Summaries of rollups may take this much for the history, and as much for the interval if there are `steps`.
     pub max_folded_bytes: u64,
     /// Those of the report, if they are known in advance. Older lines of a long interval are then kept only by step.
@@ -52,6 +55,7 @@ impl SummaryRequest {
             history_start,
             is_zoomed,
             max_zoomed_rows: MAX_ZOOMED_ROWS,
+            max_cut_rows: MAX_CUT_ROWS,
             max_folded_bytes: MAX_FOLDED_BYTES,
             steps: None,
         }

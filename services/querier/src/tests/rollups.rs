@@ -134,6 +134,22 @@ fn a_short_range_with_many_rows_is_not_read() {
 }
 
 #[test]
+fn a_large_source_at_the_start_is_not_opened() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    Vec::from_iter(&ordered_rows(&mut seeded_choices(0))).chunks(120).for_each(|segment| flush_rows(&world, segment));
+    world.derive_object(ROLLUP_KIND).expect("a rollup");
+
+    let _within = RUNTIME.enter();
+    let request = SummaryRequest::for_overview(&[], SecondsInterval { start: 1800, end: 7200 }, 0);
+    let [folded, opened] = [119, 120].map(|max_cut_rows| {
+        let reports = reports_of(&world.log_reader(), &SummaryRequest { max_cut_rows, ..request.clone() });
+        assert_eq!(world.scope().backends.object_readers.is_empty(), max_cut_rows < 120);
+        reports
+    });
+    assert_eq!(folded, opened);
+}
+
+#[test]
 fn summaries_that_do_not_fit_are_folded_into_one() {
     let world = TestWorld::new(Signal::Logs, 1);
     let rows = ordered_rows(&mut seeded_choices(0));

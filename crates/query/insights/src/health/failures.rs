@@ -98,7 +98,7 @@ fn find_new_exception(activity: &ApplicationActivity<'_>) -> Option<HealthFindin
         activity.exceptions.keys().filter(|other| other.starts_with(&prefix)).nth(MAX_MESSAGES_OF_A_TYPE).is_some()
     };
     let new = activity.exceptions.iter().filter_map(|(title, series)| Some((first_of_new(activity, series)?, *title)));
-    let (since, title) = new.min().filter(|(_, title)| !has_names(title))?;
+    let (since, title) = new.filter(|(_, title)| !has_names(title)).min()?;
     Some(HealthFinding::new(TroubleKind::Errors, since, format!("it raises a new {}", type_of(title))))
 }
 

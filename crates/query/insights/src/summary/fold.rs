@@ -1,19 +1,20 @@
 //! Folds summaries into one that has a series for each application and pattern, however many streams these have.
 //!
 //! A series is listed under the stream of its last line. The starts of servers stay apart, because a restart loop is
-//! that of one stream.
+//! that of one stream. The crate's `long_tail` bounds the patterns of each application.
 
 use super::folded_stream::{FoldedStream, SeriesOrigin};
 use super::stream_totals::{PatternRole, find_role};
-use super::{CountSeries, DurationCount, LogSummary, StreamSummary};
+use super::{CountSeries, DurationCount, LogSummary, MAX_PATTERNS, StreamSummary};
 use crate::application::application_of;
+use crate::long_tail::{PatternSums, TailLimit, without_title};
 use crate::steps::to_seconds;
 use hashbrown::HashMap;
 use line_reading::LinePattern;
 use model::{Labels, TimeRange};
 use std::collections::BTreeMap;
 
-/// Estimates for a stream, pattern or series without its texts, and for one of its counts.
+/// Estimates for a stream or series without its texts, and for one of its counts.
 const ITEM_BYTES: usize = 256;
 const COUNT_BYTES: usize = 32;
 
@@ -32,13 +33,12 @@ pub struct SummaryFold {
     detail: SummaryDetail,
     /// The coarsest of all inputs, in seconds.
     resolution: u32,
-    pattern_ids: HashMap<LinePattern, u32>,
     stream_ids: HashMap<Labels, usize>,
     /// The first stream of each application, by the label that names it.
     applications: HashMap<Labels, usize>,
     streams: Vec<StreamSums>,
-    /// By a stream, which mostly stands for its application, and a pattern.
-    series: BTreeMap<(usize, u32), SeriesSums>,
+    /// By a stream, which mostly stands for its application.
+    series: BTreeMap<usize, SeriesByPattern>,
     memory_bytes: usize,
 }
 
@@ -48,6 +48,12 @@ struct StreamSums {
     times: TimeRange,
     lines: BTreeMap<u32, u32>,
     releases: BTreeMap<String, TimeRange>,
+}
+
+#[derive(Default)]
+struct SeriesByPattern {
+    sums: HashMap<LinePattern, SeriesSums>,
+    tail: TailLimit,
 }
 
 struct SeriesSums {
@@ -65,7 +71,6 @@ impl SummaryFold {
         SummaryFold {
             detail,
             resolution: 1,
-            pattern_ids: HashMap::new(),
             stream_ids: HashMap::new(),
             applications: HashMap::new(),
             streams: Vec::new(),
@@ -79,13 +84,13 @@ impl SummaryFold {
     }
 
     pub fn memory_bytes(&self) -> usize {
-        self.memory_bytes + ITEM_BYTES * (self.pattern_ids.len() + self.streams.len() + self.series.len())
+        self.memory_bytes + ITEM_BYTES * self.streams.len()
     }
 
     /// Adds the summary of a row group, or one that was folded with the same detail.
     pub fn add(&mut self, summary: &LogSummary) {
         self.resolution = self.resolution.max(summary.resolution_seconds as u32);
-        let patterns: Vec<_> = summary.patterns.iter().map(|pattern| self.add_pattern(pattern)).collect();
+        let patterns: Vec<_> = summary.patterns.iter().map(|pattern| self.reduce_pattern(pattern)).collect();
         let ids: Vec<_> = summary.streams.iter().map(|stream| self.add_stream(&stream.labels)).collect();
 
         for (number, stream) in summary.streams.iter().enumerate() {
@@ -96,30 +101,47 @@ impl SummaryFold {
                 let origin = summary.folded.get(number).map(|folded| &folded.series[position]);
                 let first = (series.times.min, origin.map_or(id, |origin| ids[origin.first_stream]));
                 let last = (series.times.max, id);
-                let (pattern, role) = patterns[series.pattern as usize];
-                let owner = if role == Some(PatternRole::Start) { id } else { self.streams[id].application };
+                let (pattern, role) = &patterns[series.pattern as usize];
+                let owner = if *role == Some(PatternRole::Start) { id } else { self.streams[id].application };
 
-                let empty = SeriesSums { first, last, counts: BTreeMap::new(), durations: BTreeMap::new() };
-                let sums = self.series.entry((owner, pattern)).or_insert(empty);
+                let owned = self.series.entry(owner).or_default();
+                let sums = owned.sums.entry(pattern.clone()).or_insert_with(|| {
+                    self.memory_bytes += ITEM_BYTES + pattern.title.len();
+                    SeriesSums { first, last, counts: BTreeMap::new(), durations: BTreeMap::new() }
+                });
                 sums.first = sums.first.min(first);
                 sums.last = sums.last.max(last);
                 self.memory_bytes += sums.add_counts(series, origin, self.detail);
+
+                if owned.tail.is_reached(owned.sums.len()) {
+                    self.memory_bytes -= owned.memory_bytes();
+                    owned.tail.shorten(&mut owned.sums, MAX_PATTERNS);
+                    self.memory_bytes += owned.memory_bytes();
+                }
             }
         }
     }
 
     pub fn finish(self) -> LogSummary {
         let SummaryFold { detail, resolution, .. } = self;
-        let mut patterns = vec![LinePattern::default(); self.pattern_ids.len()];
-        self.pattern_ids.into_iter().for_each(|(pattern, id)| patterns[id as usize] = pattern);
         let (mut streams, mut folded): (Vec<_>, Vec<_>) =
             self.streams.into_iter().map(|sums| sums.finish(resolution)).unzip();
 
-        for ((owner, pattern), sums) in self.series {
+        let mut all = Vec::new();
+        for (owner, owned) in self.series {
+            all.extend(owned.sums.into_iter().map(|(pattern, sums)| ((pattern, owner), sums)));
+        }
+        all.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+
+        let mut patterns = Vec::new();
+        for ((pattern, owner), sums) in all {
+            if patterns.last() != Some(&pattern) {
+                patterns.push(pattern);
+            }
             let stream = if detail == SummaryDetail::Habits { owner } else { sums.last.1 };
             let squares = sums.counts.values().map(|(_, squares)| *squares).collect();
             folded[stream].series.push(SeriesOrigin { first_stream: sums.first.1, squares });
-            streams[stream].series.push(sums.finish(pattern, resolution));
+            streams[stream].series.push(sums.finish(patterns.len() as u32 - 1, resolution));
         }
 
         if detail == SummaryDetail::Habits {
@@ -129,20 +151,10 @@ impl SummaryFold {
         LogSummary::new(resolution.into(), patterns, streams).with_folded(folded)
     }
 
-    fn add_pattern(&mut self, pattern: &LinePattern) -> (u32, Option<PatternRole>) {
+    fn reduce_pattern(&self, pattern: &LinePattern) -> (LinePattern, Option<PatternRole>) {
         let role = find_role(pattern);
-        let kept = match pattern.request() {
-            _ if self.detail != SummaryDetail::Habits || role.is_some() => pattern.clone(),
-            Some(_) => pattern.overflow(),
-            None => LinePattern { title: String::new(), ..*pattern },
-        };
-
-        let next_id = self.pattern_ids.len() as u32;
-        let id = self.pattern_ids.entry(kept).or_insert_with_key(|kept| {
-            self.memory_bytes += kept.title.len();
-            next_id
-        });
-        (*id, role)
+        let keeps_title = self.detail != SummaryDetail::Habits || role.is_some();
+        (if keeps_title { pattern.clone() } else { without_title(pattern) }, role)
     }
 
     fn add_stream(&mut self, labels: &Labels) -> usize {
@@ -200,15 +212,44 @@ impl StreamSums {
     }
 }
 
+impl SeriesByPattern {
+    fn memory_bytes(&self) -> usize {
+        self.sums.iter().map(|(pattern, sums)| ITEM_BYTES + pattern.title.len() + sums.count_bytes()).sum()
+    }
+}
+
+impl PatternSums for SeriesSums {
+    fn lines(&self) -> u64 {
+        self.counts.values().map(|(count, _)| u64::from(*count)).sum()
+    }
+
+    fn merge(&mut self, other: &SeriesSums) {
+        self.first = self.first.min(other.first);
+        self.last = self.last.max(other.last);
+        for (&time, &(count, squares)) in &other.counts {
+            self.add_count(time, count, squares);
+        }
+        for (key, count) in &other.durations {
+            *self.durations.entry(*key).or_default() += count;
+        }
+    }
+}
+
 impl SeriesSums {
+    fn count_bytes(&self) -> usize {
+        COUNT_BYTES * (self.counts.len() + self.durations.len())
+    }
+
+    fn add_count(&mut self, time: u32, count: u32, squares: u64) {
+        let sums = self.counts.entry(time).or_default();
+        *sums = (sums.0.saturating_add(count), sums.1.saturating_add(squares));
+    }
+
     /// Returns about the bytes by which the sums have grown.
     fn add_counts(&mut self, series: &CountSeries, origin: Option<&SeriesOrigin>, detail: SummaryDetail) -> usize {
-        let counts_before = self.counts.len() + self.durations.len();
+        let bytes_before = self.count_bytes();
         for (position, &(time, count)) in series.counts.iter().enumerate() {
-            let (sum, squares) = self.counts.entry(time).or_default();
-            *sum = sum.saturating_add(count);
-            *squares =
-                squares.saturating_add(origin.map_or(u64::from(count).pow(2), |origin| origin.squares[position]));
+            self.add_count(time, count, origin.map_or(u64::from(count).pow(2), |origin| origin.squares[position]));
         }
 
         if detail == SummaryDetail::Full {
@@ -216,7 +257,7 @@ impl SeriesSums {
                 *self.durations.entry((duration.time, duration.bucket)).or_default() += u64::from(duration.count);
             }
         }
-        COUNT_BYTES * (self.counts.len() + self.durations.len() - counts_before)
+        self.count_bytes() - bytes_before
     }
 
     fn finish(self, pattern: u32, resolution: u32) -> CountSeries {

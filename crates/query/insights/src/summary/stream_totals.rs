@@ -67,7 +67,7 @@ impl PatternWeight {
     }
 }
 
-pub(super) fn find_role(pattern: &LinePattern) -> Option<PatternRole> {
+pub(crate) fn find_role(pattern: &LinePattern) -> Option<PatternRole> {
     match pattern.kind {
         _ if pattern.severity == LineSeverity::Warning && is_host_refusal(&pattern.title) => {
             Some(PatternRole::HostRefusal { is_exception: pattern.is_exception() })

@@ -3,6 +3,7 @@
 mod health;
 mod healthy_community;
 mod healthy_days;
+mod long_tail;
 mod memory;
 mod planted_faults;
 mod stories;

@@ -44,7 +44,9 @@ pub fn take_summaries(
     let runs = keep_usable(SourceRun::find(rows, &snapshot.catalog, &snapshot.objects)?, |run| {
         // At both ends, the row groups decide which first and last lines a report names.
         let times = run.span.times;
-        let is_cut = (times.min < patterns_start && patterns_start <= times.max)
+        // At the start, a whole source only adds some history. That is not worth opening a large one.
+        let is_large = run.names().len() == 1 && run.span.rows > request.max_cut_rows;
+        let is_cut = (times.min < patterns_start && patterns_start <= times.max && !is_large)
             || times.max > request.interval.nanoseconds().max;
         let detail = if times.max < patterns_start { SummaryDetail::Habits } else { SummaryDetail::Full };
         !is_cut

@@ -1,0 +1,107 @@
+//! Bounds the patterns of an application while its lines are added up. All lines stay counted, with their severity and
+//! status.
+//!
+//! A report merges the variants of a pattern in the end, so most can be merged early. The most frequent ones stay apart.
+//! They show to the report which words are variable, so that it also merges the variants of other summaries.
+
+use crate::summary::find_role;
+use crate::variants::{MIN_ROUTE_VARIANTS, MIN_WORD_VARIANTS, generalize_titles, split_words};
+use hashbrown::{HashMap, HashSet};
+use line_reading::{LinePattern, LineSeverity, PatternKind};
+use std::cmp::Reverse;
+
+/// An application with fewer patterns keeps all of them.
+const MIN_TAIL_PATTERNS: usize = 500;
+/// The values of a variable word that stay apart. Slowdowns are found by route, so requests keep more.
+const KEPT_WORD_VARIANTS: usize = MIN_WORD_VARIANTS + 1;
+const KEPT_ROUTE_VARIANTS: usize = 4 * MIN_ROUTE_VARIANTS;
+
+/// What is added up for a pattern.
+pub trait PatternSums {
+    fn lines(&self) -> u64;
+    fn merge(&mut self, other: &Self);
+}
+
+/// Shortens the tail whenever the patterns have doubled, so that each costs a constant time.
+#[derive(Default)]
+pub struct TailLimit {
+    kept_patterns: usize,
+}
+
+impl TailLimit {
+    pub fn is_reached(&self, patterns: usize) -> bool {
+        patterns >= MIN_TAIL_PATTERNS.max(2 * self.kept_patterns)
+    }
+
+    /// Merges rare variants. If more than `max_titles` patterns of a severity are left, the rarest lose their titles,
+    /// unless they are errors or have a role.
+    pub fn shorten<S: PatternSums>(&mut self, patterns: &mut HashMap<LinePattern, S>, max_titles: usize) {
+        merge_rare_variants(patterns);
+        if patterns.len() > max_titles {
+            remove_rare_titles(patterns, max_titles);
+        }
+        self.kept_patterns = patterns.len();
+    }
+}
+
+/// Returns a pattern whose lines count in the same totals.
+pub fn without_title(pattern: &LinePattern) -> LinePattern {
+    match pattern.request() {
+        Some(_) => pattern.overflow(),
+        None => LinePattern { title: String::new(), ..*pattern },
+    }
+}
+
+fn merge_rare_variants<S: PatternSums>(patterns: &mut HashMap<LinePattern, S>) {
+    let mut all: Vec<_> = patterns.drain().collect();
+    all.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+    let titles = generalize_titles(&all.iter().map(|(pattern, _)| pattern).collect::<Vec<_>>());
+    let mut all: Vec<_> = all.into_iter().zip(titles).collect();
+    all.sort_by_cached_key(|((_, sums), _)| Reverse(sums.lines()));
+
+    let mut kept: HashMap<LinePattern, KeptVariants> = HashMap::new();
+    for ((pattern, sums), title) in all {
+        let general = title.map(|title| LinePattern { title, ..pattern });
+        let general = general.filter(|general| {
+            !kept.entry(general.clone()).or_default().admit(&pattern, general)
+                && find_role(general) == find_role(&pattern)
+        });
+        add_sums(patterns, general.unwrap_or(pattern), sums);
+    }
+}
+
+/// The values of each variable word of a title, by its position.
+#[derive(Default)]
+struct KeptVariants(HashMap<usize, HashSet<String>>);
+
+impl KeptVariants {
+    /// Returns whether the variant has a new value for which there is room.
+    fn admit(&mut self, variant: &LinePattern, general: &LinePattern) -> bool {
+        let limit = if variant.kind == PatternKind::Request { KEPT_ROUTE_VARIANTS } else { KEPT_WORD_VARIANTS };
+        let words = split_words(&variant.title).zip(split_words(&general.title)).enumerate();
+
+        let mut is_new = false;
+        for (position, (word, _)) in words.filter(|(_, (word, general))| word != general) {
+            let values = self.0.entry(position).or_default();
+            is_new |= values.len() < limit && values.insert(word.to_owned());
+        }
+        is_new
+    }
+}
+
+fn remove_rare_titles<S: PatternSums>(patterns: &mut HashMap<LinePattern, S>, max_titles: usize) {
+    let removable = patterns.extract_if(|pattern, _| !pattern.is_error() && find_role(pattern).is_none());
+    let mut removable: Vec<_> = removable.map(|(pattern, sums)| ((Reverse(sums.lines()), pattern), sums)).collect();
+    removable.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+
+    let mut ranks = [0; LineSeverity::ALL.len()];
+    for ((_, pattern), sums) in removable {
+        let rank = &mut ranks[pattern.severity as usize];
+        *rank += 1;
+        add_sums(patterns, if *rank > max_titles { without_title(&pattern) } else { pattern }, sums);
+    }
+}
+
+pub fn add_sums<S: PatternSums>(patterns: &mut HashMap<LinePattern, S>, pattern: LinePattern, sums: S) {
+    patterns.entry(pattern).and_modify(|known| known.merge(&sums)).or_insert(sums);
+}
