@@ -116,7 +116,8 @@ impl LogPageIter {
 
             let max_rows = PREFETCHED_PAGES * inner.index.page_rows;
             let rows = match self.is_backward() {
-                _ if is_all_wanted => first..last,
+                // Row groups are chosen for rare texts and long searches. Both read all their pages.
+                _ if is_all_wanted || inner.chosen_groups.is_some() => first..last,
                 true => first.max(last.saturating_sub(max_rows))..last,
                 false => first..last.min(first.saturating_add(max_rows)),
             };
