@@ -14,7 +14,7 @@ from server import LoadtestError, Server, free_port
 TENANT = "load-0"
 # The compactor looks for sources without derived objects every ten seconds.
 QUIET_SECONDS = 12
-MAX_IDLE_CORES = 0.25
+MAX_IDLE_THREADS = 0.25
 # No merge takes a block of this level.
 FINAL_LEVEL = 5
 
@@ -23,6 +23,11 @@ Json = dict[str, Any]
 
 def read_metric(server: Server, name: str) -> float:
     return float(server.send("/metrics").decode().split(f"\n{name} ")[1].split()[0])
+
+
+def read_busy_seconds(server: Server) -> float:
+    """The time that the compactor's jobs ran. Unlike CPU time, it also grows on an overloaded machine."""
+    return sum(read_metric(server, f'ouro_pool_busy_seconds_total{{pool="{pool}"}}') for pool in ("compactions", "derived_objects"))
 
 
 class ScaleBucket:
@@ -89,12 +94,12 @@ class ScaleBucket:
         """Waits until a new copy of the catalog meets the condition, or nothing happens any more."""
         begun = time.time()
         known = None
-        cpu = [server.cpu()]
-        while len(cpu) <= QUIET_SECONDS or cpu[-1] - cpu[-1 - QUIET_SECONDS] > MAX_IDLE_CORES * QUIET_SECONDS:
+        busy = [read_busy_seconds(server)]
+        while len(busy) <= QUIET_SECONDS or busy[-1] - busy[-1 - QUIET_SECONDS] > MAX_IDLE_THREADS * QUIET_SECONDS:
             time.sleep(1)
             if any(read_metric(server, f"ouro_compactor_{name}_total") for name in ("failures", "derived_failures")):
                 raise LoadtestError(f"the compactor failed: with --data, {self.folder}/ouro.log says why")
-            cpu.append(server.cpu())
+            busy.append(read_busy_seconds(server))
             if not any(self.objects.glob("catalog/*.json.zst")):
                 continue
 
@@ -105,7 +110,7 @@ class ScaleBucket:
             names = {*catalog["segments"], *catalog["blocks"], *catalog["derived"]}
             if names != known:
                 known = names
-                cpu = cpu[-1:]
+                busy = busy[-1:]
 
     def merge_segments(self, **compactor: str | int) -> float:
         """Returns the CPU seconds. The blocks are final, and count as flushed at the time of their rows."""
