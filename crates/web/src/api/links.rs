@@ -53,6 +53,9 @@ pub struct PublicQuery {
     pub query: String,
     /// Seconds. `None` for an instant query.
     pub step: Option<f64>,
+    /// Whether points lie at multiples of the step, where the cache of results has them, instead of ending now.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub aligned: bool,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -159,14 +159,16 @@ impl PublicPages {
         }
     }
 
-    async fn run_query(&self, link: &OpenedLink, PublicQuery { language, query, step }: &PublicQuery) -> Option<Bytes> {
+    async fn run_query(&self, link: &OpenedLink, query: &PublicQuery) -> Option<Bytes> {
+        let PublicQuery { language, query, step, aligned } = query;
         let api = match language {
             PublicLanguage::Promql => "prometheus",
             PublicLanguage::Logql => "loki",
         };
-        let end = (unix_seconds() + 1) as f64;
+        let now = (unix_seconds() + 1) as f64;
         let range = link.stored.shown.range_seconds as f64;
-        // The last step is now, because panels show it as the current value.
+        // Other panels than graphs show the last step as the current value.
+        let end = step.filter(|_| *aligned).map_or(now, |step| now - now % step);
         let range_query =
             |step: f64| format!("query_range?start={}&end={end}&step={step}", end - range + range % step.min(range));
         let endpoint = step.map_or("query".into(), range_query);

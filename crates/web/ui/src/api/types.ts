@@ -233,6 +233,8 @@ export interface PublicQuery {
   language: "promql" | "logql";
   query: string;
   step: number | null;
+  /** Points lie at multiples of the step, instead of ending now. */
+  aligned?: boolean;
 }
 
 /** What a public link shows. `GET public/dashboard` returns it for the secret in the header `X-Ouro-Link`. */

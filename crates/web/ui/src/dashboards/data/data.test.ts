@@ -1,12 +1,13 @@
 // Plans of queries, calculations and transformations.
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Sample } from "../../api/query";
 import type { PanelJson } from "../model/grafana";
 import { layOut } from "../model/layout";
 import { normalizeDashboard } from "../model/normalize";
 import { toFrames, type Frame } from "./frames";
 import { createLimiter } from "./limiter";
+import { CLIENTS, runQuery } from "./load";
 import { planPanel } from "./plan";
 import { reduceValues } from "./reduce";
 import { transformFrames } from "./transform";
@@ -34,6 +35,18 @@ test.each<[PanelJson, object]>([
     { language: "logql", query: "1h" },
   ],
 ])("plans %j", (panel, query) => expect(plan(panel).queries).toMatchObject([query]));
+
+test("a single value over days asks for cached points, and ends now", async () => {
+  const panel = { type: "stat", timeFrom: "7d" };
+  vi.spyOn(CLIENTS.promql, "queryRange").mockImplementation(async (_, { end }) => ({
+    data: { resultType: "matrix", result: [{ metric: {}, values: [[end, "1"]] }] },
+  }));
+  const [query] = plan(panel).queries;
+  expect(query).toMatchObject({ start: -329 * 1800, step: 1800 });
+  const { data } = await runQuery(query, new AbortController().signal);
+  expect(data.result).toMatchObject([{ values: [10_800, 10_807].map((time) => [time, "1"]) }]);
+  expect(plan({ ...panel, options: { reduceOptions: { calcs: ["sum"] } } }).queries[0].end).toBe(10_807);
+});
 
 test("names what it ignores", () => {
   expect(plan({ datasource: { type: "mysql" }, timeFrom: "now/d" }).ignored).toEqual([

@@ -13,6 +13,8 @@ export interface PanelQuery extends PublicQuery, Interval {
   alertQuery: string;
   legendFormat: string;
   format?: string;
+  /** The time of one more point after `end`, which takes a request of its own. */
+  newest?: number;
 }
 
 export interface PanelPlan {
@@ -29,6 +31,8 @@ const DEFAULT_POINTS = 400;
 const HEATMAP_POINTS = 120;
 const MAX_POINTS = 2000;
 const ALERT_STEP_SECONDS = 300;
+/** The cache of results has only past days. */
+const MIN_CACHED_SECONDS = 86_400;
 
 export function planPanel(panel: PlacedPanel, dashboardRange: Interval): PanelPlan {
   const plan: PanelPlan = { ...planRange(panel, dashboardRange), queries: [] };
@@ -78,20 +82,34 @@ function planQuery(panel: PlacedPanel, target: TargetJson, language: PublicQuery
   const scope = withMacros(panel.scope, range, step, minimum);
   // Grafana presents the instant queries of Loki as tables.
   const isLokiTable = isInstant && language === "logql" && panel.type === "table";
-  const isGraph = panel.type === "timeseries" || panel.type === "heatmap";
   return {
     language,
     query: interpolateQuery(expression, scope).trim(),
     alertQuery: interpolateQuery(expression, withMacros(panel.scope, range, ALERT_STEP_SECONDS, 0)).trim(),
     step: isInstant ? null : step,
-    ...(isInstant || language === "logql" ? range : alignRange(range, step, isGraph)),
+    ...(isInstant || language === "logql" ? range : alignRange(range, step, panel)),
     legendFormat: target.legendFormat === "__auto" ? "" : interpolateText(target.legendFormat, scope),
     format: panel.type === "heatmap" ? "heatmap" : (target.format ?? (isLokiTable ? "table" : undefined)),
   };
 }
 
-/** A graph has points at multiples of the step, so that it holds still. Other panels end with the newest value. */
-function alignRange({ start, end }: Interval, step: number, isGraph: boolean): Interval {
+/**
+ * A graph has points at multiples of the step, so that it holds still and is cached. Other panels end with the newest
+ * value. They get both only if a shorter last step does no harm, as it would to a sum.
+ */
+function alignRange({ start, end }: Interval, step: number, panel: PlacedPanel) {
   const floor = (seconds: number) => Math.floor(seconds / step) * step;
-  return isGraph ? { start: floor(start), end: floor(end) } : { start: end - floor(end - start), end };
+  const isLong = end - start > Math.max(MIN_CACHED_SECONDS, step);
+  if (panel.type === "timeseries" || panel.type === "heatmap")
+    return { start: floor(start), end: floor(end), aligned: isLong };
+  if (isLong && floor(end) < end && showsOnlyNewest(panel))
+    return { start: floor(start) + step, end: floor(end), newest: end };
+  return { start: end - floor(end - start), end };
+}
+
+function showsOnlyNewest({ type, options, transformations, targets = [] }: PlacedPanel): boolean {
+  const { calcs = [], values } = options?.reduceOptions ?? {};
+  const dependsOnRange = targets.some(({ expr }) => syntaxOf(expr ?? "").includes("@"));
+  const isReduced = ["stat", "gauge", "bargauge", "piechart"].includes(type) && !values && !transformations?.length;
+  return isReduced && !dependsOnRange && calcs.every((id) => id === "last" || id === "lastNotNull");
 }

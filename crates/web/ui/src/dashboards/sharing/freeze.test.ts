@@ -49,6 +49,16 @@ test("a public page names series as the dashboard does, and finds each query aga
 });
 
 test.each([
+  [["timeseries"], true],
+  [["timeseries", "stat"], undefined],
+  [["stat", "timeseries"], undefined],
+])("a long query of %j is aligned: %s", (types, aligned) => {
+  const { sections } = normalizeDashboard({ panels: types.map((type) => ({ type, targets: [{ expr: "up" }] })) });
+  const { queries } = freezeDashboard(layOut(sections, new Map()), { start: 7, end: 604_807 }, false);
+  expect(queries.map((query) => query.aligned)).toEqual([aligned]);
+});
+
+test.each([
   ['# rate [5m]\n({a="b"} |~ `[0-9]`)', true],
   ['sum(rate({a="#"}[5m]))', false],
   ["vector(1)", false],

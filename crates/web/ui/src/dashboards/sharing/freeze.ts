@@ -39,11 +39,14 @@ export function freezeDashboard(sections: PlacedSection[], range: Interval, with
   const omitted: string[] = [];
   const linePanels: string[] = [];
 
-  function freezeTarget({ language, query, step, refId, legendFormat, format }: PanelQuery): TargetJson {
+  function freezeTarget({ language, query, step, aligned, refId, legendFormat, format }: PanelQuery): TargetJson {
     const known = queries.findIndex(
       (other) => other.query === query && other.step === step && other.language === language,
     );
-    const expr = placeholderOf(known >= 0 ? known : queries.push({ language, query, step }) - 1);
+    const index = known >= 0 ? known : queries.push({ language, query, step, aligned }) - 1;
+    // A panel that needs the newest value may share its query with a graph.
+    if (!aligned) delete queries[index].aligned;
+    const expr = placeholderOf(index);
     const timing = step === null ? { instant: true } : { interval: `${step}s` };
     return { refId, expr, legendFormat, format, datasource: language === "logql" ? "loki" : undefined, ...timing };
   }
