@@ -144,6 +144,12 @@ pub struct SeriesSamples {
     pub starts: Vec<i64>,
     /// Histogram samples, ascending by time.
     pub histograms: Vec<HistogramSample>,
+    /// 0, except for counters that a querier computes from all events. They are never stored or sent.
+    ///
+    /// Such a counter has a float at each multiple of these milliseconds, in runs with one start timestamp. Only the
+    /// first and the last of a run and those that change are listed; the others repeat the one before. A selection
+    /// includes the last float before its range.
+    pub repeat_ms: i64,
 }
 
 #[derive(Debug, Clone, PartialEq)]

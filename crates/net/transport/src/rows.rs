@@ -123,6 +123,7 @@ pub fn decode_series(rows: v1::SeriesRows) -> Result<SeriesSamples, MalformedMes
         values: rows.values,
         starts: rows.starts,
         histograms: rows.histograms.into_iter().map(decode_histogram).collect::<Result<_, _>>()?,
+        repeat_ms: 0,
     })
 }
 
@@ -294,6 +295,7 @@ mod tests {
             values: vec![1.0, stale, -0.0],
             starts: vec![0, 1, 2],
             histograms: vec![HistogramSample { time: 9, start: 1, value: Arc::new(histogram) }],
+            repeat_ms: 0,
         };
         let back = decode_series(encode_series(series.clone())).expect("reads");
         assert!(!SeriesPageBuilder::default().try_add(&series), "it has more than floats");

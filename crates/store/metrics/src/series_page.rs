@@ -69,7 +69,7 @@ impl<T> WrittenValues<T> {
 
 impl SeriesPageWriter {
     pub fn push(&mut self, IdentifiedSeries { identity, series }: IdentifiedSeries) {
-        let SeriesSamples { labels, times, values, starts, histograms } = series;
+        let SeriesSamples { labels, times, values, starts, histograms, .. } = series;
         let out = &mut self.out;
         out.extend_from_slice(&identity.to_le_bytes());
         if let Some(packed) = self.labels.put_index(out, labels.unwrap_or_else(Labels::empty), Labels::packed) {
@@ -139,6 +139,7 @@ pub fn read_series_page(page: &[u8], out: &mut Vec<IdentifiedSeries>) -> Result<
             values: values.iter().copied().map(f64::from_le_bytes).collect(),
             starts,
             histograms: read_histograms(&mut cursor)?,
+            repeat_ms: 0,
         };
         out.push(IdentifiedSeries { identity, series });
     }

@@ -114,5 +114,6 @@ fn clip_series(series: &SeriesSamples, range: TimeRange) -> SeriesSamples {
         values: series.values[first..end].to_vec(),
         starts: series.starts.get(first..end).unwrap_or_default().to_vec(),
         histograms: series.histograms.iter().filter(|sample| range.contains(sample.time)).cloned().collect(),
+        repeat_ms: 0,
     }
 }

@@ -218,6 +218,7 @@ impl DecodedSamples {
             values: self.values.clone(),
             starts: self.starts.clone(),
             histograms: std::mem::take(&mut self.histograms),
+            repeat_ms: 0,
         };
         self.times.clear();
         self.values.clear();

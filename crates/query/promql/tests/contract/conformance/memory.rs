@@ -96,6 +96,7 @@ impl SeriesSource for JsonSource {
                 values: series.values[from..to].to_vec(),
                 starts: series.starts.get(from..to).map(<[i64]>::to_vec).unwrap_or_default(),
                 histograms: series.histograms.iter().filter(|h| range.contains(h.time)).cloned().collect(),
+                repeat_ms: 0,
             };
             (!cut.is_empty()).then_some(Ok(cut))
         })))
