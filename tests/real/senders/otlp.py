@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """OpenTelemetry's SDK for Python sends metrics, logs and spans over HTTP and gRPC, and queries must return them.
 
-Metrics are sent once as cumulative values, and once as deltas for a tenant that stores deltas. Spans are also sent by
+Metrics are sent once as cumulative values, and once as deltas. Spans are also sent by
 the exporter for Zipkin. agent/applications.py sends the same through the agent.
 """
 
@@ -20,9 +20,6 @@ from harness import Failed, Story, ask, request, virtual_environment, wait_for
 REQUIREMENTS = ("opentelemetry-sdk>=1.40,<1.46", "opentelemetry-exporter-otlp>=1.40,<1.46",
                 "opentelemetry-exporter-zipkin-json>=1.40,<1.46")
 SPAN_PROTOCOLS = ("http", "grpc", "zipkin")
-SETTINGS = """
-tenants: {real-otlp-delta: {otlp: {delta: keep}}}
-"""
 LABELS = 'job="tests/shop",instance="i-1"'
 
 
@@ -48,7 +45,7 @@ def check_numbers(story, ouro, tenant, where, numbers):
 
 def check_deltas(story, ouro, tenant, where):
     def sum_of(series):
-        return f"sum_over_time({series}[1h])"
+        return f"increase({series}[1h])"
     sizes = sum_of(f"size_bytes{{{LABELS}}}")
     check_numbers(story, ouro, tenant, where, [
         (sum_of(f'orders_total{{{LABELS},payment_kind="card"}}'), 7),
@@ -118,9 +115,7 @@ def main():
     story = Story("otlp", __doc__)
     python = virtual_environment(*REQUIREMENTS)
     with story:
-        config = story.folder / "ouro.yaml"
-        config.write_text(SETTINGS)
-        ouro = story.ouro("--config", config)
+        ouro = story.ouro()
         checks = {"http": check_answers, "grpc": check_answers, "delta": check_deltas}
         for name in checks:
             preference = "delta" if name == "delta" else "cumulative"

@@ -1,4 +1,4 @@
-//! Series of spans beside the result cache and pushed series, and on Home.
+//! Series of spans beside the result cache and pushed series. Spans and deltas on Home.
 
 use ouro_tests::client::TestClient;
 use ouro_tests::ledger::now_ms;
@@ -125,4 +125,45 @@ async fn a_service_with_a_slash_in_its_name_is_one_application() {
     let [application] = &overview["applications"].as_array().expect("applications")[..] else { panic!("{overview}") };
     assert_eq!(application["name"], "@acme/api");
     assert!(application["requests"].as_u64().is_some_and(|requests| requests >= 110), "{application}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deltas_with_overlapping_times_are_added_up() {
+    let home = crate::new_home("");
+    let process = home.start();
+    let client = process.client();
+    let now = now_ms() / 1000;
+    let deltas = |fields: Value| {
+        let points = [400, 70, 69].map(|age| {
+            let mut point = fields.clone();
+            point["startTimeUnixNano"] = json!(format!("{}000000000", now - age - 5));
+            point["timeUnixNano"] = json!(format!("{}000000000", now - age));
+            point
+        });
+        json!({"aggregationTemporality": 1, "dataPoints": points})
+    };
+    let durations = deltas(json!({"count": 2, "sum": 1, "bucketCounts": [2]}));
+    let sizes = deltas(json!({"count": 4, "sum": 6, "positive": {"bucketCounts": [4]}}));
+    let metrics = json!([
+        {"name": "orders", "sum": deltas(json!({"asInt": 5}))},
+        {"name": "http.server.request.duration", "unit": "s", "histogram": durations},
+        {"name": "size", "exponentialHistogram": sizes},
+    ]);
+    let resource = json!({"attributes": [{"key": "service.name", "value": {"stringValue": "shop"}}]});
+    let body = json!({"resourceMetrics": [{"resource": resource, "scopeMetrics": [{"metrics": metrics}]}]});
+    post(&client, "/otlp/v1/metrics", "application/json", body.to_string().into_bytes()).await;
+
+    for state in ["in the head", "flushed"] {
+        for (query, want) in [
+            ("increase(orders[10m])", "15"),
+            ("histogram_count(increase(size[10m]))", "12"),
+            ("histogram_sum(increase(size[70s]))", "6"),
+            ("histogram_quantile(1, rate(size[5m]))", "2"),
+        ] {
+            assert_eq!(sum_at(&client, query, now).await, want, "{query} {state}");
+        }
+        let overview = client.get_json(TENANT, "/api/v1/ouro/overview", &[("since", "1h")]).await;
+        assert_eq!(overview["applications"][0]["requests"], 6, "{overview}");
+        client.flush().await;
+    }
 }

@@ -131,6 +131,10 @@ pub struct StreamRowCounts {
     pub counts: Vec<(i64, u32)>,
 }
 
+/// The start timestamp that marks a sample as a delta: its value is an increase, whatever other samples the series has.
+/// Real start times cannot say that if they overlap or are missing.
+pub const DELTA_START: i64 = -(1 << 40);
+
 /// Samples of one series. Float and histogram samples are stored separately, each sorted by time. No time occurs twice
 /// across both.
 #[derive(Debug, Clone, PartialEq, Default)]

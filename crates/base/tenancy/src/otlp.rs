@@ -26,7 +26,8 @@ pub struct OtlpSettings {
     /// `limits.otlp.promote_scope_metadata`: add the name, version, schema and attributes of the scope to each series
     /// as `otel_scope_…` labels.
     pub promote_scope_metadata: bool,
-    /// `limits.otlp.delta`: how sums and histograms with delta temporality are handled.
+    /// `limits.otlp.delta`: how sums and histograms with delta temporality are handled: `sum` lets `rate` and
+    /// `increase` add them up, `keep` stores them as plain samples, `refuse` refuses them.
     pub delta: DeltaPolicy,
 }
 
@@ -49,8 +50,10 @@ pub enum OtlpNaming {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum DeltaPolicy {
-    /// Refuse them, and say so in the response.
+    /// Store them marked as deltas, which `rate` and `increase` add up.
     #[default]
+    Sum,
+    /// Refuse them, and say so in the response.
     Refuse,
     /// Store them unchanged with the type `unknown`. Query them with `sum_over_time`; `rate` and `increase` expect
     /// counters.

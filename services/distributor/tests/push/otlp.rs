@@ -114,7 +114,7 @@ async fn refused_lines_are_a_partial_success() {
 }
 
 #[tokio::test]
-async fn metrics_are_stored_and_deltas_are_refused() {
+async fn metrics_are_stored_and_deltas_can_be_refused() {
     let agent = TestAgent::new();
     let found = agent
         .post(METRICS_PATH, &[PROTOBUF_HEADER], protobuf(&counter_request(2, unix_nanos()), otlp::OtlpSignal::Metrics))
@@ -127,10 +127,11 @@ async fn metrics_are_stored_and_deltas_are_refused() {
     let name = series.labels().next().expect("a label").expect("reads");
     assert_eq!(name, ("__name__", "a_b_bytes_total"));
 
-    let found = agent.post(METRICS_PATH, &[JSON_HEADER], counter_request(1, unix_nanos()).to_string()).await;
+    let refuses = TestAgent::with_limits(r#"{"otlp": {"delta": "refuse"}}"#);
+    let found = refuses.post(METRICS_PATH, &[JSON_HEADER], counter_request(1, unix_nanos()).to_string()).await;
     let partial: Value = serde_json::from_str(&found.text).expect("JSON");
     assert_eq!(partial["partialSuccess"]["rejectedDataPoints"], "1");
-    let keeps = TestAgent::with_limits(r#"{"otlp": {"delta": "keep"}}"#);
+    let keeps = TestAgent::new();
     let found = keeps.post(METRICS_PATH, &[JSON_HEADER], counter_request(1, unix_nanos()).to_string()).await;
     assert_eq!((found.status.as_u16(), found.text.as_str()), (200, "{}"));
     assert_eq!(keeps.shards.only_batch().header.rows, 1);

@@ -93,8 +93,8 @@ struct MetricContext {
     name: String,
     /// The number of the type in remote write.
     type_number: u64,
-    /// Whether each point has the difference to the previous one.
-    is_delta: bool,
+    /// Set if each point has the difference to the previous one.
+    delta: Option<DeltaPolicy>,
     help: SymbolIndex,
     unit: SymbolIndex,
 }
@@ -201,14 +201,14 @@ impl<'s> MetricTranslation<'s> {
             let what = if temporality == TEMPORALITY_DELTA { "delta" } else { "unspecified" };
             self.refuse_points(points, || {
                 format!(
-                    "metric {:?} has {what} temporality; only cumulative sums and histograms are stored \
-                     (limits.otlp.delta)",
+                    "metric {:?} has {what} temporality; send cumulative values, or deltas if \
+                     limits.otlp.delta accepts them",
                     shorten_name(raw)
                 )
             });
             return Ok(());
         }
-        let is_delta = has_temporality && temporality == TEMPORALITY_DELTA;
+        let delta = (has_temporality && temporality == TEMPORALITY_DELTA).then_some(self.settings.delta);
         let (family, kind) = match (data.number, monotonic) {
             (7, true) => (SuffixKind::Counter, 1),
             (5 | 7, _) => (SuffixKind::Gauge, 2),
@@ -221,12 +221,13 @@ impl<'s> MetricTranslation<'s> {
             self.refuse_points(points, || format!("metric {:?} has no valid name", shorten_name(raw)));
             return Ok(());
         }
-        // Prometheus has no type for deltas, and stores them with an unknown type.
-        let type_number = if is_delta { 0 } else { kind };
+        // Prometheus has no type for deltas. Those that `rate` reads like counters get their type.
+        let is_change_of_gauge = delta.is_some() && matches!(family, SuffixKind::Gauge);
+        let type_number = if delta == Some(DeltaPolicy::Keep) || is_change_of_gauge { 0 } else { kind };
         let metric = MetricContext {
             name,
             type_number,
-            is_delta,
+            delta,
             help: self.symbols.intern(help),
             unit: self.symbols.intern(unit),
         };
@@ -250,7 +251,7 @@ impl<'s> MetricTranslation<'s> {
 
     fn accepts_temporality(&self, temporality: u64) -> bool {
         temporality == TEMPORALITY_CUMULATIVE
-            || temporality == TEMPORALITY_DELTA && self.settings.delta == DeltaPolicy::Keep
+            || temporality == TEMPORALITY_DELTA && self.settings.delta != DeltaPolicy::Refuse
     }
 
     fn refuse_points(&mut self, points: u64, text: impl FnOnce() -> String) {

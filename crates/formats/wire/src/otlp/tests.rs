@@ -183,7 +183,7 @@ fn all_json_variants_are_read() {
         translate_metrics(json!([]), metrics, &OtlpSettings::default())
     };
     assert_eq!(format_samples(&sum(json!("AGGREGATION_TEMPORALITY_CUMULATIVE")).body), ["a_total{} 5 @3"]);
-    assert!(sum(json!("AGGREGATION_TEMPORALITY_DELTA")).first_error.is_some_and(|why| why.contains("delta")));
+    assert_eq!(format_samples(&sum(json!("AGGREGATION_TEMPORALITY_DELTA")).body), ["a_total{} 5 @3"]);
     assert!(sum(json!("SOMETHING_NEW")).first_error.is_some_and(|why| why.contains("unspecified")));
 }
 
@@ -283,7 +283,11 @@ fn sums_and_gauges_are_translated_with_target_info() {
         {"name": "temp", "unit": "Cel", "gauge": {"dataPoints": [with_times(json!({"asDouble": -1.5})), with_times(json!({"flags": 1}))]}},
         {"name": "lost", "sum": {"aggregationTemporality": 1, "dataPoints": [with_times(json!({"asInt": 1})), with_times(json!({"asInt": 2}))]}},
     ]);
-    let settings = OtlpSettings { promote_resource_attributes: vec!["host.name".into()], ..OtlpSettings::default() };
+    let settings = OtlpSettings {
+        promote_resource_attributes: vec!["host.name".into()],
+        delta: DeltaPolicy::Refuse,
+        ..OtlpSettings::default()
+    };
     let found = translate_metrics(resource, metrics, &settings);
     assert_eq!(
         format_samples(&found.body),

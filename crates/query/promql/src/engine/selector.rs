@@ -11,7 +11,7 @@ use eval::{
     histogram::NativeHistogram,
     source::SelectHints,
 };
-use model::{Histogram, Matcher, SeriesSamples, TimeRange};
+use model::{Histogram, Matcher, SeriesSamples, TimeRange, rows::DELTA_START};
 use std::sync::Arc;
 
 /// Which field of the picked sample is returned.
@@ -215,6 +215,10 @@ fn pick_floats(series: &SeriesSamples, first: i64, lookback: i64, grid: StepGrid
     }
 }
 
+fn start_seconds(start: i64) -> f64 {
+    if start == DELTA_START { 0.0 } else { start as f64 / 1000.0 }
+}
+
 /// Picks samples for ascending times.
 struct SamplePicker<'s> {
     series: &'s SeriesSamples,
@@ -251,7 +255,7 @@ impl<'s> SamplePicker<'s> {
             }
             match what {
                 SampleField::Time => column.set(step, histogram.time as f64 / 1000.0),
-                SampleField::StartTime => column.set(step, histogram.start as f64 / 1000.0),
+                SampleField::StartTime => column.set(step, start_seconds(histogram.start)),
                 SampleField::Value => {
                     let known = self.picked.as_ref().filter(|(time, _)| *time == histogram.time);
                     let native = match known {
@@ -273,7 +277,7 @@ impl<'s> SamplePicker<'s> {
             match what {
                 SampleField::Value => series.values[at],
                 SampleField::Time => float_time as f64 / 1000.0,
-                SampleField::StartTime => series.starts.get(at).copied().unwrap_or(0) as f64 / 1000.0,
+                SampleField::StartTime => series.starts.get(at).copied().map_or(0.0, start_seconds),
             },
         );
     }

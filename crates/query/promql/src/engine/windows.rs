@@ -20,7 +20,7 @@ use eval::{
     column::{ABSENT, SeriesColumn, StepGrid},
     value::SeriesPoints,
 };
-use model::{Labels, SharedTimes, TimeRange};
+use model::{Labels, SharedTimes, TimeRange, rows::DELTA_START};
 use std::{cell::RefCell, ops::Range, rc::Rc, sync::Arc};
 
 /// One series of a range vector.
@@ -119,7 +119,9 @@ impl RangeSeries<'_> {
     /// Whether the start times of floats can change a result. A single one before all windows cannot.
     fn has_relevant_starts(&self) -> bool {
         let Some((first, others)) = self.samples.starts.split_first() else { return false };
-        *first > self.spec.first_end.saturating_sub(self.spec.range_ms) || others.iter().any(|start| start != first)
+        *first == DELTA_START
+            || *first > self.spec.first_end.saturating_sub(self.spec.range_ms)
+            || others.iter().any(|start| start != first)
     }
 
     /// Fast path of `rate`, `increase` and `delta` for series with floats only. Returns `None` for other series.

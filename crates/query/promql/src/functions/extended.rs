@@ -156,6 +156,8 @@ fn insert_zeros<'a>(
 fn counter_starts(samples: &[TimedPoint<'_>], earliest: i64) -> Vec<(usize, i64, Arc<NativeHistogram>)> {
     let began = |(at, sample): (usize, &TimedPoint<'_>)| {
         let stamp = SampleTimes::from_point(*sample);
+        // A delta happens at once.
+        let stamp = if stamp.is_delta() { SampleTimes { start: stamp.time - 1, ..stamp } } else { stamp };
         let is_new = match at.checked_sub(1) {
             Some(before) => stamp.is_reset_after(SampleTimes::from_point(samples[before])),
             None => stamp.start != 0 && stamp.start > earliest && stamp.start < stamp.time,

@@ -4,7 +4,7 @@ use crate::functions::window::{
     HistogramPoint, MIXED_SAMPLES, MIXED_SCHEMAS, SamplePoint, SampleWindow, WindowAnnotations,
 };
 use eval::{binary::OwnedCell, histogram::NativeHistogram};
-use model::{Labels, histogram::ResetHint};
+use model::{Labels, histogram::ResetHint, rows::DELTA_START};
 use std::sync::Arc;
 
 /// How the difference over a window is computed.
@@ -28,7 +28,8 @@ impl DifferenceKind {
     /// counts as one more sample.
     pub fn starts_at_zero(self, first: SampleTimes, window_start: i64) -> bool {
         let is_known = self.has_start_times && first.start != 0;
-        self.is_counter && is_known && first.start > window_start && first.start < first.time
+        let is_within = first.is_delta() || first.start > window_start && first.start < first.time;
+        self.is_counter && is_known && is_within
     }
 }
 
@@ -68,8 +69,15 @@ impl SampleTimes {
         SampleTimes { time, start }
     }
 
+    pub fn is_delta(self) -> bool {
+        self.start == DELTA_START
+    }
+
     /// Whether the start time shows a reset since `previous`. A start time at or after the sample itself is ignored.
     pub fn is_reset_after(self, previous: SampleTimes) -> bool {
+        if self.is_delta() || previous.is_delta() {
+            return true;
+        }
         if self.start == 0 || self.start >= self.time || self.start < previous.time {
             return false;
         }
@@ -81,7 +89,7 @@ impl SampleTimes {
 
     /// Whether both samples cover a common time.
     pub fn overlaps(self, previous: SampleTimes) -> bool {
-        self.start != 0 && self.start < previous.time && self.start != previous.start
+        self.start != 0 && !self.is_delta() && self.start < previous.time && self.start != previous.start
     }
 }
 
@@ -124,8 +132,12 @@ impl CoveredSpan {
         CoveredSpan { sampled, to_start: within(seconds(first - window.0)), to_end: within(seconds(window.1 - last)) }
     }
 
-    /// Returns the span of a counter that was zero at `start`, and has its last sample at `last`.
+    /// Returns the span of a counter that was zero at `start`, and has its last sample at `last`. Deltas are not
+    /// extrapolated, because senders leave out those that are zero.
     pub fn since_start(self, start: i64, last: i64) -> CoveredSpan {
+        if start == DELTA_START {
+            return CoveredSpan { sampled: 1.0, to_start: 0.0, to_end: 0.0 };
+        }
         CoveredSpan { sampled: seconds(last - start), to_start: 0.0, ..self }
     }
 
@@ -226,6 +238,7 @@ pub fn find_steady_runs(points: &mut [HistogramPoint]) {
     let Some((mut previous, rest)) = points.split_first_mut() else { return };
     for point in rest {
         let is_steady = point.start == previous.start
+            && point.start != DELTA_START
             && point.start <= previous.time
             && point.value.schema == previous.value.schema
             && point.value.reset != ResetHint::Gauge

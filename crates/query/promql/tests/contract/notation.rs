@@ -8,7 +8,7 @@ use model::{
     Histogram, Labels, LabelsBuilder, Matcher, SeriesSamples, TimeRange,
     histogram::{BucketSpan, CUSTOM_BUCKETS, ResetHint},
     labels::METRIC_NAME,
-    rows::{HistogramSample, STALE_NAN_BITS},
+    rows::{DELTA_START, HistogramSample, STALE_NAN_BITS},
 };
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ pub struct TestSeries {
 }
 
 /// Parses series with samples one minute apart from 0 on. `0+10x5` means 0 10 20 30 40 50, `_` no sample, `stale` a
-/// stale marker, `7/30` the value 7 with a start time of 30 s, and `<…>` a histogram (see
+/// stale marker, `7/30` the value 7 with a start time of 30 s, `7/delta` a delta, and `<…>` a histogram (see
 /// [`parse_histogram`]).
 pub fn parse_series(lines: &[&str]) -> TestSeries {
     let mut few = TestSeries { series: Vec::new(), last: 0 };
@@ -72,7 +72,8 @@ fn number(text: &str) -> f64 {
 
 fn parse_samples(word: &str) -> Vec<WrittenSample> {
     if let Some((value, start)) = word.split_once('/') {
-        return vec![WrittenSample::Started { value: number(value), start: number(start) as i64 * 1000 }];
+        let start = if start == "delta" { DELTA_START } else { number(start) as i64 * 1000 };
+        return vec![WrittenSample::Started { value: number(value), start }];
     }
     match (word, word.split_once('+').and_then(|(start, rest)| Some((start, rest.split_once('x')?)))) {
         ("_", _) => vec![WrittenSample::Missing],

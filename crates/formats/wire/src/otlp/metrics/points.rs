@@ -8,6 +8,8 @@ use encoding::error::DecodeError;
 use encoding::protobuf::{ProtobufField, ProtobufFields, put_bytes, put_double, put_uint};
 use encoding::varint::put_varint;
 use model::histogram::ResetHint;
+use model::rows::DELTA_START;
+use tenancy::DeltaPolicy;
 
 /// The common fields of all types of data points.
 #[derive(Clone, Copy)]
@@ -46,7 +48,7 @@ impl MetricTranslation<'_> {
         metric: &MetricContext,
         field: &ProtobufField<'_>,
     ) -> Result<(), DecodeError> {
-        let point = self.read_point(field, NUMBER_FIELDS)?;
+        let point = self.read_point(metric, field, NUMBER_FIELDS)?;
         let mut value = None;
         for part in point.fields {
             let part = part?;
@@ -67,7 +69,7 @@ impl MetricTranslation<'_> {
         metric: &MetricContext,
         field: &ProtobufField<'_>,
     ) -> Result<(), DecodeError> {
-        let point = self.read_point(field, HISTOGRAM_FIELDS)?;
+        let point = self.read_point(metric, field, HISTOGRAM_FIELDS)?;
         let mut counts = std::mem::take(&mut self.buffers.counts);
         let mut bounds = std::mem::take(&mut self.buffers.bounds);
         counts.clear();
@@ -111,7 +113,7 @@ impl MetricTranslation<'_> {
         metric: &MetricContext,
         field: &ProtobufField<'_>,
     ) -> Result<(), DecodeError> {
-        let point = self.read_point(field, SUMMARY_FIELDS)?;
+        let point = self.read_point(metric, field, SUMMARY_FIELDS)?;
         // Protobuf omits zeros.
         let mut count = 0;
         let mut sum = 0.0;
@@ -158,11 +160,14 @@ impl MetricTranslation<'_> {
         metric: &MetricContext,
         field: &ProtobufField<'_>,
     ) -> Result<(), DecodeError> {
-        let point = self.read_point(field, EXPONENTIAL_FIELDS)?;
+        let point = self.read_point(metric, field, EXPONENTIAL_FIELDS)?;
         let mut message = std::mem::take(&mut self.buffers.part);
         message.clear();
-        // A delta is never a reset of the previous one.
-        let reset = if metric.is_delta { ResetHint::Gauge } else { ResetHint::Unknown };
+        let reset = match metric.delta {
+            Some(DeltaPolicy::Sum) => ResetHint::Yes,
+            Some(_) => ResetHint::Gauge,
+            None => ResetHint::Unknown,
+        };
         match exponential::write_histogram(&point, reset, &mut message)? {
             Err(why) => self.refuse_points(1, || format!("metric {:?}: {why}", shorten_name(&metric.name))),
             Ok(()) => self.write_series(metric, "", None, 3, &message, f64::INFINITY),
@@ -174,6 +179,7 @@ impl MetricTranslation<'_> {
     /// Reads the common fields of a point. Sets `labels` and the exemplars in the buffers.
     fn read_point<'a>(
         &mut self,
+        metric: &MetricContext,
         field: &ProtobufField<'a>,
         numbers: PointFields,
     ) -> Result<DataPoint<'a>, DecodeError> {
@@ -199,6 +205,10 @@ impl MetricTranslation<'_> {
                 number if number == numbers.flags => point.is_stale = part.varint()? & 1 == 1,
                 _ => {}
             }
+        }
+
+        if metric.delta == Some(DeltaPolicy::Sum) {
+            point.start = DELTA_START;
         }
         self.latest_time = self.latest_time.max(Some(point.time));
         Ok(point)

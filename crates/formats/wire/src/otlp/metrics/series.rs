@@ -108,7 +108,7 @@ impl MetricTranslation<'_> {
         let metric = MetricContext {
             name: "target_info".to_owned(),
             type_number: 2,
-            is_delta: false,
+            delta: None,
             help: self.symbols.intern("Target metadata"),
             unit: SymbolInterner::EMPTY,
         };
