@@ -69,6 +69,7 @@ impl RoutePolicy {
         let apis = ["/loki/api/v1/", "/prometheus/api/v1/", "/api/v1/"];
         let editor = Tenant(if method.is_safe() { Read } else { Manage });
         let (access, mut cost) = match apis.iter().find_map(|api| route.strip_prefix(api)) {
+            _ if http_server::is_push_path(route) => (Tenant(Write), PUSH),
             _ if let Some(access) = alerting_access(route, editor) => (access, ALERTING),
             _ if let Some(policy) = trace_query_policy(route) => policy,
             Some(endpoint) => endpoint_policy(endpoint, editor),
@@ -84,7 +85,6 @@ impl RoutePolicy {
 /// `editor` is the right to read or to manage, by the request's method.
 fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostPolicy) {
     match endpoint {
-        "push" | "write" | "otlp/v1/metrics" => (Tenant(Write), PUSH),
         "query" | "query_range" | "query_exemplars" | "read" | "patterns" => (Tenant(Read), QUERY),
         "tail" => (Tenant(Read), TAIL),
         "index/stats" | "index/volume" | "index/volume_range" => (Tenant(Read), QUERY),
@@ -113,9 +113,6 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
 
 fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostPolicy) {
     match route {
-        "/api/prom/push" | "/ingest/lines" => (Tenant(Write), PUSH),
-        "/otlp/v1/logs" | "/otlp/v1/metrics" | "/v1/logs" | "/v1/metrics" => (Tenant(Write), PUSH),
-        "/otlp/v1/traces" | "/v1/traces" | "/api/v2/spans" | "/zipkin/api/v2/spans" => (Tenant(Write), PUSH),
         "/opentelemetry.proto.collector.trace.v1.TraceService/Export" => (Tenant(Write), PUSH),
         "/opentelemetry.proto.collector.logs.v1.LogsService/Export" => (Tenant(Write), PUSH),
         "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export" => (Tenant(Write), PUSH),

@@ -6,10 +6,11 @@
 //!
 //! Agents, Grafana's server and command-line tools send neither `Sec-Fetch-Site` nor `Origin`.
 
+use crate::cors::is_push_path;
 use crate::settings::HttpSettings;
 use axum::response::{IntoResponse, Response};
 use http::uri::Authority;
-use http::{HeaderMap, Method, Request, StatusCode, header};
+use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use telemetry::Exposition;
@@ -41,7 +42,7 @@ impl IntoResponse for BrowserRejection {
             ),
             BrowserRejection::Origin(Some(origin)) => format!(
                 "web pages of {origin} may not send requests to this server; \
-                 to allow them, add {origin:?} to http.allowed_origins\n"
+                 to allow them, add {origin:?} to http.allowed_origins (in an agent, otlp.allowed_origins)\n"
             ),
             BrowserRejection::Origin(None) => "web pages of other origins may not send requests to this server; \
                                       to allow them, add their origin to http.allowed_origins\n"
@@ -91,6 +92,13 @@ impl BrowserGuard {
             return Err(BrowserRejection::Origin(origin.map(str::to_owned)));
         }
         Ok(())
+    }
+
+    /// Returns the origin of a push, or of its preflight, if that origin is allowed.
+    pub fn pushing_origin<B>(&self, request: &Request<B>) -> Option<HeaderValue> {
+        let origin = request.headers().get(header::ORIGIN)?;
+        let is_allowed = is_push_path(request.uri().path()) && is_listed(&self.allowed_origins, origin.to_str().ok()?);
+        is_allowed.then(|| origin.clone())
     }
 
     /// Whether `host` is a name that no one else could have made resolve to this machine. Clients without `Host` are

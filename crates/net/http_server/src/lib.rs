@@ -4,7 +4,7 @@
 //!
 //! - `stream` reads the socket and percent-encodes characters in URLs that hyper rejects ([`request_target`]).
 //! - `connections` closes stalled connections, and idle ones if there are too many.
-//! - `browser_guard` rejects requests from web pages of other origins.
+//! - `browser_guard` rejects requests from web pages of other origins, and `cors` lets allowed ones push.
 //! - `request_observer` gives it an id and a span, and measures its duration.
 //! - `compression` compresses the response.
 //!
@@ -14,6 +14,7 @@ mod browser_guard;
 mod compression;
 mod connection;
 mod connections;
+mod cors;
 mod file_limit;
 pub mod grpc;
 pub mod otlp;
@@ -25,6 +26,7 @@ mod settings;
 mod stream;
 mod tls;
 
+pub use cors::is_push_path;
 pub use request_observer::RouteClass;
 pub use server::{ClientConnection, HttpMetrics, HttpServer};
-pub use settings::{HttpSettings, HttpTlsSettings};
+pub use settings::{HttpSettings, HttpTlsSettings, is_origin};

@@ -4,6 +4,7 @@ use crate::browser_guard::BrowserGuard;
 use crate::compression::{self, CompressedRoutes};
 use crate::connection::{ConnectionState, ConnectionTimeouts};
 use crate::connections::{ConnectionTable, OpenConnection};
+use crate::cors;
 use crate::file_limit;
 use crate::otlp::{OtlpProtocol, is_otlp_path, translate_refusal};
 use crate::request_observer::{RequestObserver, RouteClass};
@@ -296,11 +297,18 @@ impl ConnectionHandler {
             request.headers_mut().remove(http::header::ACCEPT_ENCODING);
         }
 
+        let origin = self.guard.pushing_origin(&request);
         // With TLS, a page under another name fails the browser's check of the certificate, so any `Host` is safe.
         let mut response = match self.guard.check(&request, self.is_loopback && !self.client.is_tls) {
             _ if self.lacks_certificate && request.uri().path() != "/ready" => {
                 (StatusCode::FORBIDDEN, "this server requires a client certificate (http.tls.client_ca)\n")
                     .into_response()
+            }
+            Ok(())
+                if origin.is_some()
+                    && let Some(answer) = cors::answer_preflight(&request) =>
+            {
+                answer
             }
             Ok(()) => self.routes.oneshot(request).await?.map(Body::new),
             Err(refusal) => refusal.into_response(),
@@ -308,6 +316,9 @@ impl ConnectionHandler {
 
         if let Some(protocol) = otlp {
             response = translate_refusal(protocol, response).await;
+        }
+        if let Some(origin) = origin {
+            cors::allow_origin(origin, response.headers_mut());
         }
         if response.status() == StatusCode::SWITCHING_PROTOCOLS {
             state.on_upgrade();

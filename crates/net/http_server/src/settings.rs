@@ -108,7 +108,8 @@ fn is_host(text: &str) -> bool {
     text == "*" || text.parse::<Authority>().is_ok_and(|authority| authority.host() == text)
 }
 
-fn is_origin(text: &str) -> bool {
+/// Whether a text is valid in [`HttpSettings::allowed_origins`].
+pub fn is_origin(text: &str) -> bool {
     let authority = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
     text == "*" || authority.is_some_and(|rest| !rest.contains('@') && rest.parse::<Authority>().is_ok())
 }

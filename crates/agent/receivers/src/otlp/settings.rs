@@ -7,7 +7,7 @@ use crate::senders::{HostSenders, SenderDirectory};
 use agent_core::config::ConfigValue;
 use agent_core::context::SourceContext;
 use discovery::PodIndex;
-use http_server::{HttpServer, HttpSettings};
+use http_server::{HttpServer, HttpSettings, is_origin};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -28,6 +28,7 @@ pub struct OtlpReceiver {
     grpc_listen: Option<SocketAddr>,
     host_senders: HostSenders,
     trusts_tenant_header: bool,
+    allowed_origins: Vec<String>,
 }
 
 impl OtlpReceiver {
@@ -37,11 +38,19 @@ impl OtlpReceiver {
         if listen.is_none() && grpc_listen.is_none() {
             section.get("listen").error("is off, and so is otlp.grpc_listen");
         }
+
+        let origins = section.get("allowed_origins");
+        let allowed_origins = origins.texts();
+        if let Some(origin) = allowed_origins.iter().find(|origin| !is_origin(origin)) {
+            origins.error(format!("{origin:?} is not an origin; write it as https://shop.example.org"));
+        }
+
         OtlpReceiver {
             listen,
             grpc_listen: grpc_listen.filter(|address| Some(*address) != listen),
             host_senders: HostSenders::read(&section.get("host_senders")),
             trusts_tenant_header: section.get("trust_tenant_header").boolean().unwrap_or(false),
+            allowed_origins,
         }
     }
 
@@ -55,7 +64,9 @@ impl OtlpReceiver {
         let intake = Arc::new(OtlpIntake::new(context, directory, self.trusts_tenant_header));
         for (key, address) in [("otlp.listen", self.listen), ("otlp.grpc_listen", self.grpc_listen)] {
             if let Some(address) = address {
-                serve(address, &intake, context).await.map_err(|error| ReceiverBindError::new(key, address, error))?;
+                serve(address, &self.allowed_origins, &intake, context)
+                    .await
+                    .map_err(|error| ReceiverBindError::new(key, address, error))?;
             }
         }
         context.node.spawn_until_stop("otlp problems", async move {
@@ -68,11 +79,17 @@ impl OtlpReceiver {
     }
 }
 
-async fn serve(address: SocketAddr, intake: &Arc<OtlpIntake>, context: &SourceContext) -> io::Result<()> {
+async fn serve(
+    address: SocketAddr,
+    allowed_origins: &[String],
+    intake: &Arc<OtlpIntake>,
+    context: &SourceContext,
+) -> io::Result<()> {
     let settings = HttpSettings {
         max_connections: Some(MAX_CONNECTIONS),
         stall_timeout: STALL_TIMEOUT,
         compression: false,
+        allowed_origins: allowed_origins.to_vec(),
         ..HttpSettings::default()
     };
     let server = HttpServer::bind(address, &settings).await?;

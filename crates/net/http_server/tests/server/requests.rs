@@ -65,7 +65,7 @@ async fn websockets_are_left_alone() {
     assert!(echo.is_ok(), "the frame comes back");
     let (mut client, head) = connect("Origin: http://localhost:8080\r\n").await;
     assert!(head.starts_with("HTTP/1.1 403"), "{head}");
-    client.read_until("http.allowed_origins\n").await;
+    client.read_until("http.allowed_origins").await;
     assert_eq!(server.metric("ouro_http_requests_refused_total{header=\"origin\"}"), 1.0);
 }
 
@@ -150,5 +150,31 @@ async fn refusals_of_every_layer_have_the_form_of_otlp() {
         let (head, body) = send_request(&server, line, &headers).await;
         let response = format!("{head}{}", String::from_utf8_lossy(&body));
         assert!(want.iter().all(|part| response.contains(part)), "expected {want:?} in {response}");
+    }
+}
+
+#[tokio::test]
+async fn only_pushes_of_allowed_origins_get_cors_headers() {
+    let allowed_origins = vec!["https://shop.example".into()];
+    let server = TestServer::start(HttpSettings { allowed_origins, ..HttpSettings::default() }).await;
+    for (line, origin, is_preflight, is_readable) in [
+        ("OPTIONS /v1/traces", "shop", true, true),
+        ("OPTIONS /otlp/v1/logs", "shop", true, true),
+        ("OPTIONS /loki/api/v1/push", "shop", true, true),
+        ("POST /v1/metrics", "shop", false, true),
+        ("OPTIONS /v1/traces", "other", false, false),
+        ("POST /v1/traces", "other", false, false),
+        ("OPTIONS /loki/api/v1/query", "shop", false, false),
+        ("GET /loki/api/v1/labels", "shop", false, false),
+    ] {
+        let mut client = server.connect().await;
+        let headers = format!("Origin: https://{origin}.example\r\nAccess-Control-Request-Headers: authorization");
+        client.send(format!("{line} HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n\r\n")).await;
+        let head = client.read_until("\r\n\r\n").await;
+
+        let allows_token = head.starts_with("HTTP/1.1 204") && head.contains("allow-headers: authorization");
+        assert_eq!(allows_token, is_preflight, "{line}: {head}");
+        assert_eq!(head.contains(&format!("allow-origin: https://{origin}")), is_readable, "{line}: {head}");
+        assert!(!head.contains("allow-credentials"), "{line}: {head}");
     }
 }
