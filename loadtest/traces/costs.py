@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what spans cost to take in, to store and to query.
 
-    loadtest/traces/costs.py FOLDER [--bin target/release] [--parts store far large] [--copies 1 56] [--far-objects 30 300]
+    loadtest/traces/costs.py FOLDER [--bin target/release] [--parts store far large month] [--copies 1 56] [--far-objects 30 300]
                        [--victoria-traces PROGRAM]
 
 FOLDER has files of OTLP requests in protobuf, in the order of their names. The parts are:
@@ -11,6 +11,7 @@ FOLDER has files of OTLP requests in protobuf, in the order of their names. The 
   far     lookups by id in 30 days of objects behind an S3 server that waits 20 ms (`s3-far-away` of the package ouro-tests).
           Each object has a row group of the spans, and bare traces that make its trace index as large as a full block's.
   large   opens one trace of a million spans after a restart. Its copies of the spans share their span ids.
+  month   the p95 of 30 days, in PromQL and TraceQL. The first request is pushed for every six hours.
 
 Each query runs several times: `first` is the first run, the others are medians. Exits with 1 if an answer is wrong.
 """
@@ -40,6 +41,7 @@ from traces.span_files import bare_traces, copied_id, read_request
 RUNS = 7
 FAR_RANGE_NS = 30 * 86_400 * 10**9
 FAR_REQUESTS = 32
+MONTH_COPIES = 120
 # 512 MiB of spans with 350 bytes, 18 a trace.
 TRACES_PER_BLOCK = 85_000
 LARGE_TRACE_SPANS = 1_000_000
@@ -309,8 +311,29 @@ def measure_large(options: argparse.Namespace, workload: Workload) -> None:
             ouro.kill()
 
 
+def measure_month(options: argparse.Namespace, workload: Workload) -> None:
+    request = workload.requests[0]
+    steps = {"start": (workload.now_ns - FAR_RANGE_NS) // 10**9, "end": workload.now_ns // 10**9, "step": 7200}
+    promql = "histogram_quantile(0.95, sum by (le) (rate(traces_spanmetrics_latency_bucket[2h])))"
+    traceql = "{} | quantile_over_time(duration, .95)"
+    queries: dict[str, Query] = {
+        "p95 in PromQL": lambda _: get(ouro, "/prometheus/api/v1/query_range", query=promql, **steps)["data"]["result"],
+        "p95 in TraceQL": lambda _: get(ouro, "/tempo/api/metrics/query_range", q=traceql, **steps)["series"],
+    }
+
+    with tempfile.TemporaryDirectory() as folder:
+        ouro = start_ouro(options, Path(folder))
+        try:
+            for copy in range(MONTH_COPIES):
+                OURO.push(ouro, [request.shifted(copy, workload.shift_ns(0) - copy * FAR_RANGE_NS // MONTH_COPIES)])
+            OURO.flush(ouro)
+            print_times("Ouro", {f"{MONTH_COPIES * len(request.spans):,} spans in 30 days": time_queries(ouro, queries)})
+        finally:
+            ouro.kill()
+
+
 def main() -> None:
-    parts = {"store": measure_store, "far": measure_far, "large": measure_large}
+    parts = {"store": measure_store, "far": measure_far, "large": measure_large, "month": measure_month}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folder", type=Path)
     parser.add_argument("--bin", type=Path, default=Path("target/release"))

@@ -3,6 +3,8 @@
 mod counter_reader;
 mod metrics_query;
 mod part_counts;
+mod pushed_series;
 
 pub use counter_reader::{ChargedFamilies, SpanCounterReader};
 pub use metrics_query::run_metrics_query;
+pub use pushed_series::PushedSpanMetrics;

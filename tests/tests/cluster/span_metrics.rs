@@ -48,15 +48,18 @@ async fn late_spans_change_past_days_and_pushed_series_replace_them() {
         assert_eq!(sum_at(&client, CALLS, noon).await, want);
     }
 
-    let time = now / 15 * 15;
-    push_spans(&client, &[request_at("web", time)]).await;
-    assert_eq!(sum_at(&client, CALLS, time).await, "1");
-    let point = json!({"timeUnixNano": format!("{time}000000000"), "asDouble": 7});
+    let time = noon + 3600;
+    let spans = [("web", time - 20), ("api", time - 21), ("web", time + 1800)];
+    push_spans(&client, &spans.map(|(service, second)| request_at(service, second))).await;
+    let service = json!({"key": "service", "value": {"stringValue": "web"}});
+    let point = json!({"timeUnixNano": format!("{time}000000000"), "asDouble": 70, "attributes": [service]});
     let metric = json!({"name": CALLS, "gauge": {"dataPoints": [point]}});
     let body = json!({"resourceMetrics": [{"scopeMetrics": [{"metrics": [metric]}]}]});
     post(&client, "/otlp/v1/metrics", "application/json", body.to_string().into_bytes()).await;
-    assert_eq!(sum_at(&client, CALLS, time).await, "7");
-    assert_eq!(sum_at(&client, "traces_spanmetrics_latency_count", time).await, "1");
+    assert_eq!(sum_at(&client, CALLS, time).await, "71");
+    assert_eq!(sum_at(&client, "traces_spanmetrics_latency_count", time).await, "4");
+    // Only the span of `web` near the pushed sample is replaced.
+    assert_eq!(sum_at(&client, &format!("increase({CALLS}[3h])"), time + 3600).await, "4");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

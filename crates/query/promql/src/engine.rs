@@ -16,6 +16,7 @@
 
 mod aggregate;
 mod binary;
+mod computed_counter;
 mod concatenated_columns;
 mod differences;
 mod function_calls;

@@ -56,10 +56,6 @@ impl<'m> SpanCounterSelector<'m> {
         self.metrics.iter().map(|metric| metric.name).collect()
     }
 
-    pub fn remove_metric(&mut self, name: &str) {
-        self.metrics.retain(|metric| metric.name != name);
-    }
-
     /// Returns the starts of the spans (Unix nanoseconds) on which the samples of a range (milliseconds) depend.
     pub fn counted_starts(&self, range: TimeRange) -> TimeRange {
         let times = times_of(SampleRange::new(range).counted_intervals());

@@ -1,7 +1,7 @@
 //! The classes by which durations are counted. Stored counts depend on them, so they never change.
 
 /// The upper bounds of `traces_spanmetrics_latency`.
-pub const LATENCY_BOUNDS: DoublingBounds = DoublingBounds { first_nanos: 2_000_000, len: 14 };
+pub const LATENCY_BOUNDS: DoublingBounds = DoublingBounds { first_nanos: 2_000_000, len: 22 };
 /// The upper bounds of the histograms of the service graph. The class of a call is its bucket.
 pub const CALL_BOUNDS: DoublingBounds = DoublingBounds { first_nanos: 100_000_000, len: 8 };
 
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn classes_give_both_kinds_of_buckets() {
-        let bounds = (0..63).map(|exponent| 1 << exponent).chain((0..15).map(|bucket| LATENCY_BOUNDS.nanos(bucket)));
+        let bounds = (0..63).map(|exponent| 1 << exponent).chain((0..23).map(|bucket| LATENCY_BOUNDS.nanos(bucket)));
         for nanos in bounds.flat_map(|bound: u64| [bound - 1, bound, bound + 1]).chain([i64::MAX as u64]) {
             let class = span_class(nanos);
             assert!(usize::from(class) < CLASS_COUNT);

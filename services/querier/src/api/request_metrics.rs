@@ -190,7 +190,7 @@ impl<'c> HttpMetricReader<'c> {
         if !histogram.is_of_spans {
             return self.read_minutes(&format!("sum by ({labels}) ({estimated}) >= 0"));
         }
-        // A window with a sample at each end is exact. A collector may push these series with fewer samples.
+        // The increase of computed series is exact. A collector may push these series with fewer samples.
         let query = format!("sum by ({labels}) (increase({selector}[60001ms]) or {estimated}) >= 0");
         let end = self.now - self.now.rem_euclid(SPAN_SAMPLE_SECONDS);
         self.read_range(&query, SecondsInterval { start: end - HISTORY_SECONDS, end }, 60)

@@ -11,14 +11,13 @@ use crate::metric_rows::series_pushdown;
 use crate::metric_rows::time_slices::SlicePlanner;
 use crate::rows::signal_reader::{LabelValues, SignalReader};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
-use crate::span_series::{ChargedFamilies, SpanCounterReader};
+use crate::span_series::{ChargedFamilies, PushedSpanMetrics, SpanCounterReader};
 use builtin_signals::series_projection;
 use delete_filter::HiddenRows;
 use eval::source::{PushdownPlan, SelectHints, SeriesIter, SeriesSource, SourceError};
 use metrics::MetricPartReader;
 use model::clock::unix_millis;
-use model::labels::METRIC_NAME;
-use model::{Exemplar, Labels, MatchOp, Matcher, MetricMetadata, Reason, Signal, TimeRange};
+use model::{Exemplar, Labels, Matcher, MetricMetadata, Signal, TimeRange};
 use span_metrics::{CounterFamily, span_metric_metadata};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -59,21 +58,22 @@ impl SeriesReader {
         self.spans.as_ref().map_or(Ok(false), |spans| Ok(spans.selector(matchers, range)?.is_some()))
     }
 
-    /// Returns the matching series of spans. A metric that the tenant pushes itself in the range has none, because
-    /// the same spans would count twice.
+    /// Returns the matching series of spans, without what pushed series replace.
     fn span_families(&self, matchers: &[Matcher], range: TimeRange) -> Result<ChargedFamilies, QueryError> {
         let Some(spans) = &self.spans else { return Ok(ChargedFamilies::default()) };
-        let Some(mut selector) = spans.selector(matchers, range)? else { return Ok(ChargedFamilies::default()) };
-        let names = Matcher::new(METRIC_NAME, MatchOp::Regex, selector.metric_names().join("|"));
-        let names = names.map_err(|error| QueryError::new(Reason::Internal, error.to_string()))?;
-        for pushed in self.without_span_series().label_values(METRIC_NAME, &[names], range)? {
-            selector.remove_metric(&pushed);
-        }
-        spans.families(&selector, range)
+        let Some(selector) = spans.selector(matchers, range)? else { return Ok(ChargedFamilies::default()) };
+        let stored = self.without_span_series();
+        let pushed =
+            PushedSpanMetrics::read(&stored, &selector.metric_names(), matchers, range, self.rows.budget.charge())?;
+        Ok(spans.families(&selector, range)?.without_replaced(&pushed))
     }
 
+    /// Includes replaced series, because only samples tell which they are.
     fn listed_span_families(&self, matchers: &[Matcher], range: TimeRange) -> Result<ChargedFamilies, QueryError> {
-        self.span_families(matchers, self.spans.as_ref().map_or(range, |spans| spans.listed_range(range)))
+        let Some(spans) = &self.spans else { return Ok(ChargedFamilies::default()) };
+        let range = spans.listed_range(range);
+        let Some(selector) = spans.selector(matchers, range)? else { return Ok(ChargedFamilies::default()) };
+        spans.families(&selector, range)
     }
 
     /// See [`ClosedRange::source_names`].
@@ -333,7 +333,7 @@ impl SeriesSource for SeriesReader {
 
     fn slice_end(&self, matchers: &[Matcher], range: TimeRange) -> Result<Option<i64>, SourceError> {
         let end = self.slices.slice_end(&self.rows, range)?;
-        // Whether pushed series replace those of spans depends on the whole range.
+        // Series of spans leave out repeated samples, which the folds of sliced windows would miss.
         Ok((end == range.max || !self.may_have_span_series(matchers, range)?).then_some(end))
     }
 }

@@ -1,12 +1,13 @@
 //! One tenant's span metrics and service graph, for the PromQL engine.
 
 use super::part_counts::{LoadedSpanCounts, load_span_counts};
+use super::pushed_series::PushedSpanMetrics;
 use crate::error::QueryError;
 use crate::read_control::read_budget::MemoryCharge;
 use crate::rows::tenant_rows::TenantScope;
 use crate::trace_rows::trace_reader::TraceReader;
-use eval::source::{SeriesIter, SourceError};
-use model::{Matcher, SeriesSamples, TimeRange, lock};
+use eval::source::SeriesIter;
+use model::{Matcher, TimeRange, lock};
 use span_metrics::{CounterFamily, SpanCounterSelector};
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};
@@ -22,6 +23,14 @@ type CountsOfRange = (TimeRange, Arc<LoadedSpanCounts>);
 pub struct ChargedFamilies {
     families: Vec<CounterFamily>,
     _charge: Option<MemoryCharge>,
+}
+
+impl ChargedFamilies {
+    pub fn without_replaced(mut self, pushed: &PushedSpanMetrics) -> ChargedFamilies {
+        self.families.iter_mut().for_each(|family| pushed.hide_replaced(family));
+        self.families.retain(CounterFamily::has_samples);
+        self
+    }
 }
 
 impl Deref for ChargedFamilies {
@@ -80,11 +89,11 @@ impl SpanCounterReader {
     /// Computes the samples of one family at a time.
     pub fn samples(&self, families: ChargedFamilies) -> SeriesIter<'static> {
         let mut charge = self.traces.rows().budget.charge();
-        Box::new((0..families.len()).flat_map(move |position| -> Vec<Result<SeriesSamples, SourceError>> {
+        Box::new((0..families.len()).flat_map(move |position| -> SeriesIter<'static> {
             let family = &families[position];
             match charge.budget().check().and_then(|()| charge.resize(family.sample_bytes())) {
-                Ok(()) => family.series().into_iter().map(Ok).collect(),
-                Err(error) => vec![Err(error.into())],
+                Ok(()) => Box::new(family.series().map(Ok)),
+                Err(error) => Box::new(std::iter::once(Err(error.into()))),
             }
         }))
     }

@@ -268,7 +268,8 @@ impl PromqlEngine<'_> {
                     if window.times.len() < 2 {
                         return OwnedCell::Absent;
                     }
-                    over_time::map_floats(window, annotations, |_, values| {
+                    over_time::map_floats(window, annotations, |_, _| {
+                        let values = window.floats().map(|(_, value)| value);
                         regression::smooth_exponentially(values, smoothing[step], trend[step])
                     })
                 })

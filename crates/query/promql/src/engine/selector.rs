@@ -2,7 +2,7 @@
 
 use crate::{
     ast::{AtModifier, DurationExpr, QueryPosition, RangeEdges, SeriesSelector, TimeShift},
-    engine::{PromqlEngine, SeriesSink, histogram_totals, window_layout::steps_between},
+    engine::{PromqlEngine, SeriesSink, computed_counter::restore_at, histogram_totals, window_layout::steps_between},
     functions::window::WindowAnnotations,
 };
 use eval::{
@@ -136,9 +136,11 @@ impl PromqlEngine<'_> {
         }
         let first = self.shifted_time(&selector.time_shift, grid.start)?;
         let fixed = selector.time_shift.at.is_some();
+        let time_of = |step: usize| if fixed { first } else { first + (grid.time(step) - grid.start) };
         let range = self.selected_range(selector, None, grid)?;
         let cells = grid.steps * 8;
         self.select_series(&selector.matchers, range, grid.steps == 1, &mut |series| {
+            let series = restore_at(series, (0..grid.steps).map(time_of));
             self.budget.charge(cells)?;
             let mut column = SeriesColumn::new(series.labels(), grid.steps);
             let mut picker = SamplePicker::new(&series, self.lookback_ms);
@@ -150,8 +152,7 @@ impl PromqlEngine<'_> {
                 return outcome;
             }
             for step in self.budget.steps(0..grid.steps) {
-                let time = if fixed { first } else { first + (grid.time(step) - grid.start) };
-                picker.pick(time, step, what, &mut column);
+                picker.pick(time_of(step), step, what, &mut column);
             }
             self.count_instants(&column, what, grid);
             let outcome = if column.is_empty() { Ok(()) } else { sink(column) };
@@ -173,18 +174,19 @@ impl PromqlEngine<'_> {
         }
         let first = self.shifted_time(&selector.time_shift, grid.start)?;
         let fixed = selector.time_shift.at.is_some();
+        let time_of = |step: usize| if fixed { first } else { first + (grid.time(step) - grid.start) };
         let range = self.selected_range(selector, None, grid)?;
         self.select_series(&selector.matchers, range, false, &mut |series| {
+            let series = restore_at(series, (0..grid.steps).map(time_of));
             let labels = series.labels();
             let mut annotations = WindowAnnotations::new(labels.metric_name());
             let mut column = SeriesColumn::new(labels.clone(), grid.steps);
             let samples = super::windows::WindowedSamples::from_series(series);
             for step in 0..grid.steps {
                 self.budget.check_cancelled()?;
-                let time = if fixed { first } else { first + (grid.time(step) - grid.start) };
                 let outcome = crate::functions::extended::smoothed_value(
                     &samples.whole_window(),
-                    time,
+                    time_of(step),
                     self.lookback_ms,
                     &mut annotations,
                 );

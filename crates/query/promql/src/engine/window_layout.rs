@@ -272,8 +272,7 @@ mod tests {
                     drops: None,
                     histograms: &[],
                     start: end - range,
-                    end,
-                };
+                    end, repeat_ms: 0 };
                 let want = match rate::extrapolated_difference(&window, how, &mut WindowAnnotations::new("m")) {
                     OwnedCell::Float(value) => value,
                     _ => ABSENT,

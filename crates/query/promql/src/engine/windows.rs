@@ -82,6 +82,14 @@ impl RangeSpec {
         })
     }
 
+    /// Returns the starts and ends of all windows, ascending.
+    fn edge_times(&self, grid: StepGrid) -> Vec<i64> {
+        let ends = (0..grid.steps).map(|step| self.end(grid, step));
+        let mut edges: Vec<i64> = ends.clone().map(|end| end.saturating_sub(self.range_ms)).chain(ends).collect();
+        edges.sort();
+        edges
+    }
+
     fn end(&self, grid: StepGrid, step: usize) -> i64 {
         if self.is_fixed { self.first_end } else { self.first_end + (grid.time(step) - grid.start) }
     }
@@ -128,6 +136,11 @@ impl RangeSeries<'_> {
     pub(super) fn differences(&self, how: DifferenceKind) -> Option<Vec<f64>> {
         let samples = &self.samples;
         let plain = self.spec.edges == RangeEdges::Plain && !samples.has_histograms();
+        if let Some(counter) = samples.computed_counter() {
+            let ends = (0..self.grid.steps).map(|step| self.spec.end(self.grid, step));
+            let unit_ms = if how.per_second { 1000 } else { self.spec.range_ms };
+            return (plain && how.is_counter).then(|| counter.increases(ends, self.spec.range_ms, unit_ms));
+        }
         if !plain || how.has_start_times && self.has_relevant_starts() {
             return None;
         }
@@ -149,7 +162,10 @@ impl RangeSeries<'_> {
     /// Empty windows may be left out, except that of step 0.
     pub(super) fn for_each_window(&self, mut each: impl FnMut(usize, SampleWindow<'_>)) {
         let (before, after) = self.spec.margins();
-        let samples = &self.samples;
+        let restored = self.samples.computed_counter().map(|counter| {
+            WindowedSamples::from_series(counter.restore_around(self.spec.edge_times(self.grid).into_iter()))
+        });
+        let samples = restored.as_ref().unwrap_or(&self.samples);
         let layout = self.spec.layout(&samples.times, self.grid);
         let mut drops = 0..0;
         let mut histograms = 0..0;
@@ -282,8 +298,12 @@ impl PromqlEngine<'_> {
                 false => series.labels.clone(),
             };
             let mut points = SeriesPoints { labels: Some(labels), ..SeriesPoints::default() };
+            let mut sample_count = 0;
+            series.for_each_window(|_, window| sample_count += window.sample_count());
+            self.budget.check_available(16 * sample_count)?;
+
             series.for_each_window(|_, window| {
-                points.points.extend(window.times.iter().copied().zip(window.values.iter().copied()));
+                points.points.extend(window.floats());
                 points.histograms.extend(window.histograms.iter().map(|h| (h.time, Arc::new(h.value.to_model()))));
             });
             if !points.points.is_empty() || !points.histograms.is_empty() {

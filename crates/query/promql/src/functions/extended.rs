@@ -340,7 +340,8 @@ mod tests {
         let times = &times[..];
         let values = &values[..];
         let starts = &starts[..];
-        let window = SampleWindow { times, offset: 0, values, starts, drops: None, histograms: &[], start, end };
+        let window =
+            SampleWindow { times, offset: 0, values, starts, drops: None, histograms: &[], start, end, repeat_ms: 0 };
         let how = DifferenceKind { is_counter: true, per_second: false, has_start_times: true };
         let got = match extended_difference(&window, how, edges, 1000, &mut WindowAnnotations::new("m")) {
             OwnedCell::Float(value) => Some(value),

@@ -7,7 +7,7 @@ use eval::{
     annotation::EvalAnnotation,
     binary::OwnedCell,
     histogram::NativeHistogram,
-    number::{KahanSum, quantile},
+    number::{KahanSum, quantile, quantile_by_rank},
 };
 use model::histogram::ResetHint;
 use std::{collections::VecDeque, sync::Arc};
@@ -24,7 +24,7 @@ pub fn apply_function(
         return Some(OwnedCell::Absent);
     }
     Some(match name {
-        "count_over_time" => OwnedCell::Float(window.len() as f64),
+        "count_over_time" => OwnedCell::Float(window.sample_count() as f64),
         "present_over_time" => OwnedCell::Float(1.0),
         "last_over_time" => cell_of_point(window.last().map(|p| p.2)),
         "first_over_time" => cell_of_point(window.first().map(|p| p.2)),
@@ -42,9 +42,9 @@ pub fn apply_function(
                 return f64::NAN;
             }
             let mut values = values.to_vec();
-            let median = quantile(0.5, &mut values);
+            let median = weighted_quantile(0.5, &mut values, window);
             values.iter_mut().for_each(|v| *v = (*v - median).abs());
-            quantile(0.5, &mut values)
+            weighted_quantile(0.5, &mut values, window)
         }),
         _ => return None,
     })
@@ -106,7 +106,22 @@ impl SlidingExtreme {
 
 /// Applies `quantile_over_time`.
 pub fn quantile_over_time(q: f64, window: &SampleWindow<'_>, annotations: &mut WindowAnnotations<'_>) -> OwnedCell {
-    map_floats(window, annotations, |_, values| quantile(q, &mut values.to_vec()))
+    map_floats(window, annotations, |_, values| weighted_quantile(q, &mut values.to_vec(), window))
+}
+
+/// Takes a value for each float of the window. Reorders them only if their weights are all 1.
+fn weighted_quantile(q: f64, values: &mut [f64], window: &SampleWindow<'_>) -> f64 {
+    if window.repeat_ms == 0 {
+        return quantile(q, values);
+    }
+    let mut order = Vec::from_iter(0..values.len());
+    order.sort_by(|a, b| values[*a].total_cmp(&values[*b]));
+
+    quantile_by_rank(q, window.sample_count(), |rank| {
+        let mut all = order.iter().flat_map(|at| std::iter::repeat_n(values[*at], window.weight(*at)));
+        let lower = all.nth(rank).unwrap_or(f64::NAN);
+        (lower, all.next().unwrap_or(lower))
+    })
 }
 
 /// Applies a function to the floats of a window. Adds an info if there are histograms too.

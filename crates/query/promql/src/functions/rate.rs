@@ -172,7 +172,7 @@ pub fn extrapolated_difference(
         return OwnedCell::Absent;
     };
     let born = how.starts_at_zero(SampleTimes { time: first, start }, window.start);
-    let samples = window.len();
+    let samples = window.sample_count();
     if samples < 2 && !born {
         return OwnedCell::Absent;
     }

@@ -53,6 +53,10 @@ impl SampleSummary for LineFit {
         self.xx.add(x * x);
     }
 
+    fn delayed(self, millis: i64) -> LineFit {
+        LineFit { origin_ms: self.origin_ms + millis, ..self }
+    }
+
     fn add_summary(&mut self, other: LineFit) {
         if other.count == 0.0 {
             return;
@@ -77,14 +81,12 @@ impl SampleSummary for LineFit {
 
 /// Holt's linear method. Returns the smoothed value after the last sample. Both factors must be between 0 and 1, and
 /// there must be at least two values.
-pub fn smooth_exponentially(values: &[f64], smoothing: f64, trend: f64) -> f64 {
+pub fn smooth_exponentially(mut values: impl Iterator<Item = f64>, smoothing: f64, trend: f64) -> f64 {
     let mut before = 0.0;
-    let mut level = values[0];
-    let mut slope = values[1] - values[0];
-    for (at, value) in values.iter().enumerate().skip(1) {
-        if at > 1 {
-            slope = trend * (level - before) + (1.0 - trend) * slope;
-        }
+    let mut level = values.next().unwrap_or(f64::NAN);
+    let mut slope = 0.0;
+    for (at, value) in values.enumerate() {
+        slope = if at == 0 { value - level } else { trend * (level - before) + (1.0 - trend) * slope };
         let next = smoothing * value + (1.0 - smoothing) * (level + slope);
         (before, level) = (level, next);
     }

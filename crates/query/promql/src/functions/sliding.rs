@@ -18,6 +18,11 @@ pub trait SampleSummary: Copy + Default {
     fn add_sample(&mut self, time_ms: i64, value: f64);
 
     fn add_summary(&mut self, other: Self);
+
+    /// Returns the summary of the same values at later times.
+    fn delayed(self, _millis: i64) -> Self {
+        self
+    }
 }
 
 macro_rules! summary_of_values {
@@ -54,9 +59,9 @@ impl<S: SampleSummary> SlidingSummary<S> {
 
     /// Returns the summary of the floats of the next window.
     pub fn advance(&mut self, window: &SampleWindow<'_>) -> S {
-        let SampleWindow { times, values, start, end, .. } = *window;
+        let SampleWindow { times, start, end, .. } = *window;
         if times.len() <= MAX_UNSPLIT_SAMPLES {
-            return add_samples(S::default(), times, values);
+            return add_samples(S::default(), window, 0);
         }
 
         let pivot_ms = end - end.rem_euclid(end - start);
@@ -67,23 +72,23 @@ impl<S: SampleSummary> SlidingSummary<S> {
 
         let split = times.partition_point(|time| *time <= pivot_ms);
         let unseen = split + self.newer.0;
-        let newer = add_samples(self.newer.1, &times[unseen..], &values[unseen..]);
+        let newer = add_samples(self.newer.1, window, unseen);
         self.newer = (times.len() - split, newer);
 
-        let mut summary = self.summarize_older(&times[..split], &values[..split]);
+        let mut summary = self.summarize_older(window, split);
         summary.add_summary(newer);
         summary
     }
 
-    fn summarize_older(&mut self, times: &[i64], values: &[f64]) -> S {
-        while self.older.last().is_some_and(|(count, _)| *count > times.len()) {
+    fn summarize_older(&mut self, window: &SampleWindow<'_>, split: usize) -> S {
+        while self.older.last().is_some_and(|(count, _)| *count > split) {
             self.older.pop();
         }
 
         let (known, mut summary) = self.older.last().copied().unwrap_or_default();
-        for at in (0..times.len() - known).rev() {
-            summary.add_sample(times[at], values[at]);
-            let count = times.len() - at;
+        for at in (0..split - known).rev() {
+            add_weighted(&mut summary, window, at);
+            let count = split - at;
             if at < CHECKPOINT_SAMPLES || count.is_multiple_of(CHECKPOINT_SAMPLES) {
                 self.older.push((count, summary));
             }
@@ -92,8 +97,29 @@ impl<S: SampleSummary> SlidingSummary<S> {
     }
 }
 
-fn add_samples<S: SampleSummary>(mut summary: S, times: &[i64], values: &[f64]) -> S {
-    times.iter().zip(values).for_each(|(time, value)| summary.add_sample(*time, *value));
+fn add_samples<S: SampleSummary>(mut summary: S, window: &SampleWindow<'_>, first: usize) -> S {
+    (first..window.times.len()).for_each(|at| add_weighted(&mut summary, window, at));
+    summary
+}
+
+#[inline]
+fn add_weighted<S: SampleSummary>(summary: &mut S, window: &SampleWindow<'_>, at: usize) {
+    match window.weight(at) {
+        0 | 1 => summary.add_sample(window.times[at], window.values[at]),
+        count => summary.add_summary(summarize_repeats(window, at, count as i64)),
+    }
+}
+
+/// Summarizes `count` samples that equal a float of the window, by doubling.
+fn summarize_repeats<S: SampleSummary>(window: &SampleWindow<'_>, at: usize, count: i64) -> S {
+    let mut summary = S::default();
+    if count > 1 {
+        summary = summarize_repeats(window, at, count / 2);
+        summary.add_summary(summary.delayed(count / 2 * window.repeat_ms));
+    }
+    if count % 2 == 1 {
+        summary.add_sample(window.times[at] + (count - 1) * window.repeat_ms, window.values[at]);
+    }
     summary
 }
 
@@ -120,8 +146,17 @@ mod tests {
                 let to = times.partition_point(|time| *time <= end);
                 let times = &times[offset..to];
                 let values = &values[offset..to];
-                let window =
-                    SampleWindow { times, offset, values, starts: &[], drops: None, histograms: &[], start, end };
+                let window = SampleWindow {
+                    times,
+                    offset,
+                    values,
+                    starts: &[],
+                    drops: None,
+                    histograms: &[],
+                    start,
+                    end,
+                    repeat_ms: 0,
+                };
 
                 let got = finish(&sliding.advance(&window));
                 let alone = finish(&SlidingSummary::<S>::default().advance(&window));

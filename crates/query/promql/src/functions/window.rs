@@ -14,6 +14,8 @@ pub struct SampleWindow<'a> {
     pub values: &'a [f64],
     /// Start times, one per float, 0 if unknown. Can be empty.
     pub starts: &'a [i64],
+    /// If it is not 0, repeated floats are left out; see [`model::SeriesSamples::repeat_ms`].
+    pub repeat_ms: i64,
     /// The value before each decrease, if the decreases are known.
     pub drops: Option<&'a [f64]>,
     pub histograms: &'a [HistogramPoint],
@@ -48,6 +50,35 @@ impl<'a> SampleWindow<'a> {
 
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+
+    /// Returns how many samples a float stands for: itself, and its repetitions that are left out.
+    #[inline]
+    pub fn weight(&self, at: usize) -> usize {
+        let is_repeated = self.repeat_ms > 0 && self.starts.get(at + 1) == self.starts.get(at);
+        if is_repeated { ((self.times[at + 1] - self.times[at]) / self.repeat_ms) as usize } else { 1 }
+    }
+
+    /// Returns the number of samples, including those that are left out.
+    pub fn sample_count(&self) -> usize {
+        if self.repeat_ms == 0 {
+            return self.len();
+        }
+        let mut count = 0;
+        let mut first = 0;
+        while let Some(start) = self.starts.get(first) {
+            let end = first + self.starts[first..].partition_point(|other| other == start).max(1);
+            count += 1 + (self.times[end - 1] - self.times[first]) / self.repeat_ms;
+            first = end;
+        }
+        count as usize
+    }
+
+    /// Returns the times and values of the floats, including those that are left out.
+    pub fn floats(&self) -> impl Iterator<Item = (i64, f64)> {
+        (0..self.times.len()).flat_map(move |at| {
+            (0..self.weight(at) as i64).map(move |repeat| (self.times[at] + repeat * self.repeat_ms, self.values[at]))
+        })
     }
 
     /// Returns the first sample: time, start time and value.

@@ -106,6 +106,10 @@ pub(super) fn covering_matchers(selectors: &[&[Matcher]]) -> Option<Vec<Matcher>
 }
 
 fn clip_series(series: &SeriesSamples, range: TimeRange) -> SeriesSamples {
+    // Its samples within the range follow from those around it.
+    if series.repeat_ms > 0 {
+        return series.clone();
+    }
     let first = series.times.partition_point(|time| *time < range.min);
     let end = series.times.partition_point(|time| *time <= range.max).max(first);
     SeriesSamples {

@@ -3,7 +3,7 @@
 use super::labels::BUCKET_LABEL;
 use super::metrics::{CounterValue, SpanMetric};
 use super::sources::CellSource;
-use super::timeline::{SampleRange, day_of};
+use super::timeline::{INTERVAL_MILLIS, SampleRange, SampleRun, day_of};
 use crate::cells::CountCell;
 use crate::weight::WEIGHT_UNITS_PER_SPAN;
 use model::labels::METRIC_NAME;
@@ -23,7 +23,7 @@ pub struct CounterFamily {
     bounds: Arc<[(usize, String)]>,
     sources: Vec<CellSource>,
     range: SampleRange,
-    sampled: Vec<TimeRange>,
+    sampled: Vec<SampleRun>,
 }
 
 impl CounterFamily {
@@ -37,7 +37,7 @@ impl CounterFamily {
     ) -> Option<CounterFamily> {
         let mut counted: Vec<i64> = sources.iter().flat_map(CellSource::first_intervals).collect();
         counted.sort_unstable();
-        let sampled = range.sampled_intervals(&counted);
+        let sampled = range.sample_runs(&counted);
         let has_samples = !sampled.is_empty() && !bounds.is_empty();
         has_samples.then(|| CounterFamily { metric, labels: labels.clone(), bounds, sources, range, sampled })
     }
@@ -47,7 +47,8 @@ impl CounterFamily {
         self.bounds.iter().map(move |(_, bound)| labels.set(BUCKET_LABEL, bound).build())
     }
 
-    fn named_labels(&self) -> LabelsBuilder {
+    /// Returns the labels that all series have.
+    pub fn named_labels(&self) -> LabelsBuilder {
         let mut labels = LabelsBuilder::from(&self.labels);
         labels.set(METRIC_NAME, self.metric.name);
         labels
@@ -73,43 +74,60 @@ impl CounterFamily {
 
     /// Returns about the memory that [`Self::series`] needs.
     pub fn sample_bytes(&self) -> usize {
-        self.interval_count() * (size_of::<CountCell<'_>>() + (1 + self.bounds.len()) * size_of::<f64>())
+        let samples = self.sources.iter().flat_map(CellSource::cells).count() + 2 * self.sampled.len();
+        samples * (size_of::<CountCell<'_>>() + (3 + self.bounds.len()) * size_of::<f64>())
     }
 
-    fn interval_count(&self) -> usize {
-        self.sampled.iter().map(|run| (run.max - run.min + 1) as usize).sum()
+    /// Removes the samples of some ascending, disjoint ranges of milliseconds.
+    pub fn hide(&mut self, gaps: &[TimeRange]) {
+        self.sampled = self.sampled.iter().flat_map(|run| run.without(gaps)).collect();
     }
 
-    pub fn series(&self) -> Vec<SeriesSamples> {
+    pub fn has_samples(&self) -> bool {
+        !self.sampled.is_empty()
+    }
+
+    /// Returns the series without their repeated samples; see [`SeriesSamples::repeat_ms`].
+    pub fn series(&self) -> impl Iterator<Item = SeriesSamples> + Send + use<> {
         let mut cells: Vec<CountCell<'_>> = self.sources.iter().flat_map(CellSource::cells).collect();
         cells.sort_by_key(|cell| cell.interval);
         let mut cells = cells.into_iter().peekable();
-        let mut times = Vec::with_capacity(self.interval_count());
-        let mut values: Vec<Vec<f64>> = self.bounds.iter().map(|_| Vec::with_capacity(times.capacity())).collect();
+
+        let mut times = Vec::new();
+        let mut starts = Vec::new();
+        let mut values = vec![Vec::new(); self.bounds.len()];
         let mut totals = vec![0.0; usize::from(self.metric.bounds().len) + 1];
         let mut day = TimeRange::EMPTY;
-        for interval in self.sampled.iter().flat_map(|run| run.min..=run.max) {
-            if !day.contains(interval) {
-                day = day_of(interval);
+        for SampleRun { intervals, start_ms } in &self.sampled {
+            if !day.contains(intervals.min) {
+                day = day_of(intervals.min);
                 totals.fill(0.0);
             }
-            while let Some(cell) = cells.next_if(|cell| cell.interval <= interval) {
-                if day.contains(cell.interval) {
-                    self.add_cell(&cell, &mut totals);
+            let mut next = Some(intervals.min);
+            while let Some(interval) = next {
+                while let Some(cell) = cells.next_if(|cell| cell.interval <= interval) {
+                    if day.contains(cell.interval) {
+                        self.add_cell(&cell, &mut totals);
+                    }
                 }
-            }
-            for (time, is_reset) in self.range.samples_of(interval) {
-                times.push(time);
-                self.push_values(if is_reset { &[] } else { &totals }, &mut values);
+                times.push(interval * INTERVAL_MILLIS);
+                starts.push(*start_ms);
+                self.push_values(&totals, &mut values);
+
+                let next_change = cells.peek().map_or(i64::MAX, |cell| cell.interval);
+                next = (interval < intervals.max).then_some(next_change.min(intervals.max));
             }
         }
+
         let times: Arc<[i64]> = times.into();
-        let series = |(labels, values)| SeriesSamples {
+        let series = move |(labels, values)| SeriesSamples {
             times: SharedTimes::shared(&times, 0..times.len()),
             values,
+            starts: starts.clone(),
+            repeat_ms: INTERVAL_MILLIS,
             ..SeriesSamples::new(labels)
         };
-        self.label_sets().zip(values).map(series).collect()
+        Vec::from_iter(self.label_sets()).into_iter().zip(values).map(series)
     }
 
     #[inline]

@@ -5,8 +5,8 @@ use model::TimeRange;
 
 pub const INTERVAL_MILLIS: i64 = INTERVAL_NANOS / 1_000_000;
 const INTERVALS_PER_DAY: i64 = 86_400_000 / INTERVAL_MILLIS;
-/// A counter has zeros for an hour before its first span of a day. `increase` thus sees that span, and has little to
-/// extrapolate.
+/// A counter has zeros for an hour before its first span of a day. Subqueries and differences with `offset` thus see that
+/// span.
 const LEADING_INTERVALS: i64 = INTERVALS_PER_DAY / 24;
 
 /// Returns the intervals of the day that has an interval. The last one ends at midnight.
@@ -19,7 +19,7 @@ pub fn day_of(interval: i64) -> TimeRange {
 #[derive(Debug, Clone, Copy)]
 pub struct SampleRange {
     pub millis: TimeRange,
-    /// Also the one before the range, since a reset can follow its sample.
+    /// Also the one before the range, from which an increase is counted.
     intervals: TimeRange,
 }
 
@@ -34,33 +34,46 @@ impl SampleRange {
         TimeRange::new(day_of(self.intervals.min).min, self.intervals.max + LEADING_INTERVALS)
     }
 
-    /// Returns the intervals in which a counter has samples, as ascending ranges. Takes ascending intervals with spans,
-    /// among them the first of each day.
-    pub fn sampled_intervals(&self, counted: &[i64]) -> Vec<TimeRange> {
-        let mut runs: Vec<TimeRange> = Vec::new();
+    /// Returns when a counter has samples, in ascending order. Takes ascending intervals with spans, among them the
+    /// first of each day.
+    pub fn sample_runs(&self, counted: &[i64]) -> Vec<SampleRun> {
+        let mut runs: Vec<SampleRun> = Vec::new();
         for interval in counted {
-            let run = TimeRange::new(interval - LEADING_INTERVALS, day_of(*interval).max).intersect(self.intervals);
-            match runs.last_mut() {
-                Some(last) if last.overlaps(run) => *last = last.union(run),
-                _ if self.has_samples(run) => runs.push(run),
-                _ => {}
+            let first = interval - LEADING_INTERVALS;
+            for day in [day_of(first), day_of(*interval)] {
+                let intervals = TimeRange::new(first.max(day.min), day.max).intersect(self.intervals);
+                if !intervals.is_empty() && runs.last().is_none_or(|last| last.intervals.max < day.min) {
+                    runs.push(SampleRun { intervals, start_ms: (day.min - 1) * INTERVAL_MILLIS });
+                }
             }
         }
         runs
     }
+}
 
-    fn has_samples(&self, run: TimeRange) -> bool {
-        (run.min..=run.max).any(|interval| self.samples_of(interval).next().is_some())
-    }
+/// Consecutive samples of one day.
+#[derive(Debug, Clone, Copy)]
+pub struct SampleRun {
+    pub intervals: TimeRange,
+    /// Their start timestamp: midnight, or the first sample after a gap.
+    pub start_ms: i64,
+}
 
-    /// Returns the times of the samples for an interval, each with whether it is the reset after midnight.
-    ///
-    /// Without that zero, PromQL would miss the reset if a day begins with as many spans as the previous one had.
-    #[inline]
-    pub fn samples_of(&self, interval: i64) -> impl Iterator<Item = (i64, bool)> + use<> {
-        let end = interval * INTERVAL_MILLIS;
-        let reset = (interval % INTERVALS_PER_DAY == 0).then_some((end + 1, true));
-        let millis = self.millis;
-        std::iter::once((end, false)).chain(reset).filter(move |(time, _)| millis.contains(*time))
+impl SampleRun {
+    /// Returns the samples outside of some ascending, disjoint ranges of milliseconds.
+    pub fn without(mut self, gaps: &[TimeRange]) -> Vec<SampleRun> {
+        let TimeRange { min, max } = self.intervals;
+        let later = &gaps[gaps.partition_point(|gap| gap.max < min * INTERVAL_MILLIS)..];
+
+        let mut runs = Vec::new();
+        for gap in later.iter().take_while(|gap| gap.min <= max * INTERVAL_MILLIS) {
+            let last = gap.min.saturating_sub(1).div_euclid(INTERVAL_MILLIS);
+            runs.push(SampleRun { intervals: TimeRange::new(self.intervals.min, last), ..self });
+            self.intervals.min = gap.max.div_euclid(INTERVAL_MILLIS).min(max) + 1;
+            self.start_ms = self.intervals.min * INTERVAL_MILLIS;
+        }
+        runs.push(self);
+        runs.retain(|run| !run.intervals.is_empty());
+        runs
     }
 }

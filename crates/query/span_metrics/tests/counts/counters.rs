@@ -31,29 +31,8 @@ fn increases_are_right_from_the_first_span_and_across_midnight() {
         (&[100], 90_000, &[]),
     ];
     for (seconds, time, want) in cases {
-        // This range begins a millisecond before a sample, so little is extrapolated.
-        let query = "sum(increase(traces_spanmetrics_calls_total[600001ms]))";
+        let query = "sum(increase(traces_spanmetrics_calls_total[10m]))";
         assert_eq!(parts_at(seconds).promql(query, *time), *want, "{seconds:?} at {time}");
-    }
-}
-
-#[test]
-fn samples_do_not_depend_on_the_range() {
-    let parts = parts_at(&[-90_000, -100, -100, 5, 40_000]);
-    let all = parts.samples(-7_200, 7_200);
-    for (first, last) in [(-7_200, -7_000), (-10, 0), (0, 1), (1, 15), (3_000, 3_100)] {
-        let range = TimeRange::new((MIDNIGHT + first) * 1000, (MIDNIGHT + last) * 1000);
-        let within = |series: &model::SeriesSamples| -> Vec<(i64, f64)> {
-            series
-                .times
-                .iter()
-                .copied()
-                .zip(series.values.iter().copied())
-                .filter(|(time, _)| range.contains(*time))
-                .collect()
-        };
-        let want: Vec<_> = all.iter().map(within).filter(|samples| !samples.is_empty()).collect();
-        assert_eq!(parts.samples(first, last).iter().map(within).collect::<Vec<_>>(), want, "{first}..{last}");
     }
 }
 

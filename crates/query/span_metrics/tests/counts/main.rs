@@ -2,6 +2,7 @@
 
 mod agreement;
 mod counters;
+mod dense_samples;
 mod limits;
 mod queries;
 mod service_graph;

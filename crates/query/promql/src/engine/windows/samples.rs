@@ -1,7 +1,7 @@
 //! The samples of one series, in the form that windows refer to.
 
 use crate::{
-    engine::selector::is_stale,
+    engine::{computed_counter::ComputedCounter, selector::is_stale},
     functions::{
         rate::find_steady_runs,
         window::{HistogramPoint, SampleWindow},
@@ -20,6 +20,7 @@ pub struct WindowedSamples {
     pub(super) times: SharedTimes,
     pub(super) values: Vec<f64>,
     pub(super) starts: Vec<i64>,
+    pub(super) repeat_ms: i64,
     /// The indexes of values that are less than their predecessors, and these predecessors: the counter resets.
     /// Gauges have many, so they are found only for functions of counters.
     pub(super) drops: OnceCell<(Vec<usize>, Vec<f64>)>,
@@ -32,7 +33,7 @@ pub struct WindowedSamples {
 impl WindowedSamples {
     /// Converts a stored series. Samples are copied only if there are stale markers.
     pub fn from_series(series: SeriesSamples) -> WindowedSamples {
-        let SeriesSamples { mut times, mut values, mut starts, mut histograms, .. } = series;
+        let SeriesSamples { mut times, mut values, mut starts, mut histograms, repeat_ms, .. } = series;
         // Most series have none. This loop has no branches, so it is vectorized.
         if values.iter().fold(false, |found, value| found | is_absent(*value)) {
             let live: Vec<bool> = values.iter().map(|value| !is_absent(*value)).collect();
@@ -45,10 +46,16 @@ impl WindowedSamples {
             times,
             values,
             starts,
+            repeat_ms,
             drops: OnceCell::new(),
             stored_histograms: histograms,
             histograms: OnceCell::new(),
         }
+    }
+
+    pub(super) fn computed_counter(&self) -> Option<ComputedCounter<'_>> {
+        let WindowedSamples { times, values, starts, repeat_ms, .. } = self;
+        (*repeat_ms > 0).then(|| ComputedCounter { times, values, starts, repeat_ms: *repeat_ms })
     }
 
     pub(super) fn has_histograms(&self) -> bool {
@@ -112,7 +119,15 @@ impl WindowedSamples {
         }
 
         let (starts, drops, stored_histograms) = Default::default();
-        WindowedSamples { times: times.into(), values, starts, drops, stored_histograms, histograms: histograms.into() }
+        WindowedSamples {
+            times: times.into(),
+            values,
+            starts,
+            repeat_ms: 0,
+            drops,
+            stored_histograms,
+            histograms: histograms.into(),
+        }
     }
 
     /// Returns all samples as one window.
@@ -138,6 +153,7 @@ impl WindowedSamples {
             histograms: &self.histograms()[histograms],
             start: bounds.0,
             end: bounds.1,
+            repeat_ms: self.repeat_ms,
         }
     }
 }

@@ -17,6 +17,7 @@ fn check(samples: &[(i64, f64, i64)], increase: f64, resets: f64, overlaps: bool
         histograms: &[],
         start: times[0] - 1,
         end: times[times.len() - 1],
+        repeat_ms: 0,
     };
     let mut annotations = WindowAnnotations::new("m");
     let how = DifferenceKind { is_counter: true, per_second: false, has_start_times: true };
