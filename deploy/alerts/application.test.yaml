@@ -412,6 +412,53 @@ tests:
         eval_time: 12m
         exp_samples: [{labels: '{job="traced", request_route="GET /"}', value: 250}]
 
+  - name: failing tasks fire beside healthy requests, but not a few or a small share
+    interval: 1m
+    input_series:
+      - {series: 'http_server_request_duration_seconds_count{job="shop"}', values: '0+900x12'}
+      - series: 'traces_spanmetrics_calls_total{service="shop", span_kind="SPAN_KIND_CONSUMER", span_name="mail", status_code="STATUS_CODE_ERROR"}'
+        values: '0+2x12'
+      - series: 'traces_spanmetrics_calls_total{service="shop", span_kind="SPAN_KIND_CONSUMER", span_name="mail"}'
+        values: '0+6x12'
+      - series: 'traces_spanmetrics_calls_total{service="rare", span_kind="SPAN_KIND_CONSUMER", span_name="mail", status_code="STATUS_CODE_ERROR"}'
+        values: '0 1x5 2x5'
+      - series: 'traces_spanmetrics_calls_total{service="large", span_kind="SPAN_KIND_CONSUMER", span_name="mail", status_code="STATUS_CODE_ERROR"}'
+        values: '0+2x12'
+      - series: 'traces_spanmetrics_calls_total{service="large", span_kind="SPAN_KIND_CONSUMER", span_name="mail"}'
+        values: '0+90x12'
+    alert_rule_test:
+      - {eval_time: 5m, alertname: ApplicationTasksFailing, exp_alerts: []}
+      - eval_time: 12m
+        alertname: ApplicationTasksFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop}
+            exp_annotations:
+              summary: '25% of the tasks of shop fail'
+              description: >-
+                Open its failed traces on the page Traces to see which task fails, and where. If the failures began with
+                a release, roll it back.
+
+  - name: long tasks are only compared with themselves, and a worker that stops is silent
+    interval: 1m
+    input_series:
+      - series: 'traces_spanmetrics_calls_total{service="worker", span_kind="SPAN_KIND_CONSUMER", span_name="mail"}'
+        values: '0+60x180'
+      - series: 'traces_spanmetrics_latency_bucket{service="worker", span_kind="SPAN_KIND_CONSUMER", span_name="mail", le="60"}'
+        values: '0+60x180'
+      - series: 'traces_spanmetrics_latency_bucket{service="worker", span_kind="SPAN_KIND_CONSUMER", span_name="mail", le="+Inf"}'
+        values: '0+60x180'
+    alert_rule_test:
+      - {eval_time: 3h, alertname: ApplicationLatencyHigh, exp_alerts: []}
+      - eval_time: 3h30m
+        alertname: ApplicationSilent
+        exp_alerts:
+          - exp_labels: {severity: warning, job: worker, work: tasks}
+            exp_annotations: {summary: 'worker has run no tasks for 30m 0s', description: *silent}
+    promql_expr_test:
+      - expr: round(application:route_duration_seconds:p25_5m)
+        eval_time: 1h
+        exp_samples: [{labels: '{job="worker", request_route="mail", work="tasks"}', value: 15}]
+
   - name: a job without any instance fires, one with an instance left does not
     interval: 1m
     input_series:

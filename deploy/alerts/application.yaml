@@ -121,6 +121,7 @@ groups:
         expr: |
           timestamp(application:lines:count5m)
             or timestamp(sum by (job) (application:http_requests:rate5m) > 0)
+            or label_replace(timestamp(sum by (job) (application:tasks:rate5m) > 0), "work", "tasks", "", "")
 
       # The time since the activity before this one: five minutes for a busy application, an hour for an hourly job.
       - record: application:pause:seconds
@@ -140,8 +141,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ with $labels.job }}{{ . }} has served no requests{{ else }}{{ $labels.service_name }} has sent no
-            logs{{ end }} for {{ $value | humanizeDuration }}
+            {{ with $labels.job }}{{ . }} has {{ if $labels.work }}run no tasks{{ else }}served no
+            requests{{ end }}{{ else }}{{ $labels.service_name }} has sent no logs{{ end }}
+            for {{ $value | humanizeDuration }}
           description: >-
             That is more than three times its longest pause of the last week. Check that the application and its agent
             run. This alert ends after four hours even if nothing arrives, so a removed application needs no action.
@@ -185,6 +187,17 @@ groups:
                 "job", "", "service"), "route", "", "span_name"),
             "request_route", "", "http_route", "http_target", "route", "handler", "view")) >= 5)
 
+      # The same for consumer spans.
+      - record: application:route_duration_seconds:p25_5m
+        labels: {work: tasks}
+        expr: |
+          sum by (job, request_route) (label_join(label_join(
+            histogram_quantile(0.25, sum by (service, span_name, le) (
+                rate(traces_spanmetrics_latency_bucket{span_kind="SPAN_KIND_CONSUMER"}[5m])))
+              and topk by (service) (20, sum by (service, span_name) (
+                increase(traces_spanmetrics_calls_total{span_kind="SPAN_KIND_CONSUMER"}[5m])) >= 5),
+            "job", "", "service"), "request_route", "", "span_name"))
+
       # Compared with the route's own slow times, so that a nightly backup or the busiest hour counts as usual.
       - alert: ApplicationRouteSlow
         expr: |
@@ -197,7 +210,7 @@ groups:
         annotations:
           summary: >-
             {{ or $labels.service_name $labels.job }} has slowed down{{ with $labels.request_route }} on {{ . }}{{ end }}:
-            most requests take more than {{ $value | humanizeDuration }}
+            most {{ or $labels.work "requests" }} take more than {{ $value | humanizeDuration }}
           description: >-
             That is more than three times as long as in its slow times of the last week. If it began with a release,
             look at the route's queries and calls. This alert ends after some hours even if the route stays slow.
@@ -255,6 +268,25 @@ groups:
           description: >-
             Read the newest errors on the dashboard "Application". If they began with a release, roll it back.
             Otherwise check the database and the services that the application calls.
+
+      # Tasks are consumer spans. They are apart from requests, which would hide their failures and are usually quicker.
+      - record: application:tasks:rate5m
+        expr: |
+          sum by (job, status_code) (label_join(
+            rate(traces_spanmetrics_calls_total{span_kind="SPAN_KIND_CONSUMER"}[5m]), "job", "", "service"))
+
+      - alert: ApplicationTasksFailing
+        expr: |
+          (sum by (job) (application:tasks:rate5m{status_code="STATUS_CODE_ERROR"}) >= 3 / 300)
+            / sum by (job) (application:tasks:rate5m) > 0.05
+        for: 5m
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the tasks of {{ $labels.job }} fail'
+          description: >-
+            Open its failed traces on the page Traces to see which task fails, and where. If the failures began with a
+            release, roll it back.
 
       - alert: ApplicationRefusalRateHigh
         expr: |

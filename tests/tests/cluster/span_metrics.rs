@@ -79,6 +79,9 @@ async fn home_judges_services_that_send_only_spans() {
         spans.extend((age < 840).then(|| PlainSpan { id: 5, duration, ..request_at("young", now - age) }));
         let task = PlainSpan { id: 7, kind: SpanKind::Consumer, status, ..request_at("worker", now - age) };
         spans.extend((age < 1800).then_some(task));
+        spans.extend((age < 1800).then(|| PlainSpan { id: 8, ..request_at("mixed", now - age) }));
+        let task = PlainSpan { id: 9, kind: SpanKind::Consumer, status, ..request_at("mixed", now - age) };
+        spans.extend((age < 1800 && age % 100 == 20).then_some(task));
         spans.extend((age >= 3600).then(|| PlainSpan { id: 4, ..request_at("gone", now - age) }));
     }
     spans.push(PlainSpan { id: 6, status: SpanStatus::Error, ..request_at("once", now - 300) });
@@ -99,8 +102,11 @@ async fn home_judges_services_that_send_only_spans() {
     let recent = client.get_json(TENANT, "/api/v1/ouro/overview", &[("since", "15m")]).await;
     let once = recent["applications"].as_array().expect("applications").iter().find(|one| one["name"] == "once");
     assert_eq!(sum(&once.expect("it is listed")["request_counts"]), 1);
-    for (name, has_only_tasks, text) in [("broken", false, "its requests failed"), ("worker", true, "its tasks failed")]
-    {
+    for (name, has_only_tasks, text) in [
+        ("broken", false, "its requests failed"),
+        ("worker", true, "its tasks failed"),
+        ("mixed", false, "its tasks failed"),
+    ] {
         let application = find(name);
         assert_eq!(application["is_of_spans"], true, "{application}");
         assert_eq!(application["has_only_tasks"], has_only_tasks, "{application}");

@@ -73,6 +73,9 @@ pub fn measure_history(context: &QueryContext, now: i64, all: &mut MeasuredAppli
     for histogram in &DURATION_HISTOGRAMS {
         let mut found = metrics.read_requests(histogram)?;
         if histogram.is_of_spans {
+            for (name, application) in &mut found {
+                all.entry(name.clone()).or_default().tasks = std::mem::take(&mut application.tasks);
+            }
             found.retain(|name, _| all.get(name).is_none_or(|known| known.requests.is_empty()));
             // These counters have samples whether the application runs or not.
             for application in found.values_mut() {
@@ -139,6 +142,9 @@ impl<'c> HttpMetricReader<'c> {
             let application = found.entry(histogram.application(&labels, &self.jobs).to_owned()).or_default();
             let had_only_tasks = application.has_only_tasks || application.requests.is_empty();
             application.has_only_tasks = had_only_tasks && histogram.is_task(&labels);
+            if histogram.is_task(&labels) {
+                application.tasks.extend(minutes.clone());
+            }
             application.requests.extend(minutes);
         }
         Ok(found)

@@ -34,6 +34,7 @@ pub struct MinuteActivity {
     pub events: f32,
     pub errors: f32,
     pub requests: RequestsByOutcome,
+    pub tasks: RequestsByOutcome,
     pub routine_lines: f32,
     pub measured_requests: f32,
     pub has_start: bool,
@@ -136,6 +137,11 @@ impl<'s> ApplicationActivity<'s> {
         for requests in &measured.requests {
             if let Some(index) = self.minute_of(requests.time) {
                 self.minutes[index].measured_requests += requests.count;
+            }
+        }
+        for tasks in &measured.tasks {
+            if let Some(index) = self.minute_of(tasks.time) {
+                self.minutes[index].tasks.add(RequestsByOutcome::one(tasks.status), tasks.count);
             }
         }
         for time in &measured.heartbeats {

@@ -32,7 +32,11 @@ const LONG_REFUSAL_MINUTES: usize = 30;
 
 pub fn find_failure(activity: &ApplicationActivity<'_>) -> Option<HealthFinding> {
     let errors = shares(activity, |minute| MinuteShare::new(minute.errors, minute.events.max(minute.requests.all)));
-    find_failed_requests(activity)
+    let noun = if activity.has_only_tasks { "tasks" } else { "requests" };
+    find_failed_work(activity, noun, |minute| MinuteShare::new(minute.requests.failed, minute.requests.all))
+        .or_else(|| {
+            find_failed_work(activity, "tasks", |minute| MinuteShare::new(minute.tasks.failed, minute.tasks.all))
+        })
         .or_else(|| find_refusals(activity))
         .or_else(|| find_new_exception(activity))
         .or_else(|| find_more_errors(activity, &errors))
@@ -43,8 +47,12 @@ fn shares(activity: &ApplicationActivity<'_>, share: impl Fn(&MinuteActivity) ->
     activity.minutes.iter().map(share).collect()
 }
 
-fn find_failed_requests(activity: &ApplicationActivity<'_>) -> Option<HealthFinding> {
-    let minutes = shares(activity, |minute| MinuteShare::new(minute.requests.failed, minute.requests.all));
+fn find_failed_work(
+    activity: &ApplicationActivity<'_>,
+    noun: &str,
+    failed: fn(&MinuteActivity) -> MinuteShare,
+) -> Option<HealthFinding> {
+    let minutes = shares(activity, failed);
     let episode = find_episode(&minutes, MIN_FAILING_FRACTION, 0.0)?;
     let whole = MinuteShare::sum(&minutes[episode.clone()]);
     let is_young = minutes.len() < YOUNG_MINUTES;
@@ -53,7 +61,6 @@ fn find_failed_requests(activity: &ApplicationActivity<'_>) -> Option<HealthFind
     let score = g_squared(lasting.bad, lasting.good(), TOLERATED_FRACTION / (1.0 - TOLERATED_FRACTION));
     let is_failing = lasting.bad >= MIN_BAD_EVENTS && lasting.fraction() >= MIN_FAILING_FRACTION;
     (is_failing && score >= CONVINCING_SCORE).then(|| {
-        let noun = if activity.has_only_tasks { "tasks" } else { "requests" };
         let text = format!("{} of its {noun} failed in that time", format_percent(whole.fraction()));
         HealthFinding::new(TroubleKind::Errors, activity.start_of(episode.start), text)
     })

@@ -8,6 +8,8 @@ pub struct MeasuredApplication {
     /// For the range that is shown.
     pub figures: RequestFigures,
     pub requests: Vec<MeasuredRequests>,
+    /// Consumer spans, whether `requests` has them or not.
+    pub tasks: Vec<MeasuredRequests>,
     /// Whether `requests` are all consumer spans, such as those of a Celery worker.
     pub has_only_tasks: bool,
     /// A time in each minute in which it sent samples.
