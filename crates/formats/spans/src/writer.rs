@@ -55,7 +55,7 @@ impl<'c> OtlpWriter<'c> {
     }
 
     /// Is equal for spans that are equal in all fields, also in different columns.
-    pub(crate) fn content_hash(&self, row: u32) -> u128 {
+    pub fn content_hash(&self, row: u32) -> u128 {
         let mut content = Vec::new();
         self.write_span(&mut content, TraceId::default(), row);
         for (reference, hash) in
