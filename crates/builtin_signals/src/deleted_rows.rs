@@ -6,6 +6,7 @@ use delete_filter::{DeleteSelector, HiddenSpans};
 use logs::{LineSelection, LogPartReader};
 use metrics::MetricPartReader;
 use model::TimeRange;
+use span_metrics::SpanCounts;
 use traces::TracePartReader;
 
 /// Selects at least the lines of a request, in all streams.
@@ -39,8 +40,9 @@ pub fn has_deleted_samples(reader: &MetricPartReader, request: &DeleteRequest) -
 
 pub fn has_deleted_spans(reader: &TracePartReader, request: &DeleteRequest) -> Result<bool, BuiltinSignalError> {
     let hidden = HiddenSpans::from_requests([request])?;
-    // Such a request also removes the counts of spans that were sampled out.
-    if hidden.counted_ranges(TimeRange::ALL) != [TimeRange::ALL] {
+    if let Some(section) = reader.span_counts_section()?
+        && SpanCounts::decode(&section)?.has_deleted_sampled_out(hidden.selections())?
+    {
         return Ok(true);
     }
 

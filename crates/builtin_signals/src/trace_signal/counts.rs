@@ -20,9 +20,11 @@ impl SpanCounter for TenantSpanCounter {
     }
 
     fn combine(&self, counts: &[Bytes]) -> ColumnResult<Bytes> {
-        let decoded: Result<Vec<SpanCounts>, _> = counts.iter().map(|bytes| SpanCounts::decode(bytes)).collect();
-        let decoded = decoded.map_err(|error| SpanColumnError(error.into()))?;
-        Ok(SpanCounts::merge(&decoded).encode().into())
+        let mut combined = SpanCountsBuilder::new(&[]);
+        for bytes in counts {
+            combined.add_counts(&SpanCounts::decode(bytes).map_err(|error| SpanColumnError(error.into()))?);
+        }
+        Ok(combined.finish().encode().into())
     }
 }
 

@@ -52,7 +52,7 @@ impl MergedSpanPart {
         let counts = self.counts.finish();
         let mut part = self.writer.finish(tenant.clone())?;
         if counts.has_sampled_out() {
-            part.times = part.times.union(counts.time_range());
+            part.times = part.times.union(counts.sampled_out_starts());
             // Otherwise a sampled block would look small, and merges would hold the counts of too many.
             part.raw_bytes += counts.memory_bytes() as u64;
         } else if part.rows == 0 {
@@ -78,7 +78,7 @@ impl TraceMerge {
             joiner: FragmentJoiner::new(inputs, settings)?,
             sampler: MergeSampler::for_merge(inputs, request)?,
             packer: RowGroupPacker::new(settings),
-            earlier_sampled_out: read_sampled_out(inputs, &dimensions, &hidden.counted_ranges(request.range))?,
+            earlier_sampled_out: read_sampled_out(inputs, &hidden, request.range)?,
             part_bytes: request.part_bytes,
             expected_rows: request.expected_rows,
             merged_rows: 0,
@@ -158,13 +158,13 @@ impl Iterator for TraceMerge {
 
 fn read_sampled_out(
     inputs: &[TracePartReader],
-    dimensions: &[String],
-    ranges: &[TimeRange],
+    hidden: &HiddenSpans,
+    retained: TimeRange,
 ) -> Result<SpanCounts, BuiltinSignalError> {
-    let mut sampled_out = SpanCountsBuilder::new(dimensions);
+    let mut sampled_out = SpanCountsBuilder::new(&[]);
     for input in inputs {
         if let Some(counts) = read_counts(input)? {
-            ranges.iter().for_each(|range| sampled_out.carry_sampled_out(&counts, *range));
+            sampled_out.add_counts(&counts.visible_sampled_out(hidden.selections(), retained)?);
         }
     }
     Ok(sampled_out.finish())

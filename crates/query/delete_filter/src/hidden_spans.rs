@@ -7,9 +7,6 @@ use model::{RegexBudget, TimeRange};
 use spans::{ColumnResult, NumberField, SpanColumnError, SpanRun, SpanTable};
 use traceql::{FieldExpr, RowSet, SpansetPipeline, TraceqlBody, TraceqlError};
 
-/// Spans are counted in intervals of this many nanoseconds. A shorter request would leave an interval on both its sides.
-const COUNT_INTERVAL_NANOS: i64 = 15_000_000_000;
-
 /// Spans that must not be returned by queries or written by merges. A span's time is its start.
 #[derive(Default)]
 pub struct HiddenSpans {
@@ -30,6 +27,11 @@ impl HiddenSpans {
         self.selections.is_empty()
     }
 
+    /// Returns each selector with the starts to which it applies.
+    pub fn selections(&self) -> &[(SpansetPipeline, TimeRange)] {
+        &self.selections
+    }
+
     /// Whether spans that start within a range may be hidden.
     pub fn may_hide(&self, starts: TimeRange) -> bool {
         self.selections.iter().any(|(_, range)| range.overlaps(starts))
@@ -43,7 +45,18 @@ impl HiddenSpans {
 
     /// Returns the rows that start within `retained` and are not hidden, as runs of source 0. `None` if that is all rows.
     pub fn visible_runs(&self, table: &dyn SpanTable, retained: TimeRange) -> ColumnResult<Option<Vec<SpanRun>>> {
-        let hidden = self.hidden_rows(table, retained)?;
+        self.visible_runs_without(table, retained, [])
+    }
+
+    /// Like [`Self::visible_runs`], without some further rows.
+    pub fn visible_runs_without(
+        &self,
+        table: &dyn SpanTable,
+        retained: TimeRange,
+        rows: impl IntoIterator<Item = u32>,
+    ) -> ColumnResult<Option<Vec<SpanRun>>> {
+        let mut hidden = self.hidden_rows(table, retained)?;
+        rows.into_iter().for_each(|row| hidden.insert(row));
         if hidden.is_empty() {
             return Ok(None);
         }
@@ -73,20 +86,6 @@ impl HiddenSpans {
             }
         }
         Ok(hidden)
-    }
-
-    /// Returns the parts of a range that no request for all spans covers. Counts of spans that were sampled out cannot
-    /// be matched with a selector, so only such requests remove them.
-    pub fn counted_ranges(&self, range: TimeRange) -> Vec<TimeRange> {
-        let mut ranges = vec![range];
-        let is_long = |own: &TimeRange| own.max.saturating_sub(own.min) >= COUNT_INTERVAL_NANOS;
-        for (_, deleted) in self.selections.iter().filter(|(selector, own)| selector.matches_all() && is_long(own)) {
-            let before = deleted.min.checked_sub(1).map(|max| TimeRange::new(i64::MIN, max));
-            let after = deleted.max.checked_add(1).map(|min| TimeRange::new(min, i64::MAX));
-            let cut = |range: TimeRange| [before, after].into_iter().flatten().map(move |side| side.intersect(range));
-            ranges = ranges.into_iter().flat_map(cut).filter(|range| !range.is_empty()).collect();
-        }
-        ranges
     }
 }
 

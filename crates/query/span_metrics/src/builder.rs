@@ -1,10 +1,9 @@
 //! Makes counts from tables and from other counts.
 
-use crate::cells::intervals_of;
 use crate::counting::CountedColumns;
 use crate::counts::{CountSet, SpanCounts};
-use crate::keys::{CallCountKey, SpanCountKey};
-use crate::open_ends::OpenEnds;
+use crate::keys::{CallCountKey, LAG_DIMENSION, SpanCountKey};
+use crate::open_ends::{MAX_LIKELY_ENDS, OpenEnds};
 use crate::series_collector::SeriesCollector;
 use model::TimeRange;
 use spans::{ColumnResult, SpanTable};
@@ -24,6 +23,7 @@ impl SpanCountsBuilder {
     /// Takes `limits.traces.dimensions`.
     pub fn new(dimensions: &[String]) -> SpanCountsBuilder {
         let mut dimensions: Vec<Arc<str>> = dimensions.iter().map(|name| name.as_str().into()).collect();
+        dimensions.retain(|name| &**name != LAG_DIMENSION);
         dimensions.sort_unstable();
         dimensions.dedup();
         SpanCountsBuilder { dimensions, stored: CountSetBuilder::default(), sampled_out: CountSetBuilder::default() }
@@ -41,13 +41,8 @@ impl SpanCountsBuilder {
 
     /// Adds other counts whole, in place of their rows.
     pub fn add_counts(&mut self, counts: &SpanCounts) {
-        self.stored.add_set(&counts.stored, TimeRange::ALL);
-        self.carry_sampled_out(counts, TimeRange::ALL);
-    }
-
-    /// Adds what sampling has removed from another part, in the intervals that overlap `range` (Unix nanoseconds).
-    pub fn carry_sampled_out(&mut self, counts: &SpanCounts, range: TimeRange) {
-        self.sampled_out.add_set(&counts.sampled_out, range);
+        self.stored.add_set(&counts.stored);
+        self.sampled_out.add_set(&counts.sampled_out);
     }
 
     pub fn finish(self) -> SpanCounts {
@@ -56,16 +51,26 @@ impl SpanCountsBuilder {
 }
 
 impl SpanCounts {
-    pub fn merge<'a>(all: impl IntoIterator<Item = &'a SpanCounts>) -> SpanCounts {
-        let mut builder = SpanCountsBuilder::new(&[]);
-        all.into_iter().for_each(|counts| builder.add_counts(counts));
-        builder.finish()
+    /// Reduces the open ends of a large backlog to a sample. Returns how many it has removed.
+    pub fn thin_backlog(&mut self) -> usize {
+        let mut removed = 0;
+        for set in [&mut self.stored, &mut self.sampled_out] {
+            let ends_before = set.ends.count();
+            if ends_before > MAX_LIKELY_ENDS {
+                let mut calls = SeriesCollector::default();
+                set.calls.iter().for_each(|series| calls.add_series(&series.key, series));
+                set.ends.thin_backlog(&mut calls);
+                set.calls = calls.finish();
+                removed += ends_before - set.ends.count();
+            }
+        }
+        removed
     }
 }
 
 #[derive(Default)]
 struct CountSetBuilder {
-    /// The range of the starts and the common dimensions of all inputs so far.
+    /// The times and the common dimensions of all inputs so far.
     inputs: Option<(TimeRange, Vec<Arc<str>>)>,
     spans: SeriesCollector<SpanCountKey>,
     calls: SeriesCollector<CallCountKey>,
@@ -79,21 +84,18 @@ impl CountSetBuilder {
         let columns = CountedColumns::read(table)?;
         columns.count_spans(dimensions, has_exemplars, &mut self.spans)?;
         columns.count_calls(dimensions, &mut self.calls, &mut self.ends)?;
-        let mut times = TimeRange::EMPTY;
-        columns.starts.iter().for_each(|start| times.include(*start));
+        let times = table.fragments()?.iter().map(|fragment| fragment.times).fold(TimeRange::EMPTY, TimeRange::union);
         self.end_input(times, dimensions);
         Ok(())
     }
 
-    fn add_set(&mut self, set: &CountSet, range: TimeRange) {
-        let times = set.times.intersect(range);
-        if times.is_empty() {
-            return;
-        }
-        let intervals = intervals_of(times);
-        set.spans.iter().for_each(|series| self.spans.add_series(&series.key, series, intervals));
-        set.calls.iter().for_each(|series| self.calls.add_series(&series.key, series, intervals));
-        self.ends.extend_from(&set.ends, times);
+    fn add_set(&mut self, set: &CountSet) {
+        set.spans.iter().for_each(|series| self.spans.add_series(&series.key, series));
+        set.calls.iter().for_each(|series| self.calls.add_series(&series.key, series));
+        self.ends.extend_from(&set.ends);
+        // Earlier releases stored only the range of the starts, and their open ends may yet be counted after it.
+        let mut times = set.times;
+        set.ends.spans().for_each(|span| times.include(span.end()));
         self.end_input(times, &set.dimensions);
     }
 

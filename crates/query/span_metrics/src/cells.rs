@@ -22,10 +22,13 @@ pub fn times_of(intervals: TimeRange) -> TimeRange {
     TimeRange::new(end(intervals.min.saturating_sub(1)).saturating_add(1), end(intervals.max))
 }
 
-/// The spans of a series that start in one interval.
+/// The spans of a series that start in one interval, and end in one.
 #[derive(Debug, Clone, Copy)]
 pub struct CountCell<'c> {
+    /// That of their ends.
     pub interval: i64,
+    /// How many intervals earlier they started.
+    pub lag: u32,
     /// It has the spans that senders have dropped, and follows the cell of those that they have sent. Its counts are
     /// sums of [`crate::weight::ExtraWeight`].
     pub is_estimate: bool,
@@ -44,8 +47,25 @@ impl<'c> CountCell<'c> {
         std::iter::from_fn(move || Some((*rest.split_off_first()?, take_varint(&mut rest).ok()?)))
     }
 
-    fn position(&self) -> (i64, bool) {
-        (self.interval, self.is_estimate)
+    pub fn start_interval(&self) -> i64 {
+        self.interval - i64::from(self.lag)
+    }
+
+    /// Returns when its spans can have started, in nanoseconds.
+    pub fn starts(&self) -> TimeRange {
+        times_of(TimeRange::new(self.start_interval(), self.start_interval()))
+    }
+
+    fn position(&self) -> (i64, u32, bool) {
+        (self.interval, self.lag, self.is_estimate)
+    }
+
+    /// Writes all but the lag. `step` is the number of intervals since the previous cell.
+    fn put(&self, out: &mut Vec<u8>, step: i64) {
+        put_varint(out, zigzag(step) << 1 | u64::from(self.is_estimate));
+        put_varint(out, self.count);
+        put_varint(out, self.nanos);
+        put_bytes(out, self.encoded_classes);
     }
 
     fn sent_count(&self) -> u64 {
@@ -63,27 +83,48 @@ pub fn put_class(out: &mut Vec<u8>, class: u8, count: u64) {
     put_varint(out, count);
 }
 
+/// Returns the stored form of ascending cells with one lag, which has the intervals of their starts.
+pub fn write_stored_cells(cells: &[CountCell<'_>]) -> Vec<u8> {
+    let mut out = Vec::new();
+    let mut previous = 0;
+    for cell in cells {
+        cell.put(&mut out, cell.start_interval() - previous);
+        previous = cell.start_interval();
+    }
+    out
+}
+
+/// Reverses [`write_stored_cells`]. Returns `None` if a cell is invalid.
+pub fn read_stored_cells<'c>(bytes: &'c [u8], lag: u32, cells: &mut Vec<CountCell<'c>>) -> Option<()> {
+    let mut stored = CellIter { rest: bytes, interval: lag.into() };
+    while !stored.rest.is_empty() {
+        cells.push(stored.take_cell(lag).filter(CountCell::is_valid)?);
+    }
+    Some(())
+}
+
 /// Cells in the order in which they were added. Those of finished counts ascend by interval.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CellList {
     bytes: Vec<u8>,
-    last_position: (i64, bool),
+    last_position: (i64, u32, bool),
+    max_lag: u32,
     is_unordered: bool,
     total_count: u64,
 }
 
 impl CellList {
-    /// Returns `None` unless the bytes are valid cells in ascending order.
-    pub fn from_bytes(bytes: &[u8]) -> Option<CellList> {
-        let mut cells = CellIter { rest: bytes, interval: 0 };
-        let mut last_position = None;
-        let mut total_count: u64 = 0;
-        while !cells.rest.is_empty() {
-            let cell = cells.next().filter(|cell| cell.is_valid() && Some(cell.position()) > last_position)?;
-            last_position = Some(cell.position());
-            total_count = total_count.saturating_add(cell.sent_count());
+    /// Orders the cells, and joins those of the same intervals.
+    pub fn from_cells(mut cells: Vec<CountCell<'_>>) -> CellList {
+        cells.sort_by_key(CountCell::position);
+        let mut list = CellList::default();
+        for alike in cells.chunk_by(|a, b| a.position() == b.position()) {
+            match alike {
+                [only] => list.push(*only),
+                _ => list.push_sum(alike),
+            }
         }
-        Some(CellList { bytes: bytes.to_vec(), last_position: last_position?, is_unordered: false, total_count })
+        list
     }
 
     pub fn as_bytes(&self) -> &[u8] {
@@ -99,7 +140,7 @@ impl CellList {
         CellIter { rest: &self.bytes, interval: 0 }
     }
 
-    /// Returns the cells of some intervals. The list must be in order.
+    /// Returns the cells that end in some intervals. The list must be in order.
     pub fn within(&self, intervals: TimeRange) -> impl Iterator<Item = CountCell<'_>> {
         let rest = if self.last_position.0 < intervals.min { &[] } else { &self.bytes[..] };
         CellIter { rest, interval: 0 }
@@ -107,30 +148,24 @@ impl CellList {
             .take_while(move |cell| cell.interval <= intervals.max)
     }
 
+    /// Like [`Self::within`], for those that start in them.
+    pub fn starting_within(&self, intervals: TimeRange) -> impl Iterator<Item = CountCell<'_>> {
+        let ends = TimeRange::new(intervals.min, intervals.max.saturating_add(self.max_lag.into()));
+        self.within(ends).filter(move |cell| intervals.contains(cell.start_interval()))
+    }
+
     pub fn push(&mut self, cell: CountCell<'_>) {
         self.is_unordered |= !self.bytes.is_empty() && cell.position() <= self.last_position;
-        let step = zigzag(cell.interval - self.last_position.0);
-        put_varint(&mut self.bytes, step << 1 | u64::from(cell.is_estimate));
-        put_varint(&mut self.bytes, cell.count);
-        put_varint(&mut self.bytes, cell.nanos);
-        put_bytes(&mut self.bytes, cell.encoded_classes);
+        put_varint(&mut self.bytes, cell.lag.into());
+        cell.put(&mut self.bytes, cell.interval - self.last_position.0);
+        self.max_lag = self.max_lag.max(cell.lag);
         self.last_position = cell.position();
         self.total_count = self.total_count.saturating_add(cell.sent_count());
     }
 
-    /// Orders the cells, and joins those of the same interval.
     pub fn compact(&mut self) {
-        if !self.is_unordered {
-            return;
-        }
-        let unordered = std::mem::take(self);
-        let mut cells: Vec<CountCell<'_>> = unordered.iter().collect();
-        cells.sort_by_key(CountCell::position);
-        for alike in cells.chunk_by(|a, b| a.position() == b.position()) {
-            match alike {
-                [only] => self.push(*only),
-                _ => self.push_sum(alike),
-            }
+        if self.is_unordered {
+            *self = CellList::from_cells(self.iter().collect());
         }
     }
 
@@ -159,6 +194,14 @@ impl<'c> Iterator for CellIter<'c> {
 
     #[inline]
     fn next(&mut self) -> Option<CountCell<'c>> {
+        let lag = take_varint(&mut self.rest).ok()?;
+        self.take_cell(lag as u32)
+    }
+}
+
+impl<'c> CellIter<'c> {
+    #[inline]
+    fn take_cell(&mut self, lag: u32) -> Option<CountCell<'c>> {
         let rest = &mut self.rest;
         let head = take_varint(rest).ok()?;
         self.interval = self.interval.wrapping_add(unzigzag(head >> 1));
@@ -166,6 +209,7 @@ impl<'c> Iterator for CellIter<'c> {
         let count = take_varint(rest).ok()?;
         let nanos = take_varint(rest).ok()?;
         let len = take_varint(rest).ok()? as usize;
-        Some(CountCell { interval: self.interval, is_estimate, count, nanos, encoded_classes: rest.split_off(..len)? })
+        let encoded_classes = rest.split_off(..len)?;
+        Some(CountCell { interval: self.interval, lag, is_estimate, count, nanos, encoded_classes })
     }
 }

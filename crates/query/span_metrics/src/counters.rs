@@ -12,9 +12,9 @@ mod timeline;
 pub use family::CounterFamily;
 pub use metrics::span_metric_metadata;
 
+use crate::call_counter::MAX_CALL_DELAY_NANOS;
 use crate::cells::{intervals_of, times_of};
 use crate::counts::SpanCounts;
-use crate::open_ends::MAX_CALL_DELAY_NANOS;
 use eval::source::SourceError;
 use labels::{BUCKET_LABEL, DimensionLabels};
 use metrics::{CountedThing, SPAN_METRICS, SpanMetric};
@@ -56,11 +56,14 @@ impl<'m> SpanCounterSelector<'m> {
         self.metrics.iter().map(|metric| metric.name).collect()
     }
 
-    /// Returns the starts of the spans (Unix nanoseconds) on which the samples of a range (milliseconds) depend.
+    pub fn reads_calls(&self) -> bool {
+        self.metrics.iter().any(|metric| metric.counts != CountedThing::Spans)
+    }
+
+    /// Returns the times of the spans (Unix nanoseconds) on which the samples of a range (milliseconds) depend.
     pub fn counted_starts(&self, range: TimeRange) -> TimeRange {
         let times = times_of(SampleRange::new(range).counted_intervals());
-        let reads_calls = self.metrics.iter().any(|metric| metric.counts != CountedThing::Spans);
-        let margin = if reads_calls { MAX_CALL_DELAY_NANOS } else { 0 };
+        let margin = if self.reads_calls() { MAX_CALL_DELAY_NANOS } else { 0 };
         TimeRange::new(times.min.saturating_sub(margin), times.max.saturating_add(margin))
     }
 

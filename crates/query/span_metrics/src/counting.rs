@@ -23,7 +23,7 @@ pub struct CountedColumns<'t> {
     fragments: &'t [TraceFragment],
     ids: &'t [i64],
     parent_ids: &'t [i64],
-    pub starts: &'t [i64],
+    starts: &'t [i64],
     durations: &'t [i64],
     kinds: &'t [i64],
     statuses: &'t [i64],
@@ -74,8 +74,10 @@ impl<'t> CountedColumns<'t> {
                     .or_insert_with(|| counted.position_of(&self.key(row, &dimensions)));
                 let start = self.starts[row];
                 let nanos = elapsed_nanos(self.durations[row]);
-                let slot = CountSlot { series, interval: interval_of(start), class: span_class(nanos) };
                 let span = SlowestSpan { nanos, start, trace_id: fragment.id, span_id: SpanId(self.ids[row] as u64) };
+                let interval = interval_of(span.end());
+                let lag = (interval - interval_of(start)) as u32;
+                let slot = CountSlot { series, interval, lag, class: span_class(nanos) };
                 counted.count(slot, nanos, self.extra_weight(row), has_exemplars.then_some(span));
             }
         }

@@ -1,5 +1,6 @@
 //! The counts of one part.
 
+use crate::call_counter::MAX_CALL_DELAY_NANOS;
 use crate::keys::{CallCountKey, CountKey, DimensionValue, SpanCountKey};
 use crate::open_ends::{CallerEnd, OpenEnds};
 use crate::series_collector::{CountedSeries, SlowestSpan};
@@ -17,7 +18,7 @@ pub struct SpanCounts {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CountSet {
-    /// Of the starts of its spans.
+    /// From the first start to the last end of its spans.
     pub times: TimeRange,
     /// The dimensions by which all its spans were counted, sorted.
     pub dimensions: Vec<Arc<str>>,
@@ -39,9 +40,23 @@ impl Default for CountSet {
 }
 
 impl SpanCounts {
-    /// Returns the range of the starts of all counted spans, in Unix nanoseconds.
+    /// Returns the range from the first start to the last end of all counted spans, in Unix nanoseconds.
     pub fn time_range(&self) -> TimeRange {
         self.stored.times.union(self.sampled_out.times)
+    }
+
+    /// Returns the range in which the sampled-out spans started, or up to 15 seconds more.
+    pub fn sampled_out_starts(&self) -> TimeRange {
+        let cells = self.sampled_out.spans.iter().flat_map(|series| series.cells.iter());
+        cells.map(|cell| cell.starts()).fold(TimeRange::EMPTY, TimeRange::union).intersect(self.sampled_out.times)
+    }
+
+    /// Takes the times of some calls with the margin for their partners. Widens them for the partners of long spans.
+    pub fn widen_for_partners(&self, times: TimeRange) -> TimeRange {
+        let open = self.sets().into_iter().flat_map(|set| set.ends.spans());
+        let counted = open.filter(|span| times.contains(span.end().saturating_sub(MAX_CALL_DELAY_NANOS)));
+        let first = counted.map(|span| span.start.saturating_sub(MAX_CALL_DELAY_NANOS)).fold(times.min, i64::min);
+        TimeRange::new(first, times.max)
     }
 
     pub fn has_sampled_out(&self) -> bool {

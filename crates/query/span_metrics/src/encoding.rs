@@ -6,6 +6,8 @@ mod writer;
 use crate::counts::SpanCounts;
 
 const VERSION: u8 = 1;
+/// The first byte of an `AnyValue` with an integer.
+const INT_VALUE_TAG: u8 = 3 << 3;
 
 /// The codes of `CallerState` and `CalleeParent`.
 mod end_code {

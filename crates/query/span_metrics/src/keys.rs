@@ -8,6 +8,8 @@ use std::sync::{Arc, LazyLock};
 pub const OVERFLOW_NAME: &str = "__overflow__";
 /// OpenTelemetry's name for a service that has none.
 pub const UNKNOWN_SERVICE: &str = "unknown_service";
+/// A dimension that only stored series have. Its value is the lag of their cells.
+pub const LAG_DIMENSION: &str = "__lag__";
 /// The size of the longest name or value of a dimension that gets a series of its own.
 pub const MAX_NAME_BYTES: usize = 1024;
 
@@ -31,7 +33,14 @@ pub enum KeyFolding {
 pub trait CountKey: Clone + Ord + Hash {
     fn service(&self) -> &str;
 
-    fn has_details(&self) -> bool;
+    /// Of the span, or of the server of a call.
+    fn name(&self) -> &str;
+
+    fn is_failed(&self) -> bool;
+
+    fn has_details(&self) -> bool {
+        self.name() != OVERFLOW_NAME
+    }
 
     fn fold(&self, folding: KeyFolding) -> Self;
 }
@@ -62,8 +71,12 @@ impl CountKey for SpanCountKey {
         self.service.as_deref().unwrap_or(UNKNOWN_SERVICE)
     }
 
-    fn has_details(&self) -> bool {
-        &*self.name != OVERFLOW_NAME
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn is_failed(&self) -> bool {
+        self.status == SpanStatus::Error
     }
 
     fn fold(&self, folding: KeyFolding) -> SpanCountKey {
@@ -118,8 +131,12 @@ impl CountKey for CallCountKey {
         &self.client.name
     }
 
-    fn has_details(&self) -> bool {
-        &*self.server.name != OVERFLOW_NAME
+    fn name(&self) -> &str {
+        &self.server.name
+    }
+
+    fn is_failed(&self) -> bool {
+        self.is_failed
     }
 
     fn fold(&self, folding: KeyFolding) -> CallCountKey {

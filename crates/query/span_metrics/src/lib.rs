@@ -4,17 +4,21 @@
 //! - Counts consist of series. A series has a key (`keys`), and a cell for each 15 seconds with spans (`cells`).
 //! - `cardinality` bounds the number of series.
 //! - `open_ends` pairs the two spans of a call if they are in different tables.
+//! - `deletion` applies delete requests to the counts of spans that sampling has removed.
 //! - [`SpanCounterSelector`] turns counts into series for PromQL, and [`CountedAggregation`] passes them to TraceQL.
 
 mod builder;
+mod call_counter;
 mod cardinality;
 mod cells;
 mod counted_aggregation;
 mod counters;
 mod counting;
 mod counts;
+mod deletion;
 mod durations;
 mod encoding;
+mod key_table;
 mod keys;
 mod open_ends;
 mod series_collector;

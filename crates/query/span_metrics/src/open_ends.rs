@@ -4,47 +4,21 @@
 //! keep such spans as open ends, which are paired when counts are joined. An end is closed when a query has seen all
 //! counts, or when there are too many. Only then does it count as a call without a partner.
 
-use crate::cells::interval_of;
-use crate::durations::CALL_BOUNDS;
-use crate::keys::{CallCountKey, CallSide, ConnectionType, GraphNode};
-use crate::series_collector::{CountSlot, SeriesCollector};
-use crate::weight::ExtraWeight;
+use crate::call_counter::{CallCounter, CallSpan};
+use crate::keys::{CallCountKey, ConnectionType, GraphNode};
+use crate::series_collector::SeriesCollector;
+use crate::weight::WEIGHT_UNITS_PER_SPAN;
 use hashbrown::HashMap;
-use model::TimeRange;
-use spans::{SpanId, TraceId};
 use std::sync::Arc;
 
-/// Spans that start further apart are no pair. A query thus knows how far around its range partners can be.
-pub const MAX_CALL_DELAY_NANOS: i64 = 6 * 3600 * 1_000_000_000;
-/// How many callers, and how many callees, are kept that probably have a partner elsewhere.
-const MAX_LIKELY_ENDS: usize = 32_768;
-/// How many are kept of the others: calls of databases, roots, and clients that have a server already.
+/// How many producers, and how many consumers, are kept that have no partner yet.
+const MAX_BACKLOG_ENDS: usize = 524_288;
+/// How many other callers and callees are kept that probably have a partner elsewhere.
+pub const MAX_LIKELY_ENDS: usize = 65_536;
+/// How many are kept of the rest: calls of databases, roots, and clients that have a server already.
 const MAX_UNLIKELY_ENDS: usize = 512;
-
-/// Identifies a span. Stored counts depend on it, so it never changes.
-pub fn span_hash(trace_id: TraceId, span_id: SpanId) -> u64 {
-    xxhash_rust::xxh3::xxh3_64_with_seed(&trace_id.0.to_be_bytes(), span_id.0)
-}
-
-/// What the service graph needs of a span.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct CallSpan {
-    pub start: i64,
-    /// See [`span_hash`].
-    pub hash: u64,
-    pub nanos: u64,
-    pub extra_weight: ExtraWeight,
-    pub node: GraphNode,
-    /// A producer or a consumer.
-    pub is_messaging: bool,
-    pub is_failed: bool,
-}
-
-impl CallSpan {
-    pub fn is_near(&self, other: &CallSpan) -> bool {
-        self.start.abs_diff(other.start) <= MAX_CALL_DELAY_NANOS as u64
-    }
-}
+/// This many of the oldest ends, and of the newest, are never sampled. The neighbouring parts have their partners.
+const EDGE_ENDS: usize = 16_384;
 
 /// A client or a producer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,6 +37,7 @@ pub enum CallerState {
 }
 
 /// A server or a consumer without a partner. Its caller is its parent or, as in Zipkin, a client with the same id.
+/// A consumer has a further end for each of its links.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CalleeEnd {
     pub span: CallSpan,
@@ -73,7 +48,7 @@ pub struct CalleeEnd {
 pub enum CalleeParent {
     Root,
     NoCaller,
-    /// Has the parent's [`span_hash`].
+    /// Has the hash of the parent, or of a linked span.
     Missing(u64),
 }
 
@@ -84,9 +59,13 @@ pub struct OpenEnds {
 }
 
 impl OpenEnds {
-    pub fn extend_from(&mut self, other: &OpenEnds, times: TimeRange) {
-        self.callers.extend(other.callers.iter().filter(|end| times.contains(end.span.start)).cloned());
-        self.callees.extend(other.callees.iter().filter(|end| times.contains(end.span.start)).cloned());
+    pub fn extend_from(&mut self, other: &OpenEnds) {
+        self.callers.extend_from_slice(&other.callers);
+        self.callees.extend_from_slice(&other.callees);
+    }
+
+    pub fn spans(&self) -> impl Iterator<Item = &CallSpan> {
+        self.callers.iter().map(|end| &end.span).chain(self.callees.iter().map(|end| &end.span))
     }
 
     pub fn count(&self) -> usize {
@@ -95,21 +74,33 @@ impl OpenEnds {
 
     /// Counts all pairs, and closes the ends beyond the limits.
     pub fn settle(&mut self, calls: &mut SeriesCollector<CallCountKey>) {
-        self.pair(calls);
-        let surplus = remove_surplus(&mut self.callers, |end| &end.span, CallerEnd::is_likely_to_pair);
-        surplus.into_iter().for_each(|end| end.close(calls));
-        let surplus = remove_surplus(&mut self.callees, |end| &end.span, |end| end.parent != CalleeParent::Root);
-        surplus.into_iter().for_each(|end| end.close(calls));
+        let counter = &mut CallCounter::new(calls);
+        self.pair(counter);
+        self.reduce(PairingChance::Backlog, MAX_BACKLOG_ENDS, counter);
+        self.reduce(PairingChance::Likely, MAX_LIKELY_ENDS, counter);
+        self.reduce(PairingChance::Unlikely, MAX_UNLIKELY_ENDS, counter);
+    }
+
+    pub fn thin_backlog(&mut self, calls: &mut SeriesCollector<CallCountKey>) {
+        self.reduce(PairingChance::Backlog, MAX_LIKELY_ENDS, &mut CallCounter::new(calls));
+        self.callers.shrink_to_fit();
+        self.callees.shrink_to_fit();
     }
 
     /// Counts all pairs, and closes the other ends.
     pub fn close_all(mut self, calls: &mut SeriesCollector<CallCountKey>) {
-        self.pair(calls);
-        self.callers.into_iter().for_each(|end| end.close(calls));
-        self.callees.into_iter().for_each(|end| end.close(calls));
+        let counter = &mut CallCounter::new(calls);
+        self.pair(counter);
+        self.callers.iter_mut().for_each(|end| end.close(counter));
+        self.callees.iter_mut().for_each(|end| end.close(counter));
     }
 
-    fn pair(&mut self, calls: &mut SeriesCollector<CallCountKey>) {
+    fn reduce(&mut self, chance: PairingChance, limit: usize, counter: &mut CallCounter<'_>) {
+        reduce_ends(&mut self.callers, chance, limit, counter);
+        reduce_ends(&mut self.callees, chance, limit, counter);
+    }
+
+    fn pair(&mut self, counter: &mut CallCounter<'_>) {
         let OpenEnds { callers, callees } = self;
         if callees.is_empty() {
             return;
@@ -121,76 +112,124 @@ impl OpenEnds {
                 find(callee.span.hash).filter(|at| !callers[*at].span.is_messaging && !callee.span.is_messaging);
             let parent = if let CalleeParent::Missing(hash) = callee.parent { find(hash) } else { None };
             let Some(at) = shared.or(parent) else { return true };
-            count_pair(calls, &callers[at].span, &callee.span);
+            counter.count_pair(&callers[at].span, &callee.span);
             callers[at].state = CallerState::Paired;
             false
         });
     }
 }
 
-impl CallerEnd {
-    fn is_likely_to_pair(&self) -> bool {
-        self.span.is_messaging || matches!(self.state, CallerState::UnknownPeer | CallerState::VirtualNode(_))
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PairingChance {
+    Backlog,
+    Likely,
+    Unlikely,
+}
+
+trait OpenEnd: Ord {
+    fn span_mut(&mut self) -> &mut CallSpan;
+
+    /// Is the same for both ends of a call.
+    fn caller_hash(&self) -> u64;
+
+    fn chance(&self) -> PairingChance;
+
+    /// Counts the call that it stands for without a partner. Closing it again counts nothing.
+    fn close(&mut self, counter: &mut CallCounter<'_>);
+}
+
+impl OpenEnd for CallerEnd {
+    fn span_mut(&mut self) -> &mut CallSpan {
+        &mut self.span
     }
 
-    fn close(self, calls: &mut SeriesCollector<CallCountKey>) {
-        let (peer, connection) = match self.state {
+    fn caller_hash(&self) -> u64 {
+        self.span.hash
+    }
+
+    fn chance(&self) -> PairingChance {
+        match self.state {
+            CallerState::Paired if self.span.is_messaging => PairingChance::Likely,
+            _ if self.span.is_messaging => PairingChance::Backlog,
+            CallerState::UnknownPeer | CallerState::VirtualNode(_) => PairingChance::Likely,
+            CallerState::Paired | CallerState::Database(_) => PairingChance::Unlikely,
+        }
+    }
+
+    fn close(&mut self, counter: &mut CallCounter<'_>) {
+        let (peer, connection) = match &self.state {
             CallerState::Paired | CallerState::UnknownPeer => return,
             CallerState::Database(name) => (name, ConnectionType::Database),
             CallerState::VirtualNode(name) => (name, ConnectionType::VirtualNode),
         };
-        count_call(calls, [self.span.node.clone(), GraphNode::named(peer)], connection, &self.span, &self.span);
+        counter.count([&self.span.node, &GraphNode::named(peer.clone())], connection, [&self.span; 2]);
+        self.state = CallerState::UnknownPeer;
     }
 }
 
-impl CalleeEnd {
-    fn close(self, calls: &mut SeriesCollector<CallCountKey>) {
+impl OpenEnd for CalleeEnd {
+    fn span_mut(&mut self) -> &mut CallSpan {
+        &mut self.span
+    }
+
+    fn caller_hash(&self) -> u64 {
+        if let CalleeParent::Missing(hash) = self.parent { hash } else { self.span.hash }
+    }
+
+    fn chance(&self) -> PairingChance {
+        match self.parent {
+            CalleeParent::Missing(_) if self.span.is_messaging => PairingChance::Backlog,
+            CalleeParent::Missing(_) | CalleeParent::NoCaller if !self.span.is_messaging => PairingChance::Likely,
+            _ => PairingChance::Unlikely,
+        }
+    }
+
+    fn close(&mut self, counter: &mut CallCounter<'_>) {
         if self.parent == CalleeParent::Root {
-            let nodes = [GraphNode::named("user".into()), self.span.node.clone()];
-            count_call(calls, nodes, ConnectionType::VirtualNode, &self.span, &self.span);
+            counter.count_root(&self.span);
+            self.parent = CalleeParent::NoCaller;
         }
     }
 }
 
-pub fn count_pair(calls: &mut SeriesCollector<CallCountKey>, caller: &CallSpan, callee: &CallSpan) {
-    let is_messaging = caller.is_messaging || callee.is_messaging;
-    let connection = if is_messaging { ConnectionType::MessagingSystem } else { ConnectionType::Direct };
-    count_call(calls, [caller.node.clone(), callee.node.clone()], connection, caller, callee);
-}
-
-/// Counts a call at the start of its callee. A span without a partner stands for both sides.
-fn count_call(
-    calls: &mut SeriesCollector<CallCountKey>,
-    [client, server]: [GraphNode; 2],
-    connection: ConnectionType,
-    caller: &CallSpan,
-    callee: &CallSpan,
-) {
-    let is_failed = caller.is_failed || callee.is_failed;
-    let mut key = CallCountKey { client, server, connection, is_failed, side: CallSide::Client };
-    // Both senders kept the call only if it passed the higher threshold.
-    let extra_weight = caller.extra_weight.max(callee.extra_weight);
-    let interval = interval_of(callee.start);
-    for (side, nanos) in [(CallSide::Client, caller.nanos), (CallSide::Server, callee.nanos)] {
-        key.side = side;
-        let series = calls.position_of(&key);
-        calls.count(CountSlot { series, interval, class: CALL_BOUNDS.bucket_of(nanos) }, nanos, extra_weight, None);
+/// Keeps up to `limit` of the ends with one chance: the oldest, the newest, and a sample of the closed ones between them.
+fn reduce_ends<E: OpenEnd>(ends: &mut Vec<E>, chance: PairingChance, limit: usize, counter: &mut CallCounter<'_>) {
+    if ends.iter().filter(|end| end.chance() == chance).count() <= limit {
+        return;
     }
-}
+    let mut group: Vec<E> = ends.extract_if(.., |end| end.chance() == chance).collect();
+    let edge = EDGE_ENDS.min(limit / 2);
+    for order in [E::cmp, |a: &E, b: &E| b.cmp(a)] {
+        let others = group.len() - edge;
+        group.select_nth_unstable_by(others, order);
+        ends.extend(group.drain(others..));
+    }
 
-/// Removes the ends beyond the limits. The oldest and the newest stay, because the neighbouring parts have their partners.
-fn remove_surplus<E>(ends: &mut Vec<E>, span: impl Fn(&E) -> &CallSpan, is_likely: impl Fn(&E) -> bool) -> Vec<E> {
-    let (likely, unlikely): (Vec<E>, Vec<E>) = ends.drain(..).partition(is_likely);
-    let order = |end: &E| (span(end).start, span(end).hash);
-    let mut surplus = Vec::new();
-    for (mut group, limit) in [(likely, MAX_LIKELY_ENDS), (unlikely, MAX_UNLIKELY_ENDS)] {
-        if group.len() > limit {
-            let middle = limit / 2..group.len() - limit / 2;
-            group.select_nth_unstable_by_key(middle.end, order);
-            group[..middle.end].select_nth_unstable_by_key(middle.start, order);
-            surplus.extend(group.drain(middle));
-        }
+    group.iter_mut().for_each(|end| end.close(counter));
+    if limit > 2 * edge {
+        sample_ends(&mut group, limit - 2 * edge);
         ends.append(&mut group);
     }
-    surplus
+}
+
+/// Drops half of the lightest ends and doubles the weight of the other half, until they are within the limit.
+///
+/// The weight selects the bit of the hash that decides. All parts therefore keep the same calls, and a sample can be
+/// sampled again.
+fn sample_ends<E: OpenEnd>(ends: &mut Vec<E>, limit: usize) {
+    let unit = WEIGHT_UNITS_PER_SPAN as u64;
+    for bit in 0..unit.leading_zeros() {
+        if ends.len() <= limit {
+            return;
+        }
+        ends.retain_mut(|end| {
+            let extra_weight = &mut end.span_mut().extra_weight.0;
+            if (*extra_weight / unit + 1).ilog2() != bit {
+                return true;
+            }
+            *extra_weight = 2 * *extra_weight + unit;
+            end.caller_hash() >> bit & 1 == 0
+        });
+    }
+    ends.truncate(limit);
 }

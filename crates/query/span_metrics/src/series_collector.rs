@@ -1,11 +1,10 @@
 //! Collects the series of spans or of calls.
 
-use crate::cardinality::{MAX_SERIES, MAX_SERIES_PER_SERVICE, SeriesAdmission};
+use crate::cardinality::{MAX_SERIES, TOLERATED_SERIES_PER_SERVICE, fold_rarest};
 use crate::cells::{CellList, CountCell, interval_of, put_class};
-use crate::keys::{CountKey, KeyFolding};
+use crate::keys::CountKey;
 use crate::weight::ExtraWeight;
 use hashbrown::HashMap;
-use model::TimeRange;
 use spans::{SpanId, TraceId};
 use std::cmp::Reverse;
 
@@ -21,6 +20,12 @@ pub struct SlowestSpan {
     pub start: i64,
     pub trace_id: TraceId,
     pub span_id: SpanId,
+}
+
+impl SlowestSpan {
+    pub fn end(&self) -> i64 {
+        self.start.saturating_add_unsigned(self.nanos)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +49,9 @@ impl<K> CountedSeries<K> {
 pub struct CountSlot {
     /// See [`SeriesCollector::position_of`].
     pub series: u32,
+    /// See [`CountCell`].
     pub interval: i64,
+    pub lag: u32,
     pub class: u8,
 }
 
@@ -111,29 +118,36 @@ impl<K: CountKey> SeriesCollector<K> {
         }
     }
 
-    /// Adds what a finished series has in some intervals to the series with `key`.
-    pub fn add_series(&mut self, key: &K, series: &CountedSeries<K>, intervals: TimeRange) {
-        let mut cells = series.cells.within(intervals).peekable();
-        if cells.peek().is_none() {
-            return;
-        }
+    /// Adds a finished series to the one with `key`.
+    pub fn add_series(&mut self, key: &K, series: &CountedSeries<K>) {
         let position = self.position_of(key) as usize;
         let own = &mut self.series[position];
-        cells.for_each(|cell| own.cells.push(cell));
-        own.exemplars.extend(series.exemplars.iter().filter(|span| intervals.contains(interval_of(span.start))));
+        series.cells.iter().for_each(|cell| own.cells.push(cell));
+        own.exemplars.extend(&series.exemplars);
         self.compact_if_doubled(position);
     }
 
     /// Folds series if there are far too many.
     pub fn bound_memory(&mut self) {
         if self.series.len() > 2 * self.folded_len.max(MAX_SERIES) {
-            *self = std::mem::take(self).fold();
+            std::mem::take(self).finish().iter().for_each(|series| self.add_series(&series.key, series));
+            self.folded_len = self.series.len();
         }
     }
 
     /// Returns the series within the limits, sorted by their keys.
     pub fn finish(self) -> Vec<CountedSeries<K>> {
-        self.fold().into_series()
+        let all = self.into_series();
+        let totals = all.iter().map(|series| (&series.key, series.cells.total_count())).collect();
+        let folded_keys = fold_rarest(totals, TOLERATED_SERIES_PER_SERVICE);
+        if folded_keys.is_empty() {
+            drop(folded_keys);
+            return all;
+        }
+
+        let mut folded = SeriesCollector::default();
+        all.iter().for_each(|series| folded.add_series(folded_keys.get(&series.key).unwrap_or(&series.key), series));
+        folded.into_series()
     }
 
     /// Returns all series, sorted by their keys.
@@ -144,36 +158,19 @@ impl<K: CountKey> SeriesCollector<K> {
         self.series
     }
 
-    /// Keeps the series with the most spans. In a service with too many, a name that occurs once probably has an id in it.
-    fn fold(self) -> SeriesCollector<K> {
-        let mut all = self.into_series();
-        all.sort_by_key(|series| Reverse(series.cells.total_count()));
-        let mut by_service: HashMap<Box<str>, usize> = HashMap::new();
-        all.iter().for_each(|series| *by_service.entry_ref(series.key.service()).or_default() += 1);
-        let mut admission = SeriesAdmission::default();
-        let mut folded = SeriesCollector::default();
-        for series in all {
-            let is_rare = series.cells.total_count() == 1 && by_service[series.key.service()] > MAX_SERIES_PER_SERVICE;
-            let key = if is_rare { series.key.fold(KeyFolding::Details) } else { series.key.clone() };
-            folded.add_series(&admission.admit(key), &series, TimeRange::ALL);
-        }
-        folded.folded_len = folded.series.len();
-        folded
-    }
-
     fn write_pending(&mut self) {
         let mut pending: Vec<_> = self.pending.drain().collect();
-        let cell_of = |(slot, is_estimate): &(CountSlot, bool)| (slot.series, slot.interval, *is_estimate);
+        let cell_of = |(slot, is_estimate): &(CountSlot, bool)| (slot.series, slot.interval, slot.lag, *is_estimate);
         pending.sort_unstable_by_key(|(key, _)| (cell_of(key), key.0.class));
         let mut encoded = Vec::new();
         for classes in pending.chunk_by(|a, b| cell_of(&a.0) == cell_of(&b.0)) {
-            let (series, interval, is_estimate) = cell_of(&classes[0].0);
+            let (series, interval, lag, is_estimate) = cell_of(&classes[0].0);
             encoded.clear();
             classes.iter().for_each(|((slot, _), pending)| put_class(&mut encoded, slot.class, pending.count));
             let count = classes.iter().map(|(_, pending)| pending.count).fold(0, u64::saturating_add);
             let nanos = classes.iter().map(|(_, pending)| pending.nanos).fold(0, u64::saturating_add);
             let own = &mut self.series[series as usize];
-            own.cells.push(CountCell { interval, is_estimate, count, nanos, encoded_classes: &encoded });
+            own.cells.push(CountCell { interval, lag, is_estimate, count, nanos, encoded_classes: &encoded });
             own.exemplars.extend(classes.iter().filter_map(|(_, pending)| pending.slowest).max());
             self.compact_if_doubled(series as usize);
         }

@@ -3,6 +3,7 @@
 use model::{ByteSize, TenantId};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
+use std::hash::Hash;
 use std::sync::Arc;
 use traces::{DecodedColumns, TraceIndex};
 
@@ -29,7 +30,7 @@ enum DecodedEntry {
 }
 
 #[derive(Clone)]
-struct DecodedEntryWeighter;
+pub(crate) struct DecodedEntryWeighter;
 
 impl Weighter<EntryKey, DecodedEntry> for DecodedEntryWeighter {
     fn weight(&self, _: &EntryKey, entry: &DecodedEntry) -> u64 {
@@ -41,33 +42,59 @@ impl Weighter<EntryKey, DecodedEntry> for DecodedEntryWeighter {
     }
 }
 
-/// Decoded columns and trace indexes, shared by all queries.
-pub struct TraceCache(Cache<EntryKey, DecodedEntry, DecodedEntryWeighter>);
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct PartRow {
+    pub group: u32,
+    pub row: u32,
+}
+
+/// Two parts with their numbers of row groups, which fall when damaged ones are left out.
+pub(crate) type PartPairKey = [(Arc<TracePartKey>, usize); 2];
+
+impl Weighter<PartPairKey, Arc<[PartRow]>> for DecodedEntryWeighter {
+    fn weight(&self, _: &PartPairKey, rows: &Arc<[PartRow]>) -> u64 {
+        (size_of_val(&**rows) + ENTRY_OVERHEAD_BYTES) as u64
+    }
+}
+
+/// Is shared by all queries.
+pub struct TraceCache {
+    decoded: Cache<EntryKey, DecodedEntry, DecodedEntryWeighter>,
+    /// The rows of one part that repeat spans of another. They are kept apart, so that no scan evicts them.
+    pub(crate) repeats: Cache<PartPairKey, Arc<[PartRow]>, DecodedEntryWeighter>,
+}
+
+fn new_cache<K: Eq + Hash, V: Clone>(bytes: u64) -> Cache<K, V, DecodedEntryWeighter>
+where
+    DecodedEntryWeighter: Weighter<K, V>,
+{
+    let items = (bytes / TYPICAL_ENTRY_BYTES) as usize + 1;
+    // With several shards, the trace index of a large block would not fit into one.
+    match OptionsBuilder::new().shards(1).estimated_items_capacity(items).weight_capacity(bytes).build() {
+        Ok(options) => {
+            Cache::with_options(options, DecodedEntryWeighter, Default::default(), DefaultLifecycle::default())
+        }
+        Err(_) => Cache::with_weighter(items, bytes, DecodedEntryWeighter),
+    }
+}
 
 impl TraceCache {
     pub fn new(size: ByteSize) -> TraceCache {
-        let items = (size.0 / TYPICAL_ENTRY_BYTES) as usize + 1;
-        // With several shards, the trace index of a large block would not fit into one.
-        let options = OptionsBuilder::new().shards(1).estimated_items_capacity(items).weight_capacity(size.0).build();
-        TraceCache(match options {
-            Ok(options) => {
-                Cache::with_options(options, DecodedEntryWeighter, Default::default(), DefaultLifecycle::default())
-            }
-            Err(_) => Cache::with_weighter(items, size.0, DecodedEntryWeighter),
-        })
+        TraceCache { decoded: new_cache(size.0 - size.0 / 8), repeats: new_cache(size.0 / 8) }
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.decoded.is_empty() && self.repeats.is_empty()
     }
 
     /// Drops the entries of other objects than those for which `keeps` is true.
     pub fn retain_objects(&self, keeps: impl Fn(&str) -> bool) {
-        self.0.retain(|(part, _), _| keeps(&part.object));
+        self.decoded.retain(|(part, _), _| keeps(&part.object));
+        self.repeats.retain(|pair, _| pair.iter().all(|(part, _)| keeps(&part.object)));
     }
 
     pub(crate) fn columns(&self, part: &Arc<TracePartKey>, group: usize) -> Option<Arc<DecodedColumns>> {
-        match self.0.get(&(part.clone(), Some(group)))? {
+        match self.decoded.get(&(part.clone(), Some(group)))? {
             DecodedEntry::Columns(columns, _) => Some(columns),
             DecodedEntry::Index(_) => None,
         }
@@ -75,17 +102,18 @@ impl TraceCache {
 
     /// Must be called again when more columns have been decoded.
     pub(crate) fn insert_columns(&self, part: &Arc<TracePartKey>, group: usize, columns: &Arc<DecodedColumns>) {
-        self.0.insert((part.clone(), Some(group)), DecodedEntry::Columns(columns.clone(), columns.memory_bytes()));
+        self.decoded
+            .insert((part.clone(), Some(group)), DecodedEntry::Columns(columns.clone(), columns.memory_bytes()));
     }
 
     pub(crate) fn index(&self, part: &Arc<TracePartKey>) -> Option<Arc<TraceIndex>> {
-        match self.0.get(&(part.clone(), None))? {
+        match self.decoded.get(&(part.clone(), None))? {
             DecodedEntry::Index(index) => Some(index),
             DecodedEntry::Columns(..) => None,
         }
     }
 
     pub(crate) fn insert_index(&self, part: &Arc<TracePartKey>, index: Arc<TraceIndex>) {
-        self.0.insert((part.clone(), None), DecodedEntry::Index(index));
+        self.decoded.insert((part.clone(), None), DecodedEntry::Index(index));
     }
 }

@@ -8,7 +8,7 @@
 //! - `visit` passes all matching spans or all traces of a range to a visitor.
 //! - `scan` reads row groups in parallel, and joins the fragments of traces.
 //! - `source` is the interface to the querier, which finds the parts.
-//! - `part` opens row groups without their hidden spans, and looks up traces in the trace index.
+//! - `part` opens row groups without their hidden and repeated spans, and looks up traces in the trace index.
 //! - `cache` holds decoded columns and trace indexes for the next query.
 //! - `budget` and `error` are used by all.
 //!

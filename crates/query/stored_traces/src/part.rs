@@ -2,10 +2,11 @@
 
 pub(crate) mod index_lookup;
 pub(crate) mod readahead;
+mod repeats;
 mod row_group;
 
 use crate::budget::TraceBudget;
-use crate::cache::{TraceCache, TracePartKey};
+use crate::cache::{PartRow, TraceCache, TracePartKey};
 use crate::error::{ReadResult, column_error};
 use delete_filter::HiddenSpans;
 use eval::source::SourceError;
@@ -27,6 +28,7 @@ pub struct TracePartScope {
     pub retained: TimeRange,
 }
 
+#[derive(Clone)]
 pub struct TracePart {
     /// `None` for a part that a leader has sent in a message. Nothing of it is cached.
     key: Option<Arc<TracePartKey>>,
@@ -34,6 +36,8 @@ pub struct TracePart {
     /// The starts of its spans.
     starts: TimeRange,
     scope: Arc<TracePartScope>,
+    /// Sorted rows that are left out, because another row group has their spans.
+    repeats: Vec<PartRow>,
 }
 
 impl TracePart {
@@ -41,7 +45,7 @@ impl TracePart {
     pub fn new(object: Option<&str>, reader: TracePartReader, scope: Arc<TracePartScope>) -> TracePart {
         let key = object.map(|object| Arc::new(TracePartKey { object: object.into(), tenant: scope.tenant.clone() }));
         let starts = reader.row_groups().iter().map(|meta| meta.starts).fold(TimeRange::EMPTY, TimeRange::union);
-        TracePart { key, reader, starts, scope }
+        TracePart { key, reader, starts, scope, repeats: Vec::new() }
     }
 
     /// Returns the name of its object, or `None` if it was sent in a message.
@@ -81,10 +85,13 @@ impl TracePart {
         budget.check()?;
         let stored = Arc::new(ChargedRowGroup::open(self.clone(), group, readahead.clone())?);
         let starts = self.row_groups()[group].starts;
-        if starts.intersect(*retained) == starts && !hidden.may_hide(starts) {
+        let repeats = self.repeats_in(group);
+        if starts.intersect(*retained) == starts && !hidden.may_hide(starts) && repeats.is_empty() {
             return Ok(stored);
         }
-        let Some(runs) = hidden.visible_runs(&*stored, *retained).map_err(column_error)? else { return Ok(stored) };
+
+        let runs = hidden.visible_runs_without(&*stored, *retained, repeats.iter().map(|repeat| repeat.row));
+        let Some(runs) = runs.map_err(column_error)? else { return Ok(stored) };
         let source: Arc<dyn SpanColumns> = stored;
         Ok(Arc::new(GatheredSpans::new(vec![source], runs).map_err(column_error)?))
     }

@@ -49,7 +49,9 @@ struct WeighedMetrics {
 /// The counts of the spans of a part that no request hides.
 pub struct VisibleSpanCounts {
     pub counts: Arc<SpanCounts>,
-    /// The starts of all its spans.
+    /// How many open ends of a backlog are left out, so that the cache has room for other counts.
+    pub thinned_ends: usize,
+    /// From the first start to the last end of all its spans.
     pub times: TimeRange,
     /// If the rows were counted, all that the result depends on besides them. `None` for the stored counts.
     pub conditions: Option<String>,

@@ -1,6 +1,6 @@
 //! One tenant's span metrics and service graph, for the PromQL engine.
 
-use super::part_counts::{LoadedSpanCounts, load_span_counts};
+use super::part_counts::{LoadedSpanCounts, load_ending_counts};
 use super::pushed_series::PushedSpanMetrics;
 use crate::error::QueryError;
 use crate::read_control::read_budget::MemoryCharge;
@@ -15,8 +15,8 @@ use std::sync::{Arc, Mutex};
 /// Lists of series and labels are often requested without a range, and must not read all counts that there are.
 const MAX_LISTED_MILLIS: i64 = 7 * 86_400_000;
 
-/// Counts that have all spans which start in a range.
-type CountsOfRange = (TimeRange, Arc<LoadedSpanCounts>);
+/// Counts that have all spans which end in a range, and whether they have all calls too.
+type CountsOfRange = (TimeRange, bool, Arc<LoadedSpanCounts>);
 
 /// Selected series. They are charged to the query until this is dropped.
 #[derive(Default)]
@@ -113,13 +113,15 @@ impl SpanCounterReader {
         selector: &SpanCounterSelector<'_>,
         range: TimeRange,
     ) -> Result<Arc<LoadedSpanCounts>, QueryError> {
-        let starts = selector.counted_starts(self.until_now(range));
+        let times = selector.counted_starts(self.until_now(range));
         let mut loaded = lock(&self.loaded);
-        if let Some((_, counts)) = loaded.iter().find(|(range, _)| range.intersect(starts) == starts) {
-            return Ok(counts.clone());
+        for (range, has_calls, counts) in loaded.iter() {
+            if range.intersect(times) == times && (*has_calls || !selector.reads_calls()) {
+                return Ok(counts.clone());
+            }
         }
-        let counts = Arc::new(load_span_counts(self.traces.rows(), &self.traces.open_counted_parts(starts)?)?);
-        loaded.push((starts, counts.clone()));
+        let counts = Arc::new(load_ending_counts(&self.traces, times, selector.reads_calls())?);
+        loaded.push((times, selector.reads_calls(), counts.clone()));
         Ok(counts)
     }
 }

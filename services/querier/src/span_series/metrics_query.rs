@@ -1,6 +1,6 @@
 //! Runs a TraceQL metrics query. It reads span counts where they give the answer of the rows, and rows elsewhere.
 
-use super::part_counts::load_span_counts;
+use super::part_counts::{drop_repeats, load_span_counts};
 use crate::error::QueryError;
 use crate::trace_rows::TraceRows;
 use crate::trace_rows::trace_reader::TraceReader;
@@ -10,7 +10,7 @@ use model::TimeRange;
 use span_metrics::CountedAggregation;
 use spans::SpanTable;
 use std::sync::Arc;
-use stored_traces::{TracePart, TraceSource, traceql_error, visit_matches, visit_part_matches, visit_whole_matches};
+use stored_traces::{TracePart, TraceSource, traceql_error, visit_part_matches, visit_whole_matches};
 use traceql::metrics::{AggregationEvaluator, MetricsAnswer, MetricsOptions, PartialAggregate, evaluate_metrics};
 use traceql::{MetricsExpr, TraceqlError};
 
@@ -42,26 +42,26 @@ impl AggregationReader<'_> {
         if aggregation.needs_whole_traces() {
             return visit_whole_matches(self.rows, pipeline, starts, new_partial, self.row_visitor());
         }
-        let Some(mut counted) = CountedAggregation::new(self.evaluator) else {
-            return visit_matches(self.rows, pipeline, starts, new_partial, self.row_visitor());
-        };
+
+        let mut counted = CountedAggregation::new(self.evaluator);
         let mut partials = Vec::new();
         for tenant in self.rows.tenants() {
-            partials.extend(self.read_counted(tenant, &mut counted)?);
+            partials.extend(self.read_tenant(tenant, counted.as_mut())?);
         }
         Ok(partials)
     }
 
-    fn read_counted(
+    fn read_tenant(
         &self,
         tenant: &TraceReader,
-        counted: &mut CountedAggregation<'_>,
+        counted: Option<&mut CountedAggregation<'_>>,
     ) -> Result<Vec<PartialAggregate>, SourceError> {
         let starts = tenant.rows().retention.clip(self.evaluator.steps().starts());
-        let parts = tenant.open_parts(starts)?;
-        if !counted.is_covered_by(&tenant.rows().limits.traces.dimensions) {
+        let parts = drop_repeats(&tenant.open_parts(starts)?)?;
+        let Some(counted) = counted.filter(|own| own.is_covered_by(&tenant.rows().limits.traces.dimensions)) else {
             return self.read_rows(&parts, starts);
-        }
+        };
+
         let exact = counted.exact_range(starts);
         let mut partial = self.evaluator.new_partial();
         let mut counted_parts = Vec::new();

@@ -162,7 +162,7 @@ impl CounterFamily {
         let mut all: BTreeMap<Labels, Vec<Exemplar>> = BTreeMap::new();
         let sources = self.sources.iter().filter(|_| self.metric.value == CounterValue::Buckets);
         for span in sources.flat_map(CellSource::exemplars) {
-            let time = span.start.div_euclid(1_000_000);
+            let time = span.end().div_euclid(1_000_000);
             let own_bucket = usize::from(self.metric.bounds().bucket_of(span.nanos));
             if self.range.millis.contains(time)
                 && let Some((_, bound)) = self.bounds.iter().find(|(bucket, _)| *bucket == own_bucket)

@@ -2,7 +2,7 @@
 
 use super::metrics::CountedThing;
 use super::timeline::day_of;
-use crate::cardinality::SeriesAdmission;
+use crate::cardinality::{MAX_SERIES_PER_SERVICE, fold_rarest};
 use crate::cells::{CellList, CountCell, interval_of, intervals_of};
 use crate::counts::{CountSet, SpanCounts};
 use crate::keys::{CallCountKey, CallSide, CountKey, SpanCountKey};
@@ -59,7 +59,7 @@ impl CellSource {
             SeriesPosition::Spans(position) => &self.set().spans[position].exemplars,
             SeriesPosition::Calls(_) => &[],
         };
-        all.iter().filter(|span| self.intervals.contains(interval_of(span.start)))
+        all.iter().filter(|span| self.intervals.contains(interval_of(span.end())))
     }
 
     pub fn is_of(&self, counted: CountedThing) -> bool {
@@ -91,7 +91,7 @@ pub fn span_sources(
 /// Pairs the open ends of all parts first. Keys have only the nodes and the connection.
 pub fn call_sources(parts: &[Arc<SpanCounts>], intervals: TimeRange) -> SourcesByKey<CallCountKey> {
     let mut ends = OpenEnds::default();
-    parts.iter().flat_map(|counts| counts.sets()).for_each(|set| ends.extend_from(&set.ends, TimeRange::ALL));
+    parts.iter().flat_map(|counts| counts.sets()).for_each(|set| ends.extend_from(&set.ends));
     let mut calls = SeriesCollector::default();
     ends.close_all(&mut calls);
     let stored = CountSet { times: TimeRange::ALL, calls: calls.into_series(), ..CountSet::default() };
@@ -124,27 +124,33 @@ fn collect_sources<K: CountKey>(
             }
         }
     }
-    let mut admission = SeriesAdmission::default();
-    if all.keys().all(|key| admission.admit(key.clone()) == *key) { all } else { fold_by_day(&all) }
+    let fits = fold_rarest(all.keys().map(|key| (key, 0)).collect(), MAX_SERIES_PER_SERVICE).is_empty();
+    if fits { all } else { fold_by_day(&all) }
 }
 
-/// Admits the series of each day in the order in which they appear, so later spans change no earlier sample.
+/// Keeps of each day's series those with the most spans on all days.
 fn fold_by_day<K: CountKey>(all: &SourcesByKey<K>) -> SourcesByKey<K> {
-    let mut appearances: Vec<(i64, &K, &CellSource)> = Vec::new();
+    // By their first intervals.
+    let mut days: BTreeMap<i64, Vec<(&K, u64, &CellSource)>> = BTreeMap::new();
     for (key, sources) in all {
+        let sent = sources.iter().flat_map(CellSource::cells).filter(|cell| !cell.is_estimate);
+        let spans = sent.map(|cell| cell.count).fold(0, u64::saturating_add);
         for source in sources {
-            appearances.extend(source.first_intervals().map(|interval| (interval, key, source)));
+            for interval in source.first_intervals() {
+                days.entry(day_of(interval).min).or_default().push((key, spans, source));
+            }
         }
     }
-    appearances.sort_by_key(|(interval, key, _)| (*interval, *key));
+
     let mut folded = SourcesByKey::new();
-    for of_day in appearances.chunk_by(|a, b| day_of(a.0) == day_of(b.0)) {
-        let mut admission = SeriesAdmission::default();
-        let mut admitted: BTreeMap<&K, K> = BTreeMap::new();
-        for (interval, key, source) in of_day {
-            let key = admitted.entry(key).or_insert_with(|| admission.admit(K::clone(key)));
-            let intervals = source.intervals.intersect(day_of(*interval));
-            folded.entry(key.clone()).or_default().push(CellSource { intervals, ..CellSource::clone(source) });
+    for (first_interval, sources) in days {
+        let mut series: Vec<(&K, u64)> = sources.iter().map(|&(key, spans, _)| (key, spans)).collect();
+        series.dedup();
+        let folded_keys = fold_rarest(series, MAX_SERIES_PER_SERVICE);
+        for (key, _, source) in sources {
+            let intervals = source.intervals.intersect(day_of(first_interval));
+            let key = folded_keys.get(key).unwrap_or(key).clone();
+            folded.entry(key).or_default().push(CellSource { intervals, ..source.clone() });
         }
     }
     folded

@@ -1,12 +1,13 @@
-//! Finds the calls in a table: a client or producer with a server or consumer as its child.
+//! Finds the calls in a table: a client or producer with a server or consumer as its child, or a consumer that links to it.
 
 use super::peers::PeerColumns;
 use super::{CountedColumns, resource_names};
+use crate::call_counter::{CallCounter, CallSpan, span_hash};
 use crate::durations::elapsed_nanos;
 use crate::keys::{CallCountKey, GraphNode, UNKNOWN_SERVICE};
-use crate::open_ends::{CallSpan, CalleeEnd, CalleeParent, CallerEnd, CallerState, OpenEnds, count_pair, span_hash};
+use crate::open_ends::{CalleeEnd, CalleeParent, CallerEnd, CallerState, OpenEnds};
 use crate::series_collector::SeriesCollector;
-use spans::{ColumnResult, SpanId, SpanKind, SpanStatus, SpanTree, TraceId};
+use spans::{ColumnResult, NumberField, RowLevel, SpanId, SpanKind, SpanStatus, SpanTree, TraceId, row_starts};
 use std::sync::Arc;
 
 /// If this is a dimension, it also tells nodes apart.
@@ -23,6 +24,12 @@ impl CountedColumns<'_> {
         let parents = &self.table.tree()?.parents;
         let nodes = self.nodes(dimensions)?;
         let mut peers = PeerColumns::read(self.table)?;
+        let mut counter = CallCounter::new(calls);
+        let link_starts = match self.table.row_count(RowLevel::Link)? {
+            0 => Vec::new(),
+            _ => row_starts(self.table.numbers(NumberField::LinkCount)?),
+        };
+
         // For each row that is a caller, its position among the ends.
         let mut caller_ends: Vec<Option<usize>> = vec![None; parents.len()];
         for fragment in self.fragments {
@@ -35,12 +42,18 @@ impl CountedColumns<'_> {
                     }
                     SpanKind::Server | SpanKind::Consumer => {
                         let span = self.call_span(row, fragment.id, &nodes);
+                        let linked = self.linked_spans(row, fragment.id, &link_starts)?;
+                        let link_end =
+                            |hash: &u64| CalleeEnd { span: span.clone(), parent: CalleeParent::Missing(*hash) };
+                        ends.callees.extend(linked.iter().map(link_end));
+
                         let caller = caller_ends.get(parents[row] as usize).copied().flatten();
                         match caller.filter(|at| ends.callers[*at].span.is_near(&span)) {
                             Some(at) => {
-                                count_pair(calls, &ends.callers[at].span, &span);
+                                counter.count_pair(&ends.callers[at].span, &span);
                                 ends.callers[at].state = CallerState::Paired;
                             }
+                            None if self.parent_ids[row] == 0 && !linked.is_empty() => {}
                             None => {
                                 let parent = self.callee_parent(row, fragment.id, parents[row]);
                                 ends.callees.push(CalleeEnd { span, parent });
@@ -52,6 +65,27 @@ impl CountedColumns<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the distinct hashes of the spans that a consumer links to, except its parent.
+    fn linked_spans(&self, row: usize, trace_id: TraceId, link_starts: &[u32]) -> ColumnResult<Vec<u64>> {
+        if link_starts.is_empty() || self.kind(row) != SpanKind::Consumer {
+            return Ok(Vec::new());
+        }
+        let highs = self.table.numbers(NumberField::LinkTraceHigh)?;
+        let lows = self.table.numbers(NumberField::LinkTraceLow)?;
+        let ids = self.table.numbers(NumberField::LinkSpanId)?;
+
+        let mut hashes = Vec::new();
+        for link in link_starts[row] as usize..link_starts[row + 1] as usize {
+            let linked_trace = TraceId::from_halves(highs[link], lows[link]);
+            if ids[link] != 0 && (linked_trace, ids[link]) != (trace_id, self.parent_ids[row]) {
+                hashes.push(span_hash(linked_trace, SpanId(ids[link] as u64)));
+            }
+        }
+        hashes.sort_unstable();
+        hashes.dedup();
+        Ok(hashes)
     }
 
     /// Returns the node of each resource.

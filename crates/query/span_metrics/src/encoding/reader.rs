@@ -1,10 +1,11 @@
 //! Reads the body of stored counts. Every function returns `None` for malformed bytes.
 
-use super::end_code;
-use crate::cells::CellList;
+use super::{INT_VALUE_TAG, end_code};
+use crate::call_counter::CallSpan;
+use crate::cells::{CellList, read_stored_cells};
 use crate::counts::{CountSet, SpanCounts};
-use crate::keys::{CallCountKey, CallSide, ConnectionType, DimensionValue, GraphNode, SpanCountKey};
-use crate::open_ends::{CallSpan, CalleeEnd, CalleeParent, CallerEnd, CallerState, OpenEnds};
+use crate::keys::{CallCountKey, CallSide, ConnectionType, DimensionValue, GraphNode, LAG_DIMENSION, SpanCountKey};
+use crate::open_ends::{CalleeEnd, CalleeParent, CallerEnd, CallerState, OpenEnds};
 use crate::series_collector::{CountedSeries, SlowestSpan};
 use crate::weight::ExtraWeight;
 use encoding::varint::{take_varint, unzigzag};
@@ -30,8 +31,8 @@ impl<'b> CountsReader<'b> {
         Some(CountSet {
             times: TimeRange::new(unzigzag(self.take_number()?), unzigzag(self.take_number()?)),
             dimensions: self.take_list(Self::take_name)?,
-            spans: self.take_list(|reader| reader.take_series(Self::take_span_key))?,
-            calls: self.take_list(|reader| reader.take_series(Self::take_call_key))?,
+            spans: self.take_series(Self::take_span_key)?,
+            calls: self.take_series(|reader| Some((reader.take_call_key()?, 0)))?,
             ends: OpenEnds { callers: self.take_list(Self::take_caller)?, callees: self.take_list(Self::take_callee)? },
         })
     }
@@ -74,31 +75,56 @@ impl<'b> CountsReader<'b> {
         Some(self.last_start)
     }
 
-    fn take_series<K>(&mut self, take_key: fn(&mut Self) -> Option<K>) -> Option<CountedSeries<K>> {
-        let key = take_key(self)?;
-        let cells = CellList::from_bytes(self.take_bytes()?)?;
-        let exemplars = self.take_list(|reader| {
-            Some(SlowestSpan {
-                start: reader.take_start()?,
-                nanos: reader.take_number()?,
-                trace_id: TraceId(u128::from_le_bytes(reader.take_array()?)),
-                span_id: SpanId(u64::from_le_bytes(reader.take_array()?)),
-            })
-        })?;
-        Some(CountedSeries { key, cells, exemplars })
+    /// Reads a list of series, and joins the neighbours that differ only in their lag.
+    fn take_series<K: Eq>(
+        &mut self,
+        take_key: impl Fn(&mut Self) -> Option<(K, u32)>,
+    ) -> Option<Vec<CountedSeries<K>>> {
+        let mut remaining = 0..self.take_number()?;
+        let mut next_key = |reader: &mut Self| remaining.next().map_or(Some(None), |_| take_key(reader).map(Some));
+        let mut all = Vec::new();
+        let mut cells = Vec::new();
+        let mut exemplars = Vec::new();
+
+        let mut next = next_key(self)?;
+        while let Some((key, lag)) = next {
+            read_stored_cells(self.take_bytes()?, lag, &mut cells)?;
+            exemplars.extend(self.take_list(Self::take_exemplar)?);
+            next = next_key(self)?;
+            if next.as_ref().is_none_or(|(other, _)| *other != key) {
+                let cells = CellList::from_cells(std::mem::take(&mut cells));
+                all.push(CountedSeries { key, cells, exemplars: std::mem::take(&mut exemplars) });
+            }
+        }
+        Some(all)
     }
 
-    fn take_span_key(&mut self) -> Option<SpanCountKey> {
+    fn take_exemplar(&mut self) -> Option<SlowestSpan> {
+        Some(SlowestSpan {
+            start: self.take_start()?,
+            nanos: self.take_number()?,
+            trace_id: TraceId(u128::from_le_bytes(self.take_array()?)),
+            span_id: SpanId(u64::from_le_bytes(self.take_array()?)),
+        })
+    }
+
+    /// Returns a key and a lag.
+    fn take_span_key(&mut self) -> Option<(SpanCountKey, u32)> {
         let service = self.take_optional_name()?;
         let name = self.take_name()?;
         let flags = usize::from(self.take_byte()?);
-        let dimensions = self.take_list(|reader| {
+        let mut dimensions = self.take_list(|reader| {
             let level = *[RowLevel::Span, RowLevel::Resource].get(usize::from(reader.take_byte()?))?;
             Some(DimensionValue { level, name: reader.take_name()?, value: reader.take_bytes()?.into() })
         })?;
+        let lag = match dimensions.pop_if(|last| &*last.name == LAG_DIMENSION) {
+            Some(lag) => take_varint(&mut lag.value.strip_prefix(&[INT_VALUE_TAG])?).ok()?.try_into().ok()?,
+            None => 0,
+        };
+
         let kind = *SpanKind::ALL.get(flags >> 3)?;
         let status = *SpanStatus::ALL.get(flags >> 1 & 3)?;
-        Some(SpanCountKey { service, name, kind, status, is_root: flags & 1 != 0, dimensions })
+        Some((SpanCountKey { service, name, kind, status, is_root: flags & 1 != 0, dimensions }, lag))
     }
 
     fn take_node(&mut self) -> Option<GraphNode> {

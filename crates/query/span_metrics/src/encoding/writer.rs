@@ -1,12 +1,17 @@
 //! Writes the body of stored counts.
 
-use super::end_code;
+use super::{INT_VALUE_TAG, end_code};
+use crate::call_counter::CallSpan;
+use crate::cells::{CountCell, write_stored_cells};
 use crate::counts::{CountSet, SpanCounts};
-use crate::keys::{CallCountKey, GraphNode, SpanCountKey};
-use crate::open_ends::{CallSpan, CalleeEnd, CalleeParent, CallerEnd, CallerState};
-use crate::series_collector::CountedSeries;
+use crate::keys::{CallCountKey, CountKey, DimensionValue, GraphNode, KeyFolding, LAG_DIMENSION, SpanCountKey};
+use crate::open_ends::{CalleeEnd, CalleeParent, CallerEnd, CallerState};
+use crate::series_collector::{CountedSeries, SlowestSpan};
 use encoding::varint::{put_bytes, put_signed, put_varint};
 use spans::{DictionaryBuilder, RowLevel};
+
+/// A key is written for each lag. Beyond this size it loses its details, or long dimensions could take gigabytes.
+const MAX_BYTES_WITH_LAGGING_DETAILS: usize = 256 << 20;
 
 pub fn write_body(counts: &SpanCounts, out: &mut Vec<u8>) {
     let mut writer = CountsWriter::default();
@@ -28,8 +33,8 @@ impl CountsWriter {
         put_signed(&mut self.out, set.times.min);
         put_signed(&mut self.out, set.times.max);
         self.put_list(&set.dimensions, |writer, name| writer.put_name(Some(name)));
-        self.put_list(&set.spans, |writer, series| writer.put_series(series, Self::put_span_key));
-        self.put_list(&set.calls, |writer, series| writer.put_series(series, Self::put_call_key));
+        self.put_series(&set.spans, Self::put_span_key);
+        self.put_series(&set.calls, |writer, key, _| writer.put_call_key(key));
         self.put_list(&set.ends.callers, Self::put_caller);
         self.put_list(&set.ends.callees, Self::put_callee);
     }
@@ -49,18 +54,47 @@ impl CountsWriter {
         self.last_start = start;
     }
 
-    fn put_series<K>(&mut self, series: &CountedSeries<K>, put_key: fn(&mut CountsWriter, &K)) {
-        put_key(self, &series.key);
-        put_bytes(&mut self.out, series.cells.as_bytes());
-        self.put_list(&series.exemplars, |writer, span| {
-            writer.put_start(span.start);
-            put_varint(&mut writer.out, span.nanos);
-            writer.out.extend(span.trace_id.0.to_le_bytes());
-            writer.out.extend(span.span_id.0.to_le_bytes());
-        });
+    /// Writes a list with a series for each key and lag. The first of a key has its exemplars.
+    fn put_series<K>(&mut self, all: &[CountedSeries<K>], put_key: fn(&mut CountsWriter, &K, u32)) {
+        let before = std::mem::take(&mut self.out);
+        let mut written = 0;
+        for series in all {
+            let mut cells: Vec<CountCell<'_>> = series.cells.iter().collect();
+            cells.sort_by_key(|cell| cell.lag);
+            let mut exemplars = &series.exemplars[..];
+            for of_lag in cells.chunk_by(|a, b| a.lag == b.lag) {
+                put_key(self, &series.key, of_lag[0].lag);
+                put_bytes(&mut self.out, &write_stored_cells(of_lag));
+                self.put_list(std::mem::take(&mut exemplars), Self::put_exemplar);
+                written += 1;
+            }
+        }
+
+        let items = std::mem::replace(&mut self.out, before);
+        put_varint(&mut self.out, written);
+        self.out.extend(items);
     }
 
-    fn put_span_key(&mut self, key: &SpanCountKey) {
+    fn put_exemplar(&mut self, span: &SlowestSpan) {
+        self.put_start(span.start);
+        put_varint(&mut self.out, span.nanos);
+        self.out.extend(span.trace_id.0.to_le_bytes());
+        self.out.extend(span.span_id.0.to_le_bytes());
+    }
+
+    fn put_span_key(&mut self, key: &SpanCountKey, lag: u32) {
+        let has_room = lag == 0 || self.out.len() < MAX_BYTES_WITH_LAGGING_DETAILS;
+        let mut key = if has_room { key.clone() } else { key.fold(KeyFolding::Details) };
+        if lag > 0 {
+            let mut value = vec![INT_VALUE_TAG];
+            put_varint(&mut value, lag.into());
+            key.dimensions.push(DimensionValue {
+                level: RowLevel::Span,
+                name: LAG_DIMENSION.into(),
+                value: value.into(),
+            });
+        }
+
         self.put_name(key.service.as_deref());
         self.put_name(Some(&key.name));
         self.out.push((key.kind as u8) << 3 | (key.status as u8) << 1 | u8::from(key.is_root));

@@ -1,6 +1,6 @@
 //! Random spans give the same answers from rows and from counts, however they are divided, merged and sampled.
 
-use crate::queries::{CountedParts, DIMENSIONS, MIDNIGHT, SECOND, counts_of, steps, stored, traceql};
+use crate::queries::{CountedParts, DIMENSIONS, MIDNIGHT, SECOND, counts_of, merge, steps, stored, traceql};
 use model::TimeRange;
 use ouro_span_metrics::{SpanCounts, SpanCountsBuilder};
 use proptest::prelude::*;
@@ -69,7 +69,7 @@ fn sample_and_merge(parts: &[Vec<PlainSpan>]) -> Arc<SpanCounts> {
     builder.add_table(&table_of(&parts[1])).expect("columns");
     let sampled = stored(builder);
     let mut builder = SpanCountsBuilder::new(&DIMENSIONS);
-    builder.carry_sampled_out(&sampled, TimeRange::ALL);
+    builder.add_counts(&sampled.visible_sampled_out(&[], TimeRange::ALL).expect("no selector"));
     builder.add_table(&table_of(&parts[1..].concat())).expect("columns");
     stored(builder)
 }
@@ -82,7 +82,7 @@ proptest! {
         let spans = parts.concat();
         let whole = counts_of(&spans);
         let divided: Vec<_> = parts.iter().map(|part| counts_of(part)).collect();
-        let merged = Arc::new(SpanCounts::merge(divided.iter().map(|counts| &**counts)));
+        let merged = merge(&divided);
         prop_assert_eq!(whole.stored_spans(), spans.len() as u64);
 
         let samples = CountedParts(vec![whole]).samples(-45, 45);
@@ -106,8 +106,8 @@ proptest! {
             prop_assert!(SpanCounts::decode(&damaged).is_err());
             damaged.truncate(bytes.len() - 4);
             damaged.extend(crc32c::crc32c(&damaged).to_le_bytes());
-            if let Ok(counts) = SpanCounts::decode(&damaged) {
-                CountedParts(vec![Arc::new(SpanCounts::merge([&counts, &counts])), Arc::new(counts)]).samples(0, 15);
+            if let Ok(counts) = SpanCounts::decode(&damaged).map(Arc::new) {
+                CountedParts(vec![merge(&[counts.clone(), counts.clone()]), counts]).samples(0, 15);
             }
         }
     }

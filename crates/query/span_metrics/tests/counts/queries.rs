@@ -38,6 +38,12 @@ pub fn counts_of(spans: &[PlainSpan]) -> Arc<SpanCounts> {
     stored(builder)
 }
 
+pub fn merge(parts: &[Arc<SpanCounts>]) -> Arc<SpanCounts> {
+    let mut builder = SpanCountsBuilder::new(&[]);
+    parts.iter().for_each(|counts| builder.add_counts(counts));
+    Arc::new(builder.finish())
+}
+
 pub struct CountedParts(pub Vec<Arc<SpanCounts>>);
 
 impl SeriesSource for CountedParts {

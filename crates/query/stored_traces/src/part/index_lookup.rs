@@ -58,18 +58,24 @@ impl TracePart {
         if let Some(index) = self.cached_index() {
             wanted.find_in(&index, found);
         } else if self.needs_whole_index(wanted) {
-            let memory = HeldBytes::new(&self.scope.budget);
-            memory.add(self.reader.trace_index_bytes())?;
-            let index = self.reader.trace_index().map_err(|error| self.read_error(error))?;
-            wanted.find_in(&index, found);
-            if let Some(key) = &self.key {
-                self.scope.cache.insert_index(key, Arc::new(index));
-            }
+            wanted.find_in(&*self.whole_index(&HeldBytes::new(&self.scope.budget))?, found);
         } else {
             let pairs = self.reader.find_traces(wanted.ids).map_err(|error| self.read_error(error))?;
             pairs.into_iter().for_each(|(position, group)| found(position, group));
         }
         Ok(())
+    }
+
+    pub(super) fn whole_index(&self, memory: &HeldBytes) -> ReadResult<Arc<TraceIndex>> {
+        if let Some(index) = self.cached_index() {
+            return Ok(index);
+        }
+        memory.add(self.reader.trace_index_bytes())?;
+        let index = Arc::new(self.reader.trace_index().map_err(|error| self.read_error(error))?);
+        if let Some(key) = &self.key {
+            self.scope.cache.insert_index(key, index.clone());
+        }
+        Ok(index)
     }
 
     fn cached_index(&self) -> Option<Arc<TraceIndex>> {
