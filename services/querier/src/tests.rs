@@ -21,6 +21,7 @@ mod received;
 mod rollups;
 mod shard;
 mod shared_queries;
+mod span_figures;
 mod span_head;
 mod span_series;
 mod stored_spans;
@@ -51,6 +52,11 @@ struct TestChoices {
 
 fn any_choices() -> impl Strategy<Value = TestChoices> {
     prop::collection::vec(any::<u8>(), 40..300).prop_map(|bytes| TestChoices { bytes, at: 0 })
+}
+
+fn seeded_choices(seed: u8) -> TestChoices {
+    let bytes = (0..=255).flat_map(|at| model::labels::batch_id("", &[seed, at]).0.to_le_bytes());
+    TestChoices { bytes: bytes.collect(), at: 0 }
 }
 
 impl TestChoices {

@@ -28,11 +28,6 @@ const OTHER_QUERIES: [&str; 4] = [
     r#"sum by (level) (count_over_time({app=~".+"} | logfmt"#,
 ];
 
-fn seeded_choices(seed: u8) -> TestChoices {
-    let bytes = (0..=255).flat_map(|at| model::labels::batch_id("", &[seed, at]).0.to_le_bytes());
-    TestChoices { bytes: bytes.collect(), at: 0 }
-}
-
 /// Returns rows of two hours in order. Those of a stream come in threes with one time.
 fn ordered_rows(chance: &mut TestChoices) -> Vec<Row> {
     let mut rows = Vec::new();

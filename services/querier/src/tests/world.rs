@@ -1,6 +1,7 @@
 //! Shards of one tenant, as ingesters and the compactor would keep them, and a querier over them, in one process.
 
 mod derived_objects;
+mod span_merges;
 
 use super::shard::{OUTDATED_SHARD, TestHead, TestShard, name_tenant_shards};
 use super::span_head::TestSpanHead;
@@ -68,6 +69,9 @@ struct IngesterState {
     /// The signal whose shards do not answer.
     leaderless: Option<Signal>,
     names_shards: bool,
+    now_ms: i64,
+    /// Set while merges sample.
+    sampling: Option<TenantLimits>,
 }
 
 /// Cheap to clone.
@@ -132,6 +136,8 @@ impl TestWorld {
             pool,
             leaderless: None,
             names_shards: false,
+            now_ms: 0,
+            sampling: None,
         };
         state.catalog.apply(
             &CatalogCommand::Lease(CompactionLease { holder: "one".into(), ..CompactionLease::default() }).encode(),
@@ -288,7 +294,7 @@ impl TestWorld {
     pub fn write_segment(&self, shard: u32) {
         self.drop_flushed(shard);
         let mut state = self.ingesters.lock();
-        let IngesterState { shards, catalog, .. } = &mut *state;
+        let IngesterState { shards, catalog, now_ms, .. } = &mut *state;
         let shard = &mut shards[shard as usize];
         let after = shard.flushed.0;
         let through = shard.applied;
@@ -311,7 +317,7 @@ impl TestWorld {
             after,
             through,
             term: 1,
-            created: 0,
+            created: *now_ms,
             order: 0,
             rows: directory.parts.iter().map(|part| part.rows).sum(),
             raw_bytes: 0,
@@ -372,7 +378,8 @@ impl TestWorld {
     /// Merges objects like the compactor, without deleted rows.
     fn replace_objects(&self, state: &mut IngesterState, names: Vec<String>, part_bytes: u64) {
         let asked: Vec<_> = state.catalog.deletes().open_requests().map(|(_, request)| request.clone()).collect();
-        let hidden = HiddenRows::from_requests(asked.iter().map(|request| &**request)).expect("reads");
+        let of_rows = asked.iter().filter(|request| request.signal != Signal::Traces);
+        let hidden = HiddenRows::from_requests(of_rows.map(|request| &**request)).expect("reads");
         let inputs = MergeInputs::from_names(&state.catalog, &names).expect("all are there");
         let _within = RUNTIME.enter();
         let open =
@@ -387,6 +394,7 @@ impl TestWorld {
                 let merge = merge.expect("begins").with_filter(Box::new(move |page| hidden.remove_hidden(page)));
                 merge.collect::<Result<_, _>>().expect("merges")
             }
+            Signal::Traces => self.merge_spans(state, &names, part_bytes),
             _ => {
                 let readers: Vec<_> =
                     sections.map(|s| Arc::new(metrics::MetricPartReader::open(s).expect("opens"))).collect();
@@ -420,7 +428,7 @@ impl TestWorld {
                 tenant: tenant(),
                 level: inputs.level(),
                 place,
-                created: 0,
+                created: state.now_ms,
                 rows,
                 raw_bytes: 0,
                 bytes: data.len() as u64,

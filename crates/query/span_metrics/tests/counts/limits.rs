@@ -1,38 +1,52 @@
 //! Many names and many open ends keep counts small, and sums true.
 
-use crate::queries::{CountedParts, counts_of, span, steps, traceql};
-use spans::SpanKind;
+use crate::queries::{CountedParts, counts_of, merge, span, steps, traceql};
 use spans::fixture::{PlainSpan, PlainValue};
+use spans::{SpanKind, SpanStatus};
+use std::sync::Arc;
 
-/// Has 1,500 names that occur once, and a usual one.
-fn spans_with_ids() -> Vec<PlainSpan> {
-    let named =
-        |id: u64, name: String| PlainSpan { name, ..span(id, 9_999, "web", SpanKind::Internal, 1 + id as i64 / 100) };
-    let usual = (0..2).map(|id| named(id + 1, "GET /".into()));
-    usual.chain((100..1_600).map(|id| named(id, format!("GET /users/{id}")))).collect()
+/// Has a crawler's 4,500 paths, and a busy route. That comes last, but for one failure among the paths.
+fn crawled_spans() -> Vec<PlainSpan> {
+    let named = |id, name, second| PlainSpan { name, ..span(id, 9_999, "web", SpanKind::Internal, second) };
+    let mut spans: Vec<_> = (100..4_600).map(|id| named(id, format!("GET /{id}"), 1)).collect();
+    spans.insert(2_000, PlainSpan { status: SpanStatus::Error, ..named(1, "GET /shopping-cart".into(), 20) });
+    spans.extend((2..12).map(|id| named(id, "GET /shopping-cart".into(), 40)));
+    spans
 }
 
 #[test]
-fn names_with_ids_are_folded_in_a_part() {
-    let counts = counts_of(&spans_with_ids());
-    assert!(counts.encode().len() < 500);
-    let parts = CountedParts(vec![counts]);
-    assert_eq!(
-        parts.promql("sum by (span_name) (traces_spanmetrics_calls_total)", 60),
-        ["GET /: 2", "__overflow__: 1500"]
-    );
+fn a_busy_route_keeps_its_name_among_those_of_a_crawler() {
+    for part_len in [600, 1_501, 4_501, 5_000] {
+        let divided: Vec<_> = crawled_spans().chunks(part_len).map(counts_of).collect();
+        for parts in [vec![merge(&divided)], divided].map(CountedParts) {
+            assert_eq!(parts.promql("count(traces_spanmetrics_calls_total)", 60), [": 1001"]);
+            assert_eq!(parts.promql("sum(traces_spanmetrics_calls_total)", 60), [": 4511"]);
+            let route = r#"sum by (status_code) (traces_spanmetrics_calls_total{span_name="GET /shopping-cart"})"#;
+            assert_eq!(parts.promql(route, 60), ["STATUS_CODE_ERROR: 1", "STATUS_CODE_UNSET: 10"], "{part_len}");
+        }
+    }
+}
+
+#[test]
+fn traceql_needs_rows_for_folded_names() {
+    let parts = [counts_of(&crawled_spans())];
     let by_service = "{} | rate() by (resource.service.name)";
     let steps = steps(0, 60, 15);
-    assert_eq!(traceql(by_service, steps, &[], &parts.0), traceql(by_service, steps, &spans_with_ids(), &[]));
-    assert_eq!(traceql("{} | rate() by (name)", steps, &[], &parts.0), None);
+    assert_eq!(traceql(by_service, steps, &[], &parts), traceql(by_service, steps, &crawled_spans(), &[]));
+    assert_eq!(traceql("{} | rate() by (name)", steps, &[], &parts), None);
 }
 
 #[test]
-fn names_with_ids_are_folded_across_parts() {
-    let parts = CountedParts(spans_with_ids().chunks(800).map(counts_of).collect());
-    assert_eq!(parts.promql("count(traces_spanmetrics_calls_total)", 60), [": 1001"]);
-    assert_eq!(parts.promql("sum(traces_spanmetrics_calls_total)", 60), [": 1502"]);
-    assert_eq!(parts.promql(r#"sum(traces_spanmetrics_calls_total{span_name="GET /"})"#, 60), [": 2"]);
+fn a_backlog_is_counted_whole_or_estimated_from_a_sample() {
+    let ids = 1..=80_000;
+    let producers = Vec::from_iter(ids.clone().map(|id| span(id, 0, "web", SpanKind::Producer, id as i64 % 50)));
+    let links = ids.map(|id| (1, id, Vec::new())).collect();
+    let batch = PlainSpan { trace: 2, links, ..span(1, 0, "worker", SpanKind::Consumer, 100) };
+    let mut parts = CountedParts(vec![counts_of(&producers), counts_of(&[batch])]);
+    assert_eq!(parts.promql("traces_service_graph_request_total + 0", 200), ["web messaging_system worker: 80000"]);
+
+    assert!(parts.0.iter_mut().all(|counts| Arc::make_mut(counts).thin_backlog() > 20_000));
+    assert_eq!(parts.promql("round(sum(traces_service_graph_request_total), 2000)", 200), [": 80000"]);
 }
 
 #[test]
