@@ -61,7 +61,7 @@ impl<'m> SpanCounterSelector<'m> {
     }
 
     /// Returns the times of the spans (Unix nanoseconds) on which the samples of a range (milliseconds) depend.
-    pub fn counted_starts(&self, range: TimeRange) -> TimeRange {
+    pub fn counted_times(&self, range: TimeRange) -> TimeRange {
         let times = times_of(SampleRange::new(range).counted_intervals());
         let margin = if self.reads_calls() { MAX_CALL_DELAY_NANOS } else { 0 };
         TimeRange::new(times.min.saturating_sub(margin), times.max.saturating_add(margin))
@@ -69,7 +69,7 @@ impl<'m> SpanCounterSelector<'m> {
 
     /// Returns the matching series that have samples in a range (Unix milliseconds).
     ///
-    /// `parts` must have all counts of the [`Self::counted_starts`]. Spans outside of `retained` (nanoseconds) are left out.
+    /// `parts` must have all counts of the [`Self::counted_times`]. Spans outside of `retained` (nanoseconds) are left out.
     pub fn select(
         &self,
         parts: &[Arc<SpanCounts>],

@@ -113,7 +113,7 @@ impl SpanCounterReader {
         selector: &SpanCounterSelector<'_>,
         range: TimeRange,
     ) -> Result<Arc<LoadedSpanCounts>, QueryError> {
-        let times = selector.counted_starts(self.until_now(range));
+        let times = selector.counted_times(self.until_now(range));
         let mut loaded = lock(&self.loaded);
         for (range, has_calls, counts) in loaded.iter() {
             if range.intersect(times) == times && (*has_calls || !selector.reads_calls()) {

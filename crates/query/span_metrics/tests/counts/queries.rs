@@ -56,7 +56,7 @@ impl CountedParts {
     pub fn families(&self, matchers: &[Matcher], range: TimeRange) -> Vec<CounterFamily> {
         let Some(selector) = SpanCounterSelector::new(matchers, &DIMENSIONS) else { return Vec::new() };
         let mut parts = self.0.clone();
-        parts.retain(|counts| counts.time_range().overlaps(selector.counted_starts(range)));
+        parts.retain(|counts| counts.time_range().overlaps(selector.counted_times(range)));
         selector.select(&parts, range, TimeRange::ALL, &mut |_| Ok(())).expect("no limit")
     }
 
