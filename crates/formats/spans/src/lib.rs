@@ -19,6 +19,7 @@ mod gathered;
 mod ids;
 pub mod otlp;
 pub mod requests;
+mod shared_ids;
 mod table;
 mod writer;
 
@@ -28,6 +29,7 @@ pub use dictionary::{DictionaryBuilder, DictionaryColumn, PackedValues};
 pub use fields::{NumberField, RowLevel, SpanKind, SpanStatus, TextField};
 pub use gathered::{GatheredSpans, SpanRun};
 pub use ids::{SpanId, TraceId};
+pub use shared_ids::SharedSpanIds;
 pub use table::{ColumnResult, SpanColumnError, SpanColumns, SpanTable, SpanTree, TraceFragment, get_or_load};
 pub use wire::otlp::AttributeValue;
 pub use writer::OtlpWriter;

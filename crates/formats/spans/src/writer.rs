@@ -5,6 +5,7 @@ use crate::dictionary::DictionaryColumn;
 use crate::fields::{NumberField, RowLevel, TextField};
 use crate::ids::TraceId;
 use crate::otlp::span_field;
+use crate::shared_ids::SharedSpanIds;
 use crate::table::{ColumnResult, SpanColumns};
 use encoding::protobuf::{put_bytes, put_fixed32, put_fixed64, put_message, put_uint};
 use std::ops::Range;
@@ -18,6 +19,7 @@ pub struct OtlpWriter<'c> {
     shapes: Vec<&'c AttributeShapes>,
     event_starts: Vec<u32>,
     link_starts: Vec<u32>,
+    shared_ids: Option<&'c SharedSpanIds>,
 }
 
 impl<'c> OtlpWriter<'c> {
@@ -31,8 +33,14 @@ impl<'c> OtlpWriter<'c> {
             shapes: RowLevel::ALL.into_iter().map(|level| columns.shapes(level)).collect::<ColumnResult<_>>()?,
             event_starts: row_starts(columns.numbers(NumberField::EventCount)?),
             link_starts: row_starts(columns.numbers(NumberField::LinkCount)?),
+            shared_ids: None,
             keys,
         })
+    }
+
+    /// Returns a writer of one trace that gives servers their own ids.
+    pub fn separating(self, shared_ids: &'c SharedSpanIds) -> OtlpWriter<'c> {
+        OtlpWriter { shared_ids: Some(shared_ids), ..self }
     }
 
     /// Appends spans as an `ExportTraceServiceRequest`, which has the fields of Tempo's `Trace`. Several can be
@@ -86,10 +94,14 @@ impl<'c> OtlpWriter<'c> {
 
     fn write_span(&self, out: &mut Vec<u8>, trace_id: TraceId, row: u32) {
         let start = self.number(NumberField::Start, row);
+        let kind = self.number(NumberField::Kind, row);
+        let ids = [NumberField::SpanId, NumberField::ParentId].map(|field| self.number(field, row));
+        let [id, parent_id] = self.shared_ids.map_or(ids, |shared| shared.separate(ids, kind, start));
+
         put_bytes(out, span_field::TRACE_ID, &trace_id.0.to_be_bytes());
-        self.put_span_id(out, span_field::SPAN_ID, NumberField::SpanId, row);
+        put_span_id(out, span_field::SPAN_ID, id);
         self.put_text(out, span_field::TRACE_STATE, TextField::TraceState, row);
-        self.put_span_id(out, span_field::PARENT_SPAN_ID, NumberField::ParentId, row);
+        put_span_id(out, span_field::PARENT_SPAN_ID, parent_id);
         self.put_text(out, span_field::NAME, TextField::Name, row);
         self.put_count(out, span_field::KIND, NumberField::Kind, row);
         put_fixed64(out, span_field::START_TIME, start as u64);
@@ -123,7 +135,7 @@ impl<'c> OtlpWriter<'c> {
         let high = self.number(NumberField::LinkTraceHigh, row);
         let low = self.number(NumberField::LinkTraceLow, row);
         put_bytes(out, 1, &TraceId::from_halves(high, low).0.to_be_bytes());
-        self.put_span_id(out, 2, NumberField::LinkSpanId, row);
+        put_span_id(out, 2, self.number(NumberField::LinkSpanId, row));
         self.put_text(out, 3, TextField::LinkTraceState, row);
         self.put_attributes(out, 4, RowLevel::Link, row);
         self.put_count(out, 5, NumberField::LinkDroppedAttributes, row);
@@ -150,12 +162,6 @@ impl<'c> OtlpWriter<'c> {
         }
     }
 
-    fn put_span_id(&self, out: &mut Vec<u8>, number: u32, field: NumberField, row: u32) {
-        if let Some(id) = self.nonzero(field, row) {
-            put_bytes(out, number, &id.to_be_bytes());
-        }
-    }
-
     fn put_text(&self, out: &mut Vec<u8>, number: u32, field: TextField, row: u32) {
         let text = self.texts[field as usize].bytes_at(row as usize);
         if !text.is_empty() {
@@ -172,6 +178,12 @@ impl<'c> OtlpWriter<'c> {
                 put_message(out, 2, |out| write_value(out, column, position));
             });
         }
+    }
+}
+
+fn put_span_id(out: &mut Vec<u8>, number: u32, id: i64) {
+    if id != 0 {
+        put_bytes(out, number, &id.to_be_bytes());
     }
 }
 

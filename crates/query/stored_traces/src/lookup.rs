@@ -9,10 +9,10 @@ use crate::error::{ReadResult, column_error, traceql_error};
 use crate::scan::joined_fragments::{ChosenFragments, JoinedFragments, count_trace_spans};
 use crate::scan::part_set::{MAX_BATCH_GROUPS, PartSet, SpanGroupId};
 use crate::source::TraceSource;
-use distinct_spans::distinct_rows;
+use distinct_spans::{distinct_rows, find_shared_ids};
 use eval::source::SourceError;
 use model::TimeRange;
-use spans::{OtlpWriter, SpanTable, SpanTree, TraceId};
+use spans::{OtlpWriter, SharedSpanIds, SpanTable, SpanTree, TraceId};
 use traceql::SpansetPipeline;
 
 /// A trace with more OTLP is large, even if it has few spans.
@@ -46,6 +46,7 @@ pub struct FoundTrace<'s> {
     encoded: Vec<u8>,
     /// The rows of a large trace.
     stored: Vec<(SpanGroupId, Vec<u32>)>,
+    shared_ids: SharedSpanIds,
     memory: HeldBytes,
 }
 
@@ -62,14 +63,10 @@ pub fn find_trace<'s>(
     groups.iter().take(MAX_BATCH_GROUPS).for_each(|group| parts.prefetch_all_columns(*group));
     let spans = count_trace_spans(&parts, &groups, &[id])?[0];
     let mut trace = FoundTrace::new(id, parts);
-    match spans {
-        0 => {}
-        _ if is_small(&trace.parts, &groups, spans) => trace.read_small(&groups, filter)?,
-        _ => trace.read_large(&groups, spans, filter).map_err(|error| {
-            let text = format!("cannot read trace {id} with {spans} spans: {}", error.text);
-            SourceError { text, ..error }
-        })?,
-    }
+    trace.read(&groups, spans, filter).map_err(|error| {
+        let text = format!("cannot read trace {id} with {spans} spans: {}", error.text);
+        SourceError { text, ..error }
+    })?;
     Ok(trace)
 }
 
@@ -91,6 +88,7 @@ impl<'s> FoundTrace<'s> {
             parts,
             encoded: Vec::new(),
             stored: Vec::new(),
+            shared_ids: SharedSpanIds::default(),
             memory,
         }
     }
@@ -108,7 +106,7 @@ impl<'s> FoundTrace<'s> {
             batch.iter().for_each(|(group, _)| self.parts.prefetch_all_columns(*group));
             for (group, rows) in batch {
                 let table = self.parts.open(*group)?;
-                let writer = OtlpWriter::new(&*table).map_err(column_error)?;
+                let writer = OtlpWriter::new(&*table).map_err(column_error)?.separating(&self.shared_ids);
                 for rows in rows.chunks(MAX_PIECE_SPANS) {
                     let mut piece = Vec::new();
                     writer.write_request(&mut piece, rows.iter().map(|row| (self.id, *row)));
@@ -121,11 +119,20 @@ impl<'s> FoundTrace<'s> {
         Ok(())
     }
 
+    fn read(&mut self, groups: &[SpanGroupId], spans: usize, filter: Option<&TraceSpanFilter<'_>>) -> ReadResult<()> {
+        self.shared_ids = find_shared_ids(&self.parts, groups, self.id, spans, &self.memory)?;
+        match spans {
+            0 => Ok(()),
+            _ if is_small(&self.parts, groups, spans) => self.read_small(groups, filter),
+            _ => self.read_large(groups, spans, filter),
+        }
+    }
+
     fn read_small(&mut self, groups: &[SpanGroupId], filter: Option<&TraceSpanFilter<'_>>) -> ReadResult<()> {
         let id = self.id;
         let joined = JoinedFragments::copy(&self.parts, &choose_fragments(groups, id))?;
         let rows = self.select_spans(&joined.table, filter)?;
-        let writer = OtlpWriter::new(&joined.table).map_err(column_error)?;
+        let writer = OtlpWriter::new(&joined.table).map_err(column_error)?.separating(&self.shared_ids);
         writer.write_request(&mut self.encoded, rows.iter().map(|row| (id, *row)));
         self.otlp_bytes = self.encoded.len();
         self.memory.add(self.otlp_bytes)

@@ -1,8 +1,9 @@
-//! Drops the equal spans of a large trace, with one row group open at a time and without ordering the trace.
+//! Finds the spans of a trace that are equal or share an id, with one row group open at a time.
 
+use crate::budget::HeldBytes;
 use crate::error::{ReadResult, column_error};
 use crate::scan::part_set::{PartSet, SpanGroupId};
-use spans::{NumberField, OtlpWriter, SpanTable, TraceId};
+use spans::{NumberField, OtlpWriter, SharedSpanIds, SpanTable, TraceId};
 use std::collections::HashSet;
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
@@ -45,6 +46,27 @@ pub(super) fn distinct_rows(
         group_rows.push(rows);
     }
     Ok(group_rows)
+}
+
+/// The result is charged to `memory`.
+pub(super) fn find_shared_ids(
+    parts: &PartSet<'_>,
+    groups: &[SpanGroupId],
+    id: TraceId,
+    spans: usize,
+    memory: &HeldBytes,
+) -> ReadResult<SharedSpanIds> {
+    let all_ids = parts.new_charge();
+    all_ids.add(spans * size_of::<i64>())?;
+    let repeated_ids = find_repeated_ids(parts, groups, id, spans)?;
+    memory.add(repeated_ids.len() * COMPARED_SPAN_BYTES)?;
+
+    let mut shared = SharedSpanIds::default();
+    for group in groups.iter().filter(|_| !repeated_ids.is_empty()) {
+        let table = parts.open(*group)?;
+        shared.add_rows(&*table, trace_rows(&*table, id)?, &repeated_ids).map_err(column_error)?;
+    }
+    Ok(shared)
 }
 
 /// Returns the ids that several spans have, sorted.

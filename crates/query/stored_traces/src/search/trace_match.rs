@@ -5,8 +5,8 @@ use eval::EvalError;
 use eval::budget::EvalBudget;
 use model::TimeRange;
 use spans::{
-    ColumnResult, NumberField, RowLevel, SERVICE_NAME, SpanId, SpanStatus, SpanTable, SpanTree, TextField,
-    TraceFragment, TraceId,
+    ColumnResult, NumberField, RowLevel, SERVICE_NAME, SharedSpanIds, SpanId, SpanKind, SpanStatus, SpanTable,
+    SpanTree, TextField, TraceFragment, TraceId,
 };
 use std::collections::BTreeMap;
 use std::vec;
@@ -179,8 +179,17 @@ fn describe_spans(
     let span_bytes = spans().map(|row| size_of::<MatchedSpan>() + names.bytes_at(row).len());
     let bytes = span_bytes.chain(attributes.iter().map(|shown| attribute_bytes(shown))).sum();
     memory.add(bytes).map_err(EvalError::Source)?;
+
+    let kinds = table.numbers(NumberField::Kind)?;
+    let parents = &table.tree()?.parents;
+    let id_of = |row: usize| {
+        let parent = parents[row] as usize;
+        let is_shared = ids.get(parent) == Some(&ids[row])
+            && [kinds[parent], kinds[row]] == [SpanKind::Client as i64, SpanKind::Server as i64];
+        if is_shared { SharedSpanIds::server_id(ids[row], starts[row]) } else { ids[row] }
+    };
     let describe = |(row, attributes): (usize, _)| MatchedSpan {
-        id: SpanId(ids[row] as u64),
+        id: SpanId(id_of(row) as u64),
         name: names.text_at(row).to_owned(),
         start: starts[row],
         duration: durations[row],

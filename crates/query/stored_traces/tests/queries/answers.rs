@@ -5,7 +5,7 @@ use crate::{pipeline, search, span, whole_otlp};
 use model::TimeRange;
 use ouro_stored_traces::{RootSpan, ServiceSpanCounts, TagOptions, TraceSpanFilter};
 use spans::fixture::{PlainSpan, PlainValue};
-use spans::{NumberField, RowLevel, SpanBatch, SpanColumns, SpanStatus, TraceId};
+use spans::{NumberField, RowLevel, SpanBatch, SpanColumns, SpanKind, SpanStatus, TraceId};
 
 /// Trace 1 pauses between its third and fourth span. Trace 2 has no root.
 fn shop() -> MemoryTraces {
@@ -127,4 +127,27 @@ fn tags_are_those_of_the_matching_spans() {
     let names = |level, name: &str| (level, [name.to_owned()].into());
     let want = [names(RowLevel::Event, "type"), names(RowLevel::Resource, "service.name")];
     assert_eq!(ouro_stored_traces::tag_names(&source, &options), Ok(want.into()));
+}
+
+#[test]
+fn servers_that_share_the_id_of_their_client_get_their_own() {
+    let half = |kind, start| PlainSpan { kind, ..span(1, 2, 1, "call", start) };
+    let mut source = MemoryTraces::scattered(&[
+        span(1, 1, 0, "root", 0),
+        half(SpanKind::Client, 1),
+        half(SpanKind::Server, 2),
+        span(1, 3, 2, "child", 3),
+        half(SpanKind::Server, 4),
+    ]);
+    let found = search(&source, r#"{name="call"}"#, TimeRange::ALL, 1);
+    let [client, server, retry] = [0, 1, 2].map(|at| found[0].spansets[0].spans[at].id.0 as i64);
+    assert!(client == 2 && server != 2 && retry != 2 && server != retry);
+
+    for copied_spans in [100, 1] {
+        source.limits.copied_spans = copied_spans;
+        let trace = ouro_stored_traces::find_trace(&source, TraceId(1), TimeRange::ALL, None).expect("reads");
+        let table = SpanBatch::table_of(&whole_otlp(trace)).expect("a request");
+        assert_eq!(table.numbers(NumberField::SpanId).expect("ids"), [1, 2, server, 3, retry]);
+        assert_eq!(table.numbers(NumberField::ParentId).expect("ids"), [0, 1, 2, server, 2]);
+    }
 }
