@@ -8,8 +8,25 @@ use spans::{
 /// The attributes of a database statement: OpenTelemetry's current name, its older one, and Zipkin's.
 pub const STATEMENT_KEYS: [&str; 3] = ["db.query.text", "db.statement", "sql.query"];
 const SYSTEM_KEYS: [&str; 2] = ["db.system.name", "db.system"];
+/// How the names of spans end that only handle a connection or a result, such as `pg-pool.connect` and `redis.dial`.
+const HOUSEKEEPING_WORDS: [&str; 12] = [
+    "connect",
+    "reconnect",
+    "disconnect",
+    "connection",
+    "getConnection",
+    "acquire",
+    "dial",
+    "close",
+    "ping",
+    "construct",
+    "session",
+    "rows",
+];
 /// A service's name is stored once, but copied and hashed for each of its operations.
 const MAX_NAME_BYTES: usize = 1024;
+/// OTLP's flag for a span whose parent is in another process, such as a job that was started with a `traceparent`.
+const REMOTE_PARENT_FLAG: i64 = 0x200;
 
 pub enum SpanRole<'t> {
     /// One request of a view, or one run of a task.
@@ -22,6 +39,7 @@ pub enum SpanRole<'t> {
 pub struct SpanRoles<'t> {
     kinds: &'t [i64],
     parent_ids: &'t [i64],
+    flags: &'t [i64],
     resources: &'t [i64],
     names: &'t DictionaryColumn,
     /// For each span.
@@ -37,6 +55,7 @@ impl<'t> SpanRoles<'t> {
         Ok(SpanRoles {
             kinds: table.numbers(NumberField::Kind)?,
             parent_ids: table.numbers(NumberField::ParentId)?,
+            flags: table.numbers(NumberField::Flags)?,
             resources: table.numbers(NumberField::Resource)?,
             names: table.texts(TextField::Name)?,
             statements: first_texts(table, RowLevel::Span, &STATEMENT_KEYS)?,
@@ -49,9 +68,16 @@ impl<'t> SpanRoles<'t> {
         if matches!(self.kind(row), SpanKind::Server | SpanKind::Consumer) {
             return SpanRole::Operation;
         }
-        match self.statements[row as usize].or_else(|| self.systems[row as usize].map(|_| self.name(row))) {
+        match self.statements[row as usize] {
+            // ioredis reports this as a statement.
+            Some("connect") => SpanRole::Other,
             Some(statement) => SpanRole::Query(statement),
+            None if self.systems[row as usize].is_some() => match self.name(row) {
+                name if is_housekeeping(name) => SpanRole::Other,
+                name => SpanRole::Query(name),
+            },
             None if self.parent_ids[row as usize] == 0 => SpanRole::Operation,
+            None if self.flags[row as usize] & REMOTE_PARENT_FLAG != 0 => SpanRole::Operation,
             None => SpanRole::Other,
         }
     }
@@ -67,6 +93,12 @@ impl<'t> SpanRoles<'t> {
     pub fn service(&self, row: u32) -> &'t str {
         self.services[self.resources[row as usize] as usize]
     }
+}
+
+/// What follows a space names a database or table.
+fn is_housekeeping(name: &str) -> bool {
+    let word = name.split(' ').next().and_then(|call| call.rsplit(['.', '-', '_', ':']).next()).unwrap_or_default();
+    HOUSEKEEPING_WORDS.iter().any(|known| known.eq_ignore_ascii_case(word))
 }
 
 pub fn shorten_name(name: &str) -> &str {

@@ -89,3 +89,20 @@ fn long_names_are_cut() {
     let (reports, _) = analyze(&[PlainSpan::new(1, 1, 0, &name).in_service(&name)], TimeRange::ALL, Some(&name));
     assert_eq!((reports[0].service.len(), reports[0].name.len()), (1024, 1024));
 }
+
+#[test]
+fn taking_a_connection_is_no_query() {
+    for (name, key, want) in [
+        ("connect", "db.system", 0),
+        ("connect", "db.statement", 0),
+        ("pg-pool.connect", "db.system", 0),
+        ("HikariDataSource.getConnection", "db.system.name", 0),
+        ("sql.conn.reset_session", "db.system", 0),
+        ("CONNECT shop", "db.system", 0),
+        ("SELECT shop.connection", "db.system", 1),
+        ("CLOSE cursor", "db.statement", 1),
+    ] {
+        let call = PlainSpan { name: name.into(), ..query(1, 2, 1, key, name) };
+        check(&[operation(1, 1, 9, "view", SpanKind::Server), call], &[("view", want)]);
+    }
+}
