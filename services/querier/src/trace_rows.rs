@@ -31,7 +31,7 @@ pub struct TraceRows {
 
 #[derive(Clone)]
 struct OpenedParts {
-    starts: TimeRange,
+    range: TimeRange,
     parts: Vec<Arc<TracePart>>,
 }
 
@@ -46,18 +46,18 @@ impl TraceRows {
         *lock(&self.opened) = None;
     }
 
-    fn open_parts(&self, starts: TimeRange, trace: Option<TraceId>) -> Result<Vec<Arc<TracePart>>, SourceError> {
+    fn open_parts(&self, range: TimeRange, trace: Option<TraceId>) -> Result<Vec<Arc<TracePart>>, SourceError> {
         let opened = lock(&self.opened).clone();
-        let starts = opened.as_ref().map_or(starts, |opened| opened.starts.union(starts));
-        if let Some(opened) = opened.filter(|opened| opened.starts == starts) {
+        let range = opened.as_ref().map_or(range, |opened| opened.range.union(range));
+        if let Some(opened) = opened.filter(|opened| opened.range == range) {
             return Ok(opened.parts);
         }
 
-        let selected = map_in_parallel(self.tenants(), |_| true, |tenant| tenant.select_parts(starts, trace))?;
+        let selected = map_in_parallel(self.tenants(), |_| true, |tenant| tenant.select_parts(range, trace))?;
         let is_narrowed = selected.iter().any(|own| own.is_narrowed);
         let parts: Vec<_> = selected.into_iter().flat_map(|own| own.parts).collect();
         if !is_narrowed {
-            *lock(&self.opened) = Some(OpenedParts { starts, parts: parts.clone() });
+            *lock(&self.opened) = Some(OpenedParts { range, parts: parts.clone() });
         }
         Ok(parts)
     }
@@ -74,12 +74,12 @@ impl TraceRows {
 }
 
 impl TraceSource for TraceRows {
-    fn parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
-        self.open_parts(starts, None)
+    fn parts(&self, range: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
+        self.open_parts(range, None)
     }
 
-    fn parts_of_trace(&self, id: TraceId, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
-        self.open_parts(starts, Some(id))
+    fn parts_of_trace(&self, id: TraceId, range: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
+        self.open_parts(range, Some(id))
     }
 
     fn max_trace_duration(&self) -> Duration {

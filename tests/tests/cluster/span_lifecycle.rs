@@ -101,3 +101,22 @@ async fn old_traces_are_sampled_whole_and_spans_are_deleted() {
     wait_until("the request is processed", is_processed).await;
     assert_eq!(read_spans(&client).await, [0, 4]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_span_of_days_is_found_by_each_range_that_it_overlaps() {
+    const DAY: i64 = 86_400;
+    let home = crate::new_home(&COMPACTOR_SETTINGS.replace("\"4s\"", "\"200ms\""));
+    let process = home.start();
+    let client = process.client();
+    let start = now_ms() / 1000 - 5 * DAY;
+    push(&client, &[PlainSpan::new(1, 1, 0, "backup").at(start * 1_000_000_000, 3 * DAY * 1_000_000_000)]).await;
+
+    for place in ["head", "object"] {
+        for day in -1..=4 {
+            let [from, to] = [-5, 5].map(|seconds| (start + day * DAY + seconds).to_string());
+            let answer = client.get_complete(TENANT, "/tempo/api/search", &[("start", &from), ("end", &to)]).await;
+            assert_eq!(answer.to_string().contains("backup"), (0..=3).contains(&day), "day {day} in the {place}");
+        }
+        client.flush().await;
+    }
+}

@@ -35,6 +35,7 @@ pub struct TracePart {
     reader: TracePartReader,
     /// The starts of its spans.
     starts: TimeRange,
+    times: TimeRange,
     scope: Arc<TracePartScope>,
     /// Sorted rows that are left out, because another row group has their spans.
     repeats: Vec<PartRow>,
@@ -45,7 +46,8 @@ impl TracePart {
     pub fn new(object: Option<&str>, reader: TracePartReader, scope: Arc<TracePartScope>) -> TracePart {
         let key = object.map(|object| Arc::new(TracePartKey { object: object.into(), tenant: scope.tenant.clone() }));
         let starts = reader.row_groups().iter().map(|meta| meta.starts).fold(TimeRange::EMPTY, TimeRange::union);
-        TracePart { key, reader, starts, scope, repeats: Vec::new() }
+        let times = reader.row_groups().iter().map(|meta| meta.times).fold(TimeRange::EMPTY, TimeRange::union);
+        TracePart { key, reader, starts, times, scope, repeats: Vec::new() }
     }
 
     /// Returns the name of its object, or `None` if it was sent in a message.
@@ -65,6 +67,11 @@ impl TracePart {
     /// Returns the range of the starts of its spans.
     pub fn starts(&self) -> TimeRange {
         self.starts
+    }
+
+    /// Returns the range from the first start to the last end of its spans.
+    pub fn times(&self) -> TimeRange {
+        self.times
     }
 
     pub fn row_groups(&self) -> &[SpanGroupMeta] {

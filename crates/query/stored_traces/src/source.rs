@@ -12,12 +12,12 @@ use std::time::Duration;
 
 /// The spans that one query can read.
 pub trait TraceSource: Sync {
-    /// Opens the parts that have the spans which start in a range, and maybe others. No part repeats the rows of another.
-    fn parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError>;
+    /// Opens the parts that have the spans which overlap a range, and maybe others. No part repeats the rows of another.
+    fn parts(&self, range: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError>;
 
     /// Like [`Self::parts`], but may leave out those without spans of a trace.
-    fn parts_of_trace(&self, _id: TraceId, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
-        self.parts(starts)
+    fn parts_of_trace(&self, _id: TraceId, range: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
+        self.parts(range)
     }
 
     /// How far apart the spans of a trace can be, and still be evaluated together.

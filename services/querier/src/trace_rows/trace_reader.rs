@@ -3,10 +3,12 @@
 use super::inline_part::open_inline_part;
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
+use crate::object_cache::object_alias::stored_name;
 use crate::read_control::parallel_reads::map_in_parallel;
 use crate::rows::period_indexes::CandidateGroups;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use block::period_index::KeyQuery;
+use control::catalog::Catalog;
 use delete_filter::HiddenSpans;
 use model::{Signal, TimeRange};
 use spans::TraceId;
@@ -38,22 +40,24 @@ impl TraceReader {
         &self.rows
     }
 
-    /// Opens the parts that have the spans which start in a range and have not passed the retention.
-    pub fn open_parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, QueryError> {
-        Ok(self.select_parts(starts, None)?.parts)
+    /// Opens the parts that have the spans which overlap a range and have not passed the retention.
+    pub fn open_parts(&self, range: TimeRange) -> Result<Vec<Arc<TracePart>>, QueryError> {
+        Ok(self.select_parts(range, None)?.parts)
     }
 
     /// Like [`Self::open_parts`], without those in which period indexes rule out a trace.
-    pub fn select_parts(&self, starts: TimeRange, trace: Option<TraceId>) -> Result<SelectedParts, QueryError> {
+    pub fn select_parts(&self, range: TimeRange, trace: Option<TraceId>) -> Result<SelectedParts, QueryError> {
         let TenantRows { backends, tenant, retention, budget, runtime, .. } = &self.rows;
-        let starts = retention.clip(starts);
-        if starts.is_empty() || backends.heads.lacks_signal(Signal::Traces) {
+        let range = retention.clip(range);
+        if range.is_empty() || backends.heads.lacks_signal(Signal::Traces) {
             return Ok(SelectedParts::default());
         }
         // The tenants of one query are read on threads outside of the runtime.
         let _within = runtime.enter();
+        let starts = retention.clip(TimeRange::new(i64::MIN, range.max));
         let query = HeadQuery { parts: PartUse::Encode, ..self.rows.head_query(SelectKind::Rows, &[], starts) };
         let mut snapshot = self.rows.snapshot(&query)?;
+        snapshot.objects.retain(|name| self.latest_end(&snapshot.catalog, name).is_none_or(|end| end >= range.min));
         let candidates =
             CandidateGroups::find(&self.rows, &snapshot, || Some(KeyQuery::key(TraceIndex::hash_of(trace?))))?;
         snapshot.objects.retain(|name| candidates.has_object(name));
@@ -73,23 +77,36 @@ impl TraceReader {
             Ok(reader.map(|reader| TracePart::new(Some(name), reader, scope.clone())))
         };
         let opened = map_in_parallel(&snapshot.objects, |name| !readers.has_traces(name, tenant), open)?;
-        let parts = parts.into_iter().chain(opened.into_iter().flatten()).map(Arc::new).collect();
+        parts.extend(opened.into_iter().flatten());
+        let parts = parts.into_iter().map(Arc::new).collect();
         Ok(SelectedParts { parts, is_narrowed: candidates.skipped_objects > 0 })
     }
 
     /// The same for queries of metrics. A tenant without flushed spans most likely has none at all, so a shard of traces
     /// that has no leader neither fails its query nor causes a warning.
-    pub fn open_counted_parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, QueryError> {
+    pub fn open_counted_parts(&self, range: TimeRange) -> Result<Vec<Arc<TracePart>>, QueryError> {
         let has_flushed_spans = || self.rows.newest_known_time(TimeRange::ALL).is_some();
         if !has_flushed_spans() {
             let lenient = TraceReader { rows: TenantRows { partial: Arc::default(), ..self.rows.clone() } };
-            let parts = lenient.open_parts(starts)?;
+            let parts = lenient.open_parts(range)?;
             // A querier that has just started knows the catalog only now.
             if !has_flushed_spans() {
                 return Ok(parts);
             }
         }
-        self.open_parts(starts)
+        self.open_parts(range)
+    }
+
+    /// Returns when the spans of a segment or block have ended at the latest. The catalog lists only their starts, but
+    /// a span is sent after its end, so the time of the flush is a bound.
+    fn latest_end(&self, catalog: &Catalog, name: &str) -> Option<i64> {
+        let name = stored_name(name);
+        let (last_start, flushed_ms) = match catalog.segment(name) {
+            Some(segment) => (segment.tenant(&self.rows.tenant)?.max, segment.created),
+            None => catalog.block(name).map(|block| (block.max, block.created))?,
+        };
+        let clock_error = i64::try_from(self.rows.limits.creation_grace.as_nanos()).unwrap_or(i64::MAX);
+        Some(last_start.max(flushed_ms.saturating_mul(1_000_000)).saturating_add(clock_error))
     }
 
     fn part_scope(&self, snapshot: &RowSnapshot) -> Result<Arc<TracePartScope>, QueryError> {

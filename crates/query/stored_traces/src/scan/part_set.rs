@@ -99,7 +99,7 @@ impl<'s> PartSet<'s> {
         Ok(PartSet::new(source, source.parts_of_trace(id, widen(range, source.max_trace_duration()))?))
     }
 
-    /// Returns when the spans of a trace can start if it has one within `range`.
+    /// Returns the range that the spans of a trace overlap if it has one within `range`.
     pub fn trace_window(&self, range: TimeRange) -> TimeRange {
         widen(range, self.source.max_trace_duration())
     }
@@ -172,10 +172,10 @@ impl<'s> PartSet<'s> {
         self.parts[id.part as usize].open_row_group(id.group as usize, &self.readahead)
     }
 
-    /// Returns for each trace the row groups that may have it, sorted. Searches the parts that overlap `starts`.
-    pub fn locate(&self, ids: &[TraceId], starts: TimeRange) -> ReadResult<Vec<Vec<SpanGroupId>>> {
+    /// Returns for each trace the row groups that may have it, sorted. Searches the parts that overlap `times`.
+    pub fn locate(&self, ids: &[TraceId], times: TimeRange) -> ReadResult<Vec<Vec<SpanGroupId>>> {
         let wanted = WantedTraces::new(ids);
-        let parts = || (0..).zip(&self.parts).filter(|(_, part)| part.starts().overlaps(starts));
+        let parts = || (0..).zip(&self.parts).filter(|(_, part)| part.times().overlaps(times));
         parts().for_each(|(_, part)| part.prefetch_traces(&wanted));
         let memory = self.new_charge();
         let mut located = vec![Vec::new(); ids.len()];

@@ -103,7 +103,7 @@ impl<'s> WholeTraceScan<'s> {
         let range = self.range;
         let window = parts.trace_window(range);
         let inside = parts.newest_groups(|meta| meta.times.overlaps(range));
-        let outside = parts.newest_groups(|meta| !meta.times.overlaps(range) && meta.starts.overlaps(window));
+        let outside = parts.newest_groups(|meta| !meta.times.overlaps(range) && meta.times.overlaps(window));
         let lookup_cost = if self.has_candidates { FILTERED_GROUPS_PER_LOOKUP } else { SKIPPED_GROUPS_PER_LOOKUP };
         match parts.count_spans(&outside) <= parts.count_spans(&inside) * lookup_cost {
             true => self.scan(&outside, CandidateRule::Filtered),
@@ -184,22 +184,34 @@ impl<'s> WholeTraceScan<'s> {
     ) -> ReadResult<Vec<LocatedTrace>> {
         let parts = self.parts;
         // This relation is symmetric, so no fragment is visited alone and then joined with another.
-        let window_of = |candidate: &TraceCandidate| parts.trace_window(parts.meta(candidate.group).starts);
+        let window_of = |candidate: &TraceCandidate| parts.trace_window(parts.meta(candidate.group).times);
         candidates.retain(|candidate| !self.joined.contains(&(candidate.id, candidate.group)));
         candidates.sort_by_key(|candidate| candidate.id);
         let by_trace = || candidates.chunk_by(|a, b| a.id == b.id);
         let ids: Vec<TraceId> = by_trace().map(|fragments| fragments[0].id).collect();
         let Some(window) = candidates.iter().map(window_of).reduce(TimeRange::union) else { return Ok(Vec::new()) };
+
+        // A very long span also holds together the fragments that lie within it.
+        let times_of = |group: &SpanGroupId| parts.meta(*group).times;
+        let mut located = parts.locate(&ids, window)?;
+        let reach = located.iter().flatten().map(times_of).fold(window, TimeRange::union);
+        if reach != window {
+            located = parts.locate(&ids, reach)?;
+        }
+
         let mut traces = Vec::new();
-        for (fragments, located) in by_trace().zip(parts.locate(&ids, window)?) {
+        for (fragments, located) in by_trace().zip(located) {
             for candidate in fragments {
                 let is_new = |group: &SpanGroupId| !self.joined.contains(&(candidate.id, *group));
                 if !is_new(&candidate.group) {
                     continue;
                 }
                 let window = window_of(candidate);
-                let near = located.iter().copied().filter(|group| parts.meta(*group).starts.overlaps(window));
-                let trace = LocatedTrace { id: candidate.id, groups: near.filter(is_new).collect() };
+                let new_groups = || located.iter().filter(|group| is_new(group));
+                let near = new_groups().map(times_of).filter(|times| times.overlaps(window));
+                let reach = near.fold(window, TimeRange::union);
+                let groups = new_groups().filter(|group| times_of(group).overlaps(reach)).copied().collect();
+                let trace = LocatedTrace { id: candidate.id, groups };
                 if self.is_needed(candidate, &trace.groups, rule) {
                     self.remember_joined(&trace)?;
                     traces.push(trace);

@@ -151,3 +151,18 @@ fn servers_that_share_the_id_of_their_client_get_their_own() {
         assert_eq!(table.numbers(NumberField::ParentId).expect("ids"), [0, 1, 2, server, 2]);
     }
 }
+
+#[test]
+fn a_very_long_span_holds_its_trace_together() {
+    let job = PlainSpan::new(1, 1, 0, "job").at(0, 20_000);
+    let source = MemoryTraces::scattered(&[job, span(1, 2, 1, "step", 5000), span(1, 3, 1, "step", 15_000)]);
+    for (query, min, max, want) in [
+        ("{}", 9000, 9001, Some(1)),
+        ("{}", 20_001, 30_000, None),
+        ("{} > {}", 15_000, 15_001, Some(1)),
+        (r#"{} > {name="step"}"#, 0, 20_000, Some(2)),
+    ] {
+        let found = search(&source, query, TimeRange::new(min, max), 20);
+        assert_eq!(found.first().map(|trace| trace.spansets[0].matched), want, "{query} in {min}..={max}");
+    }
+}

@@ -110,7 +110,7 @@ impl MemoryTraces {
 }
 
 impl TraceSource for MemoryTraces {
-    fn parts(&self, starts: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
+    fn parts(&self, range: TimeRange) -> Result<Vec<Arc<TracePart>>, SourceError> {
         let scope = Arc::new(TracePartScope {
             tenant: TenantId::anonymous(),
             cache: self.cache.clone(),
@@ -121,7 +121,7 @@ impl TraceSource for MemoryTraces {
         let open = |(number, reader): (usize, &TracePartReader)| {
             Arc::new(TracePart::new(Some(&format!("part-{number}")), reader.clone(), scope.clone()))
         };
-        Ok(self.readers.iter().enumerate().map(open).filter(|part| part.starts().overlaps(starts)).collect())
+        Ok(self.readers.iter().enumerate().map(open).filter(|part| part.times().overlaps(range)).collect())
     }
 
     fn max_trace_duration(&self) -> Duration {
