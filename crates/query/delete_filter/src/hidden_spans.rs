@@ -112,7 +112,9 @@ pub fn parse_span_selector(query: &str, regexes: &mut RegexBudget) -> Result<Spa
         {
             Err(SelectorError::SeveralFields)
         }
-        TraceqlBody::Search(pipeline) if !pipeline.needs_whole_traces() => Ok(pipeline),
+        TraceqlBody::Search(pipeline) if !pipeline.without_entries().needs_whole_traces() => {
+            Ok(pipeline.without_entries())
+        }
         _ => Err(SelectorError::NotSingleSpans),
     }
 }

@@ -36,4 +36,4 @@ pub use search::{TraceSearchOptions, TraceSearchResult, search};
 pub use source::{TraceJoinLimits, TraceSource};
 pub use tags::values::{TagValue, tag_values};
 pub use tags::{TagOptions, tag_names};
-pub use visit::{visit_matches, visit_part_matches, visit_traces, visit_whole_matches};
+pub use visit::{visit_matches, visit_part_matches, visit_rare_matches, visit_traces, visit_whole_matches};

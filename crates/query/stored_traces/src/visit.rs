@@ -57,6 +57,24 @@ pub fn visit_whole_matches<S: Send>(
     with_states(new_state, visit, |visit| scan_spans_of_traces(&parts, pipeline, range, visit))
 }
 
+/// Like [`visit_whole_matches`], for a pipeline whose matches are among its own candidate rows. `may_match` takes the starts
+/// of a row group.
+pub fn visit_rare_matches<S: Send>(
+    source: &dyn TraceSource,
+    pipeline: &SpansetPipeline,
+    range: TimeRange,
+    may_match: impl Fn(TimeRange) -> bool,
+    new_state: impl Fn() -> S + Sync,
+    visit: impl Fn(&mut S, &dyn SpanTable, &[u32]) -> Result<(), SourceError> + Sync,
+) -> Result<Vec<S>, SourceError> {
+    let parts = PartSet::for_traces(source, range)?;
+    with_states(new_state, visit, |visit| {
+        let visit_traces = match_visitor(&parts, pipeline, range, visit);
+        let scan = WholeTraceScan::new(&parts, Some(pipeline), range, &visit_traces);
+        scan.run_on(|meta| meta.starts.overlaps(range) && may_match(meta.starts))
+    })
+}
+
 /// Passes each trace with a span that overlaps the range once and whole, as positions in the fragments of a table.
 /// `candidates` is not evaluated, but traces that it cannot match may be left out.
 pub fn visit_traces<S: Send>(
@@ -128,12 +146,22 @@ pub(crate) fn scan_spans_of_traces(
 ) -> ReadResult<()> {
     let all = SpansetPipeline::default();
     let pipeline = pipeline.unwrap_or(&all);
-    let visit_traces = |table: &dyn SpanTable, positions: &[u32]| {
+    let visit_traces = match_visitor(parts, pipeline, range, visit);
+    WholeTraceScan::new(parts, Some(pipeline), range, &visit_traces).run()
+}
+
+/// Returns a visitor of whole traces that passes on their matches which start in the range.
+fn match_visitor(
+    parts: &PartSet<'_>,
+    pipeline: &SpansetPipeline,
+    range: TimeRange,
+    visit: &SpanVisitor<'_>,
+) -> impl Fn(&dyn SpanTable, &[u32]) -> ReadResult<()> + Sync {
+    move |table, positions| {
         let mut rows = pipeline.matching_rows_in(table, positions, &parts.eval_budget).map_err(traceql_error)?.to_vec();
         retain_starts(table, &mut rows, range)?;
         if rows.is_empty() { Ok(()) } else { visit(table, &rows) }
-    };
-    WholeTraceScan::new(parts, Some(pipeline), range, &visit_traces).run()
+    }
 }
 
 fn retain_starts(table: &dyn SpanTable, rows: &mut Vec<u32>, range: TimeRange) -> ReadResult<()> {

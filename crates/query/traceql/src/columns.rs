@@ -3,6 +3,7 @@
 mod intrinsics;
 mod reader;
 
+pub(crate) use intrinsics::entry_rows;
 pub use reader::SpanFieldReader;
 
 use crate::error::TraceqlResult;

@@ -26,13 +26,17 @@ pub struct SpanFilter {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FilterInput<'f> {
     Field(&'f SpanField),
-    /// Whether it has no parent id. `nestedSetParent < 0` and its equivalents need no more.
+    /// Whether it has no parent id.
     IsRoot,
 }
 
 impl SpanFilter {
     pub fn new(expr: FieldExpr) -> SpanFilter {
         SpanFilter { condition: SpanCondition::of_expr(&expr), expr }
+    }
+
+    pub(crate) fn with_condition(&self, condition: SpanCondition) -> SpanFilter {
+        SpanFilter { expr: self.expr.clone(), condition }
     }
 
     pub fn expr(&self) -> &FieldExpr {

@@ -68,7 +68,10 @@ impl ExprWalk<'_, '_> {
         let budget = self.budget;
         let mut series = match expr {
             MetricsExpr::Aggregation(aggregation) => {
-                let evaluator = AggregationEvaluator::new(aggregation, self.options, self.max_groups, budget);
+                let (others, entries) = aggregation.split_entries().unzip();
+                let aggregation = others.as_ref().unwrap_or(aggregation);
+                let evaluator =
+                    AggregationEvaluator::new(aggregation, entries.as_ref(), self.options, self.max_groups, budget);
                 let partials = (self.feed)(&evaluator)?;
                 evaluator.finish(partials, &mut self.answer)?
             }

@@ -134,6 +134,32 @@ impl SpansetPipeline {
         SpansetPipeline::new(vec![SpansetStage::Spansets(SpansetExpr::Filter(SpanFilter::new(expr).into()))])
     }
 
+    /// Returns a pipeline for [`Self::matching_rows`] in whose filter only spans without a parent id are roots.
+    pub fn without_entries(&self) -> SpansetPipeline {
+        match &self.span_filter {
+            Some(filter) => self.with_filter(filter.with_condition(filter.condition().without_entries())),
+            None => self.clone(),
+        }
+    }
+
+    /// Returns a pipeline for the matches that [`Self::without_entries`] lacks, if only they need whole traces.
+    pub(crate) fn only_entries(&self) -> Option<SpansetPipeline> {
+        let filter = self.span_filter.as_ref().filter(|_| self.needs_whole_traces)?;
+        let condition = filter.condition();
+        let others = Some(condition.without_entries()).filter(|others| *others == condition.bound(false))?;
+        let entries = SpanCondition::all([SpanCondition::IsEntry, condition.clone(), others.negated()]);
+        Some(self.with_filter(filter.with_condition(entries)))
+    }
+
+    fn with_filter(&self, filter: SpanFilter) -> SpansetPipeline {
+        SpansetPipeline {
+            stages: self.stages.clone(),
+            needs_whole_traces: filter.needs_whole_traces(),
+            candidates: filter.condition().candidates(),
+            span_filter: Some(filter),
+        }
+    }
+
     pub fn stages(&self) -> &[SpansetStage] {
         &self.stages
     }

@@ -98,6 +98,14 @@ impl SpanAggregation {
             || self.by.iter().chain(self.function.operand()).any(SpanField::needs_whole_traces)
             || matches!(&self.function, MetricsFunction::Compare { selection, .. } if selection.needs_whole_traces())
     }
+
+    /// `nestedSetParent < 0` needs whole traces only for those without a root. Returns a function of the other spans, which
+    /// needs none, and the pipeline that selects the rest.
+    pub(crate) fn split_entries(&self) -> Option<(SpanAggregation, SpansetPipeline)> {
+        let entries = self.pipeline.only_entries()?;
+        let others = SpanAggregation { pipeline: self.pipeline.without_entries(), ..self.clone() };
+        (!others.needs_whole_traces()).then_some((others, entries))
+    }
 }
 
 impl MetricsFunction {

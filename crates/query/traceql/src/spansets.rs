@@ -187,7 +187,7 @@ impl<'a> SpansetEvaluator<'a> {
                         Some(relations) => relations,
                         missing => missing.insert(RelationFinder::new(self.table, self.budget)?),
                     };
-                    relations.apply(relation, output, input.fragment, &left, &right)
+                    relations.apply(relation, output, &left, &right)?
                 }
             };
             results.push(input, rows, Vec::new())?;

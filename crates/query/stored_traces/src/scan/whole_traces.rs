@@ -16,6 +16,7 @@ use std::cmp::Reverse;
 use std::collections::HashSet;
 use std::sync::{Mutex, PoisonError};
 use traceql::SpansetPipeline;
+use traces::SpanGroupMeta;
 
 /// Looking up all traces of a row group costs about as much as filtering this many row groups.
 const FILTERED_GROUPS_PER_LOOKUP: usize = 8;
@@ -95,6 +96,11 @@ impl<'s> WholeTraceScan<'s> {
             self.scan_outside()?;
         }
         Ok(())
+    }
+
+    /// Like [`Self::run`], for the traces that have a candidate in the chosen row groups.
+    pub fn run_on(mut self, is_chosen: impl Fn(&SpanGroupMeta) -> bool) -> ReadResult<()> {
+        self.scan(&self.parts.newest_groups(is_chosen), CandidateRule::Filtered)
     }
 
     /// Finds the traces whose only candidate fragments are in row groups outside of the range, from the cheaper side.

@@ -24,15 +24,15 @@ pub struct TraceSummary {
     pub id: TraceId,
     /// From the first start to the last end.
     pub times: TimeRange,
-    /// The root that starts first, if one has arrived.
-    pub root: Option<RootSpan>,
+    /// The root that starts first, or else the first span whose parent is missing.
+    pub root: RootSpan,
     /// The number of spans whose parent is missing. A loop of spans counts as one.
     pub orphans: usize,
     /// Spans without a service have an empty name.
     pub services: BTreeMap<String, ServiceSpanCounts>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RootSpan {
     pub service: String,
     pub name: String,
@@ -71,7 +71,7 @@ impl TraceMatch {
             size_of_val(set) + attribute_bytes(&set.attributes) + set.spans.iter().map(span_bytes).sum::<usize>()
         };
         let TraceSummary { root, services, .. } = &self.summary;
-        let names = services.keys().chain(root.iter().flat_map(|root| [&root.service, &root.name]));
+        let names = services.keys().chain([&root.service, &root.name]);
         let name_bytes: usize = names.map(|name| size_of::<(String, ServiceSpanCounts)>() + name.len()).sum();
         size_of_val(self) + name_bytes + self.spansets.iter().map(spanset_bytes).sum::<usize>()
     }
@@ -133,10 +133,10 @@ impl<'t> TraceDescriber<'t> {
     fn summarize(&mut self, trace: &TraceFragment) -> ColumnResult<TraceSummary> {
         let statuses = self.table.numbers(NumberField::Status)?;
         let names = self.table.texts(TextField::Name)?;
-        let root = (trace.rooted_rows > 0).then(|| RootSpan {
+        let root = RootSpan {
             service: self.service_names[self.service_codes.as_slice()[0] as usize].clone(),
             name: names.text_at(trace.rows.start as usize).to_owned(),
-        });
+        };
         let mut by_code: BTreeMap<u32, ServiceSpanCounts> = BTreeMap::new();
         for (row, code) in trace.rows.clone().zip(&mut self.service_codes) {
             let counts = by_code.entry(code).or_default();

@@ -72,11 +72,11 @@ fn each_span_of_a_trace_longer_than_the_maximum_duration_is_visited_once() {
 #[test]
 fn a_result_describes_the_whole_trace() {
     let found = search(&shop(), r#"{name="query"}"#, TimeRange::ALL, 20);
-    assert_eq!(found[0].summary.root, None);
+    assert_eq!(found[0].summary.root.name, "query");
     assert_eq!([found[0].summary.orphans, found[1].summary.orphans], [1, 0]);
     let summary = &found[1].summary;
     assert_eq!(summary.times, TimeRange::new(100, 610));
-    assert_eq!(summary.root, Some(RootSpan { service: "web".into(), name: "checkout".into() }));
+    assert_eq!(summary.root, RootSpan { service: "web".into(), name: "checkout".into() });
     let counts = |name: &str, spans, errors| (name.to_owned(), ServiceSpanCounts { spans, errors });
     assert_eq!(summary.services, [counts("db", 2, 1), counts("web", 3, 0)].into());
     let spanset = &search(&shop(), "{}", TimeRange::new(100, 100), 1)[0].spansets[0];

@@ -6,8 +6,8 @@ use crate::field::Intrinsic;
 use crate::value::FieldValue;
 use crate::working_memory::WorkingMemory;
 use spans::{
-    AttributeType, ColumnResult, NumberField, RowLevel, SERVICE_NAME, SpanTable, SpanTree, TextField, TraceFragment,
-    TraceId,
+    AttributeType, ColumnResult, NumberField, RowLevel, SERVICE_NAME, SpanKind, SpanTable, SpanTree, TextField,
+    TraceFragment, TraceId,
 };
 
 pub(super) fn level_of(intrinsic: Intrinsic) -> ColumnLevel {
@@ -78,10 +78,9 @@ fn compute_for_traces<'a>(
     Ok(FieldColumnValues::Computed(fragments.iter().map(compute).collect()))
 }
 
-/// Returns a text of the earliest root. It is empty if there is none.
+/// Returns a text of the earliest root, or else of the earliest span whose parent is missing.
 fn root_text<'a>(trace: &TraceFragment, text_of: impl Fn(usize) -> Option<&'a str>) -> FieldValue<'a> {
-    let root = (trace.rooted_rows > 0).then_some(trace.rows.start as usize);
-    FieldValue::Text(root.and_then(text_of).unwrap_or_default())
+    FieldValue::Text(text_of(trace.rows.start as usize).unwrap_or_default())
 }
 
 fn root_service_names<'a>(
@@ -115,15 +114,33 @@ fn child_counts(table: &dyn SpanTable) -> ColumnResult<Vec<i64>> {
     Ok(counts)
 }
 
-/// A walk through a trace counts from 1 whenever it enters or leaves a span. This is the count on entering, and zero
-/// for a span that does not descend from a root.
+/// Returns the entries, which count as roots: in a trace without a root, the servers and consumers whose parent is missing.
+/// Other kinds do not count, because every query of a request that is still running lacks its parent.
+pub(crate) fn entry_rows(table: &dyn SpanTable) -> ColumnResult<Vec<u32>> {
+    let mut rows = Vec::new();
+    let mut rootless = table.fragments()?.iter().filter(|trace| trace.rooted_rows == 0).peekable();
+    if rootless.peek().is_some() {
+        let parents = &table.tree()?.parents;
+        let kinds = table.numbers(NumberField::Kind)?;
+        rows.extend(rootless.flat_map(|trace| trace.rows.clone()).filter(|row| {
+            parents[*row as usize] == SpanTree::NO_PARENT
+                && matches!(SpanKind::from_code(kinds[*row as usize]), SpanKind::Server | SpanKind::Consumer)
+        }));
+    }
+    Ok(rows)
+}
+
+/// A walk through a trace counts from 1 whenever it enters or leaves a span. This is the count on entering. As in Tempo,
+/// it is zero for a single span that is cut off from the root.
 fn nested_set_lefts(table: &dyn SpanTable) -> ColumnResult<Vec<i64>> {
-    let parents = &table.tree()?.parents;
+    let SpanTree { parents, descendants } = table.tree()?;
     let mut lefts = vec![0; parents.len()];
     for trace in table.fragments()? {
-        for row in trace.rows.start..trace.rows.start + trace.rooted_rows {
+        for row in trace.rows.clone() {
+            let is_cut_off = trace.rooted_rows > 0 && row >= trace.rows.start + trace.rooted_rows;
             // The walk has entered and left each row between a span and its parent.
             lefts[row as usize] = match parents[row as usize] {
+                SpanTree::NO_PARENT if is_cut_off && descendants[row as usize] == 0 => 0,
                 SpanTree::NO_PARENT => 2 * i64::from(row - trace.rows.start) + 1,
                 parent => lefts[parent as usize] + 2 * i64::from(row - parent) - 1,
             };
@@ -140,7 +157,7 @@ fn nested_set_rights(table: &dyn SpanTable) -> ColumnResult<Vec<i64>> {
     Ok(bounds)
 }
 
-/// It is -1 exactly for the spans without a parent id, which lets a filter find roots without whole traces.
+/// It is -1 exactly for the spans without a parent id and for entries. The plans of filters rely on that.
 fn nested_set_parents(table: &dyn SpanTable) -> ColumnResult<Vec<i64>> {
     let mut bounds = nested_set_lefts(table)?;
     let parent_ids = table.numbers(NumberField::ParentId)?;
@@ -148,5 +165,6 @@ fn nested_set_parents(table: &dyn SpanTable) -> ColumnResult<Vec<i64>> {
     for (row, parent) in table.tree()?.parents.iter().enumerate().rev() {
         bounds[row] = if parent_ids[row] == 0 { -1 } else { bounds.get(*parent as usize).copied().unwrap_or(0) };
     }
+    entry_rows(table)?.into_iter().for_each(|row| bounds[row as usize] = -1);
     Ok(bounds)
 }

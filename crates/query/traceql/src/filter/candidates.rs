@@ -8,7 +8,7 @@ use crate::value::{FieldValue, TraceqlValue};
 use spans::{RowLevel, SERVICE_NAME, TraceId};
 
 impl SpanCondition {
-    /// Returns a condition that needs no whole traces, and that some span of a trace meets if any meets this one.
+    /// Returns a condition for single fragments that some span of a trace meets if any meets this one.
     pub fn candidates(&self) -> SpanCondition {
         if !self.needs_whole_traces() {
             return self.clone();
@@ -27,12 +27,24 @@ impl SpanCondition {
 
     /// Replaces what needs whole traces by constants. The result accepts at least the same spans if `is_upper`, and
     /// otherwise at most.
-    fn bound(&self, is_upper: bool) -> SpanCondition {
+    pub fn bound(&self, is_upper: bool) -> SpanCondition {
         match self {
             SpanCondition::Not(inner) => inner.bound(!is_upper).negated(),
             SpanCondition::All(parts) => SpanCondition::all(parts.iter().map(|part| part.bound(is_upper))),
             SpanCondition::Any(parts) => SpanCondition::any(parts.iter().map(|part| part.bound(is_upper))),
+            SpanCondition::IsEntry if is_upper => SpanCondition::IsEntry,
             _ if self.needs_whole_traces() => SpanCondition::Constant(is_upper),
+            _ => self.clone(),
+        }
+    }
+
+    /// Returns the condition for spans that are no entries.
+    pub fn without_entries(&self) -> SpanCondition {
+        match self {
+            SpanCondition::Not(inner) => inner.without_entries().negated(),
+            SpanCondition::All(parts) => SpanCondition::all(parts.iter().map(SpanCondition::without_entries)),
+            SpanCondition::Any(parts) => SpanCondition::any(parts.iter().map(SpanCondition::without_entries)),
+            SpanCondition::IsEntry => SpanCondition::Constant(false),
             _ => self.clone(),
         }
     }
@@ -48,7 +60,7 @@ impl SpanCondition {
             SpanCondition::Constant(false) => usize::MAX,
             SpanCondition::All(parts) => parts.iter().map(SpanCondition::selectivity).fold(0, usize::saturating_add),
             SpanCondition::Any(parts) => parts.iter().map(SpanCondition::selectivity).min().unwrap_or(0),
-            SpanCondition::IsRoot | SpanCondition::Not(_) => 1,
+            SpanCondition::IsRoot | SpanCondition::IsEntry | SpanCondition::Not(_) => 1,
             SpanCondition::Test(SpanField::Intrinsic(Intrinsic::Kind), _) => 1,
             SpanCondition::Test(_, FieldTest::Compare(RelationalOp::NotEqual, _)) => 1,
             SpanCondition::Test(..) if self.required_trace_id().is_some() => 1000,
@@ -72,7 +84,7 @@ impl SpanCondition {
     }
 }
 
-/// Turns a test of the root's name or service into a condition on the root itself.
+/// Turns a test of the root's name or service into one of the span that names the trace.
 fn find_root(field: &SpanField, test: &FieldTest) -> Option<SpanCondition> {
     let own_field = match field {
         SpanField::Intrinsic(Intrinsic::RootName) => SpanField::Intrinsic(Intrinsic::Name),
@@ -81,7 +93,6 @@ fn find_root(field: &SpanField, test: &FieldTest) -> Option<SpanCondition> {
         }
         _ => return None,
     };
-    let accepts_missing_root = test.matches(FieldValue::Text(""));
-    (!accepts_missing_root)
-        .then(|| SpanCondition::all([SpanCondition::IsRoot, SpanCondition::Test(own_field, test.clone())]))
+    let accepts_missing_name = test.matches(FieldValue::Text(""));
+    (!accepts_missing_name).then(|| SpanCondition::Test(own_field, test.clone()))
 }

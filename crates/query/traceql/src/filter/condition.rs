@@ -10,6 +10,8 @@ use crate::value::{FieldValue, TraceqlValue};
 use hashbrown::HashMap;
 use spans::RowLevel;
 
+static NESTED_SET_PARENT: SpanField = SpanField::Intrinsic(Intrinsic::NestedSetParent);
+
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum SpanCondition {
     Constant(bool),
@@ -19,6 +21,8 @@ pub(crate) enum SpanCondition {
     Any(Vec<SpanCondition>),
     /// The span has no parent id.
     IsRoot,
+    /// It counts as a root of a trace that has none. An entry of a trace is also one of its fragment.
+    IsEntry,
     /// Some value of the field passes the test. It is no field of the parent.
     Test(SpanField, FieldTest),
     /// The expression is true. It is computed row by row.
@@ -81,6 +85,7 @@ impl SpanCondition {
                 parts.iter().for_each(|part| part.visit_inputs(visit));
             }
             SpanCondition::IsRoot => visit(FilterInput::IsRoot),
+            SpanCondition::IsEntry => visit(FilterInput::Field(&NESTED_SET_PARENT)),
             SpanCondition::Test(field, _) => visit(FilterInput::Field(field)),
             SpanCondition::Computed(expr) => expr.visit_fields(&mut |field| visit(FilterInput::Field(field))),
         }
@@ -111,7 +116,7 @@ impl SpanCondition {
             SpanCondition::Constant(_) => 0,
             SpanCondition::Not(inner) => inner.cost(),
             SpanCondition::All(parts) | SpanCondition::Any(parts) => parts.iter().map(SpanCondition::cost).sum(),
-            SpanCondition::IsRoot => 3,
+            SpanCondition::IsRoot | SpanCondition::IsEntry => 3,
             SpanCondition::Test(field, FieldTest::Regex(_)) => 2 * column_cost(field),
             SpanCondition::Test(field, _) => column_cost(field),
             SpanCondition::Computed(_) => 50,
@@ -203,17 +208,23 @@ fn plan_comparison(operand: &FieldExpr, op: RelationalOp, constant: &FieldExpr) 
         TraceqlValue::Text(text) if op == RelationalOp::Equal && !is_id => {
             test_field(operand, FieldTest::OneOfTexts([text].into()))
         }
+        TraceqlValue::Text(id)
+            if op == RelationalOp::Equal && id.is_empty() && *field == SpanField::Intrinsic(Intrinsic::ParentId) =>
+        {
+            Some(SpanCondition::IsRoot)
+        }
         value => plan_root_test(field, op, &value).or_else(|| test_field(operand, FieldTest::Compare(op, value))),
     }
 }
 
 /// Recognizes a comparison of `nestedSetParent` that only tells -1 from all other values, which are 0 or more.
 fn plan_root_test(field: &SpanField, op: RelationalOp, value: &TraceqlValue) -> Option<SpanCondition> {
-    if *field != SpanField::Intrinsic(Intrinsic::NestedSetParent) {
+    if *field != NESTED_SET_PARENT {
         return None;
     }
     let holds_for = |parent| op.compare(FieldValue::Int(parent), value.as_scalar());
     let is_root_test =
         if op.is_equality() { value.as_scalar().as_f64() == Some(-1.0) } else { holds_for(-1) != holds_for(0) };
-    is_root_test.then(|| if holds_for(-1) { SpanCondition::IsRoot } else { SpanCondition::IsRoot.negated() })
+    let is_root = SpanCondition::any([SpanCondition::IsRoot, SpanCondition::IsEntry]);
+    is_root_test.then(|| if holds_for(-1) { is_root } else { is_root.negated() })
 }

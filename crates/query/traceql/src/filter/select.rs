@@ -3,7 +3,7 @@
 use super::condition::SpanCondition;
 use super::value_test::FieldTest;
 use crate::bound_expr::BoundExpr;
-use crate::columns::{ColumnLevel, ColumnSource, FieldColumn, LevelMap, LevelSources, find_sources};
+use crate::columns::{ColumnLevel, ColumnSource, FieldColumn, LevelMap, LevelSources, entry_rows, find_sources};
 use crate::error::TraceqlResult;
 use crate::expr::FieldExpr;
 use crate::field::{Intrinsic, SpanField};
@@ -18,7 +18,9 @@ impl SpanCondition {
         let (parts, decisive) = match self {
             SpanCondition::Constant(flag) => return Ok(*flag),
             SpanCondition::Test(field, test) => return Ok(!find_relevant_sources(table, field, test)?.is_empty()),
-            SpanCondition::Not(_) | SpanCondition::IsRoot | SpanCondition::Computed(_) => return Ok(true),
+            SpanCondition::Not(_) | SpanCondition::IsRoot | SpanCondition::IsEntry | SpanCondition::Computed(_) => {
+                return Ok(true);
+            }
             SpanCondition::All(parts) => (parts, false),
             SpanCondition::Any(parts) => (parts, true),
         };
@@ -101,6 +103,9 @@ impl RowSelector<'_> {
             SpanCondition::Any(parts) => return self.select_any(parts, within),
             SpanCondition::IsRoot => {
                 within.intersect(&RowSet::from_values(self.table.numbers(NumberField::ParentId)?, |id| id == 0));
+            }
+            SpanCondition::IsEntry => {
+                within.intersect(&RowSet::from_rows(self.table.row_count(RowLevel::Span)?, entry_rows(self.table)?));
             }
             SpanCondition::Test(field, test) => return self.select_tested(field, test, within),
             SpanCondition::Computed(expr) => return self.select_computed(expr, &within),

@@ -10,7 +10,9 @@ use super::series::{MetricsAnswer, MetricsExemplar, StepSeries};
 use super::step_values::{StepFold, StepValues};
 use super::steps::MetricsSteps;
 use crate::named_fields::NamedFields;
-use crate::{FilterInput, Intrinsic, MetricsFunction, RowSet, SpanAggregation, SpanField, TraceqlResult};
+use crate::{
+    FilterInput, Intrinsic, MetricsFunction, RowSet, SpanAggregation, SpanField, SpansetPipeline, TraceqlResult,
+};
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use model::TimeRange;
@@ -21,6 +23,7 @@ const DURATION: SpanField = SpanField::Intrinsic(Intrinsic::Duration);
 /// Is shared by all threads. Each of them fills a [`PartialAggregate`].
 pub struct AggregationEvaluator<'a> {
     aggregation: &'a SpanAggregation,
+    entries: Option<&'a SpansetPipeline>,
     named: NamedFields<'a>,
     options: MetricsOptions,
     layout: LineLayout,
@@ -50,12 +53,14 @@ pub struct CountedSpans<I> {
 impl<'a> AggregationEvaluator<'a> {
     pub(super) fn new(
         aggregation: &'a SpanAggregation,
+        entries: Option<&'a SpansetPipeline>,
         options: &MetricsOptions,
         max_groups: usize,
         budget: &'a EvalBudget<'a>,
     ) -> AggregationEvaluator<'a> {
         AggregationEvaluator {
             aggregation,
+            entries,
             named: NamedFields::of(&aggregation.pipeline),
             options: *options,
             layout: LineLayout::of(&aggregation.function),
@@ -67,6 +72,11 @@ impl<'a> AggregationEvaluator<'a> {
 
     pub fn aggregation(&self) -> &'a SpanAggregation {
         self.aggregation
+    }
+
+    /// Selects further spans to add, from whole traces: those that count as roots because their trace has none.
+    pub fn entries(&self) -> Option<&'a SpansetPipeline> {
+        self.entries
     }
 
     pub fn steps(&self) -> MetricsSteps {

@@ -5,12 +5,13 @@ use crate::error::TraceqlResult;
 use crate::pipeline::{RelationOutput, SpanRelation};
 use crate::working_memory::WorkingMemory;
 use eval::budget::EvalBudget;
-use spans::{SpanTable, SpanTree, TraceFragment};
+use hashbrown::HashMap;
+use spans::{NumberField, SpanTable, SpanTree};
 
 pub(super) struct RelationFinder<'a> {
     tree: &'a SpanTree,
-    fragments: &'a [TraceFragment],
-    /// A counter for each row, and a last one for the parent that all roots have in common. They are zero between calls.
+    table: &'a dyn SpanTable,
+    /// A counter for each row, and a last one for all parents that have none. They are zero between calls.
     counts: Vec<u8>,
     _memory: WorkingMemory<'a>,
 }
@@ -20,48 +21,36 @@ impl<'a> RelationFinder<'a> {
         let tree = table.tree()?;
         let mut memory = WorkingMemory::new(budget);
         memory.charge::<u8>(tree.parents.len())?;
-        Ok(RelationFinder {
-            tree,
-            fragments: table.fragments()?,
-            counts: vec![0; tree.parents.len() + 1],
-            _memory: memory,
-        })
+        Ok(RelationFinder { tree, table, counts: vec![0; tree.parents.len() + 1], _memory: memory })
     }
 
-    /// All lists of rows here are ascending. Spans that do not descend from a root are related to none.
+    /// All lists of rows here are ascending.
     pub fn apply(
         &mut self,
         relation: SpanRelation,
         output: RelationOutput,
-        fragment: u32,
         left: &[u32],
         right: &[u32],
-    ) -> Vec<u32> {
-        let trace = &self.fragments[fragment as usize];
-        let rooted_end = trace.rows.start + trace.rooted_rows;
-        let [rooted_left, rooted_right] =
-            [left, right].map(|rows| &rows[..rows.partition_point(|row| *row < rooted_end)]);
-        let related = self.find_related(relation, rooted_left, rooted_right);
-        match output {
+    ) -> TraceqlResult<Vec<u32>> {
+        let related = self.find_related(relation, left, right)?;
+        Ok(match output {
             RelationOutput::Related => related,
             RelationOutput::Unrelated => {
                 let mut is_related = membership_test(&related);
                 right.iter().copied().filter(|row| !is_related(*row)).collect()
             }
-            RelationOutput::BothSides => {
-                unite_rows(&related, &self.find_related(relation.inverse(), &related, rooted_left))
-            }
-        }
+            RelationOutput::BothSides => unite_rows(&related, &self.find_related(relation.inverse(), &related, left)?),
+        })
     }
 
     /// Returns the rows on the right that have the relation to some row on the left.
-    fn find_related(&mut self, relation: SpanRelation, left: &[u32], right: &[u32]) -> Vec<u32> {
+    fn find_related(&mut self, relation: SpanRelation, left: &[u32], right: &[u32]) -> TraceqlResult<Vec<u32>> {
         let SpanTree { parents, descendants } = self.tree;
         let last_below = |row: u32| row + descendants[row as usize];
         let itself = |row: u32| row as usize;
         let parent_of = |row: u32| (parents[row as usize] as usize).min(parents.len());
         let mut later_left = left.iter().copied().peekable();
-        match relation {
+        Ok(match relation {
             SpanRelation::Descendant => {
                 let mut covered_end = 0;
                 filter_rows(right, |row| {
@@ -80,11 +69,22 @@ impl<'a> RelationFinder<'a> {
                 self.filter_by_counts(left, parent_of, right, |row, counts| counts[itself(row)] > 0)
             }
             SpanRelation::Sibling => {
+                // Spans whose parent has no row are siblings if they name the same one, or none.
+                let parent_ids = self.table.numbers(NumberField::ParentId)?;
+                let absent_parent = |row: u32| (parent_of(row) == parents.len()).then_some(parent_ids[row as usize]);
+                let mut by_id: HashMap<i64, u32> = HashMap::new();
+                left.iter().filter_map(|row| absent_parent(*row)).for_each(|id| *by_id.entry(id).or_default() += 1);
+
                 let mut is_on_left = membership_test(left);
-                let has_other = |row, counts: &[u8]| counts[parent_of(row)] > u8::from(is_on_left(row));
-                self.filter_by_counts(left, parent_of, right, has_other)
+                self.filter_by_counts(left, parent_of, right, |row, counts| {
+                    let count = match absent_parent(row) {
+                        Some(id) => by_id.get(&id).copied().unwrap_or(0),
+                        None => u32::from(counts[parent_of(row)]),
+                    };
+                    count > u32::from(is_on_left(row))
+                })
             }
-        }
+        })
     }
 
     /// Counts the rows on the left by a key, and filters those on the right with these counts.

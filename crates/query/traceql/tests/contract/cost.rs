@@ -30,7 +30,7 @@ fn only_columns_that_can_change_the_result_are_read() {
         ("{ .code = 200 || status = unset }", "Status"),
         ("{ .code = 200 && resource.service.name = `get` }", "service.name:Text"),
         ("{ name = `get` || name = `query` || name = `web` }", "Name"),
-        ("{ nestedSetParent < 0 }", "ParentId"),
+        ("{ span:parentID = `` }", "ParentId"),
     ] {
         pipeline(query).matching_rows(&table, &unlimited()).expect(query);
         assert_eq!(table.take_reads(), want, "{query}");

@@ -49,6 +49,7 @@ impl TraceqlGenerator {
 
     fn span(&mut self, trace: u128, id: u64) -> PlainSpan {
         let parent = if self.below(10) == 0 { 99 } else { self.below(id as usize) as u64 };
+        let parent = if parent == 0 && trace.is_multiple_of(3) { 99 } else { parent };
         let span = PlainSpan {
             kind: self.pick(&SpanKind::ALL[1..4]),
             status: self.pick(&SpanStatus::ALL),

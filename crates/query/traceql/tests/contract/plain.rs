@@ -6,7 +6,7 @@ use ouro_traceql::{
     SpansetAggregate, SpansetExpr, SpansetOp, SpansetStage,
 };
 use spans::fixture::{PlainAttributes, PlainSpan, PlainValue};
-use spans::{RowLevel, SERVICE_NAME};
+use spans::{RowLevel, SERVICE_NAME, SpanKind};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The ids of the spans of a spanset.
@@ -74,14 +74,13 @@ impl PlainTrace<'_> {
     }
 
     fn is_related(&self, relation: SpanRelation, left: u64, right: u64) -> bool {
-        let is_related = match relation {
+        match relation {
             SpanRelation::Descendant => self.ancestors(right).any(|id| id == left),
             SpanRelation::Ancestor => self.ancestors(left).any(|id| id == right),
             SpanRelation::Child => self.span(right).parent == left,
             SpanRelation::Parent => self.span(left).parent == right,
             SpanRelation::Sibling => left != right && self.span(left).parent == self.span(right).parent,
-        };
-        is_related && self.ancestors(left).any(|id| id == 0)
+        }
     }
 
     fn span(&self, id: u64) -> &PlainSpan {
@@ -185,8 +184,12 @@ impl PlainTrace<'_> {
     }
 
     fn intrinsic(&self, intrinsic: Intrinsic, span: &PlainSpan) -> TraceqlValue {
-        let root = self.0.iter().find(|span| span.parent == 0);
-        let bound = |position: Option<usize>| Int(position.map_or(0, |position| position as i64 + 1));
+        // Generated spans have one missing parent.
+        let walk = [self.walk(0), self.walk(99)].concat();
+        let root = self.span(walk[0]);
+        let is_entry = root.parent != 0 && span.parent == 99 && span.kind == SpanKind::Server;
+        let is_alone = root.parent == 0 && span.parent == 99 && self.walk(span.id).is_empty();
+        let bound = |position: Option<usize>| Int(position.filter(|_| !is_alone).map_or(0, |at| at as i64 + 1));
         match intrinsic {
             Intrinsic::Name => Text(span.name.clone()),
             Intrinsic::ScopeName => Text(span.scope_name.clone()),
@@ -194,17 +197,15 @@ impl PlainTrace<'_> {
             Intrinsic::Kind => TraceqlValue::Kind(span.kind),
             Intrinsic::Status => TraceqlValue::Status(span.status),
             Intrinsic::ChildCount => Int(self.0.iter().filter(|child| child.parent == span.id).count() as i64),
-            Intrinsic::NestedSetLeft => bound(self.walk(0).iter().position(|id| *id == span.id)),
-            Intrinsic::NestedSetRight => bound(self.walk(0).iter().rposition(|id| *id == span.id)),
-            Intrinsic::NestedSetParent if span.parent == 0 => Int(-1),
-            Intrinsic::NestedSetParent => bound(self.walk(0).iter().position(|id| *id == span.parent)),
+            Intrinsic::NestedSetLeft => bound(walk.iter().position(|id| *id == span.id)),
+            Intrinsic::NestedSetRight => bound(walk.iter().rposition(|id| *id == span.id)),
+            Intrinsic::NestedSetParent if span.parent == 0 || is_entry => Int(-1),
+            Intrinsic::NestedSetParent => bound(walk.iter().position(|id| *id == span.parent)),
             Intrinsic::TraceDuration => {
                 Duration(self.0.iter().map(|span| span.start + span.duration).fold(0, i64::max) - self.0[0].start)
             }
-            Intrinsic::RootName => Text(root.map(|root| root.name.clone()).unwrap_or_default()),
-            Intrinsic::RootServiceName => {
-                root.and_then(|root| look_up(&root.resource, SERVICE_NAME)).unwrap_or(Text(String::new()))
-            }
+            Intrinsic::RootName => Text(root.name.clone()),
+            Intrinsic::RootServiceName => look_up(&root.resource, SERVICE_NAME).unwrap_or(Text(String::new())),
             other => panic!("no generated query has {other:?}"),
         }
     }

@@ -103,10 +103,10 @@ fn intrinsics_have_their_values() {
         ("{ span:parentID = `` }", "get; job"),
         ("{ traceDuration = 25ms }", "job mail"),
         ("{ rootServiceName = `worker` && rootName = `job` }", "job mail"),
-        ("{ rootName = `` }", "ping pong"),
+        ("{ rootName = `ping` }", "ping pong"),
         ("{ span:childCount = 2 }", "get view"),
         ("{ nestedSetParent < 0 }", "get; job"),
-        ("{ nestedSetParent = 0 }", "lost stray; ping pong"),
+        ("{ nestedSetParent = 0 }", "lost; ping"),
         ("{ nestedSetLeft = 4 && nestedSetRight = 9 && nestedSetParent = 1 }", "view"),
         ("{ parent.name = `view` && duration * 4 > parent.duration }", "q2"),
     ]);
@@ -120,8 +120,8 @@ fn spansets_are_related_grouped_and_counted() {
         ("{ status = error } << {}", "get view"),
         ("{ status = error } &< {}", "view q2"),
         ("{ status = error } ~ {}", "q1"),
-        ("{ name = `lost` || name = `ping` } >> {}", ""),
-        ("{} !< { resource.service.name = `web` }", "auth q1 q2 lost stray"),
+        ("{ name = `lost` || name = `ping` } >> {}", "stray; pong"),
+        ("{} !< { resource.service.name = `web` }", "auth q1 q2 stray"),
         ("{ name = `job` } && { name = `mail` || name = `get` }", "job mail"),
         ("{ name = `job` } || { name = `get` }", "get; job"),
         ("{} | count() = 2", "job mail count()=2; ping pong count()=2"),
@@ -169,8 +169,8 @@ fn encoded_values_are_those_of_the_rows() {
 fn pipelines_know_what_they_need() {
     let table = shop();
     for (query, needs_whole_traces, candidates) in [
-        ("{ nestedSetParent < 0 && true } | select(nestedSetLeft)", false, Some(vec![0, 7])),
-        ("{ -1 != nestedSetParent && trace:id = `b` }", false, Some(vec![8])),
+        ("{ nestedSetParent < 0 && true } | select(nestedSetLeft)", true, Some(vec![0, 7])),
+        ("{ -1 != nestedSetParent && trace:id = `b` }", true, Some(vec![8])),
         ("{ status = error } || { .cached } | by(name)", false, Some(vec![1, 4])),
         ("{ nestedSetParent <= 0 }", true, None),
         ("{ traceDuration > 1s && status = error }", true, Some(vec![4])),

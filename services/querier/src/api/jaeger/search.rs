@@ -166,8 +166,8 @@ fn describe_summary(summary: &TraceSummary) -> Value {
         .map(|(name, counts)| json!({"name": name, "spanCount": counts.spans, "errorSpanCount": counts.errors}));
     json!({
         "traceId": id.to_string(),
-        "rootServiceName": root.as_ref().map_or("", |root| &root.service),
-        "rootOperationName": root.as_ref().map_or("", |root| &root.name),
+        "rootServiceName": root.service,
+        "rootOperationName": root.name,
         "minStartTimeUnixNano": times.min.to_string(),
         "maxEndTimeUnixNano": times.max.to_string(),
         "spanCount": services.values().map(|counts| u64::from(counts.spans)).sum::<u64>(),

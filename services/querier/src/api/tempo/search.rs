@@ -19,8 +19,6 @@ use stored_traces::{MatchedSpan, MatchedSpanset, TraceMatch, TraceSearchOptions,
 const DEFAULT_LIMIT: usize = 20;
 const DEFAULT_SPANS_PER_SPANSET: usize = 3;
 const MAX_SPANS_PER_SPANSET: usize = 100;
-/// Grafana recognises this text.
-const MISSING_ROOT: &str = "<root span not yet received>";
 /// The oldest clients send each tag as a parameter. These are no tags.
 const OWN_PARAMS: [&str; 8] = ["q", "tags", "limit", "spss", "minDuration", "maxDuration", "mode", "partial_response"];
 
@@ -82,14 +80,10 @@ fn to_trace_match(TraceMatch { summary, spansets }: TraceMatch) -> TempoTraceMat
         .services
         .into_iter()
         .map(|(name, counts)| (name, TempoServiceStats { span_count: counts.spans, error_count: counts.errors }));
-    let (root_service_name, root_trace_name) = match summary.root {
-        Some(root) => (root.service, root.name),
-        None => (MISSING_ROOT.to_owned(), String::new()),
-    };
     TempoTraceMatch {
         trace_id: format!("{:x}", summary.id.0),
-        root_service_name,
-        root_trace_name,
+        root_service_name: summary.root.service,
+        root_trace_name: summary.root.name,
         start_time_unix_nano: summary.times.min.max(0) as u64,
         duration_ms: saturate(summary.times.max.saturating_sub(summary.times.min).max(0) / 1_000_000),
         span_set: span_sets.first().cloned(),
@@ -152,10 +146,15 @@ mod tests {
     #[test]
     fn times_of_wrong_clocks_fit_their_types() {
         for (times, want) in [(TimeRange::new(1, i64::MAX), u32::MAX), (TimeRange::new(9_000_000, 1), 0)] {
-            let summary =
-                TraceSummary { id: TraceId(0xab), times, root: None, orphans: 0, services: Default::default() };
+            let summary = TraceSummary {
+                id: TraceId(0xab),
+                times,
+                root: Default::default(),
+                orphans: 0,
+                services: Default::default(),
+            };
             let trace = to_trace_match(TraceMatch { summary, spansets: Vec::new() });
-            assert_eq!((&*trace.trace_id, &*trace.root_service_name, trace.duration_ms), ("ab", MISSING_ROOT, want));
+            assert_eq!((&*trace.trace_id, trace.duration_ms), ("ab", want));
         }
     }
 }
