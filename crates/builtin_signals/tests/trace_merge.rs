@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use signals::{MergeRequest, SignalError};
 use span_metrics::SpanCounts;
 use spans::fixture::{PlainSpan, PlainValue, table_of};
-use spans::{GatheredSpans, NumberField, OtlpWriter, SpanColumns, SpanRun, SpanStatus, SpanTable};
+use spans::{GatheredSpans, NumberField, OtlpWriter, SpanColumns, SpanRun, SpanStatus, SpanTable, SpanWeights};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tenancy::TenantLimits;
@@ -263,4 +263,33 @@ fn counts_outlast_sampled_spans_until_they_expire_or_are_deleted() {
     check(TestMerge { range: TimeRange::new(150 * SECOND, i64::MAX), ..TestMerge::new(8) }, [false, true]);
     check(TestMerge::deleting("", 150 * SECOND, i64::MAX), [true, false]);
     check(TestMerge::deleting("", i64::MIN, i64::MAX), [false, false]);
+}
+
+#[test]
+fn a_weight_follows_from_the_smallest_share_that_a_trace_has_passed() {
+    let traces = |ids: std::ops::Range<u128>| {
+        part_of(&Vec::from_iter(ids.map(|id| if id % 2 == 0 { failed(span(id, 1)) } else { span(id, 1) })), 50)
+    };
+    // The weights of failed and other traces, first for the ids below 200.
+    let check = |parts: &[TenantPart], want: [f64; 4], is_weighed: bool| {
+        for table in tables_of(parts) {
+            let weights = SpanWeights::read(&*table, true).expect("decodes");
+            for trace in table.fragments().expect("decodes") {
+                assert_eq!(weights.of(trace.rows.start), want[(trace.id.0 / 200 * 2 + trace.id.0 % 2) as usize]);
+            }
+        }
+        assert_eq!(TracePartReader::open(sections_of(&parts[0])).expect("opens").is_weighed(), is_weighed);
+    };
+
+    let sampled = TestMerge::sampling(50, "{ status = error }", 0.25).run(&[traces(1..200)]);
+    assert!(contents_of(&sampled).is_subset(&contents_of(&[traces(1..200)])), "clients see no weights");
+    let mut mixed = TestMerge::new(50).run(&[sampled[0].clone(), traces(200..400)]);
+    check(&mixed, [1.0, 4.0, 1.0, 1.0], true);
+    check(&TestMerge::sampling(50, "", 0.5).run(&mixed), [2.0, 4.0, 2.0, 2.0], true);
+    check(&TestMerge::sampling(50, "{ status != error }", 0.1).run(&mixed), [10.0, 4.0, 10.0, 1.0], true);
+    check(&TestMerge::sampling(50, "{ status = error }", 0.0).run(&mixed), [1.0; 4], false);
+
+    // Older releases do not write the section.
+    mixed[0].sections.retain(|(kind, _)| *kind != traces::WEIGHED_SECTION);
+    check(&TestMerge::sampling(50, "", 0.5).run(&mixed), [2.0, 4.0, 2.0, 2.0], false);
 }

@@ -19,6 +19,9 @@ use std::time::Duration;
 use stored_traces::{TraceBudget, TracePart, TraceSource};
 use trace_reader::TraceReader;
 
+const UNWEIGHED_SPANS: &str =
+    "traces that sampling has dropped are not counted, because limits.traces.sampling.share was 0 or was not recorded";
+
 /// The spans of one or several tenants. Spans of different tenants with the same trace id form one trace.
 #[derive(Clone)]
 pub struct TraceRows {
@@ -60,6 +63,15 @@ impl TraceRows {
             *lock(&self.opened) = Some(OpenedParts { range, parts: parts.clone() });
         }
         Ok(parts)
+    }
+
+    /// Returns whether figures from the rows of a range need the weights of sampling. If some lack them, the answer is
+    /// partial.
+    pub fn check_sampling(&self, parts: &[Arc<TracePart>], starts: TimeRange) -> Result<bool, SourceError> {
+        if parts.iter().any(|part| part.unweighed.overlaps(starts)) {
+            self.tenants.iter().try_for_each(|tenant| tenant.rows().partial.add_lasting_gap(UNWEIGHED_SPANS))?;
+        }
+        Ok(parts.iter().any(|part| part.is_sampled()))
     }
 
     pub fn tenants(&self) -> &[TraceReader] {

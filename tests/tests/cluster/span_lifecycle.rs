@@ -91,6 +91,11 @@ async fn old_traces_are_sampled_whole_and_spans_are_deleted() {
     client.flush().await;
     wait_until("the block is sampled", async || read_spans(&client).await.len() < 8).await;
     assert_eq!(read_spans(&client).await, [0, 1, 4, 5]);
+    // A share of zero leaves no trace to stand for the dropped ones, so only counts know of them.
+    for (query, is_partial) in [("{} | rate()", false), ("{duration > 0} | rate()", true)] {
+        let answer = client.get_json(TENANT, "/tempo/api/metrics/query", &[("q", query), ("since", "9h")]).await;
+        assert_eq!(answer["status"] == "PARTIAL", is_partial, "{query}: {answer}");
+    }
 
     let headers = [("x-scope-orgid", TENANT)];
     let delete = async |query| client.send("POST", &format!("/tempo/api/delete?query={query}"), &headers, "").await;

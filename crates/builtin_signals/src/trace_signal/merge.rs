@@ -1,7 +1,7 @@
 //! Merges a tenant's spans: drops those that are expired, deleted or sampled out, counts them, and checks that none is lost.
 
 use super::counts::read_counts;
-use super::sampling::MergeSampler;
+use super::sampling::{MergeSampler, is_weighed};
 use crate::error::BuiltinSignalError;
 use block::TenantPart;
 use delete_filter::HiddenSpans;
@@ -11,7 +11,7 @@ use span_metrics::{SpanCounts, SpanCountsBuilder};
 use spans::{RowLevel, SpanColumns, SpanTable};
 use traces::{
     EncodedRowGroup, FragmentJoiner, JoinedTraces, RowGroupPacker, StoredSpans, TracePartReader, TracePartWriter,
-    TraceStoreSettings, add_span_counts, encode_row_group,
+    TraceStoreSettings, WEIGHED_SECTION, add_span_counts, encode_row_group,
 };
 
 pub struct TraceMerge {
@@ -22,6 +22,7 @@ pub struct TraceMerge {
     hidden: HiddenSpans,
     joiner: FragmentJoiner,
     sampler: Option<MergeSampler>,
+    is_weighed: bool,
     packer: RowGroupPacker,
     /// The counts of the spans that earlier merges have sampled out. The last part gets them.
     earlier_sampled_out: SpanCounts,
@@ -48,16 +49,18 @@ impl MergedSpanPart {
     }
 
     /// Returns `None` if it has neither spans nor counts.
-    fn finish(self, tenant: &TenantId) -> Result<Option<TenantPart>, BuiltinSignalError> {
+    fn finish(self, tenant: &TenantId, is_weighed: bool) -> Result<Option<TenantPart>, BuiltinSignalError> {
         let counts = self.counts.finish();
         let mut part = self.writer.finish(tenant.clone())?;
         if counts.has_sampled_out() {
             part.times = part.times.union(counts.sampled_out_starts());
             // Otherwise a sampled block would look small, and merges would hold the counts of too many.
+            // Queriers also recognize such a block by it.
             part.raw_bytes += counts.memory_bytes() as u64;
         } else if part.rows == 0 {
             return Ok(None);
         }
+        part.sections.extend(is_weighed.then(|| (WEIGHED_SECTION, vec![0].into())));
         add_span_counts(&mut part, &counts.encode())?;
         Ok(Some(part))
     }
@@ -71,12 +74,14 @@ impl TraceMerge {
     ) -> Result<TraceMerge, BuiltinSignalError> {
         let hidden = HiddenSpans::from_requests(request.deletes.iter().map(|request| &**request))?;
         let dimensions = request.limits.traces.dimensions.clone();
+        let sampler = MergeSampler::for_merge(inputs, request)?;
         Ok(TraceMerge {
             tenant: request.tenant.clone(),
             settings: settings.clone(),
             retained: request.range,
             joiner: FragmentJoiner::new(inputs, settings)?,
-            sampler: MergeSampler::for_merge(inputs, request)?,
+            is_weighed: is_weighed(inputs, sampler.as_ref())?,
+            sampler,
             packer: RowGroupPacker::new(settings),
             earlier_sampled_out: read_sampled_out(inputs, &hidden, request.range)?,
             part_bytes: request.part_bytes,
@@ -95,7 +100,7 @@ impl TraceMerge {
             self.add_traces(joined, &mut part)?;
             if part.raw_bytes >= self.part_bytes.max(1) && !self.joiner.is_finished() {
                 self.merged_rows += part.writer.rows();
-                return part.finish(&self.tenant);
+                return part.finish(&self.tenant, self.is_weighed);
             }
         }
         self.is_finished = true;
@@ -103,7 +108,7 @@ impl TraceMerge {
         part.counts.add_counts(&self.earlier_sampled_out);
         self.merged_rows += part.writer.rows();
         self.check_rows()?;
-        part.finish(&self.tenant)
+        part.finish(&self.tenant, self.is_weighed)
     }
 
     fn join_next(&mut self) -> Result<Option<JoinedTraces>, BuiltinSignalError> {

@@ -1,13 +1,15 @@
 //! Decides which traces a merge keeps once they are old (`limits.traces.sampling`).
 //!
 //! A trace is dropped only if the merge has all of it. Its other fragments could have the span that `keep` finds.
+//! A trace that only the share has kept gets a weight, and stands for the dropped ones.
 
+use super::counts::read_counts;
 use crate::error::BuiltinSignalError;
 use block::PartSections;
 use eval::budget::EvalBudget;
 use model::{InvalidSetting, Reason};
 use signals::{MergeRequest, SamplingRule};
-use spans::{GatheredSpans, SpanRun, SpanTable, TraceFragment, TraceId};
+use spans::{GatheredSpans, NumberField, SpanColumns, SpanRun, SpanTable, TraceFragment, TraceId, weigh_flags};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tenancy::{TraceLimits, TraceSamplingSettings};
@@ -97,29 +99,55 @@ impl MergeSampler {
         Ok(None)
     }
 
-    /// Divides the traces of a table. Returns `None` if all are kept.
+    /// Divides the traces of a table. Returns `None` if all stay as they are.
     pub fn sample(
         &self,
         table: &Arc<dyn SpanTable>,
         is_whole: impl Fn(TraceId) -> bool,
     ) -> Result<Option<SampledTraces>, BuiltinSignalError> {
         let kept_rows = self.policy.find_kept_rows(&**table)?;
-        let is_kept = |fragment: &&TraceFragment| {
-            self.policy.is_in_share(fragment.id)
-                || kept_rows.has_any_in(fragment.rows.clone())
-                || !is_whole(fragment.id)
-                || self.shared_traces.contains(&TraceIndex::hash_of(fragment.id))
+        let may_drop = |fragment: &&TraceFragment| {
+            !kept_rows.has_any_in(fragment.rows.clone())
+                && is_whole(fragment.id)
+                && !self.shared_traces.contains(&TraceIndex::hash_of(fragment.id))
         };
-        let (kept, dropped): (Vec<&TraceFragment>, Vec<&TraceFragment>) = table.fragments()?.iter().partition(is_kept);
-        if dropped.is_empty() {
+        let (drawn, mut kept): (Vec<&TraceFragment>, Vec<_>) = table.fragments()?.iter().partition(may_drop);
+        if drawn.is_empty() {
             return Ok(None);
         }
+        let (share, dropped): (Vec<_>, Vec<_>) = drawn.into_iter().partition(|trace| self.policy.is_in_share(trace.id));
+        let weighed: HashSet<TraceId> = share.iter().map(|trace| trace.id).collect();
+        kept.extend(share);
+
         let gather = |fragments: Vec<&TraceFragment>| {
             let runs = fragments.into_iter().map(|fragment| SpanRun::of_fragment(0, fragment)).collect();
             GatheredSpans::new(vec![table.clone()], runs)
         };
-        Ok(Some(SampledTraces { kept: Arc::new(gather(kept)?), dropped: gather(dropped)? }))
+        let mut kept = gather(kept)?;
+        let mut flags = kept.numbers(NumberField::Flags)?.to_vec();
+        for row in
+            kept.fragments()?.iter().filter(|trace| weighed.contains(&trace.id)).flat_map(|trace| trace.rows.clone())
+        {
+            flags[row as usize] = weigh_flags(flags[row as usize], self.policy.share);
+        }
+        kept.set_flags(flags);
+        Ok(Some(SampledTraces { kept: Arc::new(kept), dropped: gather(dropped)? }))
     }
+}
+
+/// Whether the result of a merge is sampled, and has weights for all traces that were ever dropped. A share of zero
+/// leaves none, and neither did older releases.
+pub fn is_weighed(inputs: &[TracePartReader], sampler: Option<&MergeSampler>) -> Result<bool, BuiltinSignalError> {
+    let has_weights = match sampler {
+        Some(sampler) => sampler.policy.share > 0.0,
+        None => inputs.iter().any(TracePartReader::is_weighed),
+    };
+    for input in inputs.iter().filter(|input| has_weights && !input.is_weighed()) {
+        if read_counts(input)?.is_some_and(|counts| counts.has_sampled_out()) {
+            return Ok(false);
+        }
+    }
+    Ok(has_weights)
 }
 
 /// Compares the trace indexes, with one neighbour's in memory at a time.

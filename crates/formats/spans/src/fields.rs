@@ -28,6 +28,7 @@ pub enum NumberField {
     Kind,
     /// See [`SpanStatus`].
     Status,
+    /// The upper half has a weight; see [`crate::SpanWeights`].
     Flags,
     /// The row of its resource.
     Resource,

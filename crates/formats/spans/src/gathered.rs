@@ -97,6 +97,11 @@ impl GatheredSpans {
         })
     }
 
+    /// Replaces the flags of all spans.
+    pub fn set_flags(&mut self, flags: Vec<i64>) {
+        self.numbers[NumberField::Flags as usize] = flags.into();
+    }
+
     /// Returns the source of a span, and its row there.
     pub fn source_of(&self, row: u32) -> (u32, u32) {
         let SourceRow { source, row } = self.spans[row as usize];

@@ -21,6 +21,7 @@ pub mod otlp;
 pub mod requests;
 mod shared_ids;
 mod table;
+mod weights;
 mod writer;
 
 pub use batch::SpanBatch;
@@ -31,6 +32,7 @@ pub use gathered::{GatheredSpans, SpanRun};
 pub use ids::{SpanId, TraceId};
 pub use shared_ids::SharedSpanIds;
 pub use table::{ColumnResult, SpanColumnError, SpanColumns, SpanTable, SpanTree, TraceFragment, get_or_load};
+pub use weights::{SpanWeights, dropped_by_sender, weigh_flags};
 pub use wire::otlp::AttributeValue;
 pub use writer::OtlpWriter;
 

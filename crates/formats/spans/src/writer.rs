@@ -157,8 +157,9 @@ impl<'c> OtlpWriter<'c> {
     }
 
     fn put_flags(&self, out: &mut Vec<u8>, number: u32, field: NumberField, row: u32) {
-        if let Some(flags) = self.nonzero(field, row) {
-            put_fixed32(out, number, flags as u32);
+        let flags = self.number(field, row) as u32;
+        if flags != 0 {
+            put_fixed32(out, number, flags);
         }
     }
 

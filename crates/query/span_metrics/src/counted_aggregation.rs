@@ -9,6 +9,7 @@ use crate::durations::class_exponent;
 use crate::key_table::{KEYS_PER_TABLE, key_table};
 use crate::keys::{CountKey, OVERFLOW_NAME, SpanCountKey};
 use crate::series_collector::CountedSeries;
+use crate::weight::WEIGHT_UNITS_PER_SPAN;
 use hashbrown::HashMap;
 use model::TimeRange;
 use spans::{RowLevel, SERVICE_NAME};
@@ -66,12 +67,20 @@ impl<'a> CountedAggregation<'a> {
 
     /// Whether the counts tell the stored spans of a range apart as far as the function does.
     pub fn can_replace_rows(&self, counts: &SpanCounts, starts: TimeRange) -> bool {
+        self.tells_apart(&counts.stored, starts)
+    }
+
+    /// The same for the spans that sampling has removed.
+    pub fn can_add_sampled_out(&self, counts: &SpanCounts, starts: TimeRange) -> bool {
+        !counts.has_sampled_out() || self.tells_apart(&counts.sampled_out, starts)
+    }
+
+    fn tells_apart(&self, set: &CountSet, starts: TimeRange) -> bool {
         let reads_details = self.reads_name || !self.dimensions.is_empty();
         let is_folded = |key: &SpanCountKey| {
             reads_details && !key.has_details() || self.reads_service && key.service() == OVERFLOW_NAME
         };
-        self.is_covered_by(&counts.stored.dimensions)
-            && !series_within(&counts.stored, starts).any(|series| is_folded(&series.key))
+        self.is_covered_by(&set.dimensions) && !series_within(set, starts).any(|series| is_folded(&series.key))
     }
 
     /// Adds the stored spans of an [exact range](Self::exact_range).
@@ -91,10 +100,7 @@ impl<'a> CountedAggregation<'a> {
         counts: &SpanCounts,
         starts: TimeRange,
     ) -> TraceqlResult<()> {
-        match self.is_covered_by(&counts.sampled_out.dimensions) {
-            true => self.add_set(partial, &counts.sampled_out, starts),
-            false => Ok(()),
-        }
+        self.add_set(partial, &counts.sampled_out, starts)
     }
 
     fn assign_groups<'k>(&mut self, keys: impl Iterator<Item = &'k SpanCountKey>) -> TraceqlResult<()> {
@@ -113,12 +119,13 @@ impl<'a> CountedAggregation<'a> {
         self.assign_groups(series_within(set, starts).map(|series| &series.key))?;
         for series in series_within(set, starts) {
             let Some(group) = self.groups[&series.key] else { continue };
-            for cell in series.cells.starting_within(intervals_of(starts)).filter(|cell| !cell.is_estimate) {
+            for cell in series.cells.starting_within(intervals_of(starts)) {
+                let unit = if cell.is_estimate { WEIGHT_UNITS_PER_SPAN } else { 1.0 };
                 let spans = CountedSpans {
                     starts: cell.starts(),
-                    count: cell.count,
-                    nanos: cell.nanos,
-                    exponents: cell.classes().map(|(class, count)| (class_exponent(class), count)),
+                    count: cell.count as f64 / unit,
+                    nanos: cell.nanos as f64,
+                    exponents: cell.classes().map(|(class, count)| (class_exponent(class), count as f64 / unit)),
                 };
                 self.evaluator.add_counted(partial, group, spans, starts)?;
             }

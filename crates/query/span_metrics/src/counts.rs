@@ -2,10 +2,13 @@
 
 use crate::call_counter::MAX_CALL_DELAY_NANOS;
 use crate::keys::{CallCountKey, CountKey, DimensionValue, SpanCountKey};
-use crate::open_ends::{CallerEnd, OpenEnds};
+use crate::open_ends::{CalleeParent, CallerEnd, OpenEnds};
 use crate::series_collector::{CountedSeries, SlowestSpan};
 use model::TimeRange;
 use std::sync::Arc;
+
+/// A longer list of callees is not searched, and may have been cut.
+const MAX_SEARCHED_CALLEES: usize = 4096;
 
 /// The counts of the spans that a part stores, and of those that sampling has removed from it.
 ///
@@ -57,6 +60,14 @@ impl SpanCounts {
         let counted = open.filter(|span| times.contains(span.end().saturating_sub(MAX_CALL_DELAY_NANOS)));
         let first = counted.map(|span| span.start.saturating_sub(MAX_CALL_DELAY_NANOS)).fold(times.min, i64::min);
         TimeRange::new(first, times.max)
+    }
+
+    /// False only if each server and consumer that starts in a range is a root or has its parent.
+    pub fn may_have_orphans(&self, starts: TimeRange) -> bool {
+        self.sets().into_iter().filter(|set| set.times.overlaps(starts)).any(|set| {
+            let mut orphans = set.ends.callees.iter().filter(|end| matches!(end.parent, CalleeParent::Missing(_)));
+            set.ends.callees.len() > MAX_SEARCHED_CALLEES || orphans.any(|end| starts.contains(end.span.start))
+        })
     }
 
     pub fn has_sampled_out(&self) -> bool {

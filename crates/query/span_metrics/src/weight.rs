@@ -1,9 +1,5 @@
-//! How many spans a span stands for if its sender samples. OpenTelemetry puts a threshold into the trace state:
-//! `ot=th:c` means that the spans were kept whose 56 random bits are at least `c0000000000000`.
+//! How many spans a span stands for if its sender samples.
 
-const THRESHOLD_DIGITS: usize = 14;
-/// All thresholds are below this.
-const THRESHOLD_LIMIT: u64 = 1 << (4 * THRESHOLD_DIGITS);
 /// Weights are integers, so that their sums do not depend on the order.
 pub const WEIGHT_UNITS_PER_SPAN: f64 = (1 << 24) as f64;
 
@@ -14,22 +10,13 @@ pub struct ExtraWeight(pub u64);
 impl ExtraWeight {
     /// Is zero if the state has no valid threshold.
     pub fn of_trace_state(trace_state: &str) -> ExtraWeight {
-        let threshold = parse_threshold(trace_state).unwrap_or(0);
-        ExtraWeight((threshold as f64 / (THRESHOLD_LIMIT - threshold) as f64 * WEIGHT_UNITS_PER_SPAN).round() as u64)
+        ExtraWeight((spans::dropped_by_sender(trace_state) * WEIGHT_UNITS_PER_SPAN).round() as u64)
     }
 
     /// Returns the duration of the dropped spans, if each took as long as the kept one.
     pub fn scale(self, nanos: u64) -> u64 {
         (self.0 as f64 / WEIGHT_UNITS_PER_SPAN * nanos as f64) as u64
     }
-}
-
-fn parse_threshold(trace_state: &str) -> Option<u64> {
-    let entry = trace_state.split(',').find_map(|entry| entry.trim().strip_prefix("ot="))?;
-    let digits = entry.split(';').find_map(|field| field.strip_prefix("th:"))?;
-    let missing_digits = THRESHOLD_DIGITS.checked_sub(digits.len())?;
-    let value = u64::from_str_radix(digits, 16).ok().filter(|_| !digits.starts_with('+'))?;
-    Some(value << (4 * missing_digits))
 }
 
 #[cfg(test)]

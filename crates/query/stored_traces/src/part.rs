@@ -36,6 +36,8 @@ pub struct TracePart {
     /// The starts of its spans.
     starts: TimeRange,
     times: TimeRange,
+    /// The starts of spans that sampling may have dropped without giving weights to others. Mostly empty.
+    pub unweighed: TimeRange,
     scope: Arc<TracePartScope>,
     /// Sorted rows that are left out, because another row group has their spans.
     repeats: Vec<PartRow>,
@@ -47,7 +49,7 @@ impl TracePart {
         let key = object.map(|object| Arc::new(TracePartKey { object: object.into(), tenant: scope.tenant.clone() }));
         let starts = reader.row_groups().iter().map(|meta| meta.starts).fold(TimeRange::EMPTY, TimeRange::union);
         let times = reader.row_groups().iter().map(|meta| meta.times).fold(TimeRange::EMPTY, TimeRange::union);
-        TracePart { key, reader, starts, times, scope, repeats: Vec::new() }
+        TracePart { key, reader, starts, times, unweighed: TimeRange::EMPTY, scope, repeats: Vec::new() }
     }
 
     /// Returns the name of its object, or `None` if it was sent in a message.
@@ -72,6 +74,10 @@ impl TracePart {
     /// Returns the range from the first start to the last end of its spans.
     pub fn times(&self) -> TimeRange {
         self.times
+    }
+
+    pub fn is_sampled(&self) -> bool {
+        self.reader.is_weighed() || !self.unweighed.is_empty()
     }
 
     pub fn row_groups(&self) -> &[SpanGroupMeta] {

@@ -23,5 +23,5 @@ pub use head::{
 pub use merge::{FragmentJoiner, JoinedTraces, RowGroupPacker, SelectKeptRuns};
 pub use part::{TraceIndex, TracePartReader, TracePartWriter, add_span_counts};
 pub use row_group::{DecodedColumns, EncodedRowGroup, SpanGroupMeta, SpanTextFilter, StoredSpans, encode_row_group};
-pub use sections::{SPAN_COUNTS_SECTION, SpanSection};
+pub use sections::{SPAN_COUNTS_SECTION, SpanSection, WEIGHED_SECTION};
 pub use settings::TraceStoreSettings;

@@ -9,6 +9,8 @@ pub(crate) const INDEX_SECTION: u8 = 1;
 pub(crate) const TRACE_INDEX_SECTION: u8 = 7;
 /// The kind of the section that [`crate::add_span_counts`] adds.
 pub const SPAN_COUNTS_SECTION: u8 = 8;
+/// A part has this section if its spans have weights that make up for all that were sampled out. It is never read.
+pub const WEIGHED_SECTION: u8 = 9;
 
 /// A section in which each row group has a range. A scan therefore reads only the kinds of columns that it needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 
 use crate::error::QueryError;
 use model::{Reason, ShardId, lock};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 /// The shards and objects that one query skipped.
@@ -13,6 +13,7 @@ pub struct PartialResponse {
     pub require_complete: bool,
     missing_shards: Mutex<BTreeMap<ShardId, String>>,
     unreadable_objects: Mutex<BTreeMap<String, UnreadableObject>>,
+    lasting_gaps: Mutex<BTreeSet<&'static str>>,
 }
 
 #[derive(Debug)]
@@ -26,7 +27,7 @@ struct UnreadableObject {
 
 impl PartialResponse {
     pub fn new(require_complete: bool) -> PartialResponse {
-        PartialResponse { require_complete, missing_shards: Mutex::default(), unreadable_objects: Mutex::default() }
+        PartialResponse { require_complete, ..PartialResponse::default() }
     }
 
     /// Skips a shard whose leader cannot be reached. Returns the error if the answer must be complete, or if a retry
@@ -50,6 +51,15 @@ impl PartialResponse {
         Ok(())
     }
 
+    /// Notes something that a retry would lack too. Returns an error if the answer must be complete.
+    pub fn add_lasting_gap(&self, why: &'static str) -> Result<(), QueryError> {
+        if self.require_complete {
+            return Err(QueryError::new(Reason::Unprocessable, why));
+        }
+        lock(&self.lasting_gaps).insert(why);
+        Ok(())
+    }
+
     /// How often an object was replaced.
     pub fn failed_reads(&self, name: &str) -> usize {
         lock(&self.unreadable_objects).get(name).map_or(0, |object| object.failed_reads)
@@ -62,7 +72,9 @@ impl PartialResponse {
 
     /// Whether anything was skipped or replaced.
     pub fn is_partial(&self) -> bool {
-        !lock(&self.missing_shards).is_empty() || !lock(&self.unreadable_objects).is_empty()
+        !lock(&self.missing_shards).is_empty()
+            || !lock(&self.unreadable_objects).is_empty()
+            || !lock(&self.lasting_gaps).is_empty()
     }
 
     /// Returns the skipped shards.
@@ -77,7 +89,8 @@ impl PartialResponse {
         };
         let unreadable = |why: &String| format!("the answer is partial: rows of one object are missing: {why}");
         let losses: Vec<String> = lock(&self.unreadable_objects).values().filter_map(|own| own.loss.clone()).collect();
-        lock(&self.missing_shards).iter().map(warning).chain(losses.iter().map(unreadable)).collect()
+        let gaps = Vec::from_iter(lock(&self.lasting_gaps).iter().map(|why| format!("the answer is partial: {why}")));
+        lock(&self.missing_shards).iter().map(warning).chain(losses.iter().map(unreadable)).chain(gaps).collect()
     }
 }
 

@@ -1,16 +1,18 @@
 //! Runs a TraceQL metrics query. It reads span counts where they give the answer of the rows, and rows elsewhere.
 
-use super::part_counts::{drop_repeats, load_span_counts};
+use super::part_counts::{LoadedSpanCounts, drop_repeats, load_span_counts};
 use crate::error::QueryError;
 use crate::trace_rows::TraceRows;
 use crate::trace_rows::trace_reader::TraceReader;
 use eval::EvalError;
 use eval::source::SourceError;
 use model::TimeRange;
-use span_metrics::CountedAggregation;
-use spans::SpanTable;
+use span_metrics::{CountedAggregation, SpanCounts};
+use spans::{SpanTable, SpanWeights};
 use std::sync::Arc;
-use stored_traces::{TracePart, TraceSource, traceql_error, visit_part_matches, visit_whole_matches};
+use stored_traces::{
+    TracePart, TraceSource, column_error, traceql_error, visit_part_matches, visit_rare_matches, visit_whole_matches,
+};
 use traceql::metrics::{AggregationEvaluator, MetricsAnswer, MetricsOptions, PartialAggregate, evaluate_metrics};
 use traceql::{MetricsExpr, TraceqlError};
 
@@ -37,37 +39,59 @@ impl AggregationReader<'_> {
     fn read_all(&self) -> Result<Vec<PartialAggregate>, SourceError> {
         let aggregation = self.evaluator.aggregation();
         let starts = self.evaluator.steps().starts();
-        let pipeline = Some(&aggregation.pipeline);
-        let new_partial = || self.evaluator.new_partial();
         if aggregation.needs_whole_traces() {
-            return visit_whole_matches(self.rows, pipeline, starts, new_partial, self.row_visitor());
+            let visitor = self.row_visitor(self.rows.check_sampling(&self.rows.parts(starts)?, starts)?);
+            let new_partial = || self.evaluator.new_partial();
+            return visit_whole_matches(self.rows, Some(&aggregation.pipeline), starts, new_partial, visitor);
         }
 
-        let mut counted = CountedAggregation::new(self.evaluator);
         let mut partials = Vec::new();
-        for tenant in self.rows.tenants() {
-            partials.extend(self.read_tenant(tenant, counted.as_mut())?);
+        let tenants = self.rows.tenants();
+        let is_covered = |counted: &CountedAggregation<'_>| {
+            tenants.iter().all(|tenant| counted.is_covered_by(&tenant.rows().limits.traces.dimensions))
+        };
+        let Some(mut counted) = CountedAggregation::new(self.evaluator).filter(is_covered) else {
+            for tenant in tenants {
+                let parts = drop_repeats(&tenant.open_parts(starts)?)?;
+                partials.extend(self.read_rows(&parts, starts, self.rows.check_sampling(&parts, starts)?)?);
+            }
+            partials.extend(self.read_entries(|_| true)?);
+            return Ok(partials);
+        };
+
+        let mut loaded = Vec::new();
+        for tenant in tenants {
+            loaded.push(self.read_counted(tenant, &mut counted, &mut partials)?);
         }
+        let all_counts = || loaded.iter().flat_map(|own| &own.counts);
+        partials.extend(self.read_entries(|starts| all_counts().any(|counts| counts.may_have_orphans(starts)))?);
         Ok(partials)
     }
 
-    fn read_tenant(
+    fn read_counted(
         &self,
         tenant: &TraceReader,
-        counted: Option<&mut CountedAggregation<'_>>,
-    ) -> Result<Vec<PartialAggregate>, SourceError> {
+        counted: &mut CountedAggregation<'_>,
+        partials: &mut Vec<PartialAggregate>,
+    ) -> Result<LoadedSpanCounts, SourceError> {
         let starts = tenant.rows().retention.clip(self.evaluator.steps().starts());
         let parts = drop_repeats(&tenant.open_parts(starts)?)?;
-        let Some(counted) = counted.filter(|own| own.is_covered_by(&tenant.rows().limits.traces.dimensions)) else {
-            return self.read_rows(&parts, starts);
-        };
+        let loaded = load_span_counts(tenant.rows(), &parts)?;
+
+        // Either counts or weights make up for dropped spans. A merge can put the two into different parts.
+        let has_dropped = |counts: &Arc<SpanCounts>| counted.can_add_sampled_out(counts, starts);
+        let uses_weights = !loaded.counts.iter().all(has_dropped) && self.rows.check_sampling(&parts, starts)?;
 
         let exact = counted.exact_range(starts);
         let mut partial = self.evaluator.new_partial();
         let mut counted_parts = Vec::new();
         let mut other_parts = Vec::new();
-        for (part, counts) in parts.iter().zip(&load_span_counts(tenant.rows(), &parts)?.counts) {
+        for (part, counts) in parts.iter().zip(&loaded.counts) {
             tenant.rows().budget.check()?;
+            if uses_weights && part.is_sampled() {
+                other_parts.push(part.clone());
+                continue;
+            }
             counted.add_sampled_out(&mut partial, counts, starts).map_err(traceql_error)?;
             match exact.filter(|exact| counted.can_replace_rows(counts, *exact)) {
                 Some(exact) => {
@@ -77,21 +101,48 @@ impl AggregationReader<'_> {
                 None => other_parts.push(part.clone()),
             }
         }
-        let mut partials = self.read_rows(&other_parts, starts)?;
+
+        partials.extend(self.read_rows(&other_parts, starts, uses_weights)?);
         for rest in exact.into_iter().flat_map(|exact| ranges_around(exact, starts)) {
-            partials.extend(self.read_rows(&counted_parts, rest)?);
+            partials.extend(self.read_rows(&counted_parts, rest, false)?);
         }
         partials.push(partial);
-        Ok(partials)
+        Ok(loaded)
     }
 
-    fn read_rows(&self, parts: &[Arc<TracePart>], starts: TimeRange) -> Result<Vec<PartialAggregate>, SourceError> {
+    /// Reads the spans that count as roots because their trace has none. `may_have_any` takes a range of starts.
+    fn read_entries(&self, may_have_any: impl Fn(TimeRange) -> bool) -> Result<Vec<PartialAggregate>, SourceError> {
+        let starts = self.evaluator.steps().starts();
+        let Some(entries) = self.evaluator.entries().filter(|_| may_have_any(starts)) else { return Ok(Vec::new()) };
+        let visitor = self.row_visitor(self.rows.check_sampling(&self.rows.parts(starts)?, starts)?);
+        visit_rare_matches(self.rows, entries, starts, may_have_any, || self.evaluator.new_partial(), visitor)
+    }
+
+    fn read_rows(
+        &self,
+        parts: &[Arc<TracePart>],
+        starts: TimeRange,
+        is_sampled: bool,
+    ) -> Result<Vec<PartialAggregate>, SourceError> {
         let pipeline = Some(&self.evaluator.aggregation().pipeline);
-        visit_part_matches(self.rows, parts, pipeline, starts, || self.evaluator.new_partial(), self.row_visitor())
+        visit_part_matches(
+            self.rows,
+            parts,
+            pipeline,
+            starts,
+            || self.evaluator.new_partial(),
+            self.row_visitor(is_sampled),
+        )
     }
 
-    fn row_visitor(&self) -> impl Fn(&mut PartialAggregate, &dyn SpanTable, &[u32]) -> Result<(), SourceError> + Sync {
-        move |partial, table, rows| self.evaluator.add_rows(partial, table, rows).map_err(traceql_error)
+    fn row_visitor(
+        &self,
+        is_sampled: bool,
+    ) -> impl Fn(&mut PartialAggregate, &dyn SpanTable, &[u32]) -> Result<(), SourceError> + Sync {
+        move |partial, table, rows| {
+            let weights = SpanWeights::read(table, is_sampled).map_err(column_error)?;
+            self.evaluator.add_rows(partial, table, rows, &weights).map_err(traceql_error)
+        }
     }
 }
 

@@ -141,6 +141,23 @@ fn traceql_reads_only_the_rows_that_counts_cannot_answer() {
 }
 
 #[test]
+fn a_server_counts_as_a_root_only_if_its_trace_has_none() {
+    let world = world_with_calls();
+    let check = |query: &str, values: [f64; 3], rows: u64| {
+        let steps = MetricsSteps::range(15 * SECOND, 40 * SECOND, 15 * SECOND).expect("steps");
+        let got = traceql_values(&world, &format!("{{{query}}} | count_over_time()"), steps);
+        assert_eq!(got, (values.to_vec(), rows), "{query}");
+    };
+    check("nestedSetParent < 0", [1.0, 0.0, 0.0], 0);
+
+    world.request_delete("{nestedSetParent < 0 || kind = client}", TimeRange::new(0, 60 * SECOND));
+    check("nestedSetParent < 0", [0.0, 1.0, 0.0], 1);
+    check("nestedSetParent < 0 && duration > 0", [0.0, 1.0, 0.0], 1);
+    check("nestedSetParent < 0 || kind = server", [0.0, 1.0, 0.0], 0);
+    check("nestedSetParent >= 0", [0.0, 0.0, 1.0], 1);
+}
+
+#[test]
 fn label_values_do_not_build_the_series_of_spans() {
     let world = TestWorld::new(Signal::Traces, 1);
     let span = |id: u64| PlainSpan::new(7, id, 0, &format!("{id:01000}")).in_service("web").at(SECOND, 1);

@@ -74,10 +74,16 @@ impl TraceReader {
         let open = |name: &String| {
             budget.check()?;
             let reader = readers.traces(name, tenant, budget)?;
-            Ok(reader.map(|reader| TracePart::new(Some(name), reader, scope.clone())))
+            Ok(reader.map(|reader| {
+                let mut part = TracePart::new(Some(name), reader, scope.clone());
+                part.unweighed = find_unweighed(&snapshot.catalog, &part).unwrap_or(TimeRange::EMPTY);
+                part
+            }))
         };
         let opened = map_in_parallel(&snapshot.objects, |name| !readers.has_traces(name, tenant), open)?;
         parts.extend(opened.into_iter().flatten());
+        // The counts of a sampled part reach beyond its rows.
+        parts.retain(|part| part.times().overlaps(range) || part.is_sampled());
         let parts = parts.into_iter().map(Arc::new).collect();
         Ok(SelectedParts { parts, is_narrowed: candidates.skipped_objects > 0 })
     }
@@ -105,7 +111,9 @@ impl TraceReader {
             Some(segment) => (segment.tenant(&self.rows.tenant)?.max, segment.created),
             None => catalog.block(name).map(|block| (block.max, block.created))?,
         };
-        let clock_error = i64::try_from(self.rows.limits.creation_grace.as_nanos()).unwrap_or(i64::MAX);
+        let limits = &self.rows.limits;
+        let clock_error =
+            i64::try_from(limits.creation_grace.unwrap_or(limits.traces.max_duration).as_nanos()).unwrap_or(i64::MAX);
         Some(last_start.max(flushed_ms.saturating_mul(1_000_000)).saturating_add(clock_error))
     }
 
@@ -121,4 +129,11 @@ impl TraceReader {
             retained,
         }))
     }
+}
+
+/// Returns the starts of a block that was sampled without weights. Its raw bytes include the counts of dropped spans.
+fn find_unweighed(catalog: &Catalog, part: &TracePart) -> Option<TimeRange> {
+    let block = catalog.block(part.name()?).filter(|_| !part.reader().is_weighed())?;
+    let stored_bytes = part.row_groups().iter().map(|meta| meta.raw_bytes).fold(0, u64::saturating_add);
+    (block.raw_bytes > stored_bytes).then(|| TimeRange::new(block.min, block.max))
 }

@@ -5,7 +5,7 @@ use crate::traces::span_roles::{SpanRole, SpanRoles, shorten_name};
 use crate::traces::statement::normalize_statement;
 use hashbrown::HashMap;
 use model::TimeRange;
-use spans::{ColumnResult, NumberField, SpanId, SpanStatus, SpanTable, TraceFragment};
+use spans::{ColumnResult, NumberField, SpanId, SpanStatus, SpanTable, SpanWeights, TraceFragment};
 use std::sync::Arc;
 
 /// There are more if names have ids in them.
@@ -30,6 +30,7 @@ struct OpenOperation {
 /// The columns of a table, and its statements without their values.
 struct TableReading<'t> {
     roles: SpanRoles<'t>,
+    weights: SpanWeights<'t>,
     descendants: &'t [u32],
     span_ids: &'t [i64],
     starts: &'t [i64],
@@ -94,7 +95,13 @@ impl OperationAnalysis {
             self.memory_bytes += service.len() + name.len() + size_of::<(OperationKey, OperationTotals)>();
         }
         let has_failed = reading.statuses[row as usize] == SpanStatus::Error as i64;
-        let run = OperationRun { trace_id: trace.id, seconds: reading.seconds(row), has_failed, statements };
+        let run = OperationRun {
+            trace_id: trace.id,
+            weight: reading.weights.of(row),
+            seconds: reading.seconds(row),
+            has_failed,
+            statements,
+        };
         self.memory_bytes += self.totals.entry(key).or_default().add_run(run);
     }
 
@@ -123,6 +130,7 @@ impl<'t> TableReading<'t> {
     fn new(table: &'t dyn SpanTable) -> ColumnResult<TableReading<'t>> {
         Ok(TableReading {
             roles: SpanRoles::read(table)?,
+            weights: SpanWeights::read(table, true)?,
             descendants: &table.tree()?.descendants,
             span_ids: table.numbers(NumberField::SpanId)?,
             starts: table.numbers(NumberField::Start)?,

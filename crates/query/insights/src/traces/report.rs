@@ -53,6 +53,8 @@ pub(crate) struct OperationKey {
 /// One request or run of an operation.
 pub(crate) struct OperationRun {
     pub trace_id: TraceId,
+    /// How many runs it stands for.
+    pub weight: f64,
     pub seconds: f64,
     pub has_failed: bool,
     pub statements: HashMap<Arc<str>, StatementUse>,
@@ -68,9 +70,10 @@ pub(crate) struct StatementUse {
 
 #[derive(Default)]
 pub(crate) struct OperationTotals {
-    seconds: Vec<f32>,
-    errors: u64,
-    queries: u64,
+    /// The seconds and the weight of each run.
+    runs: Vec<[f32; 2]>,
+    errors: f64,
+    queries: f64,
     queries_max: u64,
     query_seconds: f64,
     slowest: (f64, TraceId),
@@ -79,7 +82,7 @@ pub(crate) struct OperationTotals {
 
 #[derive(Default)]
 struct RepetitionTotals {
-    requests: u64,
+    requests: f64,
     seconds: f64,
     /// The count comes first, so that the worst example is the maximum.
     worst: (u64, TraceId, SpanId),
@@ -88,25 +91,25 @@ struct RepetitionTotals {
 impl OperationTotals {
     /// Returns the bytes by which the totals have grown.
     pub fn add_run(&mut self, run: OperationRun) -> usize {
-        let queries = run.statements.values().map(|used| used.count).sum();
-        self.seconds.push(run.seconds as f32);
-        self.errors += u64::from(run.has_failed);
-        self.queries += queries;
+        let queries: u64 = run.statements.values().map(|used| used.count).sum();
+        self.runs.push([run.seconds as f32, run.weight as f32]);
+        self.errors += f64::from(run.has_failed) * run.weight;
+        self.queries += queries as f64 * run.weight;
         self.queries_max = self.queries_max.max(queries);
         if (run.seconds, run.trace_id) > self.slowest {
             self.slowest = (run.seconds, run.trace_id);
         }
-        let mut added_bytes = size_of::<f32>();
+        let mut added_bytes = size_of::<[f32; 2]>();
         for (statement, used) in run.statements {
-            self.query_seconds += used.seconds;
+            self.query_seconds += used.seconds * run.weight;
             let is_known = self.repeated.contains_key(&statement);
             if used.count < MIN_REPEATS || (!is_known && self.repeated.len() == MAX_KNOWN_STATEMENTS) {
                 continue;
             }
             added_bytes += if is_known { 0 } else { statement.len() + size_of::<RepetitionTotals>() };
             let totals = self.repeated.entry(statement).or_default();
-            totals.requests += 1;
-            totals.seconds += used.seconds;
+            totals.requests += run.weight;
+            totals.seconds += used.seconds * run.weight;
             totals.worst = totals.worst.max((used.count, run.trace_id, used.first_span));
         }
         added_bytes
@@ -114,9 +117,18 @@ impl OperationTotals {
 
     /// There must be at least one run.
     pub fn into_report(mut self, key: OperationKey) -> OperationReport {
-        self.seconds.sort_unstable_by(f32::total_cmp);
-        let count = self.seconds.len();
-        let percentile = |percent: usize| f64::from(self.seconds[(count * percent).div_ceil(100) - 1]);
+        self.runs.sort_unstable_by(|a, b| a[0].total_cmp(&b[0]));
+        let runs = || self.runs.iter().map(|run| run.map(f64::from));
+        let count: f64 = runs().map(|[_, weight]| weight).sum();
+        let percentile = |percent: u8| {
+            let mut reached = 0.0;
+            let run = runs().find(|[_, weight]| {
+                reached += *weight;
+                reached * 100.0 >= count * f64::from(percent)
+            });
+            run.map_or(0.0, |[seconds, _]| seconds)
+        };
+
         let mut repeated: Vec<_> = self.repeated.iter().collect();
         repeated.sort_by(|a, b| b.1.seconds.total_cmp(&a.1.seconds).then(a.0.cmp(b.0)));
         repeated.truncate(MAX_REPORTED_STATEMENTS);
@@ -124,14 +136,14 @@ impl OperationTotals {
             service: key.service,
             name: key.name,
             kind: key.kind.name(),
-            count: count as u64,
-            errors: self.errors,
+            count: count.round() as u64,
+            errors: self.errors.round() as u64,
             seconds_p50: percentile(50),
             seconds_p95: percentile(95),
-            seconds_total: self.seconds.iter().copied().map(f64::from).sum(),
-            queries_mean: self.queries as f64 / count as f64,
+            seconds_total: runs().map(|[seconds, weight]| seconds * weight).sum(),
+            queries_mean: self.queries / count,
             queries_max: self.queries_max,
-            query_seconds_mean: self.query_seconds / count as f64,
+            query_seconds_mean: self.query_seconds / count,
             slowest_trace_id: self.slowest.1.to_string(),
             repeated: repeated.into_iter().map(|(statement, totals)| totals.report(statement)).collect(),
         }
@@ -144,8 +156,8 @@ impl RepetitionTotals {
         RepeatedStatement {
             statement: statement.into(),
             max_count,
-            requests: self.requests,
-            seconds_mean: self.seconds / self.requests as f64,
+            requests: self.requests.round() as u64,
+            seconds_mean: self.seconds / self.requests,
             trace_id: trace_id.to_string(),
             span_id: span_id.to_string(),
         }

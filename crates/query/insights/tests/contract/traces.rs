@@ -106,3 +106,12 @@ fn taking_a_connection_is_no_query() {
         check(&[operation(1, 1, 9, "view", SpanKind::Server), call], &[("view", want)]);
     }
 }
+
+#[test]
+fn a_sampled_request_stands_for_those_that_were_dropped() {
+    let usual = PlainSpan { trace_state: "ot=th:f8".into(), ..operation(1, 1, 0, "view", SpanKind::Server) };
+    let failed = PlainSpan { status: SpanStatus::Error, ..operation(9, 1, 0, "view", SpanKind::Server) };
+    let report = &analyze(&[usual, query(1, 2, 1, "db.statement", "a"), failed], TimeRange::ALL, None).0[0];
+    assert_eq!([report.count, report.errors, report.queries_max], [33, 1, 1]);
+    assert_eq!([report.seconds_p95, report.seconds_total, report.queries_mean], [1.0, 41.0, 32.0 / 33.0]);
+}

@@ -104,6 +104,7 @@ pub fn traceql(
             &mut partial,
             &table,
             &evaluator.aggregation().pipeline.matching_rows(&table, &budget)?.to_vec(),
+            &spans::SpanWeights::read(&table, false)?,
         )?;
         let mut counted = CountedAggregation::new(evaluator);
         for counts in parts {

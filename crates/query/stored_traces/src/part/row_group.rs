@@ -93,8 +93,12 @@ impl SpanColumns for ChargedRowGroup {
     }
 
     fn texts(&self, field: TextField) -> ColumnResult<&DictionaryColumn> {
-        let section = if field == TextField::Name { SpanSection::Core } else { attribute_section(field.level()) };
-        self.charge(section, self.spans.texts(field))
+        let column = self.spans.texts(field);
+        // All metrics read the trace states. If these are equal, the header has them, and no details need prefetching.
+        let is_inline = field == TextField::TraceState && column.as_ref().is_ok_and(|states| states.values.len() <= 1);
+        let section =
+            if field == TextField::Name || is_inline { SpanSection::Core } else { attribute_section(field.level()) };
+        self.charge(section, column)
     }
 
     fn attribute_keys(&self) -> &[AttributeKey] {

@@ -2,7 +2,7 @@
 
 use super::MetricsOptions;
 use super::buckets::{bucket_of, bucket_of_exponent};
-use super::compare::{ComparedValues, ComparisonCounts};
+use super::compare::{ComparedSpan, ComparedValues, ComparisonCounts};
 use super::exemplars::ExemplarCandidates;
 use super::functions::{COUNT_LINE, GroupSeriesBuilder, LineLayout, VALUE_LINE};
 use super::groups::{GroupNumbers, NO_GROUP};
@@ -16,7 +16,7 @@ use crate::{
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use model::TimeRange;
-use spans::{NumberField, RowLevel, SpanTable};
+use spans::{NumberField, RowLevel, SpanTable, SpanWeights};
 
 const DURATION: SpanField = SpanField::Intrinsic(Intrinsic::Duration);
 
@@ -43,9 +43,9 @@ pub struct PartialAggregate {
 pub struct CountedSpans<I> {
     /// They are assumed to start evenly within this range.
     pub starts: TimeRange,
-    pub count: u64,
+    pub count: f64,
     /// The sum of their durations.
-    pub nanos: u64,
+    pub nanos: f64,
     /// Exponents, each with the number of spans for which 2 to this power is the first that is not below their nanoseconds.
     pub exponents: I,
 }
@@ -94,18 +94,27 @@ impl<'a> AggregationEvaluator<'a> {
     }
 
     /// Adds ascending rows that the pipeline has selected. Those that start in no step are ignored.
-    pub fn add_rows(&self, partial: &mut PartialAggregate, table: &dyn SpanTable, rows: &[u32]) -> TraceqlResult<()> {
+    pub fn add_rows(
+        &self,
+        partial: &mut PartialAggregate,
+        table: &dyn SpanTable,
+        rows: &[u32],
+        weights: &SpanWeights<'_>,
+    ) -> TraceqlResult<()> {
         let budget = self.budget;
         budget.check_cancelled()?;
         let starts = table.numbers(NumberField::Start)?;
         let Some(steps) = self.steps().positions_of(starts, rows) else {
             let is_within = |row: &u32| self.steps().starts().contains(starts[*row as usize]);
-            return self.add_rows(partial, table, &rows.iter().copied().filter(is_within).collect::<Vec<_>>());
+            return self.add_rows(partial, table, &rows.iter().copied().filter(is_within).collect::<Vec<_>>(), weights);
         };
         partial.inspected_spans += rows.len() as u64;
         if let MetricsFunction::Compare { selection, window, .. } = &self.aggregation.function {
             let sides = ComparedValues::sides_of(selection, *window, table, rows, budget)?;
-            return self.compared.add_rows(&mut partial.comparison, table, rows, &steps, &sides, budget);
+            let spans = rows.iter().zip(sides).zip(steps);
+            let spans =
+                Vec::from_iter(spans.map(|((row, side), step)| ComparedSpan { side, step, weight: weights.of(*row) }));
+            return self.compared.add_rows(&mut partial.comparison, table, rows, &spans, budget);
         }
         let groups = self.groups.groups_of(table, &self.aggregation.by, &self.named, rows, budget)?;
         let operands = self.operands(table, rows)?;
@@ -116,15 +125,22 @@ impl<'a> AggregationEvaluator<'a> {
         partial.exemplars.offer_rows(table, starts, spans.clone())?;
         let values = &mut partial.values;
         match self.layout {
-            LineLayout::Count | LineLayout::Value(_) => {
+            LineLayout::Count | LineLayout::Value(StepFold::Sum) => {
+                spans.try_for_each(|(row, group, step, value)| {
+                    values.add(group, VALUE_LINE, step, value * weights.of(row), budget)
+                })?
+            }
+            LineLayout::Value(StepFold::Min | StepFold::Max) => {
                 spans.try_for_each(|(_, group, step, value)| values.add(group, VALUE_LINE, step, value, budget))?;
             }
-            LineLayout::Average => spans.try_for_each(|(_, group, step, value)| {
-                values.add(group, VALUE_LINE, step, value, budget)?;
-                values.add(group, COUNT_LINE, step, 1.0, budget)
+            LineLayout::Average => spans.try_for_each(|(row, group, step, value)| {
+                values.add(group, VALUE_LINE, step, value * weights.of(row), budget)?;
+                values.add(group, COUNT_LINE, step, weights.of(row), budget)
             })?,
             LineLayout::Buckets => {
-                spans.try_for_each(|(_, group, step, value)| values.add(group, bucket_of(value), step, 1.0, budget))?;
+                spans.try_for_each(|(row, group, step, value)| {
+                    values.add(group, bucket_of(value), step, weights.of(row), budget)
+                })?;
             }
         }
         Ok(())
@@ -174,7 +190,7 @@ impl<'a> AggregationEvaluator<'a> {
 
     /// Adds the share of the spans that starts `within` a range. Spans of several steps are divided between them.
     #[inline]
-    pub fn add_counted<I: Iterator<Item = (u8, u64)> + Clone>(
+    pub fn add_counted<I: Iterator<Item = (u8, f64)> + Clone>(
         &self,
         partial: &mut PartialAggregate,
         group: u32,
@@ -190,7 +206,7 @@ impl<'a> AggregationEvaluator<'a> {
         for step in steps.position_of(starts.min).. {
             let window = steps.window(step);
             let share = width(starts.intersect(window)) / width(spans.starts);
-            let mut add = |line, total: u64| partial.values.add(group, line, step, total as f64 * share, self.budget);
+            let mut add = |line, total: f64| partial.values.add(group, line, step, total * share, self.budget);
             match self.layout {
                 LineLayout::Count => add(VALUE_LINE, spans.count)?,
                 LineLayout::Value(_) => add(VALUE_LINE, spans.nanos)?,

@@ -38,9 +38,15 @@ struct ValueNumbers {
     count: u32,
 }
 
+pub(super) struct ComparedSpan {
+    pub side: u8,
+    pub step: u32,
+    pub weight: f64,
+}
+
 /// The numbers of spans by value, side and step.
 #[derive(Default)]
-pub(super) struct ComparisonCounts(HashMap<(u32, u8, u32), u64>);
+pub(super) struct ComparisonCounts(HashMap<(u32, u8, u32), f64>);
 
 impl ComparisonCounts {
     pub fn merge(&mut self, other: ComparisonCounts) {
@@ -70,8 +76,7 @@ impl ComparedValues {
         counts: &mut ComparisonCounts,
         table: &dyn SpanTable,
         rows: &[u32],
-        steps: &[u32],
-        sides: &[u8],
+        spans: &[ComparedSpan],
         budget: &EvalBudget<'_>,
     ) -> TraceqlResult<()> {
         for field in compared_fields(table) {
@@ -79,13 +84,13 @@ impl ComparedValues {
             let (values, codes) = SpanFieldReader::new(table, &field, budget)?.encode(rows);
             let numbers = self.numbers_of(field, &values, &codes, budget)?;
             let known = counts.0.len();
-            count_runs(&codes, values.len(), sides, steps, |code, side, step, count| {
+            count_runs(&codes, values.len(), spans, |code, side, step, count| {
                 if let Some(number) = numbers[code] {
                     *counts.0.entry((number, side, step)).or_default() += count;
                 }
             });
             // A hash table has spare room, and `finish` sorts the counts.
-            budget.charge((counts.0.len() - known) * 3 * size_of::<((u32, u8, u32), u64)>())?;
+            budget.charge((counts.0.len() - known) * 3 * size_of::<((u32, u8, u32), f64)>())?;
         }
         Ok(())
     }
@@ -139,7 +144,7 @@ impl ComparedValues {
         budget: &EvalBudget<'_>,
     ) -> Result<(Vec<StepSeries>, bool), EvalError> {
         let step_count = options.steps.count();
-        let mut by_value: BTreeMap<(u32, u8), Vec<(u32, u64)>> = BTreeMap::new();
+        let mut by_value: BTreeMap<(u32, u8), Vec<(u32, f64)>> = BTreeMap::new();
         for ((number, side, step), count) in counts.0 {
             by_value.entry((number, side)).or_default().push((step, count));
         }
@@ -157,15 +162,16 @@ impl ComparedValues {
             let mut is_complete = true;
             for (side, name) in (0..).zip(SIDES) {
                 let of_side = |(value, number): (_, &u32)| Some((value, by_value.remove(&(*number, side))?));
-                let mut values: Vec<(&TraceqlValue, Vec<(u32, u64)>)> = numbers.iter().filter_map(of_side).collect();
+                let mut values: Vec<(&TraceqlValue, Vec<(u32, f64)>)> = numbers.iter().filter_map(of_side).collect();
                 let value_count = values.len();
                 if value_count > 0 {
                     let total = sum_by_step(values.iter().flat_map(|(_, counts)| counts), step_count);
                     add("__meta_type", &format!("{name}_total"), &TraceqlValue::Nil, total)?;
                 }
                 values.retain(|(value, _)| **value != TraceqlValue::Nil);
+                // The bits of positive numbers have their order.
                 values.sort_by_cached_key(|(value, counts)| {
-                    (Reverse(counts.iter().map(|(_, n)| n).sum::<u64>()), *value)
+                    (Reverse(counts.iter().map(|(_, n)| n).sum::<f64>().to_bits()), *value)
                 });
                 values.truncate(top);
                 is_complete &= values.len() == value_count;
@@ -192,26 +198,26 @@ fn compared_fields(table: &dyn SpanTable) -> Vec<SpanField> {
     attributes.chain(INTRINSICS.map(SpanField::Intrinsic)).collect()
 }
 
-/// Passes on a code, a side, a step and a number of rows. Most rows with the same code and side are passed together.
-fn count_runs(codes: &[u32], code_count: usize, sides: &[u8], steps: &[u32], mut add: impl FnMut(usize, u8, u32, u64)) {
-    let mut runs = vec![(0, 0); 2 * code_count];
-    let mut end_run = |at: usize, (step, count): (u32, u64)| {
-        if count > 0 {
+/// Passes on a code, a side, a step and the weight of rows. Most rows with the same code and side are passed together.
+fn count_runs(codes: &[u32], code_count: usize, spans: &[ComparedSpan], mut add: impl FnMut(usize, u8, u32, f64)) {
+    let mut runs = vec![(0, 0.0); 2 * code_count];
+    let mut end_run = |at: usize, (step, count): (u32, f64)| {
+        if count > 0.0 {
             add(at / 2, (at % 2) as u8, step, count);
         }
     };
-    for ((code, side), step) in codes.iter().zip(sides).zip(steps) {
+    for (code, ComparedSpan { side, step, weight }) in codes.iter().zip(spans) {
         let at = 2 * *code as usize + usize::from(*side);
         if runs[at].0 != *step {
-            end_run(at, std::mem::replace(&mut runs[at], (*step, 0)));
+            end_run(at, std::mem::replace(&mut runs[at], (*step, 0.0)));
         }
-        runs[at].1 += 1;
+        runs[at].1 += *weight;
     }
     runs.into_iter().enumerate().for_each(|(at, run)| end_run(at, run));
 }
 
-fn sum_by_step<'c>(counts: impl Iterator<Item = &'c (u32, u64)>, step_count: usize) -> Vec<f64> {
+fn sum_by_step<'c>(counts: impl Iterator<Item = &'c (u32, f64)>, step_count: usize) -> Vec<f64> {
     let mut values = vec![0.0; step_count];
-    counts.for_each(|(step, count)| values[*step as usize] += *count as f64);
+    counts.for_each(|(step, count)| values[*step as usize] += *count);
     values
 }

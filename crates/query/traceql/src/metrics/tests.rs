@@ -48,7 +48,7 @@ fn run(
             let table = table_of(spans);
             let rows = evaluator.aggregation().pipeline.matching_rows(&table, budget)?.to_vec();
             let mut partial = evaluator.new_partial();
-            evaluator.add_rows(&mut partial, &table, &rows).map(|()| partial)
+            evaluator.add_rows(&mut partial, &table, &rows, &spans::SpanWeights::read(&table, true)?).map(|()| partial)
         };
         shop_spans().chunks(table_len).map(add_table).collect()
     })
@@ -212,5 +212,31 @@ fn invalid_ranges_are_refused() {
     assert_eq!(MetricsSteps::instant(i64::MIN, 0), Err(MetricsStepsError::OutOfRange));
     for (range, step) in [(1, 1), (3600, 15), (86_400, 600), (30 * 86_400, 10_800)] {
         assert_eq!(MetricsSteps::default_step(0, range * SECOND), step * SECOND);
+    }
+}
+
+#[test]
+fn a_span_with_a_weight_counts_like_as_many_spans() {
+    let budget = EvalBudget::new(1 << 30, &|| false);
+    let describe_all = |function: &str, spans: &[PlainSpan]| {
+        let TraceqlBody::Metrics(expr) = parse(&format!("{{}} | {function}")).expect(function).body else { panic!() };
+        let table = table_of(spans);
+        let answer = evaluate_metrics(&expr, &options(), &budget, &mut |evaluator| {
+            let mut partial = evaluator.new_partial();
+            let rows = Vec::from_iter(0..spans.len() as u32);
+            evaluator.add_rows(&mut partial, &table, &rows, &spans::SpanWeights::read(&table, true)?)?;
+            Ok(vec![partial])
+        });
+        Vec::from_iter(answer.expect(function).series.iter().map(describe))
+    };
+
+    let mut weighed = shop_spans();
+    weighed[1].trace_state = "ot=th:c".into();
+    let mut repeated = shop_spans();
+    repeated.extend((7..10).map(|trace| PlainSpan { trace, ..shop_spans().remove(1) }));
+    let of_size = ["sum", "avg", "min", "max", "histogram"].map(|name| format!("{name}_over_time(.size)"));
+    let others = ["rate() by (name)", "quantile_over_time(duration, .3)", "compare({duration > 2s}, 1)"];
+    for function in of_size.iter().map(String::as_str).chain(others) {
+        assert_eq!(describe_all(function, &weighed), describe_all(function, &repeated), "{function}");
     }
 }

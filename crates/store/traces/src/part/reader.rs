@@ -4,7 +4,9 @@ use super::index::TracePartIndex;
 use super::trace_index::{TraceIndex, find_buckets};
 use crate::error::{TraceStoreError, require};
 use crate::row_group::{self, DecodedColumns, EncodedRowGroup, SpanGroupMeta, SpanTextFilter, StoredSpans};
-use crate::sections::{INDEX_SECTION, SPAN_COUNTS_SECTION, SpanSection, TRACE_INDEX_SECTION, read_range};
+use crate::sections::{
+    INDEX_SECTION, SPAN_COUNTS_SECTION, SpanSection, TRACE_INDEX_SECTION, WEIGHED_SECTION, read_range,
+};
 use block::PartSections;
 use block::codecs::frame;
 use bytes::Bytes;
@@ -173,6 +175,11 @@ impl TracePartReader {
         let Some(len) = self.span_counts_len else { return Ok(None) };
         let sealed = read_range(&*self.sections, SPAN_COUNTS_SECTION, 0..len)?;
         Ok(Some(frame::unpack(frame::open(&sealed)?)?.into()))
+    }
+
+    /// Whether it was sampled, and the weights of its spans make up for all that were dropped.
+    pub fn is_weighed(&self) -> bool {
+        self.sections.len(WEIGHED_SECTION).is_some()
     }
 
     /// Reads and decodes everything, one row group at a time, and compares it with both indexes.
