@@ -85,6 +85,18 @@ def virtual_environment(*requirements):
     return python
 
 
+def node_modules(*packages: str) -> Path:
+    """Installs packages of npm into a folder of their own. Returns its `node_modules`."""
+    install({"node": "nodejs", "npm": "npm"})
+    folder = TARGET / f"npm-{hashlib.sha256(repr(packages).encode()).hexdigest()[:8]}"
+    with exclusive(folder.name):
+        if not (folder / "installed").exists():
+            flags = ["--prefix", str(folder), "--silent", "--no-audit", "--no-fund", "--ignore-scripts"]
+            subprocess.run(["npm", "install", *flags, *packages], check=True)
+            (folder / "installed").touch()
+    return folder / "node_modules"
+
+
 # ---------------------------------------------------------------- waiting
 
 def wait_for(what, condition, seconds=60):

@@ -4,10 +4,9 @@ import base64
 import email.utils
 import hmac
 import os
-import subprocess
 from pathlib import Path
 
-from harness import TARGET, Failed, Story, exclusive, free_ports, install, request
+from harness import Failed, Story, free_ports, node_modules, request
 
 VERSION = "3.35.0"
 ACCOUNT = "ourotest"
@@ -15,14 +14,7 @@ ACCOUNT_KEY = base64.b64encode(b"a key that only these tests use!").decode()
 
 
 def install_azurite() -> Path:
-    install({"node": "nodejs", "npm": "npm"})
-    folder: Path = TARGET / f"azurite-{VERSION}"
-    program = folder / "node_modules/.bin/azurite-blob"
-    with exclusive("azurite"):
-        if not program.exists():
-            command = ["npm", "install", "--prefix", str(folder), "--silent", "--no-audit", "--no-fund", "--ignore-scripts"]
-            subprocess.run([*command, f"azurite@{VERSION}"], check=True)
-    return program
+    return node_modules(f"azurite@{VERSION}") / ".bin/azurite-blob"
 
 
 class Azurite:
