@@ -10,7 +10,7 @@ export interface TestSpan {
   /** By default the id. */
   name?: string;
   service?: string;
-  kind?: "SERVER" | "CLIENT" | "CONSUMER";
+  kind?: "SERVER" | "CLIENT" | "PRODUCER" | "CONSUMER";
   isError?: boolean;
   sql?: string;
   attributes?: Record<string, string>;
@@ -46,3 +46,6 @@ export function resourceSpans(spans: TestSpan[], origin = 1_700_000_000, writeId
     scopeSpans: [{ spans: spans.filter((span) => serviceOf(span) === service).map(toOtlp) }],
   }));
 }
+
+/** Returns a source of whole numbers below a bound. */
+export const seededRandom = (seed: number) => (bound: number) => (seed = (seed * 48_271) % 0x7fff_ffff) % bound;

@@ -2,10 +2,12 @@
 
 import type { Params } from "../api/params";
 import type { Finding, Interval } from "../api/types";
+import { unquote } from "../logs/query";
 import { pageUrl } from "../shell/router";
 import { rangeParams } from "../shell/timeRange";
 import type { SpanReference } from "./ids";
 import { filterQuery } from "./query";
+import { FAILED_STATUS } from "./spanMetrics";
 
 export const traceUrl = ({ traceId, spanId }: SpanReference, params?: Params) =>
   pageUrl("traces", { id: traceId, span: spanId, ...params });
@@ -29,4 +31,20 @@ export function serviceTracesUrl(service: string, finding?: Finding | null): str
   if (finding?.kind !== "slowdown") return pageUrl("traces", { query });
   const { from } = rangeParams({ start: finding.since, end: finding.since });
   return pageUrl("traces", { query, from, route: finding.route });
+}
+
+export const serviceDashboardUrl = (service: string) =>
+  pageUrl("dashboards", { id: "traced-service", "var-service": service });
+
+/** Returns the search for the spans that a query counts, if its first selector is of a service's span metrics. */
+export function countedSpans(promql = ""): string | null {
+  const literal = /^[^{]*traces_(?:spanmetrics_\w+\{service|service_graph_\w+\{client)=("(?:[^"\\]|\\.)*")/.exec(
+    promql,
+  )?.[1];
+  if (!literal) return null;
+  return filterQuery({
+    service: unquote(literal),
+    onlyErrors: [FAILED_STATUS, "_failed_total"].some((text) => promql.includes(text)),
+    others: [],
+  });
 }

@@ -26,7 +26,7 @@ test.for<[string, Partial<SpanFilter> | null]>([
 });
 
 test.for([
-  ["{ duration > 1s && status = error }", "{ (kind = server || kind = consumer || nestedSetParent < 0) }"],
+  ["{ duration > 1s && status = error }", '{ (kind = server || kind = consumer || span:parentID = "") }'],
   ['{ name = "SELECT" && duration > 1s }', '{ name = "SELECT" }'],
   ['{ span.db.system = "redis" }', '{ span.db.system = "redis" }'],
 ])("the charts of %s", ([query, want]) => expect(filterQuery(measuredSpans(parseFilter(query)!))).toBe(want));

@@ -15,8 +15,9 @@ export interface SpanFilter {
 }
 
 export const IS_ERROR = "status = error";
+export const IS_ROOT = 'span:parentID = ""';
 /** The spans with which a service begins to work on a request or a task. */
-const IS_REQUEST = "(kind = server || kind = consumer || nestedSetParent < 0)";
+const IS_REQUEST = `(kind = server || kind = consumer || ${IS_ROOT})`;
 
 const TOKEN = /"(?:[^"\\]|\\.)*"|`[^`]*`|\/\/.*|&&|\|\||[^]/g;
 const TEXT_CONDITION = /^(resource\.service\.name|(?:span:)?name)\s*=\s*("(?:[^"\\]|\\.)*")$/;

@@ -10,6 +10,7 @@ import { shortText } from "../../logs/spans";
 import { currentUrl } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
 import { SERVICE_ATTRIBUTE, type SpanSeries, tempo, warningsOf } from "../api";
+import { SELECT_TARGET, targetOf } from "../hosts";
 import {
   attributeName,
   durationLiteral,
@@ -42,6 +43,7 @@ const MAX_ROWS = 10;
 const MAX_WORK_ROWS = 5;
 const MAX_EQUAL_VALUES = 4;
 const MAX_NAMES = 4;
+const HOST_EXAMPLES = 20;
 
 type SeriesQuery = (query: string) => Promise<SpanSeries[]>;
 
@@ -78,6 +80,18 @@ async function loadWork(
   return Promise.all(rankWork(slow, usual, meanSeconds).slice(0, MAX_WORK_ROWS).map(narrow));
 }
 
+/** Reads examples, because Python's SDK has the host only in the URL, which is too varied to group by. */
+async function addHosts(work: WorkDifference, slow: SpanFilter, range: Interval, signal: AbortSignal) {
+  const { service, name, selected } = work;
+  const slowerThan = durationLiteral(selected.seconds / selected.count / 2 || 0);
+  const calls = filterQuery({ service, operation: name, slowerThan, others: ["kind = client"] });
+  const query = `${filterQuery(slow)} >> ${calls} | ${SELECT_TARGET}`;
+
+  const { traces = [] } = await tempo.search(query, range, HOST_EXAMPLES, signal);
+  const spans = traces.flatMap(({ spanSets }) => spanSets?.[0]?.spans ?? []);
+  return { ...work, hosts: [...new Set(spans.flatMap(({ attributes }) => targetOf(attributes).host || []))] };
+}
+
 async function loadDifferences(filter: SpanFilter, range: Interval, signal: AbortSignal) {
   const spans = measuredSpans(filter);
   const query: SeriesQuery = async (text) => (await tempo.query(text, range, signal)).series ?? [];
@@ -96,9 +110,9 @@ async function loadDifferences(filter: SpanFilter, range: Interval, signal: Abor
   const averaged = comparison.selected - (outliers?.count ?? 0);
   const bounded = outliers ? withCondition(spans, `duration <= ${durationLiteral(outliers.seconds)}`) : spans;
   const usual = withCondition(spans, `duration <= ${threshold}`);
-  const work = threshold
-    ? await loadWork(withCondition(bounded, selection), usual, averaged, comparison.baseline, query)
-    : [];
+  const slow = withCondition(bounded, selection);
+  const ranked = threshold ? await loadWork(slow, usual, averaged, comparison.baseline, query) : [];
+  const work = await Promise.all(ranked.map((one) => addHosts(one, slow, range, signal)));
   return { ...comparison, threshold, outliers, averaged, work, warnings: warningsOf(response) };
 }
 
@@ -188,7 +202,7 @@ function WorkList({ work, slowCount, usualCount }: { work: WorkDifference[]; slo
     `${formatDuration(seconds)} ${requests < usualCount ? `in ${formatCount(requests)} ` : ""}of the others`;
   return (
     <ol class="differences">
-      {work.map(({ service, name, selected, baseline }) => {
+      {work.map(({ service, name, selected, baseline, hosts = [] }) => {
         const longest = Math.max(selected.seconds, baseline.seconds) || 1;
         return (
           <li>
@@ -196,6 +210,7 @@ function WorkList({ work, slowCount, usualCount }: { work: WorkDifference[]; slo
               <code>{shortText(name) || "(no name)"}</code> <span class="muted small">{shortText(service)}</span> takes{" "}
               <strong>{formatDuration(selected.seconds)}</strong> {inSlow(selected)}, and{" "}
               {baseline.count > 0 ? inUsual(baseline) : "does not occur in the others"}.{" "}
+              {hosts.length > 0 && `The long calls go to ${shortText(hosts.slice(0, MAX_NAMES).join(", "))}. `}
               {selected.count >= 2 * Math.max(1, baseline.count) && (
                 <strong>
                   It runs {times(selected)} times instead of {times(baseline)}.

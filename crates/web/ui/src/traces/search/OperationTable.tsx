@@ -29,7 +29,7 @@ export function OperationTable({ filter: { service, operation } }: { filter: Spa
 
   return (
     <Loaded state={state}>
-      {({ operations, is_complete }) => {
+      {({ operations, is_complete, warnings = [] }) => {
         const listed = operations
           .filter(({ name }) => !operation || name === operation)
           .toSorted((a, b) => Number(hasSlowedDown(b)) - Number(hasSlowedDown(a)));
@@ -41,7 +41,7 @@ export function OperationTable({ filter: { service, operation } }: { filter: Spa
         const totalSeconds = operations.reduce((sum, { seconds_total }) => sum + seconds_total, 0);
         return (
           <section class="card stack" aria-label="Views and tasks">
-            <Warnings warnings={is_complete ? [] : [INCOMPLETE]} />
+            <Warnings warnings={is_complete ? warnings : [INCOMPLETE, ...warnings]} />
             <table class="trace-table operations">
               <thead>
                 <tr>

@@ -1,4 +1,4 @@
-// The search: controls, the TraceQL that they stand for, charts, and three views of the result.
+// The search: controls, the TraceQL that they stand for, charts, and four views of the result.
 
 import { useData } from "../../api/useData";
 import { Choice } from "../../components/Choice";
@@ -8,6 +8,7 @@ import { SendYours } from "../../home/SendYours";
 import { currentUrl, navigate, setParams, useParams } from "../../shell/router";
 import { refresh, useTimeRange } from "../../shell/timeRange";
 import { tempo } from "../api";
+import { ServiceGraph } from "../graph/ServiceGraph";
 import { MIN_SHORT_ID_DIGITS, parseTypedTrace } from "../ids";
 import { traceUrl } from "../links";
 import { isMetricsQuery, parseFilter, type SpanFilter } from "../query";
@@ -18,7 +19,7 @@ import { FilterControls, showQuery } from "./FilterControls";
 import { OperationTable } from "./OperationTable";
 import { TraceTable } from "./TraceTable";
 
-const VIEWS = { operations: "Views and tasks", traces: "Traces", differences: "What differs?" };
+const VIEWS = { operations: "Views and tasks", traces: "Traces", differences: "What differs?", graph: "Service graph" };
 const RECIPES_WITH_SPANS = ["django", "celery", "python"];
 
 export function TraceSearch() {
@@ -80,9 +81,12 @@ function Results({ query, filter }: { query: string; filter: SpanFilter | null }
   return (
     <>
       <RequestCharts query={query} filter={filter} />
-      {filter && <Choice label="View" options={VIEWS} value={view} onChange={(next) => setParams({ view: next })} />}
+      {filter && (
+        <Choice label="View" options={VIEWS} value={view} onChange={(next) => setParams({ view: next, more: null })} />
+      )}
       {view === "traces" && <TraceTable query={query} filter={filter} />}
       {filter && view === "operations" && <OperationTable filter={filter} />}
+      {filter && view === "graph" && <ServiceGraph filter={filter} />}
       {filter && view === "differences" && <DifferenceList filter={filter} />}
     </>
   );

@@ -52,6 +52,8 @@ export interface WorkDifference {
   name: string;
   selected: ChildWork;
   baseline: ChildWork;
+  /** Where the longest of the selected spans go, if they are outgoing calls. */
+  hosts?: string[];
 }
 
 /** The number of values of each attribute that `compare` is asked for. */

@@ -39,58 +39,62 @@ export function SpanDetails(props: SpanDetailsProps) {
   const { attributes = [], events = [], links = [] } = span.otlp;
   const statement = statementOf(attributes);
   return (
-    <section class="card stack span-details" aria-label="Span" tabIndex={0}>
-      <h2>
-        {shortText(spanName(span))} <span class="muted small">{shortText(`${span.service} ${span.kind}`)}</span>
-      </h2>
-      {repeats ? <RepeatNotice repeats={repeats} /> : <SpanTimes span={span} />}
-      {span.isError && <p class="notice error">{plainText(clip(errorText(span), SHORT_VALUE_CHARACTERS))}</p>}
-      {span.flaws.length > 0 && <p class="notice">{span.flaws.join("\n")}</p>}
-      {statement && (
-        <pre key={`statement ${row.index}`} class="code-block">
-          <LongText text={statement} />
-        </pre>
-      )}
-      {events.slice(0, MAX_LISTED).map(({ name = "", timeUnixNano, attributes: ofEvent }, index) => (
-        <div key={`event ${row.index} ${index}`}>
-          <h3>
-            Event {shortText(name)}{" "}
-            <span class="muted small">
-              after {formatDuration(secondsAfter(trace.startNs, timeUnixNano) - span.start)}
-            </span>
-          </h3>
-          <AttributeList scope="event" attributes={ofEvent} />
-        </div>
-      ))}
-      <Omitted count={events.length} noun="events" />
-      <SpanLines key="lines" {...props} />
-      <div key={`attributes ${row.index}`}>
-        <h3>Attributes</h3>
-        <AttributeList
-          scope="span"
-          attributes={attributes.filter(({ value }) => !statement || value?.stringValue !== statement)}
-        />
+    <section class="card span-details" aria-label="Span">
+      <div class="stack">
+        <h2>
+          {shortText(spanName(span))} <span class="muted small">{shortText(`${span.service} ${span.kind}`)}</span>
+        </h2>
+        {repeats ? <RepeatNotice repeats={repeats} /> : <SpanTimes span={span} />}
+        {span.isError && <p class="notice error">{plainText(clip(errorText(span), SHORT_VALUE_CHARACTERS))}</p>}
+        {span.flaws.length > 0 && <p class="notice">{span.flaws.join("\n")}</p>}
+        {statement && (
+          <pre key={`statement ${row.index}`} class="code-block">
+            <LongText text={statement} />
+          </pre>
+        )}
+        {events.slice(0, MAX_LISTED).map(({ name = "", timeUnixNano, attributes: ofEvent }, index) => (
+          <div key={`event ${row.index} ${index}`}>
+            <h3>
+              Event {shortText(name)}{" "}
+              <span class="muted small">
+                after {formatDuration(secondsAfter(trace.startNs, timeUnixNano) - span.start)}
+              </span>
+            </h3>
+            <AttributeList scope="event" attributes={ofEvent} />
+          </div>
+        ))}
+        <Omitted count={events.length} noun="events" />
+        <SpanLines key="lines" {...props} />
       </div>
-      {links.slice(0, MAX_LISTED).map((link) => (
-        <div>
-          <h3>
-            Link to{" "}
-            <a class="mono" href={traceUrl({ traceId: base64ToHex(link.traceId), spanId: base64ToHex(link.spanId) })}>
-              {base64ToHex(link.traceId)}
-            </a>
-          </h3>
-          <AttributeList scope="link" attributes={link.attributes} />
+      <div class="stack">
+        <div key={`attributes ${row.index}`}>
+          <h3>Attributes</h3>
+          <AttributeList
+            scope="span"
+            attributes={attributes.filter(({ value }) => !statement || value?.stringValue !== statement)}
+          />
         </div>
-      ))}
-      <Omitted count={links.length} noun="links" />
-      <div key={`resource ${row.index}`}>
-        <h3>Resource</h3>
-        <AttributeList scope="resource" attributes={span.resource} />
+        {links.slice(0, MAX_LISTED).map((link) => (
+          <div>
+            <h3>
+              Link to{" "}
+              <a class="mono" href={traceUrl({ traceId: base64ToHex(link.traceId), spanId: base64ToHex(link.spanId) })}>
+                {base64ToHex(link.traceId)}
+              </a>
+            </h3>
+            <AttributeList scope="link" attributes={link.attributes} />
+          </div>
+        ))}
+        <Omitted count={links.length} noun="links" />
+        <div key={`resource ${row.index}`}>
+          <h3>Resource</h3>
+          <AttributeList scope="resource" attributes={span.resource} />
+        </div>
+        <p class="muted small">
+          Span <code>{span.id}</code>
+          {span.scope && `, from ${shortText(span.scope)}`}
+        </p>
       </div>
-      <p class="muted small">
-        Span <code>{span.id}</code>
-        {span.scope && `, from ${shortText(span.scope)}`}
-      </p>
     </section>
   );
 }

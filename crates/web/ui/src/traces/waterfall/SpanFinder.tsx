@@ -47,7 +47,7 @@ export function SpanFinder({ rows, selected, onSelect }: SpanFinderProps) {
         </span>
       </form>
       {failed.length > 0 && (
-        <button type="button" onClick={() => onSelect(nextAfter(failed, selected))}>
+        <button type="button" class="small" onClick={() => onSelect(nextAfter(failed, selected))}>
           Next error <span class="badge error">{formatCount(failed.length)}</span>
         </button>
       )}

@@ -5,8 +5,10 @@ import { useData } from "../../api/useData";
 import { seriesColor } from "../../components/chart/model";
 import { CopyButton } from "../../components/CopyButton";
 import { Empty, Loaded, Loading, Warnings } from "../../components/Status";
+import { ParamToggle } from "../../editor/buttons";
 import { plural } from "../../format/number";
 import { formatDateTime, formatDuration } from "../../format/time";
+import { saveFile } from "../../logs/saveFile";
 import { shortText } from "../../logs/spans";
 import { navigate, pageUrl, setParams, useParams } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
@@ -16,12 +18,20 @@ import { traceLogsUrl } from "../links";
 import { filterQuery } from "../query";
 import { abbreviateStatement, describeRepeats } from "../statements";
 import { findConsumers, initialRow, type TimeConsumer } from "./causes";
+import { findCriticalPath } from "./criticalPath";
+import { toOtlpJson } from "./download";
 import { useTraceLines } from "./lines";
-import { buildRows, reveal, type WaterfallRow, windowAround } from "./rows";
+import { buildRows, contains, hasRowsBelow, reveal, type WaterfallRow, windowAround } from "./rows";
 import { SpanDetails } from "./SpanDetails";
 import { SpanFinder } from "./SpanFinder";
 import { buildTrace, lengthOf, spanName, startsIn, type Trace, type TraceSpan } from "./trace";
 import { Waterfall } from "./Waterfall";
+
+interface TraceProps {
+  traceId: string;
+  trace: Trace;
+  resources: ResourceSpans[];
+}
 
 /** Safari refuses more than 100 changes of the address in 30 seconds, which a held key would make. */
 const ADDRESS_DELAY_MS = 300;
@@ -41,7 +51,7 @@ export function TraceView({ traceId }: { traceId: string }) {
         <>
           <Warnings warnings={warningsOf(response)} />
           {trace ? (
-            <TraceExplorer key={count} traceId={traceId} trace={trace} />
+            <TraceExplorer key={count} traceId={traceId} trace={trace} resources={resources} />
           ) : (
             <NoTrace traceId={traceId} onRetry={state.reload} />
           )}
@@ -83,11 +93,17 @@ function useSelection(rows: WaterfallRow[], consumers: TimeConsumer[]) {
   const named = () => rows.find(({ span }) => span.id === spanId);
   const [first] = useState(() => named() ?? initialRow(rows, consumers));
   const [selected, setSelected] = useState(first);
-  const [closed, setClosed] = useState(() => reveal(new Set(rows.filter(({ repeats }) => repeats)), first));
+  const onlyRepeats = () => reveal(new Set(rows.filter(({ repeats }) => repeats)), selected);
+  const [closed, setClosed] = useState(onlyRepeats);
 
   function select(row = selected) {
     setSelected(row);
     setClosed((before) => reveal(before, row));
+  }
+
+  function collapseAll() {
+    setSelected(rows.find((row) => contains(row, selected))!);
+    setClosed(new Set(rows.filter(hasRowsBelow)));
   }
 
   useLayoutEffect(() => {
@@ -101,14 +117,16 @@ function useSelection(rows: WaterfallRow[], consumers: TimeConsumer[]) {
     );
     return () => clearTimeout(timer);
   }, [selected]);
-  return { selected, select, closed, setClosed };
+  return { selected, select, closed, setClosed, collapseAll, expandAll: () => setClosed(onlyRepeats()) };
 }
 
-function TraceExplorer({ traceId, trace }: { traceId: string; trace: Trace }) {
+function TraceExplorer({ traceId, trace, resources }: TraceProps) {
   const rows = useMemo(() => buildRows(trace.roots), [trace]);
   const consumers = useMemo(() => findConsumers(trace), [trace]);
   const colors = useMemo(() => serviceColors(trace), [trace]);
-  const { selected, select, closed, setClosed } = useSelection(rows, consumers);
+  const criticalPath = useMemo(() => findCriticalPath(trace), [trace]);
+  const showsOnlyCritical = useParams().has("critical");
+  const { selected, select, closed, setClosed, collapseAll, expandAll } = useSelection(rows, consumers);
   const [zoomed, setZoomed] = useState<WaterfallRow>();
   const window = zoomed ?? windowAround(selected, trace.window);
   const traceLines = useTraceLines(traceId, trace, windowAround(selected, trace.window));
@@ -116,25 +134,32 @@ function TraceExplorer({ traceId, trace }: { traceId: string; trace: Trace }) {
 
   return (
     <>
-      <TraceHeader traceId={traceId} trace={trace} logsUrl={traceLines.logsUrl} />
+      <TraceHeader traceId={traceId} trace={trace} resources={resources} logsUrl={traceLines.logsUrl} />
       <ConsumerList consumers={consumers} onSelect={(span) => select(rows.find((row) => row.span === span))} />
-      <div class="trace-frame">
-        <section class="card waterfall" aria-label="Waterfall">
-          <div class="row waterfall-tools">
-            <SpanFinder rows={rows} selected={selected} onSelect={select} />
-            <button type="button" title="Key: z" onClick={() => zoom(zoomed ?? selected)}>
-              {zoomed ? "Zoom out" : "Zoom to the span"}
+      <section class="card waterfall" aria-label="Waterfall">
+        <div class="row waterfall-tools">
+          <SpanFinder rows={rows} selected={selected} onSelect={select} />
+          <ParamToggle name="critical" label="Only the critical path" />
+          <div class="segmented">
+            <button type="button" class="small" onClick={collapseAll}>
+              Collapse all
+            </button>
+            <button type="button" class="small" onClick={expandAll}>
+              Expand all
             </button>
           </div>
-          <Waterfall
-            {...{ rows, selected, closed, window, colors }}
-            onSelect={select}
-            onClose={setClosed}
-            onZoom={zoom}
-          />
-        </section>
-        <SpanDetails traceId={traceId} trace={trace} rows={rows} row={selected} traceLines={traceLines} />
-      </div>
+          <button type="button" class="small" title="Key: z" onClick={() => zoom(zoomed ?? selected)}>
+            {zoomed ? "Zoom out" : "Zoom to the span"}
+          </button>
+        </div>
+        <Waterfall
+          {...{ rows, selected, closed, window, colors, criticalPath, showsOnlyCritical }}
+          onSelect={select}
+          onClose={setClosed}
+          onZoom={zoom}
+        />
+      </section>
+      <SpanDetails traceId={traceId} trace={trace} rows={rows} row={selected} traceLines={traceLines} />
     </>
   );
 }
@@ -158,7 +183,7 @@ function summarize({ spans, extent, window }: Trace): string {
     .join(" · ");
 }
 
-function TraceHeader({ traceId, trace, logsUrl }: { traceId: string; trace: Trace; logsUrl: string }) {
+function TraceHeader({ traceId, trace, resources, logsUrl }: TraceProps & { logsUrl: string }) {
   const [{ name, service }] = trace.roots;
   const summary = useMemo(() => summarize(trace), [trace]);
   return (
@@ -169,6 +194,12 @@ function TraceHeader({ traceId, trace, logsUrl }: { traceId: string; trace: Trac
       </span>
       <span class="grow muted">
         {formatDateTime(Number(trace.startNs) / 1e9)} · {summary}
+        {trace.beginsElsewhere && (
+          <span title="The caller reports to another tenant or nowhere, or is still running.">
+            {" "}
+            · called from elsewhere
+          </span>
+        )}
       </span>
       <a class="button small" href={logsUrl}>
         Log lines
@@ -179,6 +210,14 @@ function TraceHeader({ traceId, trace, logsUrl }: { traceId: string; trace: Trac
       >
         Similar traces
       </a>
+      <button
+        type="button"
+        class="small"
+        title="As OTLP/JSON"
+        onClick={() => saveFile(`trace-${traceId}.json`, [toOtlpJson(resources)])}
+      >
+        Download
+      </button>
       <CopyButton class="small" label="Copy id" text={traceId} />
     </header>
   );

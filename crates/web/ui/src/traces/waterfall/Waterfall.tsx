@@ -6,7 +6,8 @@ import { formatCount } from "../../format/number";
 import { formatDuration } from "../../format/time";
 import { shortText } from "../../logs/spans";
 import { abbreviateStatement } from "../statements";
-import { fitIndents, hasRowsBelow, visibleRows, type WaterfallRow } from "./rows";
+import type { CriticalPath } from "./criticalPath";
+import { contains, fitIndents, hasRowsBelow, spansOf, visibleRows, type WaterfallRow } from "./rows";
 import { lengthOf, spanName } from "./trace";
 
 interface WaterfallProps {
@@ -17,6 +18,8 @@ interface WaterfallProps {
   window: Interval;
   /** By service. */
   colors: Map<string, string>;
+  criticalPath: CriticalPath;
+  showsOnlyCritical: boolean;
   onSelect: (row?: WaterfallRow) => void;
   onClose: (closed: ReadonlySet<WaterfallRow>) => void;
   onZoom: (row: WaterfallRow) => void;
@@ -26,18 +29,23 @@ const ROW_PIXELS = 24;
 const SPARE_ROWS = 10;
 const MAX_EVENT_MARKS = 20;
 const TICKS = [0, 0.25, 0.5, 0.75];
-/** The resolution of the bar of repeated statements. */
+/** The resolution of a bar of many parts. */
 const BAR_COLUMNS = 1000;
 const KEY_MOVES: Record<string, number> = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1, Home: -Infinity, End: Infinity };
 const KEY_PAGES: Record<string, number> = { PageDown: 1, PageUp: -1 };
 
 const clamp = (value: number, least: number, most: number) => Math.min(Math.max(value, least), most);
+const fractionOf = (window: Interval, time: number) => clamp((time - window.start) / (lengthOf(window) || 1), 0, 1);
 
 export function Waterfall(props: WaterfallProps) {
-  const { rows, selected, closed, window, onSelect, onClose, onZoom } = props;
+  const { rows, selected, closed, window, criticalPath, showsOnlyCritical, onSelect, onClose, onZoom } = props;
   const tree = useRef<HTMLDivElement>(null);
   const [topRow, setTopRow] = useState(0);
-  const visible = useMemo(() => visibleRows(rows, closed), [rows, closed]);
+  const open = useMemo(() => visibleRows(rows, closed), [rows, closed]);
+  const visible = useMemo(() => {
+    const isCritical = (row: WaterfallRow) => spansOf(row).some((span) => criticalPath.has(span));
+    return showsOnlyCritical ? open.filter((row) => isCritical(row) || contains(row, selected)) : open;
+  }, [open, showsOnlyCritical, selected]);
   const place = useMemo(() => visible.indexOf(selected), [visible, selected]);
 
   useLayoutEffect(() => {
@@ -47,7 +55,7 @@ export function Waterfall(props: WaterfallProps) {
     const isFar = Math.abs(nearest - element.scrollTop) > 2 * ROW_PIXELS;
     element.scrollTop = isFar ? top - element.clientHeight / 2 : nearest;
     setTopRow(Math.floor(element.scrollTop / ROW_PIXELS));
-  }, [selected]);
+  }, [selected, showsOnlyCritical]);
 
   function toggle(row: WaterfallRow) {
     const next = new Set(closed);
@@ -78,7 +86,7 @@ export function Waterfall(props: WaterfallProps) {
   return (
     <>
       <div class="waterfall-axis muted small" aria-hidden="true">
-        <span />
+        <span class="critical-legend">critical path</span>
         <div>
           {TICKS.map((tick) => (
             <span class="truncate">{formatDuration(tick * lengthOf(window))}</span>
@@ -119,12 +127,20 @@ interface SpanRowProps extends WaterfallProps {
   onToggle: (row: WaterfallRow) => void;
 }
 
-function SpanRow({ row, place, indent, selected, closed, window, colors, onSelect, onToggle, onZoom }: SpanRowProps) {
+function SpanRow(props: SpanRowProps) {
+  const { rows, row, place, indent, selected, closed, window, colors, criticalPath, onSelect, onToggle, onZoom } =
+    props;
   const { span, repeats, depth, parent } = row;
   const isClosed = closed.has(row);
   const isError = isClosed || repeats ? row.hasError : span.isError;
-  const seconds = useMemo(() => (repeats ?? [span]).reduce((sum, one) => sum + lengthOf(one), 0), [row]);
+  const seconds = useMemo(() => spansOf(row).reduce((sum, one) => sum + lengthOf(one), 0), [row]);
   const color = isError ? "var(--error-fill)" : colors.get(span.service);
+  const label = shortText(abbreviateStatement(span.statement) || spanName(span, { withPath: true }));
+  const critical = useMemo(() => {
+    const represented = isClosed ? rows.slice(row.index, row.lastBelow + 1) : [row];
+    return represented.flatMap((one) => (one.repeats ? [] : (criticalPath.get(one.span) ?? [])));
+  }, [row, isClosed]);
+
   return (
     <div
       id={`span-row-${row.index}`}
@@ -140,7 +156,9 @@ function SpanRow({ row, place, indent, selected, closed, window, colors, onSelec
         <span class="span-toggle" onClick={() => onToggle(row)} />
         {span.service !== parent?.span.service && <b class="span-service truncate">{shortText(span.service)}</b>}
         {repeats && <span class="badge warning">{formatCount(repeats.length)} times</span>}
-        <span class="truncate">{shortText(abbreviateStatement(span.statement) || spanName(span))}</span>
+        <span class="truncate" title={label}>
+          {label}
+        </span>
         {isError && <span class="badge error">error</span>}
         {span.flaws.length > 0 && (
           <span class="badge" title={span.flaws.join(" ")}>
@@ -150,6 +168,7 @@ function SpanRow({ row, place, indent, selected, closed, window, colors, onSelec
       </div>
       <div class="span-track" onDblClick={() => onZoom(row)}>
         <SpanBar row={row} window={window} />
+        {critical.length > 0 && <Stripes class="span-critical" intervals={critical} window={window} />}
       </div>
       <span class="number">{formatDuration(seconds)}</span>
     </div>
@@ -158,23 +177,12 @@ function SpanRow({ row, place, indent, selected, closed, window, colors, onSelec
 
 function SpanBar({ row, window }: { row: WaterfallRow; window: Interval }) {
   const { span, repeats, start, end } = row;
-  const fraction = (time: number) => clamp((time - window.start) / (lengthOf(window) || 1), 0, 1);
-  const path = useMemo(() => {
-    const column = (time: number) => Math.floor(fraction(time) * BAR_COLUMNS);
-    const inWindow = repeats?.filter((one) => one.end >= window.start && one.start <= window.end) ?? [];
-    const bars = inWindow.map((one) => `M${column(one.start)} 0H${column(one.end) + 1}`);
-    return [...new Set(bars)].join("");
-  }, [row, window]);
+  const fraction = (time: number) => fractionOf(window, time);
 
   if (end < window.start) return <span class="muted small">← {formatDuration(window.start - end)} earlier</span>;
   if (start > window.end) return <span class="muted small later">{formatDuration(start - window.end)} later →</span>;
-  if (repeats) {
-    return (
-      <svg viewBox={`0 -1 ${BAR_COLUMNS} 2`} preserveAspectRatio="none" aria-hidden="true">
-        <path d={path} />
-      </svg>
-    );
-  }
+  if (repeats) return <Stripes intervals={repeats} window={window} />;
+
   const eventTimes = (span.otlp.events ?? [])
     .slice(0, MAX_EVENT_MARKS)
     .map(
@@ -187,5 +195,18 @@ function SpanBar({ row, window }: { row: WaterfallRow; window: Interval }) {
         <i class="span-event" style={{ "--from": fraction(clamp(time, start, end)) }} />
       ))}
     </>
+  );
+}
+
+function Stripes({ intervals, window, class: className }: { intervals: Interval[]; window: Interval; class?: string }) {
+  const path = useMemo(() => {
+    const column = (time: number) => Math.floor(fractionOf(window, time) * BAR_COLUMNS);
+    const inWindow = intervals.filter(({ start, end }) => end >= window.start && start <= window.end);
+    return [...new Set(inWindow.map(({ start, end }) => `M${column(start)} 0H${column(end) + 1}`))].join("");
+  }, [intervals, window]);
+  return (
+    <svg class={className} viewBox={`0 -1 ${BAR_COLUMNS} 2`} preserveAspectRatio="none" aria-hidden="true">
+      <path d={path} />
+    </svg>
   );
 }

@@ -3,9 +3,9 @@
 import type { Interval } from "../../api/types";
 import { MIN_REPEATS } from "../statements";
 import { groupBy, type WaterfallRow } from "./rows";
-import { hasPlausibleLength, lengthOf, type Trace, type TraceSpan } from "./trace";
+import { hasPlausibleLength, lengthOf, spanName, type Trace, type TraceSpan } from "./trace";
 
-/** Spans of one service with one statement or name. */
+/** Spans of one service with one statement, or one name and host. */
 export interface TimeConsumer {
   /** The longest of them, or the first if they repeat a statement. */
   span: TraceSpan;
@@ -53,7 +53,7 @@ function toConsumer(spans: TraceSpan[]): TimeConsumer {
 export function findConsumers({ spans }: Trace): TimeConsumer[] {
   const groups = groupBy(
     spans.filter(hasPlausibleLength),
-    ({ service, statement, name }) => `${service}\n${statement || name}`,
+    (span) => `${span.service}\n${span.statement || spanName(span)}`,
   );
   const all = [...groups.values()].map(toConsumer).toSorted((a, b) => b.seconds - a.seconds);
   const least = MIN_SHARE * all.reduce((sum, { seconds }) => sum + seconds, 0);

@@ -65,6 +65,11 @@ export function buildRows(roots: TraceSpan[]): WaterfallRow[] {
 
 export const hasRowsBelow = ({ index, lastBelow }: WaterfallRow) => lastBelow > index;
 
+export const spansOf = ({ span, repeats }: WaterfallRow) => repeats ?? [span];
+
+export const contains = ({ index, lastBelow }: WaterfallRow, row: WaterfallRow) =>
+  index <= row.index && row.index <= lastBelow;
+
 export function visibleRows(rows: WaterfallRow[], closed: ReadonlySet<WaterfallRow>): WaterfallRow[] {
   const visible: WaterfallRow[] = [];
   for (let at = 0; at < rows.length; at = (closed.has(rows[at]) ? rows[at].lastBelow : at) + 1) visible.push(rows[at]);
@@ -83,7 +88,7 @@ export function fitIndents(depths: number[]): (depth: number) => number {
 
 /** Returns the set without the rows that hide `row`. */
 export function reveal(closed: ReadonlySet<WaterfallRow>, row: WaterfallRow): ReadonlySet<WaterfallRow> {
-  const kept = [...closed].filter(({ index, lastBelow }) => row.index <= index || row.index > lastBelow);
+  const kept = [...closed].filter((other) => other === row || !contains(other, row));
   return kept.length === closed.size ? closed : new Set(kept);
 }
 

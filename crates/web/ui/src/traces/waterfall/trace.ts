@@ -2,6 +2,7 @@
 
 import type { Interval } from "../../api/types";
 import type { KeyValue, OtlpSpan, ResourceSpans } from "../api";
+import { targetOf } from "../hosts";
 import { normalizeStatement, statementOf } from "../statements";
 import { attributeText, base64ToHex } from "../values";
 
@@ -29,6 +30,8 @@ export interface Trace {
   spans: TraceSpan[];
   /** The first is the main root. */
   roots: TraceSpan[];
+  /** Whether the parent of the main root is missing, as behind a proxy that reports to another tenant. */
+  beginsElsewhere: boolean;
   startNs: bigint;
   /** From the first start to the last end. A search reports this as the duration. */
   extent: Interval;
@@ -42,6 +45,7 @@ const MIN_SKIPPED_PAUSE_SECONDS = 1;
 const MAX_PLAUSIBLE_SECONDS = 30 * 86_400;
 /** Clocks of two hosts commonly differ by this much. */
 const CLOCK_TOLERANCE_SECONDS = 0.005;
+const MISSING_PARENT = "Its parent is missing: it is still running, or was not sent.";
 
 /** A wrong clock can make a span last for decades. */
 export const hasPlausibleLength = (span: Interval) => lengthOf(span) < MAX_PLAUSIBLE_SECONDS;
@@ -56,7 +60,11 @@ export const lengthOf = ({ start, end }: Interval) => end - start;
 
 export const startsIn = (window: Interval, { start }: Interval) => start >= window.start && start <= window.end;
 
-export const spanName = ({ name }: TraceSpan) => name || "(no name)";
+export function spanName({ name, kind, otlp }: TraceSpan, { withPath = false } = {}): string {
+  const { host, path } = targetOf(kind === "client" ? otlp.attributes : []);
+  if (name.includes(host)) return name || "(no name)";
+  return `${name} ${host}${withPath && !name.includes("/") ? path : ""}`;
+}
 
 function readSpans(resourceSpans: ResourceSpans[]): TraceSpan[] {
   return resourceSpans.flatMap(({ resource: { attributes: resource = [] } = {}, scopeSpans = [] }) => {
@@ -99,7 +107,7 @@ function findParents(spans: TraceSpan[]): void {
     const parentId = base64ToHex(span.otlp.parentSpanId);
     if (span.parent || !/[^0]/.test(parentId)) continue;
     span.parent = sharingServers.get(parentId) ?? byId.get(parentId);
-    if (!span.parent) span.flaws.push("Its parent is missing: it is still running, or was not sent.");
+    if (!span.parent) span.flaws.push(MISSING_PARENT);
   }
 }
 
@@ -147,6 +155,11 @@ export function buildTrace(resourceSpans: ResourceSpans[]): Trace | null {
   const rank = ({ flaws, children }: TraceSpan) => 2 * Number(flaws.length > 0) + Number(children.length === 0);
   const unordered = spans.filter(({ parent }) => !parent);
   const main = unordered.reduce((best, root) => (rank(root) < rank(best) ? root : best));
+  const beginsElsewhere = main.flaws.includes(MISSING_PARENT);
+  for (const root of unordered.filter(({ otlp }) => otlp.parentSpanId === main.otlp.parentSpanId)) {
+    root.flaws = root.flaws.filter((flaw) => flaw !== MISSING_PARENT);
+  }
+
   const startNs = startNsOf(main.otlp);
   for (const span of spans) setTimes(span, startNs);
   for (const { start, parent, flaws } of spans) {
@@ -155,5 +168,5 @@ export function buildTrace(resourceSpans: ResourceSpans[]): Trace | null {
   }
   const roots = [main, ...unordered.filter((root) => root !== main)];
   const extent = { start: spans[0].start, end: spans.reduce((latest, { end }) => Math.max(latest, end), 0) };
-  return { spans, roots, startNs, extent, window: findWindow(spans, main) };
+  return { spans, roots, beginsElsewhere, startNs, extent, window: findWindow(spans, main) };
 }

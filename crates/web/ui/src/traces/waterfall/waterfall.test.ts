@@ -1,11 +1,12 @@
 // The rows of a trace, however its ids and times are, and where its time goes.
 
 import { expect, test } from "vitest";
-import { hexId, resourceSpans, type TestSpan } from "../fixture";
+import { hexId, resourceSpans, seededRandom, type TestSpan } from "../fixture";
 import { findConsumers, initialRow, selfSeconds } from "./causes";
+import { findCriticalPath } from "./criticalPath";
 import { linesOfRow, mergeLines } from "./lines";
 import { buildRows, fitIndents, reveal, visibleRows, type WaterfallRow, windowAround } from "./rows";
-import { buildTrace } from "./trace";
+import { buildTrace, spanName } from "./trace";
 
 const traceOf = (spans: TestSpan[]) => buildTrace(resourceSpans(spans))!;
 const rowsOf = (spans: TestSpan[]) => buildRows(traceOf(spans).roots);
@@ -53,6 +54,7 @@ test.for<[string, TestSpan[], string]>([
     ],
     "3? .4 .2",
   ],
+  ["a caller elsewhere", [9, 9, 8].map((parent, n) => ({ id: n + 1, parent })), "1 2 3?"],
   ["its own parent", [{ id: 1, parent: 1 }], "1?"],
   ["a doubled id", [{ id: 1 }, { id: 1, name: "twin" }, { id: 2, parent: 1 }], "1 .2 twin?"],
   [
@@ -84,6 +86,7 @@ test.for<[string, TestSpan[], string]>([
 test("a chain of 12,000 spans overflows no stack", { timeout: 60_000 }, () => {
   const chain = Array.from({ length: 12_000 }, (_, n) => ({ id: n + 1, parent: n }));
   expect(rowsOf(chain)[0].lastBelow).toBe(11_999);
+  expect(findCriticalPath(traceOf(chain)).size).toBe(12_000);
 });
 
 test("a hidden row is revealed, and a closed row shows the errors below it", () => {
@@ -192,4 +195,52 @@ test.for([
 test("a line that both searches find is listed once", () => {
   const [early, near, late] = [-90, 0, 660].map((time) => ({ time, text: "paid" }));
   expect(mergeLines([near, near], [early, near, near, late])).toEqual([early, near, near, late]);
+});
+
+test.for<[string, Record<string, string>, string]>([
+  ["GET", { "server.address": "bank" }, "GET bank"],
+  ["GET", { "http.url": "https://ann:secret@bank:8443/a@b?key=1" }, "GET bank:8443/a@b"],
+  ["GET bank", { "net.peer.name": "bank" }, "GET bank"],
+  ["GET", { "url.full": "/rates" }, "GET"],
+])("the call %s with %j reads %s", ([name, attributes, want]) => {
+  const spans = (["CLIENT", "SERVER"] as const).map((kind, n) => ({ id: n + 1, name, kind, attributes }));
+  expect(traceOf(spans).spans.map((span) => spanName(span, { withPath: true }))).toEqual([want, name]);
+});
+
+const child = (id: number, start: number, end: number, more?: Partial<TestSpan>): TestSpan => ({
+  id,
+  parent: 1,
+  time: [start, end],
+  ...more,
+});
+
+/** Below a request of 100 ms whose caller is missing. */
+const criticalSteps = (spans: TestSpan[]) =>
+  [...findCriticalPath(traceOf([child(1, 0, 100, { parent: 99 }), ...spans]))]
+    .flatMap(([span, intervals]) => intervals.map((interval) => ({ span, ...interval })))
+    .toSorted((a, b) => a.start - b.start);
+
+test.for<[string, TestSpan[], string]>([
+  ["calls in a row", [child(2, 10, 41), child(3, 40, 90)], "1 2 3 1"],
+  ["calls at once", [child(2, 10, 40), child(3, 11, 90), child(4, 12, 20, { parent: 2 })], "1 3 1"],
+  ["a timeout", [child(2, 10, 500, { kind: "SERVER" })], "1 2"],
+  ["a task", [child(2, 10, 500, { kind: "CONSUMER" })], "1"],
+  ["a second request of the caller", [child(2, 110, 150, { parent: 99 })], "1 2"],
+])("the critical path with %s", ([, spans, want]) => {
+  expect(
+    criticalSteps(spans)
+      .map(({ span }) => span.name)
+      .join(" "),
+  ).toBe(want);
+});
+
+test("each moment of a random request belongs to one span that runs then", () => {
+  const random = seededRandom(1);
+  for (let round = 0; round < 100; round++) {
+    const steps = criticalSteps(
+      Array.from({ length: 30 }, (_, n) => child(n + 2, random(120) - 10, random(120), { parent: 1 + random(n + 1) })),
+    );
+    expect([...steps.map(({ start }) => start), 0.1]).toEqual([0, ...steps.map(({ end }) => end)]);
+    expect(steps.every(({ span, start, end }) => span.start <= start && end <= span.end)).toBe(true);
+  }
 });
