@@ -7,7 +7,7 @@ import { freeId, type DashboardEdit } from "./model/edit";
 import type { DashboardJson } from "./model/grafana";
 import { compareNaturally } from "./model/scalars";
 
-export const SHIPPED_IDS = ["application", "kubernetes", "ouro"] as const;
+export const SHIPPED_IDS = ["application", "traced-service", "kubernetes", "ouro"] as const;
 
 export interface TaggedDashboard {
   json: DashboardJson;

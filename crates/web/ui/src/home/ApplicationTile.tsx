@@ -10,7 +10,7 @@ import { formatAgo } from "../format/time";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { OWN_TENANT } from "../shell/tenants";
-import { failedSpansUrl, serviceTracesUrl } from "../traces/links";
+import { failedSpansUrl, serviceDashboardUrl, serviceTracesUrl } from "../traces/links";
 import { tileBars, tileFigures } from "./figures";
 import { healthBadge, isQuiet, setDismissed } from "./health";
 
@@ -29,6 +29,7 @@ export function ApplicationTile(props: TileProps) {
   const { tone, text } = healthBadge(application, now);
   const dashboard =
     useSession().tenant === OWN_TENANT ? { id: "ouro" } : { id: "application", "var-application": name };
+  const hasOnlySpans = application.is_of_spans && application.lines === 0;
   const tracesUrl = serviceTracesUrl(name, finding);
   const link =
     hasSpans && application.lines === 0
@@ -72,9 +73,9 @@ export function ApplicationTile(props: TileProps) {
         <span class="tile-release truncate muted">
           {release && `Release ${release.name}${release.time ? `, ${formatAgo(release.time, now)}` : ""}`}
         </span>
-        <a href={pageUrl("logs", { query })}>Logs</a>
+        {!hasOnlySpans && <a href={pageUrl("logs", { query })}>Logs</a>}
         {hasSpans && <a href={tracesUrl}>Traces</a>}
-        <a href={pageUrl("dashboards", dashboard)}>Dashboard</a>
+        <a href={hasOnlySpans ? serviceDashboardUrl(name) : pageUrl("dashboards", dashboard)}>Dashboard</a>
         {settings_url && <ExternalLink href={settings_url}>Settings</ExternalLink>}
         <ApplicationAlertButton name={name} selector={query} finding={finding?.kind} class="tile-action" />
       </footer>

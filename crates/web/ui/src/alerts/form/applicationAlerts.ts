@@ -1,8 +1,9 @@
-// The alerts that a tile offers: from the application's lines, or from its HTTP metrics if those have more requests.
+// The alerts that a tile offers: from lines, or from HTTP metrics or spans if those have more requests.
 
 import { parseSampleValue } from "../../api/grid";
 import { type Labels, loki, prometheus } from "../../api/query";
 import { escapeRegex, quote } from "../../logs/query";
+import { FAILED_STATUS, REQUEST_KINDS, SPAN_COUNTER, spanQuantile } from "../../traces/spanMetrics";
 import { type AlertDraft, type AlertedQuery, newDraft } from "./draft";
 import { type DraftSuggestion, suggestSilence, suggestSlowdown } from "./history";
 
@@ -55,6 +56,8 @@ interface RequestSource {
   requests: number;
   /** Counts the requests whose status matches a regular expression. */
   count: (status?: string) => string;
+  /** A span has no HTTP status: with any `status`, those that failed are counted. */
+  isOfSpans?: boolean;
   /** `null` if the durations are unknown. */
   p95Seconds: string | null;
 }
@@ -105,16 +108,32 @@ async function probeMetrics(name: string, range: string, signal: AbortSignal): P
   };
 }
 
+async function probeSpans(name: string, range: string, signal: AbortSignal): Promise<RequestSource | null> {
+  const matchers = `service=${quote(name)}, ${REQUEST_KINDS}`;
+  const [total] = await countBy(prometheus, `sum(increase(${SPAN_COUNTER}{${matchers}}[${range}]))`, signal);
+  if (!total) return null;
+
+  return {
+    language: "promql",
+    requests: total.count,
+    count: (status) => `sum(increase(${SPAN_COUNTER}{${matchers}${status ? `, ${FAILED_STATUS}` : ""}}[${WINDOW}]))`,
+    isOfSpans: true,
+    p95Seconds: spanQuantile(0.95, matchers, WINDOW),
+  };
+}
+
 /** Returns, by their titles, only the alerts for which the application has data. */
 export async function loadOffers(application: AlertedApplication, signal: AbortSignal) {
   for (const range of PROBED_RANGES) {
     const [lines, metrics] = await Promise.all([
       probeLines(application.selector, range, signal),
-      probeMetrics(application.name, range, signal),
+      probeMetrics(application.name, range, signal).then(
+        (found) => found ?? probeSpans(application.name, range, signal),
+      ),
     ]);
     if (lines.hasLines || metrics) return listOffers(application, lines, metrics);
   }
-  throw new Error(`${application.name} has sent neither lines nor HTTP metrics in the last day.`);
+  throw new Error(`${application.name} has sent no lines, HTTP metrics or spans of requests in the last day.`);
 }
 
 /** Returns the title on which the dialog opens. */
@@ -144,15 +163,18 @@ function listOffers(
       query: `100 * (${counted.count(status)} or vector(0))\n  / (${counted.count()} >= ${MIN_REQUESTS})`,
       severity: "critical",
     });
+    const subject = `The percentage of requests ${counted.isOfSpans ? "and tasks that fail" : "with a 5xx status"}`;
     // A single failure leaves the window before the alert fires.
-    const failed = { subject: "The percentage of requests with a 5xx status", threshold: "5", duration: WINDOW };
+    const failed = { subject, threshold: "5", duration: WINDOW };
     offer("Failed requests", { name: `${name} fails requests`, ...share("5.."), ...failed }, { note: TRAFFIC_NOTE });
     const refused = { subject: "The percentage of requests with status 400", threshold: "90", duration: "10m" };
-    offer(
-      "Refused requests",
-      { name: `${name} refuses requests`, ...share("400"), ...refused },
-      { note: TRAFFIC_NOTE },
-    );
+    if (!counted.isOfSpans) {
+      offer(
+        "Refused requests",
+        { name: `${name} refuses requests`, ...share("400"), ...refused },
+        { note: TRAFFIC_NOTE },
+      );
+    }
   }
   const activity =
     lines.hasLines || !metrics

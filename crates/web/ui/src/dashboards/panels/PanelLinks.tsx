@@ -4,6 +4,7 @@ import { useContext } from "preact/hooks";
 import { ExternalLink } from "../../components/ExternalLink";
 import { pageUrl } from "../../shell/router";
 import { rangeParams } from "../../shell/timeRange";
+import { countedSpans } from "../../traces/links";
 import { PanelHostContext, type PanelProps } from "./props";
 
 export function PanelLinks({ panel, plan }: Omit<PanelProps, "frames">) {
@@ -12,8 +13,10 @@ export function PanelLinks({ panel, plan }: Omit<PanelProps, "frames">) {
   const range = plan.rangeLabel ? rangeParams(plan.range) : {};
   const metrics = plan.queries.flatMap(({ language, query }) => (language === "promql" ? query : []));
   const logs = plan.queries.filter(({ language }) => language === "logql");
+  const spans = countedSpans(metrics[0]);
   return (
     <span class="dash-links">
+      {spans && <a href={pageUrl("traces", { ...range, query: spans })}>Open in Traces</a>}
       {metrics.length > 0 && <a href={pageUrl("metrics", { ...range, query: metrics })}>Open in Metrics</a>}
       {logs.map(({ query, refId }) => (
         <a href={pageUrl("logs", { ...range, query })}>Open {logs.length > 1 && `${refId} `}in Logs</a>

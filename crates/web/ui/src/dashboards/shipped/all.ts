@@ -5,5 +5,11 @@ import type { SHIPPED_IDS } from "../storage";
 import { application } from "./application";
 import { kubernetes } from "./kubernetes";
 import { ouro } from "./ouro";
+import { tracedService } from "./tracedService";
 
-export const SHIPPED: Record<(typeof SHIPPED_IDS)[number], DashboardJson> = { application, kubernetes, ouro };
+export const SHIPPED: Record<(typeof SHIPPED_IDS)[number], DashboardJson> = {
+  application,
+  "traced-service": tracedService,
+  kubernetes,
+  ouro,
+};

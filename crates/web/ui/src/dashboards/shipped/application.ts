@@ -1,4 +1,4 @@
-// The dashboard of one application, from its logs and its HTTP metrics.
+// The dashboard of one application, from its logs and its HTTP metrics or spans.
 
 import { datasourceOf } from "../model/edit";
 import { STACKED_BARS } from "../model/suggestions";
@@ -17,7 +17,7 @@ import {
 } from "./applicationQueries";
 import { dashboard, graph, guide, lines, ranking, redFrom, row, stat } from "./build";
 
-const STATUS_COLORS = { "2..": "green", "3..": "blue", "4..": "orange", "5..": "red" };
+const STATUS_COLORS = { "2..": "green", "3..": "blue", "4..": "orange", "5..": "red", STATUS_CODE_ERROR: "red" };
 const NO_DURATIONS = "No durations in HTTP metrics or access lines. Home shows how to send metrics.";
 /** OpenTelemetry has the exception beside the line. */
 const WITH_EXCEPTION = "{{__line__}}{{if .exception_type}} ({{.exception_type}}: {{.exception_message}}){{end}}";
@@ -75,13 +75,14 @@ export const application = dashboard(
     ),
     stat({
       title: "Requests",
-      description: "From access lines, or from HTTP metrics if those count at least twice as many.",
+      description: "From access lines, or from HTTP metrics or spans if those count at least twice as many.",
       ...fromBetterSource(REQUESTS),
       noValue: "No access lines or HTTP metrics",
     }),
     stat({
       title: "Failed requests",
-      description: "Requests with a status of 500 or more. Read the errors below for the cause.",
+      description:
+        "Requests with a status of 500 or more, or spans with an error. Read the errors below for the cause.",
       ...fromBetterSource(FAILURES),
       thresholds: RED_IF_ANY,
       noValue: "No requests",
@@ -124,12 +125,12 @@ export const application = dashboard(
       custom: STACKED_BARS,
     }),
     graph({
-      title: "Requests in HTTP metrics",
+      title: "Requests in metrics or spans",
       description: "By status, as the application counts them. Django leaves out requests for a host that it refuses.",
       queries: { [legendOf("status")]: REQUEST_RATE },
       unit: "reqps",
       colors: STATUS_COLORS,
-      noValue: "No HTTP metrics in this time range.",
+      noValue: "No HTTP metrics or spans in this time range.",
     }),
     lines({
       title: "Newest errors",

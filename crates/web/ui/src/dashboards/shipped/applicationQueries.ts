@@ -1,5 +1,7 @@
-// Requests, errors and latency of an application as Home counts them: lines with `classify`, and HTTP metrics as in
-// the querier's request_metrics.rs.
+// Requests, errors and latency of an application as Home counts them: lines with `classify`, and HTTP metrics or
+// spans as in the querier's request_metrics.rs.
+
+import { FAILED_STATUS, REQUEST_KINDS, SPAN_HISTOGRAM } from "../../traces/spanMetrics";
 
 /** The second matcher keeps the selector valid while there is no application. */
 export const LINES = '{service_name="$application", service_name=~".+"}';
@@ -10,16 +12,23 @@ const FAILED_REQUEST_LINES = `${LINES} | classify | request_status=~"5.."`;
 /** `job` is `service.namespace/service.name`. */
 const JOB = "job=~`(.+/)?${application:regex}`";
 
-/** OpenTelemetry's stable and old conventions, and that of Prometheus' client libraries. */
+function httpConvention(metric: string, status: string, route: string, scale = "") {
+  return { metric, matchers: JOB, status, failed: `${status}=~"5.."`, route, scale };
+}
+
+/** OpenTelemetry's stable and old conventions, that of Prometheus' client libraries, and spans. */
 const CONVENTIONS = [
+  httpConvention("http_server_request_duration_seconds", "http_response_status_code", "http_route"),
+  httpConvention("http_server_duration_milliseconds", "http_status_code", "http_target", " / 1000"),
+  httpConvention("http_request_duration_seconds", "code", "handler"),
   {
-    metric: "http_server_request_duration_seconds",
-    status: "http_response_status_code",
-    route: "http_route",
+    metric: SPAN_HISTOGRAM,
+    matchers: `service="$application", ${REQUEST_KINDS}`,
+    status: "status_code",
+    failed: FAILED_STATUS,
+    route: "span_name",
     scale: "",
   },
-  { metric: "http_server_duration_milliseconds", status: "http_status_code", route: "http_target", scale: " / 1000" },
-  { metric: "http_request_duration_seconds", status: "code", route: "handler", scale: "" },
 ];
 type Convention = (typeof CONVENTIONS)[number];
 
@@ -34,11 +43,11 @@ export const countLines = (logs: string) => `sum(count_over_time(${logs} [$__ran
 /** 0 if only `all` has lines, and no result if neither has. */
 export const countAmong = (logs: string, all: string) => `${countLines(logs)} or 0 * ${countLines(all)}`;
 
-const countRequests = ({ metric }: Convention, matcher = "") =>
-  `round(sum(increase(${metric}_count{${JOB}${matcher}}[$__range])))`;
+const countRequests = ({ metric, matchers }: Convention, matcher = "") =>
+  `round(sum(increase(${metric}_count{${matchers}${matcher}}[$__range])))`;
 
 const countFailures = (convention: Convention) =>
-  `(${countRequests(convention, `, ${convention.status}=~"5.."`)} or 0 * (${countRequests(convention)} > 0))`;
+  `(${countRequests(convention, `, ${convention.failed}`)} or 0 * (${countRequests(convention)} > 0))`;
 
 export const REQUESTS = { logged: countLines(REQUEST_LINES), measured: firstConvention((each) => countRequests(each)) };
 export const FAILURES = {
@@ -47,12 +56,12 @@ export const FAILURES = {
 };
 
 export const REQUEST_RATE = firstConvention(
-  ({ metric, status }) => `sum by (${status}) (rate(${metric}_count{${JOB}}[$__rate_interval]))`,
+  ({ metric, matchers, status }) => `sum by (${status}) (rate(${metric}_count{${matchers}}[$__rate_interval]))`,
 );
 
 /** The comparison drops the NaN of a time without requests. */
-const quantile = (rank: number, { metric, scale }: Convention, window: string, by = "le") =>
-  `histogram_quantile(${rank}, sum by (${by}) (rate(${metric}_bucket{${JOB}}[${window}])))${scale} >= 0`;
+const quantile = (rank: number, { metric, matchers, scale }: Convention, window: string, by = "le") =>
+  `histogram_quantile(${rank}, sum by (${by}) (rate(${metric}_bucket{${matchers}}[${window}])))${scale} >= 0`;
 
 export const measuredLatency = (rank: number, window: string) =>
   firstConvention((convention) => quantile(rank, convention, window));
