@@ -217,7 +217,8 @@ export interface Operation {
 /** `GET traces/operations?start&end[&service]`. Those with the most total time come first. */
 export interface Operations {
   operations: Operation[];
-  /** Such as that the figures are estimates after sampling. */
+  /** Whether sampling has dropped traces of the range. */
+  is_estimated?: boolean;
   warnings?: string[];
   is_complete: boolean;
 }

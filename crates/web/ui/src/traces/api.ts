@@ -1,6 +1,7 @@
-// Tempo's API, as far as the interface uses it. Its JSON may leave out empty lists and zeros, and has 64-bit numbers as strings.
+// The routes for traces. Tempo's JSON may leave out empty lists and zeros, and has 64-bit numbers as strings.
 
 import { request } from "../api/http";
+import { getOuro } from "../api/ouro";
 import type { Params } from "../api/params";
 import type { Interval, StepGrid } from "../api/types";
 
@@ -70,6 +71,7 @@ type TempoResponse<T> = Partial<T> & { message?: string };
 
 export const SERVICE_ATTRIBUTE = "resource.service.name";
 const MAX_TAG_VALUES = 1000;
+const ESTIMATED = "These figures are estimates: sampling has dropped some traces of this time range.";
 
 async function getTempo<T>(path: string, params: Params, signal?: AbortSignal): Promise<TempoResponse<T>> {
   const response = await request(`tempo/api/${path}`, { params, signal });
@@ -116,3 +118,8 @@ export const tempo = {
       .toSorted((a, b) => a.value.localeCompare(b.value));
   },
 };
+
+export async function loadOperations({ start, end }: Interval, service: string | undefined, signal: AbortSignal) {
+  const { warnings = [], ...report } = await getOuro("traces/operations", { params: { start, end, service }, signal });
+  return { ...report, warnings: report.is_estimated ? [ESTIMATED, ...warnings] : warnings };
+}

@@ -10,9 +10,9 @@ export const MIN_REPEATS = 5;
 const MAX_COMPARED_CHARACTERS = 4000;
 const LITERAL = /"[^"]*"|'(?:[^']|'')*'?|%s|\$\d+|\b\d[\w.-]*|\b[\da-f]{8}-[\da-f-]{27}\b/gi;
 
-/** OpenTelemetry's key, its former one, and Zipkin's. */
+/** Reads OpenTelemetry's key, its former one, and Zipkin's. ioredis reports `connect` as a statement. */
 export const statementOf = (attributes?: KeyValue[]) =>
-  attributeText(attributes, "db.query.text", "db.statement", "sql.query");
+  attributeText(attributes, "db.query.text", "db.statement", "sql.query").replace(/^connect$/, "");
 
 /** Replaces literals and parameters by `?`, so that the statements of one loop are equal. */
 export function normalizeStatement(statement: string): string {

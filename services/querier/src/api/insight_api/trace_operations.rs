@@ -19,7 +19,7 @@ pub fn report_operations(context: &QueryContext, range: TimeRange, service: Opti
     let parts = context.traces.parts(range)?;
     let row_groups = parts.iter().flat_map(|part| part.row_groups());
     let analyzed = newest_range(row_groups, range, MAX_ANALYZED_SPANS);
-    context.traces.check_sampling(&parts, analyzed)?;
+    let is_estimated = context.traces.check_sampling(&parts, analyzed)?;
     let analysis = Mutex::new(OperationAnalysis::new(analyzed, service.map(str::to_owned)));
     let budget = context.traces.budget();
     let add_traces = |_: &mut (), table: &dyn SpanTable, positions: &[usize]| {
@@ -32,7 +32,7 @@ pub fn report_operations(context: &QueryContext, range: TimeRange, service: Opti
     stored_traces::visit_traces(&context.traces, None, analyzed, || (), add_traces)?;
     let analysis = analysis.into_inner().unwrap_or_else(PoisonError::into_inner);
     let is_complete = analysis.is_complete() && analyzed == range;
-    let mut report = json!({ "is_complete": is_complete, "warnings": [] });
+    let mut report = json!({ "is_complete": is_complete, "is_estimated": is_estimated, "warnings": [] });
     report["operations"] = charged_json(context, analysis.finish())?;
     Ok(report)
 }

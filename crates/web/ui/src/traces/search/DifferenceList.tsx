@@ -9,7 +9,7 @@ import { quote } from "../../logs/query";
 import { shortText } from "../../logs/spans";
 import { currentUrl } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
-import { SERVICE_ATTRIBUTE, type SpanSeries, tempo, warningsOf } from "../api";
+import { loadOperations, SERVICE_ATTRIBUTE, type SpanSeries, tempo, warningsOf } from "../api";
 import { SELECT_TARGET, targetOf } from "../hosts";
 import {
   attributeName,
@@ -113,7 +113,17 @@ async function loadDifferences(filter: SpanFilter, range: Interval, signal: Abor
   const slow = withCondition(bounded, selection);
   const ranked = threshold ? await loadWork(slow, usual, averaged, comparison.baseline, query) : [];
   const work = await Promise.all(ranked.map((one) => addHosts(one, slow, range, signal)));
-  return { ...comparison, threshold, outliers, averaged, work, warnings: warningsOf(response) };
+
+  // Tempo's answers do not say whether they are estimates.
+  const { warnings } = await loadOperations(range, filter.service, signal);
+  return {
+    ...comparison,
+    threshold,
+    outliers,
+    averaged,
+    work,
+    warnings: [...new Set([...warnings, ...warningsOf(response)])],
+  };
 }
 
 export function DifferenceList({ filter }: { filter: SpanFilter }) {

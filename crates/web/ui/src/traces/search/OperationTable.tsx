@@ -1,6 +1,5 @@
 // For each view and task: its durations, its database queries, and the statements that it repeats.
 
-import { getOuro } from "../../api/ouro";
 import type { Operation, RepeatedStatement } from "../../api/types";
 import { useData } from "../../api/useData";
 import { Empty, Loaded, Warnings } from "../../components/Status";
@@ -9,6 +8,7 @@ import { formatDuration } from "../../format/time";
 import { shortText } from "../../logs/spans";
 import { currentUrl, useParams } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
+import { loadOperations } from "../api";
 import { traceUrl } from "../links";
 import { filterQuery, type SpanFilter } from "../query";
 import { abbreviateStatement, describeRepeats } from "../statements";
@@ -20,16 +20,13 @@ const INCOMPLETE = "These numbers are of the newest spans only. Choose a shorter
 export function OperationTable({ filter: { service, operation } }: { filter: SpanFilter }) {
   const range = useTimeRange();
   const route = useParams().get("route");
-  const state = useData(
-    (signal) => getOuro("traces/operations", { params: { start: range.start, end: range.end, service }, signal }),
-    [range, service],
-  );
+  const state = useData((signal) => loadOperations(range, service, signal), [range, service]);
   const hasSlowedDown = ({ name }: Operation) =>
     route !== null && [route, `/${route}`].some((one) => ` ${name}`.endsWith(` ${one}`));
 
   return (
     <Loaded state={state}>
-      {({ operations, is_complete, warnings = [] }) => {
+      {({ operations, is_complete, warnings }) => {
         const listed = operations
           .filter(({ name }) => !operation || name === operation)
           .toSorted((a, b) => Number(hasSlowedDown(b)) - Number(hasSlowedDown(a)));

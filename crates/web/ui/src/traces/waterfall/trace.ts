@@ -93,20 +93,15 @@ function readSpans(resourceSpans: ResourceSpans[]): TraceSpan[] {
 
 function findParents(spans: TraceSpan[]): void {
   const byId = new Map<string, TraceSpan>();
-  // Zipkin gives both sides of a call one id. The server is then below the client, and has the children.
-  const sharingServers = new Map<string, TraceSpan>();
-  for (const span of spans.toSorted((a, b) => Number(a.kind === "server") - Number(b.kind === "server"))) {
-    const twin = byId.get(span.id);
-    if (!twin) byId.set(span.id, span);
-    else if (twin.kind === "client" && span.kind === "server" && !sharingServers.has(span.id)) {
-      span.parent = twin;
-      sharingServers.set(span.id, span);
-    } else span.flaws.push("Another span has the same id.");
+  for (const span of spans) {
+    if (byId.has(span.id)) span.flaws.push("Another span has the same id.");
+    else byId.set(span.id, span);
   }
+
   for (const span of spans) {
     const parentId = base64ToHex(span.otlp.parentSpanId);
-    if (span.parent || !/[^0]/.test(parentId)) continue;
-    span.parent = sharingServers.get(parentId) ?? byId.get(parentId);
+    if (!/[^0]/.test(parentId)) continue;
+    span.parent = byId.get(parentId);
     if (!span.parent) span.flaws.push(MISSING_PARENT);
   }
 }

@@ -58,16 +58,6 @@ test.for<[string, TestSpan[], string]>([
   ["its own parent", [{ id: 1, parent: 1 }], "1?"],
   ["a doubled id", [{ id: 1 }, { id: 1, name: "twin" }, { id: 2, parent: 1 }], "1 .2 twin?"],
   [
-    "Zipkin's shared id",
-    [
-      { id: 1 },
-      { id: 2, parent: 1, kind: "SERVER", name: "s" },
-      { id: 2, parent: 1, kind: "CLIENT" },
-      { id: 3, parent: 2 },
-    ],
-    "1 .2 ..s ...3",
-  ],
-  [
     "wrong clocks",
     [{ id: 1 }, { id: 2, parent: 1, time: [-900, -800] }, { id: 3, parent: 1, time: [5, 2] }],
     "1 .2? .3?",
