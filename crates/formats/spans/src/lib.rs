@@ -10,6 +10,7 @@
 //! - [`requests`] checks and converts what clients push, and [`api`] has the formats in which they query.
 
 pub mod api;
+mod attribute_cache;
 mod batch;
 mod columns;
 mod dictionary;

@@ -1,5 +1,6 @@
 //! Sorts the attributes of a batch into columns.
 
+use crate::attribute_cache::AttributeCache;
 use crate::columns::{AttributeColumn, AttributeKey, AttributeShapes, AttributeType, AttributeValues};
 use crate::dictionary::{DictionaryBuilder, DictionaryColumn};
 use crate::fields::RowLevel;
@@ -13,6 +14,8 @@ pub(super) struct AttributeBuilder {
     keys: Vec<AttributeKey>,
     columns: Vec<GrowingColumn>,
     levels: [GrowingLevel; RowLevel::ALL.len()],
+    /// The key and the code of recent attributes.
+    recent: AttributeCache<(u32, u32)>,
 }
 
 pub(super) struct BatchAttributes {
@@ -23,10 +26,10 @@ pub(super) struct BatchAttributes {
 
 #[derive(Default)]
 struct GrowingColumn {
-    rows: Vec<u32>,
+    /// Each row with its code, which is a position in `numbers` or in `dictionary`.
+    cells: Vec<(u32, u32)>,
     numbers: Vec<i64>,
     dictionary: DictionaryBuilder,
-    codes: Vec<u32>,
     /// The key that last followed this one in a row. It usually does again, which saves a lookup.
     next_key: u32,
 }
@@ -53,22 +56,42 @@ impl AttributeBuilder {
     }
 
     /// Adds a message `KeyValue` to the next row of a level.
+    #[inline(always)]
     pub fn add(&mut self, level: RowLevel, message: &[u8]) -> Result<(), DecodeError> {
+        let Some((key, code)) = self.recent.get(level as u8, message) else { return self.add_new(level, message) };
+        self.add_cell(level, key, |_| code);
+        Ok(())
+    }
+
+    #[inline(never)]
+    fn add_new(&mut self, level: RowLevel, message: &[u8]) -> Result<(), DecodeError> {
         let (name, value_type, value) = read_scalar(message).map_or_else(|| read_any_attribute(message), Ok)?;
         let key = self.find_key(level, name, value_type)?;
+        if let Some(code) = self.add_cell(level, key, |column| column.add_value(value)) {
+            self.recent.insert(level as u8, message, (key, code));
+        }
+        Ok(())
+    }
+
+    /// Returns the code, or `None` if the row has this key already.
+    #[inline(always)]
+    fn add_cell(
+        &mut self,
+        level: RowLevel,
+        key: u32,
+        find_code: impl FnOnce(&mut GrowingColumn) -> u32,
+    ) -> Option<u32> {
         let level = &mut self.levels[level as usize];
         let row = level.shapes.codes.len() as u32;
         let column = &mut self.columns[key as usize];
-        if column.rows.last() == Some(&row) {
-            return Ok(());
+        if column.cells.last().is_some_and(|(last_row, _)| *last_row == row) {
+            return None;
         }
+
+        let code = find_code(column);
+        column.cells.push((row, code));
         level.open_shape.push(key);
-        column.rows.push(row);
-        match value {
-            ColumnValue::Number(number) => column.numbers.push(number),
-            ColumnValue::Bytes(bytes) => column.codes.push(column.dictionary.intern(bytes)),
-        }
-        Ok(())
+        Some(code)
     }
 
     fn find_key(&mut self, level: RowLevel, name: &[u8], value_type: AttributeType) -> Result<u32, DecodeError> {
@@ -118,13 +141,25 @@ impl AttributeBuilder {
 }
 
 impl GrowingColumn {
+    /// Returns its code.
+    fn add_value(&mut self, value: ColumnValue<'_>) -> u32 {
+        match value {
+            ColumnValue::Number(number) => {
+                self.numbers.push(number);
+                self.numbers.len() as u32 - 1
+            }
+            ColumnValue::Bytes(bytes) => self.dictionary.intern(bytes),
+        }
+    }
+
     fn finish(self, value_type: AttributeType) -> AttributeColumn {
+        let codes = self.cells.iter().map(|(_, code)| *code);
         let values = if value_type.has_dictionary() {
-            AttributeValues::Dictionary(DictionaryColumn { values: self.dictionary.finish(), codes: self.codes })
+            AttributeValues::Dictionary(DictionaryColumn { values: self.dictionary.finish(), codes: codes.collect() })
         } else {
-            AttributeValues::Numbers(self.numbers)
+            AttributeValues::Numbers(codes.map(|code| self.numbers[code as usize]).collect())
         };
-        AttributeColumn { value_type, rows: self.rows, values }
+        AttributeColumn { value_type, rows: self.cells.iter().map(|(row, _)| *row).collect(), values }
     }
 }
 

@@ -141,6 +141,9 @@ fn split_fixed64(bytes: &[u8]) -> Option<(u64, &[u8])> {
 /// Returns the value that follows its length, and the rest.
 #[inline(always)]
 fn split_bytes(mut bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    if let [len @ 0..=0x7f, rest @ ..] = bytes {
+        return rest.split_at_checked(usize::from(*len));
+    }
     let len = take_varint(&mut bytes).ok()?;
     bytes.split_at_checked(usize::try_from(len).ok()?)
 }

@@ -1,5 +1,6 @@
 //! Reads every field of a span, a resource or a scope, and compares it with a tenant's limits.
 
+use crate::attribute_cache::AttributeCache;
 use crate::otlp::SpanGroup;
 use crate::otlp::usual::{ScalarAttribute, UsualSpanField, split_span_field};
 use crate::requests::head::SpanHead;
@@ -26,6 +27,8 @@ pub struct SpanInspector<'a> {
     keys: HashSet<ColumnKey<'a>>,
     /// The keys that the current message has added.
     new_keys: Vec<ColumnKey<'a>>,
+    /// Attributes that need no repair, and whose keys stay in `keys`.
+    accepted: AttributeCache<()>,
     facts: InspectedMessage<'a>,
 }
 
@@ -49,6 +52,7 @@ impl<'a> SpanInspector<'a> {
             max_value_bytes: limits.max_value_size.as_usize(),
             keys: HashSet::new(),
             new_keys: Vec::new(),
+            accepted: AttributeCache::default(),
             facts: InspectedMessage::default(),
         }
     }
@@ -139,6 +143,7 @@ impl<'a> SpanInspector<'a> {
         Ok(last_known)
     }
 
+    #[inline(always)]
     fn read_field(&mut self, kind: SpanMessage, field: &ProtobufField<'a>, depth: u32) -> Result<(), SpanDefect> {
         match kind.field_type(field.number) {
             SpanFieldType::Attribute => self.read_attribute(kind, field.bytes()?),
@@ -156,7 +161,7 @@ impl<'a> SpanInspector<'a> {
         self.read_message(kind, message, depth).map(drop)
     }
 
-    #[inline]
+    #[inline(always)]
     fn read_scalar(&mut self, scalar_type: SpanFieldType, field: &ProtobufField<'a>) -> Result<(), SpanDefect> {
         match scalar_type {
             SpanFieldType::Varint => field.varint().map(drop)?,
@@ -181,6 +186,11 @@ impl<'a> SpanInspector<'a> {
         if self.facts.attributes > self.limits.max_attributes {
             return Err(SpanDefect::TooManyAttributes { limit: self.limits.max_attributes });
         }
+        if self.accepted.get(owner as u8, message).is_some() { Ok(()) } else { self.read_new_attribute(owner, message) }
+    }
+
+    #[inline(never)]
+    fn read_new_attribute(&mut self, owner: SpanMessage, message: &'a [u8]) -> Result<(), SpanDefect> {
         let Some(ScalarAttribute { name, value_type, text, .. }) = ScalarAttribute::read(message) else {
             return self.read_any_attribute(owner, message);
         };
@@ -189,7 +199,12 @@ impl<'a> SpanInspector<'a> {
             self.read_text(name, MAX_KEY_BYTES);
             self.read_text(text, self.max_value_bytes);
         }
-        self.add_key((owner, value_type, name))
+        self.add_key((owner, value_type, name))?;
+
+        if !self.facts.needs_repair && self.new_keys.is_empty() {
+            self.accepted.insert(owner as u8, message, ());
+        }
+        Ok(())
     }
 
     fn read_any_attribute(&mut self, owner: SpanMessage, message: &'a [u8]) -> Result<(), SpanDefect> {

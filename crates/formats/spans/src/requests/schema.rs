@@ -39,7 +39,7 @@ pub enum SpanFieldType {
 }
 
 impl SpanMessage {
-    #[inline]
+    #[inline(always)]
     pub fn field_type(self, number: u32) -> SpanFieldType {
         use SpanFieldType::{Attribute, Bytes, Fixed32, Fixed64, Id, Key, Nested, Text, Unknown, Varint};
         use SpanMessage::{AnyValue, Array, Event, KeyValue, Link, Map, Resource, Scope, Span, Status};

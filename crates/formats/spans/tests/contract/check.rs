@@ -137,6 +137,16 @@ fn long_texts_are_cut_between_characters() {
 }
 
 #[test]
+fn a_repeated_attribute_is_checked_like_the_first() {
+    let long = |id| span(id).with("a", text(&"x".repeat(21)));
+    assert_eq!(check(&encode_request(&[long(1), long(2), long(3)])).0.truncated_values, 3);
+
+    // The key of the first span does not count, so the last one exceeds the limit.
+    let keyed = |id| span(id).with("one.key.too.many", text("x"));
+    assert_eq!(check(&encode_request(&[keyed(0), with_keys(span(1), "abcd"), keyed(2)])).0.spans, 1);
+}
+
+#[test]
 fn invalid_utf8_is_replaced() {
     let named = |name: &str| encode_request(&[PlainSpan::new(7, 1, 0, name).in_service(name).with(name, text(name))]);
     let latin1: Vec<u8> = named("gr?n").into_iter().map(|byte| if byte == b'?' { 0xfc } else { byte }).collect();

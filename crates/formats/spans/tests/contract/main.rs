@@ -126,7 +126,7 @@ fn any_attributes() -> impl Strategy<Value = PlainAttributes> {
         any::<bool>().prop_map(PlainValue::Bool),
         Just(PlainValue::Array(vec![PlainValue::Int(1)])),
     ];
-    let distinct = prop::collection::btree_map("[a-c]", value, 0..3);
+    let distinct = prop::collection::btree_map("a|b|key[.]in[.]a[.]cache", value, 0..3);
     distinct.prop_map(|attributes| attributes.into_iter().collect::<Vec<_>>()).prop_shuffle()
 }
 
