@@ -63,7 +63,7 @@ impl GatheredSpans {
     /// # Panics
     /// If a run names a source or a row that does not exist.
     pub fn new(sources: Vec<Arc<dyn SpanColumns>>, runs: Vec<SpanRun>) -> ColumnResult<GatheredSpans> {
-        let ordering::OrderedSpans { spans, parents, fragments } = ordering::order_spans(&sources, runs)?;
+        let ordering::OrderedSpans { spans, parents, fragments } = ordering::order_spans(&sources, &runs)?;
         let mut positions: HashMap<&AttributeKey, u32> = HashMap::new();
         let mut keys = Vec::new();
         let mut source_keys: Vec<Vec<(u32, u32)>> = Vec::new();

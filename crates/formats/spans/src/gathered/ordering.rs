@@ -6,8 +6,10 @@
 use super::SpanRun;
 use super::copying::SourceRow;
 use crate::fields::{NumberField, SpanKind};
+use crate::ids::TraceId;
 use crate::table::{ColumnResult, SpanColumns, SpanTree, TraceFragment};
 use crate::writer::OtlpWriter;
+use hashbrown::HashMap;
 use model::TimeRange;
 use std::sync::Arc;
 
@@ -32,8 +34,8 @@ struct SpanNode {
 
 impl SpanNode {
     /// Spans with different keys are different.
-    fn key(&self) -> [i64; 4] {
-        [self.id, self.kind, self.start, self.duration]
+    fn key(&self) -> (i64, i64, i64, i64) {
+        (self.start, self.id, self.kind, self.duration)
     }
 }
 
@@ -70,35 +72,53 @@ impl<'s> NodeColumns<'s> {
     }
 }
 
-pub(super) fn order_spans(sources: &[Arc<dyn SpanColumns>], mut runs: Vec<SpanRun>) -> ColumnResult<OrderedSpans> {
+pub(super) fn order_spans(sources: &[Arc<dyn SpanColumns>], runs: &[SpanRun]) -> ColumnResult<OrderedSpans> {
     let columns: Vec<_> = sources.iter().map(|source| NodeColumns::read(&**source)).collect::<ColumnResult<_>>()?;
-    let nodes_of = |run: &SpanRun| {
-        let source = run.source;
-        let columns = &columns[source as usize];
-        run.rows.clone().map(move |row| columns.node(SourceRow { source, row }))
-    };
-    runs.retain(|run| !run.rows.is_empty());
-    runs.sort_unstable_by_key(|run| run.trace_id);
-    let mut traces: Vec<&[SpanRun]> = runs.chunk_by(|a, b| a.trace_id == b.trace_id).collect();
-    traces.sort_by_cached_key(|runs| runs.iter().flat_map(nodes_of).map(|node| node.start).min());
+    let (traces, previous_runs) = group_runs(runs, &columns);
 
     let mut ordered = OrderedSpans::default();
     let mut writers: Vec<Option<OtlpWriter<'_>>> = sources.iter().map(|_| None).collect();
     let mut nodes = Vec::new();
     let mut forest = SpanForest::default();
-    for runs in traces {
+    for TraceRuns { id, mut last_run, .. } in traces {
         nodes.clear();
-        nodes.extend(runs.iter().flat_map(nodes_of));
+        while let Some(&SpanRun { source, ref rows, .. }) = runs.get(last_run as usize) {
+            nodes.extend(rows.clone().map(|row| columns[source as usize].node(SourceRow { source, row })));
+            last_run = previous_runs[last_run as usize];
+        }
         nodes.sort_unstable_by_key(SpanNode::key);
         if nodes.windows(2).any(|pair| pair[0].key() == pair[1].key()) {
             nodes = drop_equal_spans(&nodes, sources, &mut writers)?;
         }
+
         let first_row = ordered.spans.len() as u32;
         let rooted_rows = forest.append_trees(&nodes, &mut ordered);
         let rows = first_row..ordered.spans.len() as u32;
-        ordered.fragments.push(TraceFragment { id: runs[0].trace_id, rows, rooted_rows, times: times_of(&nodes) });
+        ordered.fragments.push(TraceFragment { id, rows, rooted_rows, times: times_of(&nodes) });
     }
     Ok(ordered)
+}
+
+struct TraceRuns {
+    id: TraceId,
+    start: i64,
+    last_run: u32,
+}
+
+/// Returns the traces in their order, and for each run the previous one of its trace.
+fn group_runs(runs: &[SpanRun], columns: &[NodeColumns<'_>]) -> (Vec<TraceRuns>, Vec<u32>) {
+    let mut traces = HashMap::new();
+    let mut previous_runs = vec![NONE; runs.len()];
+    for (position, &SpanRun { source, trace_id: id, ref rows }) in runs.iter().enumerate() {
+        let Some(start) = rows.clone().map(|row| columns[source as usize].starts[row as usize]).min() else { continue };
+        let trace = traces.entry(id).or_insert(TraceRuns { id, start, last_run: NONE });
+        trace.start = trace.start.min(start);
+        previous_runs[position] = std::mem::replace(&mut trace.last_run, position as u32);
+    }
+
+    let mut traces: Vec<TraceRuns> = traces.into_values().collect();
+    traces.sort_unstable_by_key(|trace| (trace.start, trace.id));
+    (traces, previous_runs)
 }
 
 fn times_of(nodes: &[SpanNode]) -> TimeRange {
@@ -141,11 +161,22 @@ struct SpanForest {
     /// The child that starts last, and for each child the one before it.
     last_children: Vec<u32>,
     previous_siblings: Vec<u32>,
-    by_start: Vec<u32>,
+    by_id: HashMap<i64, SpansWithId>,
     is_placed: Vec<bool>,
     /// Spans to place, with the rows of their parents.
     stack: Vec<(u32, u32)>,
 }
+
+/// The possible parents among the spans that share an id.
+struct SpansWithId {
+    /// For the spans that name this id: the first server, or else the first span of the lowest kind.
+    named: u32,
+    /// For the servers with this id.
+    first_client: u32,
+}
+
+/// Clearing a table costs as much as its capacity, so one that a large trace has grown is not kept.
+const KEPT_ID_CAPACITY: usize = 256;
 
 impl SpanForest {
     /// Appends the spans, which are sorted by their keys. Returns how many of them are rooted.
@@ -160,19 +191,43 @@ impl SpanForest {
         rooted_rows as u32
     }
 
-    fn link(&mut self, nodes: &[SpanNode]) {
+    fn find_parents(&mut self, nodes: &[SpanNode]) {
+        self.by_id.clear();
+        self.by_id.shrink_to(KEPT_ID_CAPACITY);
+        self.by_id.reserve(nodes.len());
+        let rank = |node: &SpanNode| (node.kind != SpanKind::Server as i64, node.kind);
+        for (position, node) in (0u32..).zip(nodes) {
+            let first_client = if node.kind == SpanKind::Client as i64 { position } else { NONE };
+            let share_id = |known: &mut SpansWithId| {
+                known.first_client = known.first_client.min(first_client);
+                if rank(node) < rank(&nodes[known.named as usize]) {
+                    known.named = position;
+                }
+            };
+            self.by_id.entry(node.id).and_modify(share_id).or_insert(SpansWithId { named: position, first_client });
+        }
+
+        let has_shared_ids = self.by_id.len() < nodes.len();
         self.parents.clear();
-        self.parents.extend(nodes.iter().map(|node| find_parent(nodes, node)));
-        self.by_start.clear();
-        self.by_start.extend(0..nodes.len() as u32);
-        self.by_start.sort_unstable_by_key(|node| (nodes[*node as usize].start, *node));
+        self.parents.extend(nodes.iter().map(|node| {
+            let may_have_client = has_shared_ids && node.kind == SpanKind::Server as i64;
+            let client = if may_have_client { self.by_id[&node.id].first_client } else { NONE };
+            match self.by_id.get(&node.parent_id) {
+                Some(parent) if client == NONE && node.parent_id != 0 => parent.named,
+                _ => client,
+            }
+        }));
+    }
+
+    fn link(&mut self, nodes: &[SpanNode]) {
+        self.find_parents(nodes);
         for links in [&mut self.last_children, &mut self.previous_siblings] {
             links.clear();
             links.resize(nodes.len(), NONE);
         }
         self.is_placed.clear();
         self.is_placed.resize(nodes.len(), false);
-        for &node in &self.by_start {
+        for node in 0..nodes.len() as u32 {
             if let Some(last_child) = self.last_children.get_mut(self.parents[node as usize] as usize) {
                 self.previous_siblings[node as usize] = std::mem::replace(last_child, node);
             }
@@ -181,8 +236,7 @@ impl SpanForest {
 
     /// Appends the trees of the remaining spans that `is_top` accepts with their parent's position.
     fn place_each(&mut self, nodes: &[SpanNode], ordered: &mut OrderedSpans, is_top: impl Fn(&SpanNode, u32) -> bool) {
-        for position in 0..nodes.len() {
-            let top = self.by_start[position];
+        for top in 0..nodes.len() as u32 {
             if !self.is_placed[top as usize] && is_top(&nodes[top as usize], self.parents[top as usize]) {
                 self.place_tree(top, nodes, ordered);
             }
@@ -205,17 +259,4 @@ impl SpanForest {
             }
         }
     }
-}
-
-fn find_parent(nodes: &[SpanNode], node: &SpanNode) -> u32 {
-    // Returns the first span with this id, and with at least this kind.
-    let first_from = |id: i64, kind: i64| {
-        let position = nodes.partition_point(|other| (other.id, other.kind) < (id, kind));
-        nodes.get(position).filter(|found| found.id == id).map(|found| (position as u32, found.kind))
-    };
-    let with_kind = |id, kind: SpanKind| first_from(id, kind as i64).filter(|(_, found)| *found == kind as i64);
-    let shared_client = (node.kind == SpanKind::Server as i64).then(|| with_kind(node.id, SpanKind::Client)).flatten();
-    let named = || with_kind(node.parent_id, SpanKind::Server).or_else(|| first_from(node.parent_id, i64::MIN));
-    let parent = shared_client.or_else(|| (node.parent_id != 0).then(named).flatten());
-    parent.map_or(NONE, |(position, _)| position)
 }
