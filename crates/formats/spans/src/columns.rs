@@ -108,3 +108,8 @@ pub fn row_starts(counts: &[i64]) -> Vec<u32> {
     });
     std::iter::once(0).chain(ends).collect()
 }
+
+/// Whether there are numbers, and all are equal. It takes one call of `memcmp`.
+pub fn is_constant(numbers: &[i64]) -> bool {
+    numbers.split_last().is_some_and(|(_, earlier)| *earlier == numbers[1..])
+}

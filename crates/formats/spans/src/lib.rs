@@ -26,7 +26,9 @@ mod weights;
 mod writer;
 
 pub use batch::SpanBatch;
-pub use columns::{AttributeColumn, AttributeKey, AttributeShapes, AttributeType, AttributeValues, row_starts};
+pub use columns::{
+    AttributeColumn, AttributeKey, AttributeShapes, AttributeType, AttributeValues, is_constant, row_starts,
+};
 pub use dictionary::{DictionaryBuilder, DictionaryColumn, PackedValues};
 pub use fields::{NumberField, RowLevel, SpanKind, SpanStatus, TextField};
 pub use gathered::{GatheredSpans, SpanRun};

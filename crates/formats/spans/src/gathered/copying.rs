@@ -1,6 +1,6 @@
 //! Copies chosen rows of several columns into one.
 
-use crate::columns::{AttributeColumn, AttributeShapes, AttributeType, AttributeValues};
+use crate::columns::{AttributeColumn, AttributeShapes, AttributeType, AttributeValues, is_constant};
 use crate::dictionary::{DictionaryBuilder, DictionaryColumn, PackedValues};
 use hashbrown::HashMap;
 
@@ -15,8 +15,8 @@ pub(super) struct SourceRow {
 
 pub(super) fn copy_numbers(columns: &[&[i64]], rows: &[SourceRow]) -> Vec<i64> {
     match columns {
-        // Half of the columns are zeros, and reading them in order is cheaper.
-        [only] if only.iter().all(|number| *number == 0) => vec![0; rows.len()],
+        // Half of the columns are constant, and reading them in order is cheaper.
+        [only] if is_constant(only) => vec![only[0]; rows.len()],
         [only] => rows.iter().map(|from| only[from.row as usize]).collect(),
         _ => rows.iter().map(|from| columns[from.source as usize][from.row as usize]).collect(),
     }
@@ -56,6 +56,10 @@ fn copy_codes(
     rows: &[SourceRow],
     mut translate: impl FnMut(usize, u32) -> u32,
 ) -> Vec<u32> {
+    if let ([(_, 1)], [_, ..]) = (sources, rows) {
+        return vec![translate(0, 0); rows.len()];
+    }
+
     let mut translated: Vec<Vec<u32>> = sources.iter().map(|(_, count)| vec![ABSENT; *count]).collect();
     let copy = |from: &SourceRow| {
         let source = from.source as usize;

@@ -14,14 +14,21 @@ pub fn put(out: &mut ColumnOutput, codes: &[u32], distinct: usize) -> Result<(),
     if is_mostly_new || distinct > 1 << 16 {
         return put_steps(out, codes);
     }
-    let plain: Vec<i64> = codes.iter().map(|code| i64::from(*code)).collect();
+
     let start = out.bytes.len();
     out.bytes.push(LAYOUT_PLAIN);
-    if distinct <= 1 << 8 {
-        return numbers::put(out, &plain);
+    if distinct == 1 {
+        return numbers::put(out, &[0]);
     }
+    if codes.len() < numbers::MIN_ANALYZED_NUMBERS {
+        return numbers::put(out, &codes.iter().map(|code| i64::from(*code)).collect::<Vec<_>>());
+    }
+    if distinct <= 1 << 8 {
+        return numbers::put_bytes::<1>(out, codes, 0);
+    }
+
     // Plain codes are shorter if values return all the time, and steps if each is used for a while.
-    numbers::put_bytes::<2>(out, &plain, 0)?;
+    numbers::put_bytes::<2>(out, codes, 0)?;
     let middle = out.bytes.len();
     put_steps(out, codes)?;
     let end = out.bytes.len();

@@ -6,6 +6,7 @@ use block::codecs::ints::{self, IntDecoder};
 use encoding::cursor::ByteCursor;
 use encoding::varint;
 use hashbrown::HashMap;
+use spans::is_constant;
 
 /// A constant, runs or packed bits.
 const LAYOUT_PAGE: u8 = 0;
@@ -19,7 +20,7 @@ const LAYOUT_FEW: u8 = 3;
 const LAYOUT_THOUSANDS: u8 = 4;
 
 /// Shorter lists gain nothing from the other layouts.
-const MIN_ANALYZED_NUMBERS: usize = 64;
+pub const MIN_ANALYZED_NUMBERS: usize = 64;
 /// The limit of pco.
 const MAX_PCO_NUMBERS: usize = 1 << 24;
 const MAX_FEW_NUMBERS: usize = 256;
@@ -33,11 +34,14 @@ pub fn put(out: &mut ColumnOutput, numbers: &[i64]) -> Result<(), TraceStoreErro
 }
 
 fn put_dividing(out: &mut ColumnOutput, numbers: &[i64], divisions: u32) -> Result<(), TraceStoreError> {
-    let (min, max) = numbers.iter().fold((i64::MAX, i64::MIN), |(min, max), n| (min.min(*n), max.max(*n)));
-    if numbers.len() < MIN_ANALYZED_NUMBERS || min == max {
+    // The page of a constant does not depend on its length.
+    let numbers = if is_constant(numbers) { &numbers[..1] } else { numbers };
+    if numbers.len() < MIN_ANALYZED_NUMBERS {
         put_page(out, numbers);
         return Ok(());
     }
+
+    let (min, max) = numbers.iter().fold((i64::MAX, i64::MIN), |(min, max), n| (min.min(*n), max.max(*n)));
     if max.abs_diff(min) <= u8::MAX.into() {
         return put_bytes::<1>(out, numbers, min);
     }
@@ -73,11 +77,12 @@ fn put_page(out: &mut ColumnOutput, numbers: &[i64]) {
 /// Each number minus `base` must fit into `WIDTH` bytes, which is 1, 2 or 8.
 pub fn put_bytes<const WIDTH: usize>(
     out: &mut ColumnOutput,
-    numbers: &[i64],
+    numbers: &[impl Copy + Into<i64>],
     base: i64,
 ) -> Result<(), TraceStoreError> {
     let mut bytes = vec![0; numbers.len() * WIDTH];
     for (stored, number) in bytes.as_chunks_mut::<WIDTH>().0.iter_mut().zip(numbers) {
+        let number: i64 = (*number).into();
         stored.copy_from_slice(&number.wrapping_sub(base).to_le_bytes()[..WIDTH]);
     }
     out.bytes.extend([LAYOUT_BYTES, WIDTH as u8]);

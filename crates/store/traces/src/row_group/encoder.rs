@@ -134,9 +134,8 @@ impl<'t> SpanGroupEncoder<'t> {
             AttributeType::Encoded => self.filter.add_encoded(&column.values),
             _ => self.filter.add_texts(&column.values),
         }
-        if !column.values.bytes.is_empty() {
-            self.raw_bytes += column.codes.iter().map(|code| column.values.get(*code).len()).sum::<usize>();
-        }
+        let lengths: Vec<usize> = column.values.iter().map(<[u8]>::len).collect();
+        self.raw_bytes += column.codes.iter().map(|code| lengths[*code as usize]).sum::<usize>();
         dictionary::put(&mut self.out, column)
     }
 
