@@ -3,7 +3,6 @@
 use crate::budget::InflightClaim;
 use crate::error::PushError;
 use axum::body::{Body, Bytes};
-use bytes::BytesMut;
 use encoding::compression::BodyEncoding;
 use encoding::error::DecodeError;
 use encoding::snappy;
@@ -20,6 +19,8 @@ use wire::prometheus::RemoteWriteVersion;
 /// Before a refusal is sent, at most this much of the remaining body is read and dropped, for at most this long.
 const DRAIN_BYTES: usize = 256 << 20;
 const DRAIN_TIME: Duration = Duration::from_secs(5);
+/// Growing a buffer copies it, so it grows towards the stated length in steps of this factor.
+const MAX_BUFFER_GROWTH: u64 = 16;
 
 /// The format of a body after decompression.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -154,7 +155,7 @@ pub async fn read_body(
     }
     let deadline = Instant::now() + limit;
     let mut first = Bytes::new();
-    let mut rest = BytesMut::new();
+    let mut rest = Vec::<u8>::new();
     loop {
         let frame = timeout_at(deadline, body.frame()).await.map_err(|_| PushError::ReadTimeout { limit })?;
         let Some(frame) = frame else { break };
@@ -177,13 +178,13 @@ pub async fn read_body(
             first = data;
             continue;
         }
-        if rest.is_empty() {
-            rest.reserve(stated.unwrap_or(2 * len).min(2 * len) as usize);
-            rest.extend_from_slice(&std::mem::take(&mut first));
+        if let Some(stated) = stated.filter(|_| len as usize > rest.capacity()) {
+            rest.reserve_exact(stated.clamp(len, MAX_BUFFER_GROWTH * len) as usize - rest.len());
         }
+        rest.extend_from_slice(&std::mem::take(&mut first));
         rest.extend_from_slice(&data);
     }
-    Ok(if rest.is_empty() { first } else { rest.freeze() })
+    Ok(if rest.is_empty() { first } else { rest.into() })
 }
 
 /// Reads and drops the rest of a body, up to `DRAIN_BYTES` and `DRAIN_TIME`. If the server closed the connection while

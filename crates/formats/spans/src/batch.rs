@@ -39,6 +39,16 @@ impl SpanBatch {
         Ok(batch.finish())
     }
 
+    /// Has room for this many spans, without their attributes, events and links.
+    pub fn with_capacity(spans: usize) -> SpanBatch {
+        let capacity = |level| if level == RowLevel::Span { spans } else { 0 };
+        SpanBatch {
+            numbers: NumberField::ALL.map(|field| Vec::with_capacity(capacity(field.level()))),
+            runs: Vec::with_capacity(spans),
+            ..SpanBatch::default()
+        }
+    }
+
     pub fn span_count(&self) -> usize {
         self.numbers[NumberField::SpanId as usize].len()
     }

@@ -4,6 +4,9 @@ pub mod usual;
 
 use encoding::error::DecodeError;
 use encoding::protobuf::{ProtobufField, ProtobufFields};
+use std::hint::black_box;
+
+const CACHE_LINE_BYTES: usize = 64;
 
 /// A `ResourceSpans` or a `ScopeSpans`. Both have the same field numbers.
 #[derive(Debug, Clone, Copy)]
@@ -30,6 +33,8 @@ impl<'a> SpanGroup<'a> {
 
     /// Returns the `ScopeSpans` of a `ResourceSpans`.
     pub fn scopes(&self) -> impl Iterator<Item = Result<SpanGroup<'a>, DecodeError>> + use<'a> {
+        // Skipping from span to span would wait for one cache miss after the other. These loads overlap.
+        black_box(self.message.iter().step_by(CACHE_LINE_BYTES).fold(0u8, |sum, byte| sum ^ byte));
         repeated(self.message, 2).map(|message| SpanGroup::read(message?))
     }
 

@@ -16,7 +16,7 @@ const MIN_PART_COST: u64 = 128 << 10;
 /// A batch with all that is known without reading its body.
 pub(super) struct LoggedBatch {
     pub index: u64,
-    spans: u32,
+    pub spans: u32,
     body_len: u32,
     starts: TimeRange,
     payload: ReadSpanPayload,
@@ -27,12 +27,20 @@ impl LoggedBatch {
         LoggedBatch { index, spans: header.rows, body_len: header.body_len, starts: header.times, payload }
     }
 
-    /// Blocks.
-    pub fn read_body(&self) -> Result<Vec<u8>, TraceStoreError> {
+    /// Overwrites the start of `buffer`. Blocks.
+    pub fn read_body<'b>(&self, buffer: &'b mut Vec<u8>) -> Result<&'b [u8], TraceStoreError> {
         let index = self.index;
         let payload = (self.payload)().map_err(|source| TraceStoreError::UnreadablePayload { index, source })?;
-        let body = wire::payload::decompress(&payload, self.body_len as usize);
-        body.map_err(|source| TraceStoreError::InvalidBody { index, source })
+
+        let len = self.body_len as usize;
+        if buffer.len() < len {
+            // The next bodies are often a little longer.
+            *buffer = vec![0; len + len / 8];
+        }
+        let body = &mut buffer[..len];
+        wire::payload::decompress_into(&payload, body)
+            .map_err(|source| TraceStoreError::InvalidBody { index, source })?;
+        Ok(body)
     }
 
     fn cost(&self) -> u64 {

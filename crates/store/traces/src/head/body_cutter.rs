@@ -19,8 +19,9 @@ pub(super) struct BodyCutter<'s, E> {
 }
 
 impl<'s, E: FnMut(GatheredSpans) -> Result<(), TraceStoreError>> BodyCutter<'s, E> {
-    pub fn new(settings: &'s TraceStoreSettings, emit: E) -> BodyCutter<'s, E> {
-        BodyCutter { settings, emit, batch: SpanBatch::default(), bytes: 0, repeated_bytes: 0, resource_row: None }
+    pub fn new(settings: &'s TraceStoreSettings, expected_spans: usize, emit: E) -> BodyCutter<'s, E> {
+        let batch = SpanBatch::with_capacity(expected_spans.min(settings.group_rows as usize));
+        BodyCutter { settings, emit, batch, bytes: 0, repeated_bytes: 0, resource_row: None }
     }
 
     /// Adds the request of log entry `index`.

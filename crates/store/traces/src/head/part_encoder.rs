@@ -78,13 +78,17 @@ impl<'e> SpanPartBuilder<'e> {
     fn encode_groups(&self, batches: &[Arc<LoggedBatch>]) -> Result<Vec<(EncodedRowGroup, Bytes)>, TraceStoreError> {
         let SpanEncoder { settings, counter, .. } = self.encoder;
         let mut groups = Vec::new();
-        let mut cutter = BodyCutter::new(settings, |table: GatheredSpans| {
+        let spans = batches.iter().map(|batch| batch.spans as usize).sum();
+        let mut cutter = BodyCutter::new(settings, spans, |table: GatheredSpans| {
             groups.push((encode_row_group(&table, settings)?, counter.count(self.tenant, &table)?));
             Ok(())
         });
+
+        let mut buffer = Vec::new();
         for batch in batches {
-            cutter.add_body(batch.index, &batch.read_body()?)?;
+            cutter.add_body(batch.index, batch.read_body(&mut buffer)?)?;
         }
+        drop(buffer);
         cutter.finish()?;
         Ok(groups)
     }
@@ -93,7 +97,10 @@ impl<'e> SpanPartBuilder<'e> {
         let mut valid = Vec::new();
         for batch in batches {
             let invalid = |source| TraceStoreError::InvalidBody { index: batch.index, source };
-            match batch.read_body().and_then(|body| SpanBatch::default().add_request(&body).map_err(invalid)) {
+            match batch
+                .read_body(&mut Vec::new())
+                .and_then(|body| SpanBatch::default().add_request(body).map_err(invalid))
+            {
                 Ok(()) => valid.push(batch.clone()),
                 Err(error @ TraceStoreError::InvalidBody { .. }) => {
                     tracing::error!(tenant = %self.tenant, %error, "logged spans cannot be decoded and are left out");
