@@ -79,7 +79,7 @@ impl Default for QuerierSettings {
             results: ByteSize::mib(128),
             align_steps: false,
             summaries: ByteSize::mib(128),
-            spans: ByteSize::mib(256),
+            spans: ByteSize::mib(192),
             catalog_age: Duration::from_secs(60),
             slow_query: Some(Duration::from_secs(5)),
         }

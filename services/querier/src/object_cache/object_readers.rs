@@ -96,7 +96,7 @@ impl<R> Weighter<(String, TenantId), Arc<R>> for ReaderWeighter<R> {
 impl ObjectReaders {
     /// Logs and metrics each get half of `querier.indexes`; a quarter of the half for logs is for the encodings of row
     /// groups, and a quarter of that for metrics is for decoded pages.
-    /// The readers of traces get an eighth of `querier.spans`, and span counts a quarter.
+    /// The readers of traces get a sixth of `querier.spans`, and span counts a third.
     pub fn new(
         subranges: SubrangeCache,
         head_parts: HeadPartClient,
@@ -109,10 +109,10 @@ impl ObjectReaders {
         let metric_pages = Arc::new(metrics::MetricPageCache::new(half / 4));
         let metrics = new_reader_cache(half - half / 4, |weighed: &WeighedMetrics| weighed.bytes);
         let layouts = Arc::new(logs::LayoutCache::new(layouts));
-        let eighth = settings.spans.0 / 8;
-        let traces = new_reader_cache(eighth, traces::TracePartReader::memory_bytes);
-        let span_counts = new_reader_cache(2 * eighth, |visible: &VisibleSpanCounts| visible.counts.memory_bytes());
-        let decoded_spans = Arc::new(TraceCache::new(ByteSize(settings.spans.0 - 3 * eighth)));
+        let sixth = settings.spans.0 / 6;
+        let traces = new_reader_cache(sixth, traces::TracePartReader::memory_bytes);
+        let span_counts = new_reader_cache(2 * sixth, |visible: &VisibleSpanCounts| visible.counts.memory_bytes());
+        let decoded_spans = Arc::new(TraceCache::new(ByteSize(settings.spans.0 - 3 * sixth)));
         let directories = Cache::new(MAX_OPEN_DIRECTORIES);
         let disjoint_runs = Cache::new(MAX_DISJOINT_RUNS);
         let head_parts = Arc::new(head_parts);
