@@ -1,6 +1,7 @@
 //! Walks all routes of all roles with every kind of credential.
 
 use crate::{PROGRAM, new_home};
+use futures::StreamExt;
 use model::Role;
 use ouro_tests::access::{TOKEN_SETTINGS, admin_token, cluster_with_tokens, create_token, forge_token};
 use ouro_tests::client::{TestClient, wait_until};
@@ -169,6 +170,8 @@ async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen:
     for route in MEMBER_ROUTES {
         assert_eq!(admin.get("team", route, &[]).await.expect("an answer").status, 404);
     }
+
+    let mut unauthorized = Vec::new();
     for (route, allowed) in routes() {
         let path = route.replace(['{', '}'], "");
         let options = admin.send("OPTIONS", &path, &[("x-scope-orgid", "team")], "").await.expect("an answer");
@@ -181,8 +184,11 @@ async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen:
             };
             for (name, client) in &clients {
                 let is_allowed = allowed == EVERYONE || allowed.contains(name);
-                let refusal = if VALID_CREDENTIALS.contains(name) { 403 } else { 401 };
-                check_request(client, name, (method, &path), "team", (!is_allowed).then_some(refusal)).await;
+                if !is_allowed && !VALID_CREDENTIALS.contains(name) {
+                    unauthorized.push((client, name, method.to_owned(), path.clone()));
+                    continue;
+                }
+                check_request(client, name, (method, &path), "team", (!is_allowed).then_some(403)).await;
                 if allowed == format!("{name} admin") && *name != "monitor" {
                     check_request(client, name, (method, &path), "", None).await;
                     check_request(client, name, (method, &path), "team|team-2", Some(403)).await;
@@ -190,6 +196,13 @@ async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen:
             }
         }
     }
+
+    // An unknown token waits for the next fetch of credentials, which concurrent requests share.
+    futures::stream::iter(&unauthorized)
+        .for_each_concurrent(16, |(client, name, method, path)| {
+            check_request(client, name, (method.as_str(), path.as_str()), "team", Some(401))
+        })
+        .await;
 }
 
 /// Without a `refusal`, the handler may reject the empty request, but must have found its caller.
