@@ -72,5 +72,5 @@ fn unrelated_messages_lose_their_titles_and_errors_do_not() {
     assert_eq!((home.applications[0].lines, home.warnings.len()), (24_003, 0));
     assert_eq!(format!("{home:?}"), format!("{:?}", home_page(&plain)));
     assert_eq!(list_errors(&input(&folded), HOUR, 10).errors.len(), RARE_ERRORS.len());
-    assert!(find_changes(&input(&folded), HOUR).largest.iter().all(|row| row.count == 1));
+    assert!(find_changes(&input(&folded), HOUR).largest.iter().all(|row| !row.title.is_empty()));
 }
