@@ -453,7 +453,7 @@ tests:
         alertname: ApplicationSilent
         exp_alerts:
           - exp_labels: {severity: warning, job: worker, work: tasks}
-            exp_annotations: {summary: 'worker has run no tasks for 30m 0s', description: *silent}
+            exp_annotations: {summary: 'worker has run no tasks for 25m 0s', description: *silent}
     promql_expr_test:
       - expr: round(application:route_duration_seconds:p25_5m)
         eval_time: 1h
