@@ -1,6 +1,6 @@
 //! The samples of the series for PromQL.
 
-use crate::queries::{CountedParts, DIMENSIONS, MIDNIGHT, counts_of, span};
+use crate::queries::{CountedParts, DIMENSIONS, counts_of, span};
 use model::labels::METRIC_NAME;
 use model::{MatchOp, Matcher, TimeRange};
 use ouro_span_metrics::SpanCounterSelector;

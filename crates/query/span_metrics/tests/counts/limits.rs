@@ -56,7 +56,7 @@ fn long_names_and_extreme_times_do_no_harm() {
     let counts = counts_of(&spans);
     assert!(counts.encode().len() < 500);
     let families = CountedParts(vec![counts]).families(&[], model::TimeRange::ALL);
-    assert!(families.iter().all(|family| family.sample_bytes() < 4 << 20 && !family.series().is_empty()));
+    assert!(families.iter().all(|family| family.sample_bytes() < 4 << 20 && family.series().count() > 0));
 }
 
 #[test]
