@@ -10,10 +10,14 @@ use hashbrown::HashMap;
 use model::{LogPage, ShardId, TimeCutoff, TimeRange};
 use transport::v1::select_reply::Reply;
 
+/// The hashes of four million lines. Heads have more unencoded ones only while they can neither encode nor flush.
+const UNCHARGED_HASH_BYTES: usize = 32 << 20;
+
 /// The lines that heads have returned, by the key of their stream. A push that is retried after its stream has changed
 /// shards can be in two heads.
 struct ReturnedLines {
     streams: HashMap<u64, StreamHashes>,
+    size_bytes: usize,
     charge: MemoryCharge,
 }
 
@@ -36,7 +40,8 @@ impl ReturnedLines {
         }
 
         let first = stream.hashes.len();
-        self.charge.add(page.len() * size_of::<u64>() + if first == 0 { size_of::<StreamHashes>() } else { 0 })?;
+        self.size_bytes += page.len() * size_of::<u64>() + if first == 0 { size_of::<StreamHashes>() } else { 0 };
+        self.charge.resize(self.size_bytes.saturating_sub(UNCHARGED_HASH_BYTES))?;
         stream.hashes.extend((0..page.len()).map(|row| page.line_hash(row) as u64 ^ page.times[row] as u64));
         if stream.earlier == 0 {
             return Ok(page);
@@ -51,7 +56,7 @@ impl ReturnedLines {
 /// Without a cutoff, a line that is in several heads is returned once.
 pub fn head_pages<'a>(mut heads: HeadReplies, cutoff: Option<TimeCutoff>) -> PageIter<'a> {
     let compares_heads = cutoff.is_none() && heads.heads.len() > 1;
-    let mut returned = ReturnedLines { streams: HashMap::new(), charge: heads.new_charge() };
+    let mut returned = ReturnedLines { streams: HashMap::new(), size_bytes: 0, charge: heads.new_charge() };
     let is_beyond = move |time_bound: Option<i64>| match (&cutoff, time_bound) {
         (Some(cutoff), Some(time_bound)) if cutoff.wants_newest() => {
             cutoff.clip(TimeRange::new(i64::MIN, time_bound)).is_empty()

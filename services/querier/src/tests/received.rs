@@ -116,6 +116,7 @@ proptest! {
             let bytes = query_counts(&world, &format!(r#"{by} (bytes_over_time({{app=~".+"}}[200s]))"#));
             prop_assert_eq!(bytes, count(&|row| row.line.len() as f64), "bytes {}", state);
         }
+        prop_assert_eq!(world.head_pushdown_count(), 6, "leaders evaluate streams that stay in their shards");
     }
 
     #[test]
