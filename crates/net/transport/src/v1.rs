@@ -16,9 +16,15 @@ pub struct CommitReply {
 }
 /// Generated client implementations.
 pub mod rules_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct RulesClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -38,16 +44,22 @@ pub mod rules_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> RulesClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> RulesClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             RulesClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -90,7 +102,11 @@ pub mod rules_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Rules/Commit");
             let mut req = request.into_request();
@@ -101,7 +117,13 @@ pub mod rules_client {
 }
 /// Generated server implementations.
 pub mod rules_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with RulesServer.
     #[async_trait]
@@ -133,7 +155,10 @@ pub mod rules_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -177,7 +202,10 @@ pub mod rules_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -185,12 +213,21 @@ pub mod rules_server {
                 "/ouro.v1.Rules/Commit" => {
                     #[allow(non_camel_case_types)]
                     struct CommitSvc<T: Rules>(pub Arc<T>);
-                    impl<T: Rules> tonic::server::UnaryService<super::CommitRequest> for CommitSvc<T> {
+                    impl<T: Rules> tonic::server::UnaryService<super::CommitRequest>
+                    for CommitSvc<T> {
                         type Response = super::CommitReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::CommitRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CommitRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Rules>::commit(&inner, request).await };
+                            let fut = async move {
+                                <T as Rules>::commit(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -203,20 +240,38 @@ pub mod rules_server {
                         let method = CommitSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -252,9 +307,15 @@ pub struct FetchAlertingReply {
 }
 /// Generated client implementations.
 pub mod alerting_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct AlertingClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -274,16 +335,22 @@ pub mod alerting_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> AlertingClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> AlertingClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             AlertingClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -326,7 +393,11 @@ pub mod alerting_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Alerting/Commit");
             let mut req = request.into_request();
@@ -337,11 +408,18 @@ pub mod alerting_client {
         pub async fn fetch(
             &mut self,
             request: impl tonic::IntoRequest<super::FetchAlertingRequest>,
-        ) -> std::result::Result<tonic::Response<super::FetchAlertingReply>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::FetchAlertingReply>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Alerting/Fetch");
             let mut req = request.into_request();
@@ -352,7 +430,13 @@ pub mod alerting_client {
 }
 /// Generated server implementations.
 pub mod alerting_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with AlertingServer.
     #[async_trait]
@@ -366,7 +450,10 @@ pub mod alerting_server {
         async fn fetch(
             &self,
             request: tonic::Request<super::FetchAlertingRequest>,
-        ) -> std::result::Result<tonic::Response<super::FetchAlertingReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::FetchAlertingReply>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
     pub struct AlertingServer<T> {
@@ -389,7 +476,10 @@ pub mod alerting_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -433,7 +523,10 @@ pub mod alerting_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -441,12 +534,21 @@ pub mod alerting_server {
                 "/ouro.v1.Alerting/Commit" => {
                     #[allow(non_camel_case_types)]
                     struct CommitSvc<T: Alerting>(pub Arc<T>);
-                    impl<T: Alerting> tonic::server::UnaryService<super::CommitRequest> for CommitSvc<T> {
+                    impl<T: Alerting> tonic::server::UnaryService<super::CommitRequest>
+                    for CommitSvc<T> {
                         type Response = super::CommitReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::CommitRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CommitRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Alerting>::commit(&inner, request).await };
+                            let fut = async move {
+                                <T as Alerting>::commit(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -459,8 +561,14 @@ pub mod alerting_server {
                         let method = CommitSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -469,12 +577,23 @@ pub mod alerting_server {
                 "/ouro.v1.Alerting/Fetch" => {
                     #[allow(non_camel_case_types)]
                     struct FetchSvc<T: Alerting>(pub Arc<T>);
-                    impl<T: Alerting> tonic::server::UnaryService<super::FetchAlertingRequest> for FetchSvc<T> {
+                    impl<
+                        T: Alerting,
+                    > tonic::server::UnaryService<super::FetchAlertingRequest>
+                    for FetchSvc<T> {
                         type Response = super::FetchAlertingReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::FetchAlertingRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FetchAlertingRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Alerting>::fetch(&inner, request).await };
+                            let fut = async move {
+                                <T as Alerting>::fetch(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -487,20 +606,38 @@ pub mod alerting_server {
                         let method = FetchSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -595,9 +732,15 @@ pub struct PlacementReply {
 }
 /// Generated client implementations.
 pub mod control_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct ControlClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -617,16 +760,22 @@ pub mod control_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> ControlClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> ControlClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             ControlClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -669,7 +818,11 @@ pub mod control_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/Delete");
             let mut req = request.into_request();
@@ -680,15 +833,25 @@ pub mod control_client {
         pub async fn remove_tenant(
             &mut self,
             request: impl tonic::IntoRequest<super::RemoveTenantRequest>,
-        ) -> std::result::Result<tonic::Response<super::RemoveTenantReply>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveTenantReply>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/RemoveTenant");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Control/RemoveTenant",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Control", "RemoveTenant"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Control", "RemoveTenant"));
             self.inner.unary(req, path, codec).await
         }
         /// The whole catalog, once it is at least at version `at_least`.
@@ -699,7 +862,11 @@ pub mod control_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/Catalog");
             let mut req = request.into_request();
@@ -714,7 +881,11 @@ pub mod control_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/Propose");
             let mut req = request.into_request();
@@ -729,9 +900,15 @@ pub mod control_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Control/Placement");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Control/Placement",
+            );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Control", "Placement"));
             self.inner.unary(req, path, codec).await
@@ -740,7 +917,13 @@ pub mod control_client {
 }
 /// Generated server implementations.
 pub mod control_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with ControlServer.
     #[async_trait]
@@ -754,7 +937,10 @@ pub mod control_server {
         async fn remove_tenant(
             &self,
             request: tonic::Request<super::RemoveTenantRequest>,
-        ) -> std::result::Result<tonic::Response<super::RemoveTenantReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveTenantReply>,
+            tonic::Status,
+        >;
         /// The whole catalog, once it is at least at version `at_least`.
         async fn catalog(
             &self,
@@ -792,7 +978,10 @@ pub mod control_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -836,7 +1025,10 @@ pub mod control_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -844,12 +1036,21 @@ pub mod control_server {
                 "/ouro.v1.Control/Delete" => {
                     #[allow(non_camel_case_types)]
                     struct DeleteSvc<T: Control>(pub Arc<T>);
-                    impl<T: Control> tonic::server::UnaryService<super::DeleteRequest> for DeleteSvc<T> {
+                    impl<T: Control> tonic::server::UnaryService<super::DeleteRequest>
+                    for DeleteSvc<T> {
                         type Response = super::DeleteReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::DeleteRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Control>::delete(&inner, request).await };
+                            let fut = async move {
+                                <T as Control>::delete(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -862,8 +1063,14 @@ pub mod control_server {
                         let method = DeleteSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -872,12 +1079,23 @@ pub mod control_server {
                 "/ouro.v1.Control/RemoveTenant" => {
                     #[allow(non_camel_case_types)]
                     struct RemoveTenantSvc<T: Control>(pub Arc<T>);
-                    impl<T: Control> tonic::server::UnaryService<super::RemoveTenantRequest> for RemoveTenantSvc<T> {
+                    impl<
+                        T: Control,
+                    > tonic::server::UnaryService<super::RemoveTenantRequest>
+                    for RemoveTenantSvc<T> {
                         type Response = super::RemoveTenantReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::RemoveTenantRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemoveTenantRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Control>::remove_tenant(&inner, request).await };
+                            let fut = async move {
+                                <T as Control>::remove_tenant(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -890,8 +1108,14 @@ pub mod control_server {
                         let method = RemoveTenantSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -900,12 +1124,21 @@ pub mod control_server {
                 "/ouro.v1.Control/Catalog" => {
                     #[allow(non_camel_case_types)]
                     struct CatalogSvc<T: Control>(pub Arc<T>);
-                    impl<T: Control> tonic::server::UnaryService<super::CatalogRequest> for CatalogSvc<T> {
+                    impl<T: Control> tonic::server::UnaryService<super::CatalogRequest>
+                    for CatalogSvc<T> {
                         type Response = super::CatalogReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::CatalogRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CatalogRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Control>::catalog(&inner, request).await };
+                            let fut = async move {
+                                <T as Control>::catalog(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -918,8 +1151,14 @@ pub mod control_server {
                         let method = CatalogSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -928,12 +1167,21 @@ pub mod control_server {
                 "/ouro.v1.Control/Propose" => {
                     #[allow(non_camel_case_types)]
                     struct ProposeSvc<T: Control>(pub Arc<T>);
-                    impl<T: Control> tonic::server::UnaryService<super::ProposeRequest> for ProposeSvc<T> {
+                    impl<T: Control> tonic::server::UnaryService<super::ProposeRequest>
+                    for ProposeSvc<T> {
                         type Response = super::ProposeReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ProposeRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ProposeRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Control>::propose(&inner, request).await };
+                            let fut = async move {
+                                <T as Control>::propose(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -946,8 +1194,14 @@ pub mod control_server {
                         let method = ProposeSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -956,12 +1210,21 @@ pub mod control_server {
                 "/ouro.v1.Control/Placement" => {
                     #[allow(non_camel_case_types)]
                     struct PlacementSvc<T: Control>(pub Arc<T>);
-                    impl<T: Control> tonic::server::UnaryService<super::PlacementRequest> for PlacementSvc<T> {
+                    impl<T: Control> tonic::server::UnaryService<super::PlacementRequest>
+                    for PlacementSvc<T> {
                         type Response = super::PlacementReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::PlacementRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PlacementRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Control>::placement(&inner, request).await };
+                            let fut = async move {
+                                <T as Control>::placement(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -974,20 +1237,38 @@ pub mod control_server {
                         let method = PlacementSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -1072,9 +1353,15 @@ pub struct WatchEnd {
 }
 /// Generated client implementations.
 pub mod control_plane_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct ControlPlaneClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -1094,16 +1381,22 @@ pub mod control_plane_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> ControlPlaneClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> ControlPlaneClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             ControlPlaneClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -1146,33 +1439,56 @@ pub mod control_plane_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.ControlPlane/Commit");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.ControlPlane/Commit",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.ControlPlane", "Commit"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.ControlPlane", "Commit"));
             self.inner.unary(req, path, codec).await
         }
         /// Returns the changes that bring the caller's copy of a part up to date.
         pub async fn watch(
             &mut self,
             request: impl tonic::IntoRequest<super::WatchRequest>,
-        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::WatchReply>>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::WatchReply>>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.ControlPlane/Watch");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.ControlPlane/Watch",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.ControlPlane", "Watch"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.ControlPlane", "Watch"));
             self.inner.server_streaming(req, path, codec).await
         }
     }
 }
 /// Generated server implementations.
 pub mod control_plane_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with ControlPlaneServer.
     #[async_trait]
@@ -1183,7 +1499,9 @@ pub mod control_plane_server {
             request: tonic::Request<super::CommitPartRequest>,
         ) -> std::result::Result<tonic::Response<super::CommitReply>, tonic::Status>;
         /// Server streaming response type for the Watch method.
-        type WatchStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::WatchReply, tonic::Status>>
+        type WatchStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::WatchReply, tonic::Status>,
+            >
             + std::marker::Send
             + 'static;
         /// Returns the changes that bring the caller's copy of a part up to date.
@@ -1213,7 +1531,10 @@ pub mod control_plane_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -1257,7 +1578,10 @@ pub mod control_plane_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -1265,12 +1589,23 @@ pub mod control_plane_server {
                 "/ouro.v1.ControlPlane/Commit" => {
                     #[allow(non_camel_case_types)]
                     struct CommitSvc<T: ControlPlane>(pub Arc<T>);
-                    impl<T: ControlPlane> tonic::server::UnaryService<super::CommitPartRequest> for CommitSvc<T> {
+                    impl<
+                        T: ControlPlane,
+                    > tonic::server::UnaryService<super::CommitPartRequest>
+                    for CommitSvc<T> {
                         type Response = super::CommitReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::CommitPartRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CommitPartRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as ControlPlane>::commit(&inner, request).await };
+                            let fut = async move {
+                                <T as ControlPlane>::commit(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1283,8 +1618,14 @@ pub mod control_plane_server {
                         let method = CommitSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1293,13 +1634,24 @@ pub mod control_plane_server {
                 "/ouro.v1.ControlPlane/Watch" => {
                     #[allow(non_camel_case_types)]
                     struct WatchSvc<T: ControlPlane>(pub Arc<T>);
-                    impl<T: ControlPlane> tonic::server::ServerStreamingService<super::WatchRequest> for WatchSvc<T> {
+                    impl<
+                        T: ControlPlane,
+                    > tonic::server::ServerStreamingService<super::WatchRequest>
+                    for WatchSvc<T> {
                         type Response = super::WatchReply;
                         type ResponseStream = T::WatchStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::WatchRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::WatchRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as ControlPlane>::watch(&inner, request).await };
+                            let fut = async move {
+                                <T as ControlPlane>::watch(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1312,20 +1664,38 @@ pub mod control_plane_server {
                         let method = WatchSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -1372,9 +1742,15 @@ pub struct FetchCredentialsReply {
 }
 /// Generated client implementations.
 pub mod credentials_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct CredentialsClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -1394,16 +1770,22 @@ pub mod credentials_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> CredentialsClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> CredentialsClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             CredentialsClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -1446,11 +1828,18 @@ pub mod credentials_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Credentials/Commit");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Credentials/Commit",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Credentials", "Commit"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Credentials", "Commit"));
             self.inner.unary(req, path, codec).await
         }
         /// Records that credentials were used. Unlike `Commit`, every role may call this.
@@ -1461,23 +1850,39 @@ pub mod credentials_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Credentials/RecordUse");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Credentials/RecordUse",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Credentials", "RecordUse"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Credentials", "RecordUse"));
             self.inner.unary(req, path, codec).await
         }
         pub async fn fetch(
             &mut self,
             request: impl tonic::IntoRequest<super::FetchCredentialsRequest>,
-        ) -> std::result::Result<tonic::Response<super::FetchCredentialsReply>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::FetchCredentialsReply>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Credentials/Fetch");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Credentials/Fetch",
+            );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Credentials", "Fetch"));
             self.inner.unary(req, path, codec).await
@@ -1486,7 +1891,13 @@ pub mod credentials_client {
 }
 /// Generated server implementations.
 pub mod credentials_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with CredentialsServer.
     #[async_trait]
@@ -1504,7 +1915,10 @@ pub mod credentials_server {
         async fn fetch(
             &self,
             request: tonic::Request<super::FetchCredentialsRequest>,
-        ) -> std::result::Result<tonic::Response<super::FetchCredentialsReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::FetchCredentialsReply>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
     pub struct CredentialsServer<T> {
@@ -1527,7 +1941,10 @@ pub mod credentials_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -1571,7 +1988,10 @@ pub mod credentials_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -1579,12 +1999,23 @@ pub mod credentials_server {
                 "/ouro.v1.Credentials/Commit" => {
                     #[allow(non_camel_case_types)]
                     struct CommitSvc<T: Credentials>(pub Arc<T>);
-                    impl<T: Credentials> tonic::server::UnaryService<super::CommitRequest> for CommitSvc<T> {
+                    impl<
+                        T: Credentials,
+                    > tonic::server::UnaryService<super::CommitRequest>
+                    for CommitSvc<T> {
                         type Response = super::CommitReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::CommitRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CommitRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Credentials>::commit(&inner, request).await };
+                            let fut = async move {
+                                <T as Credentials>::commit(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1597,8 +2028,14 @@ pub mod credentials_server {
                         let method = CommitSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1607,12 +2044,23 @@ pub mod credentials_server {
                 "/ouro.v1.Credentials/RecordUse" => {
                     #[allow(non_camel_case_types)]
                     struct RecordUseSvc<T: Credentials>(pub Arc<T>);
-                    impl<T: Credentials> tonic::server::UnaryService<super::RecordUseRequest> for RecordUseSvc<T> {
+                    impl<
+                        T: Credentials,
+                    > tonic::server::UnaryService<super::RecordUseRequest>
+                    for RecordUseSvc<T> {
                         type Response = super::CommitReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::RecordUseRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RecordUseRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Credentials>::record_use(&inner, request).await };
+                            let fut = async move {
+                                <T as Credentials>::record_use(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1625,8 +2073,14 @@ pub mod credentials_server {
                         let method = RecordUseSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1635,12 +2089,23 @@ pub mod credentials_server {
                 "/ouro.v1.Credentials/Fetch" => {
                     #[allow(non_camel_case_types)]
                     struct FetchSvc<T: Credentials>(pub Arc<T>);
-                    impl<T: Credentials> tonic::server::UnaryService<super::FetchCredentialsRequest> for FetchSvc<T> {
+                    impl<
+                        T: Credentials,
+                    > tonic::server::UnaryService<super::FetchCredentialsRequest>
+                    for FetchSvc<T> {
                         type Response = super::FetchCredentialsReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::FetchCredentialsRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FetchCredentialsRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Credentials>::fetch(&inner, request).await };
+                            let fut = async move {
+                                <T as Credentials>::fetch(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1653,20 +2118,38 @@ pub mod credentials_server {
                         let method = FetchSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -1717,9 +2200,15 @@ pub struct ElectedReply {
 }
 /// Generated client implementations.
 pub mod elections_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct ElectionsClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -1739,16 +2228,22 @@ pub mod elections_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> ElectionsClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> ElectionsClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             ElectionsClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -1791,7 +2286,11 @@ pub mod elections_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Elections/Elect");
             let mut req = request.into_request();
@@ -1806,9 +2305,15 @@ pub mod elections_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Elections/Elected");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Elections/Elected",
+            );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Elections", "Elected"));
             self.inner.unary(req, path, codec).await
@@ -1817,7 +2322,13 @@ pub mod elections_client {
 }
 /// Generated server implementations.
 pub mod elections_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with ElectionsServer.
     #[async_trait]
@@ -1854,7 +2365,10 @@ pub mod elections_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -1898,7 +2412,10 @@ pub mod elections_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -1906,12 +2423,21 @@ pub mod elections_server {
                 "/ouro.v1.Elections/Elect" => {
                     #[allow(non_camel_case_types)]
                     struct ElectSvc<T: Elections>(pub Arc<T>);
-                    impl<T: Elections> tonic::server::UnaryService<super::ElectRequest> for ElectSvc<T> {
+                    impl<T: Elections> tonic::server::UnaryService<super::ElectRequest>
+                    for ElectSvc<T> {
                         type Response = super::ElectReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ElectRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ElectRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Elections>::elect(&inner, request).await };
+                            let fut = async move {
+                                <T as Elections>::elect(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1924,8 +2450,14 @@ pub mod elections_server {
                         let method = ElectSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -1934,12 +2466,21 @@ pub mod elections_server {
                 "/ouro.v1.Elections/Elected" => {
                     #[allow(non_camel_case_types)]
                     struct ElectedSvc<T: Elections>(pub Arc<T>);
-                    impl<T: Elections> tonic::server::UnaryService<super::ElectedRequest> for ElectedSvc<T> {
+                    impl<T: Elections> tonic::server::UnaryService<super::ElectedRequest>
+                    for ElectedSvc<T> {
                         type Response = super::ElectedReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ElectedRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ElectedRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Elections>::elected(&inner, request).await };
+                            let fut = async move {
+                                <T as Elections>::elected(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -1952,20 +2493,38 @@ pub mod elections_server {
                         let method = ElectedSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -2045,9 +2604,15 @@ pub struct FlushRequest {
 pub struct FlushReply {}
 /// Generated client implementations.
 pub mod ingest_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct IngestClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -2067,16 +2632,22 @@ pub mod ingest_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> IngestClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> IngestClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             IngestClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -2119,7 +2690,11 @@ pub mod ingest_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Ingest/Append");
             let mut req = request.into_request();
@@ -2134,7 +2709,11 @@ pub mod ingest_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Ingest/Flush");
             let mut req = request.into_request();
@@ -2145,7 +2724,13 @@ pub mod ingest_client {
 }
 /// Generated server implementations.
 pub mod ingest_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with IngestServer.
     #[async_trait]
@@ -2182,7 +2767,10 @@ pub mod ingest_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -2226,7 +2814,10 @@ pub mod ingest_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -2234,12 +2825,21 @@ pub mod ingest_server {
                 "/ouro.v1.Ingest/Append" => {
                     #[allow(non_camel_case_types)]
                     struct AppendSvc<T: Ingest>(pub Arc<T>);
-                    impl<T: Ingest> tonic::server::UnaryService<super::AppendRequest> for AppendSvc<T> {
+                    impl<T: Ingest> tonic::server::UnaryService<super::AppendRequest>
+                    for AppendSvc<T> {
                         type Response = super::AppendReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::AppendRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AppendRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingest>::append(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingest>::append(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2252,8 +2852,14 @@ pub mod ingest_server {
                         let method = AppendSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2262,12 +2868,21 @@ pub mod ingest_server {
                 "/ouro.v1.Ingest/Flush" => {
                     #[allow(non_camel_case_types)]
                     struct FlushSvc<T: Ingest>(pub Arc<T>);
-                    impl<T: Ingest> tonic::server::UnaryService<super::FlushRequest> for FlushSvc<T> {
+                    impl<T: Ingest> tonic::server::UnaryService<super::FlushRequest>
+                    for FlushSvc<T> {
                         type Response = super::FlushReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::FlushRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FlushRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ingest>::flush(&inner, request).await };
+                            let fut = async move {
+                                <T as Ingest>::flush(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2280,20 +2895,38 @@ pub mod ingest_server {
                         let method = FlushSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -2582,9 +3215,15 @@ impl Change {
 }
 /// Generated client implementations.
 pub mod groups_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct GroupsClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -2604,16 +3243,22 @@ pub mod groups_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> GroupsClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> GroupsClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             GroupsClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -2656,7 +3301,11 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/Status");
             let mut req = request.into_request();
@@ -2671,7 +3320,11 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/Change");
             let mut req = request.into_request();
@@ -2686,7 +3339,11 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/Drain");
             let mut req = request.into_request();
@@ -2697,30 +3354,50 @@ pub mod groups_client {
         pub async fn record_recovery(
             &mut self,
             request: impl tonic::IntoRequest<super::RecoveryRecord>,
-        ) -> std::result::Result<tonic::Response<super::RecordRecoveryReply>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::RecordRecoveryReply>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/RecordRecovery");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Groups/RecordRecovery",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Groups", "RecordRecovery"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Groups", "RecordRecovery"));
             self.inner.unary(req, path, codec).await
         }
         /// Makes this node the only voter of a group without a majority. Answers when it leads the group.
         pub async fn force_leader(
             &mut self,
             request: impl tonic::IntoRequest<super::ForceLeaderRequest>,
-        ) -> std::result::Result<tonic::Response<super::ForceLeaderReply>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::ForceLeaderReply>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/ForceLeader");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Groups/ForceLeader",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Groups", "ForceLeader"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Groups", "ForceLeader"));
             self.inner.unary(req, path, codec).await
         }
         /// Asks a follower to keep a head of a shard for some seconds, and reports its progress.
@@ -2731,7 +3408,11 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/Standby");
             let mut req = request.into_request();
@@ -2746,7 +3427,11 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/ListGuest");
             let mut req = request.into_request();
@@ -2761,7 +3446,11 @@ pub mod groups_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Groups/CatchUp");
             let mut req = request.into_request();
@@ -2772,7 +3461,13 @@ pub mod groups_client {
 }
 /// Generated server implementations.
 pub mod groups_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with GroupsServer.
     #[async_trait]
@@ -2796,12 +3491,18 @@ pub mod groups_server {
         async fn record_recovery(
             &self,
             request: tonic::Request<super::RecoveryRecord>,
-        ) -> std::result::Result<tonic::Response<super::RecordRecoveryReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::RecordRecoveryReply>,
+            tonic::Status,
+        >;
         /// Makes this node the only voter of a group without a majority. Answers when it leads the group.
         async fn force_leader(
             &self,
             request: tonic::Request<super::ForceLeaderRequest>,
-        ) -> std::result::Result<tonic::Response<super::ForceLeaderReply>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<super::ForceLeaderReply>,
+            tonic::Status,
+        >;
         /// Asks a follower to keep a head of a shard for some seconds, and reports its progress.
         async fn standby(
             &self,
@@ -2839,7 +3540,10 @@ pub mod groups_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -2883,7 +3587,10 @@ pub mod groups_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -2891,12 +3598,21 @@ pub mod groups_server {
                 "/ouro.v1.Groups/Status" => {
                     #[allow(non_camel_case_types)]
                     struct StatusSvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::GroupsRequest> for StatusSvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::GroupsRequest>
+                    for StatusSvc<T> {
                         type Response = super::GroupsReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::GroupsRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GroupsRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Groups>::status(&inner, request).await };
+                            let fut = async move {
+                                <T as Groups>::status(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2909,8 +3625,14 @@ pub mod groups_server {
                         let method = StatusSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2919,12 +3641,21 @@ pub mod groups_server {
                 "/ouro.v1.Groups/Change" => {
                     #[allow(non_camel_case_types)]
                     struct ChangeSvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::ChangeRequest> for ChangeSvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::ChangeRequest>
+                    for ChangeSvc<T> {
                         type Response = super::ChangeReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ChangeRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ChangeRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Groups>::change(&inner, request).await };
+                            let fut = async move {
+                                <T as Groups>::change(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2937,8 +3668,14 @@ pub mod groups_server {
                         let method = ChangeSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2947,12 +3684,21 @@ pub mod groups_server {
                 "/ouro.v1.Groups/Drain" => {
                     #[allow(non_camel_case_types)]
                     struct DrainSvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::DrainRequest> for DrainSvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::DrainRequest>
+                    for DrainSvc<T> {
                         type Response = super::DrainReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::DrainRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DrainRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Groups>::drain(&inner, request).await };
+                            let fut = async move {
+                                <T as Groups>::drain(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2965,8 +3711,14 @@ pub mod groups_server {
                         let method = DrainSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -2975,12 +3727,21 @@ pub mod groups_server {
                 "/ouro.v1.Groups/RecordRecovery" => {
                     #[allow(non_camel_case_types)]
                     struct RecordRecoverySvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::RecoveryRecord> for RecordRecoverySvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::RecoveryRecord>
+                    for RecordRecoverySvc<T> {
                         type Response = super::RecordRecoveryReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::RecoveryRecord>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RecoveryRecord>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Groups>::record_recovery(&inner, request).await };
+                            let fut = async move {
+                                <T as Groups>::record_recovery(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -2993,8 +3754,14 @@ pub mod groups_server {
                         let method = RecordRecoverySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3003,12 +3770,23 @@ pub mod groups_server {
                 "/ouro.v1.Groups/ForceLeader" => {
                     #[allow(non_camel_case_types)]
                     struct ForceLeaderSvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::ForceLeaderRequest> for ForceLeaderSvc<T> {
+                    impl<
+                        T: Groups,
+                    > tonic::server::UnaryService<super::ForceLeaderRequest>
+                    for ForceLeaderSvc<T> {
                         type Response = super::ForceLeaderReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ForceLeaderRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ForceLeaderRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Groups>::force_leader(&inner, request).await };
+                            let fut = async move {
+                                <T as Groups>::force_leader(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -3021,8 +3799,14 @@ pub mod groups_server {
                         let method = ForceLeaderSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3031,12 +3815,21 @@ pub mod groups_server {
                 "/ouro.v1.Groups/Standby" => {
                     #[allow(non_camel_case_types)]
                     struct StandbySvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::StandbyRequest> for StandbySvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::StandbyRequest>
+                    for StandbySvc<T> {
                         type Response = super::StandbyReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::StandbyRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StandbyRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Groups>::standby(&inner, request).await };
+                            let fut = async move {
+                                <T as Groups>::standby(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -3049,8 +3842,14 @@ pub mod groups_server {
                         let method = StandbySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3059,12 +3858,21 @@ pub mod groups_server {
                 "/ouro.v1.Groups/ListGuest" => {
                     #[allow(non_camel_case_types)]
                     struct ListGuestSvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::ListGuestRequest> for ListGuestSvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::ListGuestRequest>
+                    for ListGuestSvc<T> {
                         type Response = super::ListGuestReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ListGuestRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListGuestRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Groups>::list_guest(&inner, request).await };
+                            let fut = async move {
+                                <T as Groups>::list_guest(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -3077,8 +3885,14 @@ pub mod groups_server {
                         let method = ListGuestSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3087,12 +3901,21 @@ pub mod groups_server {
                 "/ouro.v1.Groups/CatchUp" => {
                     #[allow(non_camel_case_types)]
                     struct CatchUpSvc<T: Groups>(pub Arc<T>);
-                    impl<T: Groups> tonic::server::UnaryService<super::CatchUpRequest> for CatchUpSvc<T> {
+                    impl<T: Groups> tonic::server::UnaryService<super::CatchUpRequest>
+                    for CatchUpSvc<T> {
                         type Response = super::CatchUpReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::CatchUpRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CatchUpRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Groups>::catch_up(&inner, request).await };
+                            let fut = async move {
+                                <T as Groups>::catch_up(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -3105,20 +3928,38 @@ pub mod groups_server {
                         let method = CatchUpSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -3173,9 +4014,15 @@ pub struct SendRequest {
 pub struct SendReply {}
 /// Generated client implementations.
 pub mod gossip_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct GossipClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -3195,16 +4042,22 @@ pub mod gossip_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> GossipClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> GossipClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             GossipClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -3247,7 +4100,11 @@ pub mod gossip_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Gossip/Tell");
             let mut req = request.into_request();
@@ -3258,13 +4115,22 @@ pub mod gossip_client {
         pub async fn find_member(
             &mut self,
             request: impl tonic::IntoRequest<super::FindMemberRequest>,
-        ) -> std::result::Result<tonic::Response<super::FindMemberReply>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<super::FindMemberReply>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Gossip/FindMember");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Gossip/FindMember",
+            );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Gossip", "FindMember"));
             self.inner.unary(req, path, codec).await
@@ -3273,7 +4139,13 @@ pub mod gossip_client {
 }
 /// Generated server implementations.
 pub mod gossip_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with GossipServer.
     #[async_trait]
@@ -3310,7 +4182,10 @@ pub mod gossip_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -3354,7 +4229,10 @@ pub mod gossip_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -3362,12 +4240,21 @@ pub mod gossip_server {
                 "/ouro.v1.Gossip/Tell" => {
                     #[allow(non_camel_case_types)]
                     struct TellSvc<T: Gossip>(pub Arc<T>);
-                    impl<T: Gossip> tonic::server::UnaryService<super::GossipRequest> for TellSvc<T> {
+                    impl<T: Gossip> tonic::server::UnaryService<super::GossipRequest>
+                    for TellSvc<T> {
                         type Response = super::GossipReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::GossipRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GossipRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Gossip>::tell(&inner, request).await };
+                            let fut = async move {
+                                <T as Gossip>::tell(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -3380,8 +4267,14 @@ pub mod gossip_server {
                         let method = TellSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
@@ -3390,12 +4283,21 @@ pub mod gossip_server {
                 "/ouro.v1.Gossip/FindMember" => {
                     #[allow(non_camel_case_types)]
                     struct FindMemberSvc<T: Gossip>(pub Arc<T>);
-                    impl<T: Gossip> tonic::server::UnaryService<super::FindMemberRequest> for FindMemberSvc<T> {
+                    impl<T: Gossip> tonic::server::UnaryService<super::FindMemberRequest>
+                    for FindMemberSvc<T> {
                         type Response = super::FindMemberReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::FindMemberRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FindMemberRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Gossip>::find_member(&inner, request).await };
+                            let fut = async move {
+                                <T as Gossip>::find_member(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -3408,20 +4310,38 @@ pub mod gossip_server {
                         let method = FindMemberSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -3445,9 +4365,15 @@ pub mod gossip_server {
 }
 /// Generated client implementations.
 pub mod raft_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     #[derive(Debug, Clone)]
     pub struct RaftClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -3467,16 +4393,22 @@ pub mod raft_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> RaftClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> RaftClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             RaftClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -3519,7 +4451,11 @@ pub mod raft_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Raft/Send");
             let mut req = request.into_streaming_request();
@@ -3530,7 +4466,13 @@ pub mod raft_client {
 }
 /// Generated server implementations.
 pub mod raft_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with RaftServer.
     #[async_trait]
@@ -3562,7 +4504,10 @@ pub mod raft_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -3606,7 +4551,10 @@ pub mod raft_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -3614,15 +4562,23 @@ pub mod raft_server {
                 "/ouro.v1.Raft/Send" => {
                     #[allow(non_camel_case_types)]
                     struct SendSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::ClientStreamingService<super::SendRequest> for SendSvc<T> {
+                    impl<
+                        T: Raft,
+                    > tonic::server::ClientStreamingService<super::SendRequest>
+                    for SendSvc<T> {
                         type Response = super::SendReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
                         fn call(
                             &mut self,
                             request: tonic::Request<tonic::Streaming<super::SendRequest>>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Raft>::send(&inner, request).await };
+                            let fut = async move {
+                                <T as Raft>::send(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -3635,20 +4591,38 @@ pub mod raft_server {
                         let method = SendSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.client_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -3914,7 +4888,10 @@ pub struct Matcher {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SelectReply {
-    #[prost(oneof = "select_reply::Reply", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13")]
+    #[prost(
+        oneof = "select_reply::Reply",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13"
+    )]
     pub reply: ::core::option::Option<select_reply::Reply>,
 }
 /// Nested message and enum types in `SelectReply`.
@@ -4207,9 +5184,15 @@ impl PartUse {
 }
 /// Generated client implementations.
 pub mod read_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     /// Served by ingesters.
     #[derive(Debug, Clone)]
     pub struct ReadClient<T> {
@@ -4230,16 +5213,22 @@ pub mod read_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> ReadClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> ReadClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             ReadClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -4278,11 +5267,18 @@ pub mod read_client {
         pub async fn select(
             &mut self,
             request: impl tonic::IntoRequest<super::SelectRequest>,
-        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::SelectReply>>, tonic::Status> {
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::SelectReply>>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Read/Select");
             let mut req = request.into_request();
@@ -4297,7 +5293,11 @@ pub mod read_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Read/ReadPart");
             let mut req = request.into_request();
@@ -4308,13 +5308,21 @@ pub mod read_client {
 }
 /// Generated server implementations.
 pub mod read_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with ReadServer.
     #[async_trait]
     pub trait Read: std::marker::Send + std::marker::Sync + 'static {
         /// Server streaming response type for the Select method.
-        type SelectStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::SelectReply, tonic::Status>>
+        type SelectStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::SelectReply, tonic::Status>,
+            >
             + std::marker::Send
             + 'static;
         /// Reads the head of a shard. The first reply is a HeadPosition.
@@ -4350,7 +5358,10 @@ pub mod read_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -4394,7 +5405,10 @@ pub mod read_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -4402,13 +5416,24 @@ pub mod read_server {
                 "/ouro.v1.Read/Select" => {
                     #[allow(non_camel_case_types)]
                     struct SelectSvc<T: Read>(pub Arc<T>);
-                    impl<T: Read> tonic::server::ServerStreamingService<super::SelectRequest> for SelectSvc<T> {
+                    impl<
+                        T: Read,
+                    > tonic::server::ServerStreamingService<super::SelectRequest>
+                    for SelectSvc<T> {
                         type Response = super::SelectReply;
                         type ResponseStream = T::SelectStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::SelectRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SelectRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Read>::select(&inner, request).await };
+                            let fut = async move {
+                                <T as Read>::select(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -4421,8 +5446,14 @@ pub mod read_server {
                         let method = SelectSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
@@ -4431,12 +5462,21 @@ pub mod read_server {
                 "/ouro.v1.Read/ReadPart" => {
                     #[allow(non_camel_case_types)]
                     struct ReadPartSvc<T: Read>(pub Arc<T>);
-                    impl<T: Read> tonic::server::UnaryService<super::ReadPartRequest> for ReadPartSvc<T> {
+                    impl<T: Read> tonic::server::UnaryService<super::ReadPartRequest>
+                    for ReadPartSvc<T> {
                         type Response = super::ReadPartReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ReadPartRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReadPartRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Read>::read_part(&inner, request).await };
+                            let fut = async move {
+                                <T as Read>::read_part(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -4449,20 +5489,38 @@ pub mod read_server {
                         let method = ReadPartSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -4486,9 +5544,15 @@ pub mod read_server {
 }
 /// Generated client implementations.
 pub mod ranges_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     /// Served by queriers, which divide the cache of objects among themselves.
     #[derive(Debug, Clone)]
     pub struct RangesClient<T> {
@@ -4509,16 +5573,22 @@ pub mod ranges_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> RangesClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> RangesClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             RangesClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -4561,7 +5631,11 @@ pub mod ranges_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Ranges/Read");
             let mut req = request.into_request();
@@ -4572,7 +5646,13 @@ pub mod ranges_client {
 }
 /// Generated server implementations.
 pub mod ranges_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with RangesServer.
     #[async_trait]
@@ -4605,7 +5685,10 @@ pub mod ranges_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -4649,7 +5732,10 @@ pub mod ranges_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -4657,12 +5743,21 @@ pub mod ranges_server {
                 "/ouro.v1.Ranges/Read" => {
                     #[allow(non_camel_case_types)]
                     struct ReadSvc<T: Ranges>(pub Arc<T>);
-                    impl<T: Ranges> tonic::server::UnaryService<super::RangeRequest> for ReadSvc<T> {
+                    impl<T: Ranges> tonic::server::UnaryService<super::RangeRequest>
+                    for ReadSvc<T> {
                         type Response = super::RangeReply;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::RangeRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RangeRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Ranges>::read(&inner, request).await };
+                            let fut = async move {
+                                <T as Ranges>::read(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -4675,20 +5770,38 @@ pub mod ranges_server {
                         let method = ReadSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
@@ -4712,9 +5825,15 @@ pub mod ranges_server {
 }
 /// Generated client implementations.
 pub mod slices_client {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
-    use tonic::codegen::http::Uri;
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
     /// Served by queriers: each call evaluates a part of another querier's query. The result is complete when the stream ends.
     #[derive(Debug, Clone)]
     pub struct SlicesClient<T> {
@@ -4735,16 +5854,22 @@ pub mod slices_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> SlicesClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> SlicesClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                    http::Request<tonic::body::Body>,
-                    Response = http::Response<<T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody>,
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
                 >,
-            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
-                Into<StdError> + std::marker::Send + std::marker::Sync,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             SlicesClient::new(InterceptedService::new(inner, interceptor))
         }
@@ -4783,12 +5908,18 @@ pub mod slices_client {
         pub async fn fold(
             &mut self,
             request: impl tonic::IntoRequest<super::SeriesTaskRequest>,
-        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>, tonic::Status>
-        {
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Slices/Fold");
             let mut req = request.into_request();
@@ -4799,12 +5930,18 @@ pub mod slices_client {
         pub async fn fold_lines(
             &mut self,
             request: impl tonic::IntoRequest<super::LogTaskRequest>,
-        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>, tonic::Status>
-        {
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static("/ouro.v1.Slices/FoldLines");
             let mut req = request.into_request();
@@ -4815,29 +5952,46 @@ pub mod slices_client {
         pub async fn search_lines(
             &mut self,
             request: impl tonic::IntoRequest<super::SearchTaskRequest>,
-        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>, tonic::Status>
-        {
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::PeerTaskReply>>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
             let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/ouro.v1.Slices/SearchLines");
+            let path = http::uri::PathAndQuery::from_static(
+                "/ouro.v1.Slices/SearchLines",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("ouro.v1.Slices", "SearchLines"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ouro.v1.Slices", "SearchLines"));
             self.inner.server_streaming(req, path, codec).await
         }
     }
 }
 /// Generated server implementations.
 pub mod slices_server {
-    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
     use tonic::codegen::*;
     /// Generated trait containing gRPC methods that should be implemented for use with SlicesServer.
     #[async_trait]
     pub trait Slices: std::marker::Send + std::marker::Sync + 'static {
         /// Server streaming response type for the Fold method.
-        type FoldStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::PeerTaskReply, tonic::Status>>
+        type FoldStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::PeerTaskReply, tonic::Status>,
+            >
             + std::marker::Send
             + 'static;
         /// Evaluates a PromQL task with one partition of the series in some objects.
@@ -4846,7 +6000,9 @@ pub mod slices_server {
             request: tonic::Request<super::SeriesTaskRequest>,
         ) -> std::result::Result<tonic::Response<Self::FoldStream>, tonic::Status>;
         /// Server streaming response type for the FoldLines method.
-        type FoldLinesStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::PeerTaskReply, tonic::Status>>
+        type FoldLinesStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::PeerTaskReply, tonic::Status>,
+            >
             + std::marker::Send
             + 'static;
         /// Evaluates a LogQL task with some row groups.
@@ -4855,14 +6011,19 @@ pub mod slices_server {
             request: tonic::Request<super::LogTaskRequest>,
         ) -> std::result::Result<tonic::Response<Self::FoldLinesStream>, tonic::Status>;
         /// Server streaming response type for the SearchLines method.
-        type SearchLinesStream: tonic::codegen::tokio_stream::Stream<Item = std::result::Result<super::PeerTaskReply, tonic::Status>>
+        type SearchLinesStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::PeerTaskReply, tonic::Status>,
+            >
             + std::marker::Send
             + 'static;
         /// Searches some objects for the first lines of a log query, or evaluates a LogQL task with a time slice of them.
         async fn search_lines(
             &self,
             request: tonic::Request<super::SearchTaskRequest>,
-        ) -> std::result::Result<tonic::Response<Self::SearchLinesStream>, tonic::Status>;
+        ) -> std::result::Result<
+            tonic::Response<Self::SearchLinesStream>,
+            tonic::Status,
+        >;
     }
     /// Served by queriers: each call evaluates a part of another querier's query. The result is complete when the stream ends.
     #[derive(Debug)]
@@ -4886,7 +6047,10 @@ pub mod slices_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
@@ -4930,7 +6094,10 @@ pub mod slices_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -4938,13 +6105,24 @@ pub mod slices_server {
                 "/ouro.v1.Slices/Fold" => {
                     #[allow(non_camel_case_types)]
                     struct FoldSvc<T: Slices>(pub Arc<T>);
-                    impl<T: Slices> tonic::server::ServerStreamingService<super::SeriesTaskRequest> for FoldSvc<T> {
+                    impl<
+                        T: Slices,
+                    > tonic::server::ServerStreamingService<super::SeriesTaskRequest>
+                    for FoldSvc<T> {
                         type Response = super::PeerTaskReply;
                         type ResponseStream = T::FoldStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::SeriesTaskRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SeriesTaskRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Slices>::fold(&inner, request).await };
+                            let fut = async move {
+                                <T as Slices>::fold(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -4957,8 +6135,14 @@ pub mod slices_server {
                         let method = FoldSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
@@ -4967,13 +6151,24 @@ pub mod slices_server {
                 "/ouro.v1.Slices/FoldLines" => {
                     #[allow(non_camel_case_types)]
                     struct FoldLinesSvc<T: Slices>(pub Arc<T>);
-                    impl<T: Slices> tonic::server::ServerStreamingService<super::LogTaskRequest> for FoldLinesSvc<T> {
+                    impl<
+                        T: Slices,
+                    > tonic::server::ServerStreamingService<super::LogTaskRequest>
+                    for FoldLinesSvc<T> {
                         type Response = super::PeerTaskReply;
                         type ResponseStream = T::FoldLinesStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::LogTaskRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::LogTaskRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Slices>::fold_lines(&inner, request).await };
+                            let fut = async move {
+                                <T as Slices>::fold_lines(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -4986,8 +6181,14 @@ pub mod slices_server {
                         let method = FoldLinesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
@@ -4996,13 +6197,24 @@ pub mod slices_server {
                 "/ouro.v1.Slices/SearchLines" => {
                     #[allow(non_camel_case_types)]
                     struct SearchLinesSvc<T: Slices>(pub Arc<T>);
-                    impl<T: Slices> tonic::server::ServerStreamingService<super::SearchTaskRequest> for SearchLinesSvc<T> {
+                    impl<
+                        T: Slices,
+                    > tonic::server::ServerStreamingService<super::SearchTaskRequest>
+                    for SearchLinesSvc<T> {
                         type Response = super::PeerTaskReply;
                         type ResponseStream = T::SearchLinesStream;
-                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::SearchTaskRequest>) -> Self::Future {
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SearchTaskRequest>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move { <T as Slices>::search_lines(&inner, request).await };
+                            let fut = async move {
+                                <T as Slices>::search_lines(&inner, request).await
+                            };
                             Box::pin(fut)
                         }
                     }
@@ -5015,20 +6227,38 @@ pub mod slices_server {
                         let method = SearchLinesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(accept_compression_encodings, send_compression_encodings)
-                            .apply_max_message_size_config(max_decoding_message_size, max_encoding_message_size);
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
                         let res = grpc.server_streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
                 }
-                _ => Box::pin(async move {
-                    let mut response = http::Response::new(tonic::body::Body::default());
-                    let headers = response.headers_mut();
-                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
-                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
-                    Ok(response)
-                }),
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
             }
         }
     }
