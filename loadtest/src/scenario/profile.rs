@@ -12,12 +12,14 @@ pub const SURGE: Range<f64> = 0.35..0.75;
 const COMMUNITY_RATE_LIMIT: f64 = 256.0 * 1024.0;
 const TEMPLATES: u32 = 4;
 /// With these, an hour has many rounds of all background work, and caches are full early.
-const SOAK_VARIABLES: [(&str, &str); 11] = [
+const SOAK_VARIABLES: [(&str, &str); 12] = [
     ("OURO_INGESTER__FLUSH__AGE", "30s"),
     ("OURO_COMPACTOR__INTERVAL", "15s"),
     ("OURO_COMPACTOR__SEGMENT_AGE", "2m"),
     ("OURO_COMPACTOR__GRACE", "4m"),
     ("OURO_COMPACTOR__WINDOW", "10m"),
+    // Blocks must get full in the first third. Otherwise all lines are merged again in each eighth window.
+    ("OURO_COMPACTOR__BLOCK_BYTES", "256MiB"),
     ("OURO_COMPACTOR__DERIVE_BYTES", "2MiB"),
     ("OURO_QUERIER__CACHE", "32MiB"),
     ("OURO_QUERIER__INDEXES", "32MiB"),
