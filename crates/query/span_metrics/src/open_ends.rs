@@ -194,35 +194,43 @@ impl OpenEnd for CalleeEnd {
 
 /// Keeps up to `limit` of the ends with one chance: the oldest, the newest, and a sample of the closed ones between them.
 fn reduce_ends<E: OpenEnd>(ends: &mut Vec<E>, chance: PairingChance, limit: usize, counter: &mut CallCounter<'_>) {
-    if ends.iter().filter(|end| end.chance() == chance).count() <= limit {
+    if ends.len() <= limit {
         return;
     }
-    let mut group: Vec<E> = ends.extract_if(.., |end| end.chance() == chance).collect();
+    let positions = ends.iter().enumerate().filter(|(_, end)| end.chance() == chance);
+    let mut middle: Vec<usize> = positions.map(|(position, _)| position).collect();
+    if middle.len() <= limit {
+        return;
+    }
     let edge = EDGE_ENDS.min(limit / 2);
     for order in [E::cmp, |a: &E, b: &E| b.cmp(a)] {
-        let others = group.len() - edge;
-        group.select_nth_unstable_by(others, order);
-        ends.extend(group.drain(others..));
+        let others = middle.len() - edge;
+        middle.select_nth_unstable_by(others, |a, b| order(&ends[*a], &ends[*b]));
+        middle.truncate(others);
     }
 
-    group.iter_mut().for_each(|end| end.close(counter));
-    if limit > 2 * edge {
-        sample_ends(&mut group, limit - 2 * edge);
-        ends.append(&mut group);
+    let mut stays = vec![true; ends.len()];
+    for position in &middle {
+        ends[*position].close(counter);
+        stays[*position] = false;
     }
+    sample_ends(ends, middle, limit - 2 * edge).into_iter().for_each(|position| stays[position] = true);
+    let mut stays = stays.into_iter();
+    ends.retain(|_| stays.next() == Some(true));
 }
 
-/// Drops half of the lightest ends and doubles the weight of the other half, until they are within the limit.
+/// Returns up to `limit` of some positions. Each round drops half of the lightest ends, and doubles the others' weight.
 ///
 /// The weight selects the bit of the hash that decides. All parts therefore keep the same calls, and a sample can be
 /// sampled again.
-fn sample_ends<E: OpenEnd>(ends: &mut Vec<E>, limit: usize) {
+fn sample_ends<E: OpenEnd>(ends: &mut [E], mut positions: Vec<usize>, limit: usize) -> Vec<usize> {
     let unit = WEIGHT_UNITS_PER_SPAN as u64;
     for bit in 0..unit.leading_zeros() {
-        if ends.len() <= limit {
-            return;
+        if positions.len() <= limit || limit == 0 {
+            break;
         }
-        ends.retain_mut(|end| {
+        positions.retain(|position| {
+            let end = &mut ends[*position];
             let extra_weight = &mut end.span_mut().extra_weight.0;
             if (*extra_weight / unit + 1).ilog2() != bit {
                 return true;
@@ -231,5 +239,6 @@ fn sample_ends<E: OpenEnd>(ends: &mut Vec<E>, limit: usize) {
             end.caller_hash() >> bit & 1 == 0
         });
     }
-    ends.truncate(limit);
+    positions.truncate(limit);
+    positions
 }

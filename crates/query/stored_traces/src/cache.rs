@@ -48,20 +48,35 @@ pub(crate) struct PartRow {
     pub row: u32,
 }
 
-/// Two parts with their numbers of row groups, which fall when damaged ones are left out.
-pub(crate) type PartPairKey = [(Arc<TracePartKey>, usize); 2];
+/// The rows of one part whose spans another part has too, or an earlier row group of the same part.
+#[derive(Clone)]
+pub(crate) struct RepeatedRows {
+    /// The ids of both parts.
+    pub part: u64,
+    pub keeper: u64,
+    pub rows: Arc<[PartRow]>,
+}
 
-impl Weighter<PartPairKey, Arc<[PartRow]>> for DecodedEntryWeighter {
-    fn weight(&self, _: &PartPairKey, rows: &Arc<[PartRow]>) -> u64 {
-        (size_of_val(&**rows) + ENTRY_OVERHEAD_BYTES) as u64
+/// The result of comparing a part with itself and with others.
+#[derive(Clone)]
+pub struct FoundRepeats {
+    /// The ids of the others, sorted.
+    pub(crate) compared: Vec<u64>,
+    pub(crate) repeats: Vec<RepeatedRows>,
+}
+
+impl<K> Weighter<K, Arc<FoundRepeats>> for DecodedEntryWeighter {
+    fn weight(&self, _: &K, found: &Arc<FoundRepeats>) -> u64 {
+        let rows: usize = found.repeats.iter().map(|own| size_of_val(own) + size_of_val(&*own.rows)).sum();
+        (rows + size_of_val(&*found.compared) + ENTRY_OVERHEAD_BYTES) as u64
     }
 }
 
 /// Is shared by all queries.
 pub struct TraceCache {
     decoded: Cache<EntryKey, DecodedEntry, DecodedEntryWeighter>,
-    /// The rows of one part that repeat spans of another. They are kept apart, so that no scan evicts them.
-    pub(crate) repeats: Cache<PartPairKey, Arc<[PartRow]>, DecodedEntryWeighter>,
+    /// By a part and its id. They are kept apart, so that no scan evicts them.
+    pub(crate) repeats: Cache<(Arc<TracePartKey>, u64), Arc<FoundRepeats>, DecodedEntryWeighter>,
 }
 
 fn new_cache<K: Eq + Hash, V: Clone>(bytes: u64) -> Cache<K, V, DecodedEntryWeighter>
@@ -90,7 +105,7 @@ impl TraceCache {
     /// Drops the entries of other objects than those for which `keeps` is true.
     pub fn retain_objects(&self, keeps: impl Fn(&str) -> bool) {
         self.decoded.retain(|(part, _), _| keeps(&part.object));
-        self.repeats.retain(|pair, _| pair.iter().all(|(part, _)| keeps(&part.object)));
+        self.repeats.retain(|(part, _), _| keeps(&part.object));
     }
 
     pub(crate) fn columns(&self, part: &Arc<TracePartKey>, group: usize) -> Option<Arc<DecodedColumns>> {

@@ -26,9 +26,10 @@ mod tags;
 mod visit;
 
 pub use budget::TraceBudget;
-pub use cache::TraceCache;
+pub use cache::{FoundRepeats, TraceCache};
 pub use error::{column_error, traceql_error};
 pub use lookup::{FoundTrace, TraceSpanFilter, find_trace};
+pub use part::repeats::hide_repeats;
 pub use part::{TracePart, TracePartScope};
 pub use scan::part_set::TraceScanStats;
 pub use search::trace_match::{MatchedSpan, MatchedSpanset, RootSpan, ServiceSpanCounts, TraceMatch, TraceSummary};

@@ -1,8 +1,9 @@
 //! One tenant's spans in a head part, segment or block, as one query sees them.
 
+mod equal_spans;
 pub(crate) mod index_lookup;
 pub(crate) mod readahead;
-mod repeats;
+pub(crate) mod repeats;
 mod row_group;
 
 use crate::budget::TraceBudget;
@@ -14,6 +15,7 @@ use model::{TenantId, TimeRange};
 use readahead::SectionReadahead;
 use row_group::ChargedRowGroup;
 use spans::{GatheredSpans, SpanColumns, SpanTable};
+use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use traces::{SpanGroupMeta, TracePartReader, TraceStoreError};
 
@@ -32,6 +34,8 @@ pub struct TracePartScope {
 pub struct TracePart {
     /// `None` for a part that a leader has sent in a message. Nothing of it is cached.
     key: Option<Arc<TracePartKey>>,
+    /// Is the same in all queries if it has a name, unless damaged row groups are left out.
+    id: u64,
     reader: TracePartReader,
     /// The starts of its spans.
     starts: TimeRange,
@@ -49,7 +53,11 @@ impl TracePart {
         let key = object.map(|object| Arc::new(TracePartKey { object: object.into(), tenant: scope.tenant.clone() }));
         let starts = reader.row_groups().iter().map(|meta| meta.starts).fold(TimeRange::EMPTY, TimeRange::union);
         let times = reader.row_groups().iter().map(|meta| meta.times).fold(TimeRange::EMPTY, TimeRange::union);
-        TracePart { key, reader, starts, times, unweighed: TimeRange::EMPTY, scope, repeats: Vec::new() }
+        let id = match object {
+            Some(name) => repeats::hash_of((name, reader.row_groups().len())),
+            None => RandomState::new().hash_one(0),
+        };
+        TracePart { key, id, reader, starts, times, unweighed: TimeRange::EMPTY, scope, repeats: Vec::new() }
     }
 
     /// Returns the name of its object, or `None` if it was sent in a message.

@@ -25,7 +25,8 @@ pub struct LoadedSpanCounts {
 /// Returns parts of one tenant that have each span once, however often it was sent.
 pub fn drop_repeats(parts: &[Arc<TracePart>]) -> Result<Vec<Arc<TracePart>>, QueryError> {
     let needs_reads = |part: &Arc<TracePart>| !part.has_cached_repeats(parts);
-    map_on_threads(2 * MAX_PARALLEL_SOURCES, parts, needs_reads, |part| Ok(part.without_repeats(parts)?))
+    let found = map_on_threads(2 * MAX_PARALLEL_SOURCES, parts, needs_reads, |part| Ok(part.find_repeats(parts)?))?;
+    Ok(stored_traces::hide_repeats(parts, &found)?)
 }
 
 /// Loads counts that have all spans which end within `times`, and with `reads_calls` also their partners.

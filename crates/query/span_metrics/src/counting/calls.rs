@@ -30,6 +30,8 @@ impl CountedColumns<'_> {
             _ => row_starts(self.table.numbers(NumberField::LinkCount)?),
         };
 
+        let is_caller = |row: &usize| matches!(self.kind(*row), SpanKind::Client | SpanKind::Producer);
+        ends.callers.reserve((0..parents.len()).filter(is_caller).count());
         // For each row that is a caller, its position among the ends.
         let mut caller_ends: Vec<Option<usize>> = vec![None; parents.len()];
         for fragment in self.fragments {
