@@ -176,6 +176,9 @@ pub struct LoadArgs {
     /// How long to push.
     #[arg(long = "for", default_value = "60s", value_parser = settings::duration::parse)]
     pub period: Duration,
+    /// End earlier, after at least this many rows. All lanes send the same number of pushes.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+    pub rows: Option<u64>,
     /// The seed of all generated data except times.
     #[arg(long, default_value_t = 7)]
     pub seed: u64,

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 /// A lane that is further behind its schedule skips the missed pushes.
 const MAX_LAG: Duration = Duration::from_secs(5);
 
-/// Pushes until the time is over or the user interrupts, then waits for pushes in flight.
+/// Pushes until the time is over, all rows are sent or the user interrupts, then waits for pushes in flight.
 pub async fn run_lanes(
     corpus: Arc<BodyGenerator>,
     workload: &RunWorkload,
@@ -30,6 +30,7 @@ pub async fn run_lanes(
         Arc::new(PushSender::new(&corpus, reading, load.timeout, load.in_flight as usize, Arc::clone(&meter))?);
     let (stop, stopped) = watch::channel(false);
     let start = Instant::now();
+    let max_pushes = load.rows.map_or(u64::MAX, |rows| rows.div_ceil(rows_per_round(&corpus, workload)));
     let mut lanes = JoinSet::new();
     for tenant in 0..workload.tenants {
         let header = HeaderValue::from_str(&workload.tenant(tenant))?;
@@ -41,31 +42,33 @@ pub async fn run_lanes(
                 state: LaneRecord::new(tenant, number),
                 schedule: lane_schedule(&corpus, workload, load, tenant, number),
             };
-            lanes.spawn(lane.run(stopped.clone()));
+            lanes.spawn(lane.run(max_pushes, stopped.clone()));
         }
     }
     let progress = tokio::spawn(show_progress(Arc::clone(&meter), load.period, stopped));
-    let period = tokio::time::sleep(load.period);
+
+    let mut finished = std::pin::pin!(futures::future::maybe_done(lanes.join_all()));
     tokio::select! {
-        () = period => {}
+        _ = tokio::time::timeout(load.period, &mut finished) => {}
         _ = tokio::signal::ctrl_c() => eprintln!("interrupted: waiting for pushes in flight; interrupt again to exit immediately"),
     }
     stop.send_replace(true);
     let elapsed = start.elapsed();
     let in_time = (meter.rows.load(Relaxed), meter.raw_bytes.load(Relaxed));
-    let mut states = Vec::new();
-    loop {
-        tokio::select! {
-            joined = lanes.join_next() => match joined {
-                Some(state) => states.push(state?),
-                None => break,
-            },
-            _ = tokio::signal::ctrl_c() => anyhow::bail!("interrupted before all pushes were answered"),
-        }
+
+    tokio::select! {
+        () = &mut finished => {}
+        _ = tokio::signal::ctrl_c() => anyhow::bail!("interrupted before all pushes were answered"),
     }
+    let mut states = finished.take_output().unwrap_or_default();
     progress.abort();
     states.sort_by_key(|state| (state.tenant, state.lane));
     Ok((RunReport::new(corpus.path(), &sender.urls.joined(), elapsed, in_time, &meter), states))
+}
+
+/// The rows in one push of each lane.
+fn rows_per_round(corpus: &BodyGenerator, workload: &RunWorkload) -> u64 {
+    u64::from(workload.tenants) * (0..corpus.lanes()).map(|lane| u64::from(corpus.rows(lane))).sum::<u64>()
 }
 
 /// Returns the time between two pushes of a lane, and the time until its first one. `None` with --max.
@@ -76,8 +79,7 @@ fn lane_schedule(
     tenant: u32,
     lane: u32,
 ) -> Option<(Duration, Duration)> {
-    let all: u64 = (0..corpus.lanes()).map(|lane| u64::from(corpus.rows(lane))).sum();
-    let interval = (all * u64::from(workload.tenants)) as f64 / load.rate;
+    let interval = rows_per_round(corpus, workload) as f64 / load.rate;
     // Distribute the lanes over the interval, so that the load is even.
     let place = f64::from(tenant * corpus.lanes() + lane) / f64::from(workload.tenants * corpus.lanes());
     let seconds = |seconds: f64| Duration::from_secs_f64(seconds.min(1e9));
@@ -93,9 +95,9 @@ struct LaneRunner {
 }
 
 impl LaneRunner {
-    async fn run(mut self, mut stop: watch::Receiver<bool>) -> LaneRecord {
+    async fn run(mut self, max_pushes: u64, mut stop: watch::Receiver<bool>) -> LaneRecord {
         let mut due = Instant::now() + self.schedule.map_or(Duration::ZERO, |(_, first)| first);
-        loop {
+        for _ in 0..max_pushes {
             tokio::select! {
                 biased;
                 _ = stop.wait_for(|stop| *stop) => return self.state,
@@ -112,6 +114,7 @@ impl LaneRunner {
                 due = Instant::now();
             }
         }
+        self.state
     }
 
     async fn push(&mut self) {

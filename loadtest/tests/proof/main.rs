@@ -18,8 +18,10 @@ async fn run_loadtest(store: &FaultyStore, dir: &Path, command: &str) -> (bool, 
     (format!("{code:?}") == format!("{:?}", std::process::ExitCode::SUCCESS), result)
 }
 
-const LOGS_COMMAND: &str = "logs --tenants 2 --streams 30 --batch 50 --rate 4000 --for 1s --seed 7 --verify --give-up 5s --limit 120 --timeout 500ms";
-const METRICS_COMMAND: &str = "metrics --tenants 2 --series 1200 --churn 0.2 --rate 20000 --for 1s --verify --give-up 5s --samples 3000 --timeout 500ms";
+const LOGS_COMMAND: &str =
+    "logs --tenants 2 --streams 30 --batch 50 --rate 4000 --seed 7 --verify --give-up 60s --limit 120";
+const METRICS_COMMAND: &str =
+    "metrics --tenants 2 --series 1200 --churn 0.2 --rate 20000 --verify --give-up 60s --samples 3000";
 
 /// Runs a command with this fault, and checks the counts of missing, duplicate, unexpected and changed rows.
 async fn check_fault(command: &str, fault: StoreFault, want: [u64; 4]) {
@@ -27,14 +29,14 @@ async fn check_fault(command: &str, fault: StoreFault, want: [u64; 4]) {
     let dir = tempfile::tempdir().expect("a folder");
     // On a busy machine, retries after the short timeout would change which push the fault hits.
     let timeout = if matches!(fault, StoreFault::LateAnswer { .. }) { "--timeout 500ms" } else { "--timeout 30s" };
-    let (success, result) = run_loadtest(&store, dir.path(), &command.replace("--timeout 500ms", timeout)).await;
+    let rows = if command.starts_with("metrics") { 12_000 } else { 3_000 };
+    let (success, result) = run_loadtest(&store, dir.path(), &format!("{command} --rows {rows} {timeout}")).await;
     let found =
         ["missing", "duplicate", "unexpected", "changed"].map(|kind| result["verify"][kind].as_u64().expect("a count"));
     assert_eq!(found, want, "{fault:?}: {result:#}");
     assert_eq!(success, want == [0; 4], "{fault:?}");
     let acked = result["verify"]["acked"].as_u64().expect("a count");
-    let least = if result["errors"].as_object().is_some_and(|errors| errors.is_empty()) { 1000 } else { 100 };
-    assert!(acked >= least && acked == result["rows"].as_u64().expect("a count"), "{result:#}");
+    assert!(acked >= rows && acked == result["rows"].as_u64().expect("a count"), "{result:#}");
     assert!(result["latency_ms"]["p99"].as_f64().expect("a number") > 0.0);
 }
 
@@ -63,7 +65,7 @@ async fn faults_in_metrics_are_detected() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn faults_in_spans_are_detected() {
-    let command = "traces --tenants 2 --lanes 1 --batch 250 --trace-spans 100 --rate 5000 --for 600ms --verify";
+    let command = "traces --tenants 2 --lanes 1 --batch 250 --trace-spans 100 --rate 5000 --verify";
     check_fault(command, StoreFault::None, [0, 0, 0, 0]).await;
     check_fault(command, StoreFault::Lose, [1, 0, 0, 0]).await;
     check_fault(command, StoreFault::Duplicate, [0, 1, 0, 0]).await;
@@ -88,7 +90,7 @@ async fn urls_are_used_in_turn() {
         let store = FaultyStore::start(StoreFault::None).await;
         let dir = tempfile::tempdir().expect("a folder");
         let doors = |flag: &str| format!("--{flag} {} --{flag} http://{nobody}", store.url);
-        let command = format!("{command} {} {}", doors("push"), doors("query"));
+        let command = format!("{command} --for 1s {} {}", doors("push"), doors("query"));
         let (success, result) = run_loadtest(&store, dir.path(), &command).await;
         assert!(success && result["rows"].as_u64() > Some(100), "{result:#}");
         assert!(result["errors"]["cannot connect"]["count"].as_u64() > Some(1), "{result:#}");
@@ -100,8 +102,12 @@ async fn urls_are_used_in_turn() {
 async fn rows_without_a_response_may_be_stored() {
     let store = FaultyStore::start(StoreFault::LateAnswer { tries: u32::MAX }).await;
     let dir = tempfile::tempdir().expect("a folder");
-    let (success, result) =
-        run_loadtest(&store, dir.path(), &LOGS_COMMAND.replace("--give-up 5s", "--give-up 1s")).await;
+    let (success, result) = run_loadtest(
+        &store,
+        dir.path(),
+        &LOGS_COMMAND.replace("--give-up 60s", "--give-up 1s --for 1s --timeout 500ms"),
+    )
+    .await;
     assert!(!success, "nothing was acknowledged");
     let verify = &result["verify"];
     assert!(verify["maybe"].as_u64() > Some(100), "{result:#}");
@@ -114,7 +120,7 @@ async fn rows_without_a_response_may_be_stored() {
 async fn refused_rows_are_not_expected() {
     let store = FaultyStore::start(StoreFault::Refuse).await;
     let dir = tempfile::tempdir().expect("a folder");
-    let (success, result) = run_loadtest(&store, dir.path(), LOGS_COMMAND).await;
+    let (success, result) = run_loadtest(&store, dir.path(), &format!("{LOGS_COMMAND} --rows 1000")).await;
     assert!(!success);
     assert_eq!(result["errors"]["413"]["first"], "the body is too large");
     assert_eq!((result["verify"]["maybe"].as_u64(), result["verify"]["acked"].as_u64()), (Some(0), Some(0)));
@@ -126,8 +132,7 @@ async fn saved_runs_are_verified_after_a_restart() {
         let mut store = FaultyStore::start(StoreFault::None).await;
         let dir = tempfile::tempdir().expect("a folder");
         let state = dir.path().join("state.json");
-        let command =
-            format!("{} --save {}", command.replace(" --verify", "").replace("for 1s", "for 3s"), state.display());
+        let command = format!("{} --for 3s --save {}", command.replace(" --verify", ""), state.display());
         let (done, restarts) = tokio::join!(run_loadtest(&store, dir.path(), &command), async {
             let restart = store.restarter();
             tokio::time::sleep(Duration::from_secs(1)).await;
