@@ -57,7 +57,7 @@ fn spans_count_by_their_labels_durations_and_weights() {
         (r#"sum({__name__=~".*latency_count", http_method="7"})"#, &[": 2"]),
         (r#"traces_spanmetrics_calls_total{le="0.002"}"#, &[]),
     ];
-    cases.iter().for_each(|(query, want)| assert_eq!(parts.promql(query, 15), *want, "{query}"));
+    cases.iter().for_each(|(query, want)| assert_eq!(parts.promql(query, 30), *want, "{query}"));
 
     let exemplars = parts.families(&[], TimeRange::ALL).into_iter().flat_map(|family| family.exemplars());
     let describe = |(labels, of): (model::Labels, Vec<model::Exemplar>)| {
