@@ -1,6 +1,8 @@
 //! Shards of one tenant, as ingesters and the compactor would keep them, and a querier over them, in one process.
 
 mod derived_objects;
+mod ingesters;
+mod merges;
 mod span_merges;
 
 use super::shard::{OUTDATED_SHARD, TestHead, TestShard, name_tenant_shards};
@@ -25,7 +27,6 @@ use control::catalog::{
 };
 use control::placement::PlacementTable;
 use delete_filter::HiddenRows;
-use futures::stream;
 use mesh::ShardDirectory;
 use model::{ByteSize, ShardCounts, ShardId, Signal, TenantId, TimeRange};
 use node::ProcessNode;
@@ -37,11 +38,7 @@ use tempfile::TempDir;
 use tenancy::{LimitTable, RetentionSettings, TenantLimits};
 use tokio::runtime::Runtime;
 use tonic::body::Body;
-use tonic::{Request, Response, Status};
 use tower::ServiceExt;
-use transport::v1::control_server::{Control, ControlServer};
-use transport::v1::read_server::{Read, ReadServer};
-use transport::v1::select_reply::Reply as Rows;
 use transport::v1::slices_server::SlicesServer;
 use transport::{ServiceLink, link, rows, v1};
 use wire::batch::BatchHeader;
@@ -349,109 +346,10 @@ impl TestWorld {
         catalog.segments().map(|s| s.rows).sum::<u64>() + catalog.blocks().map(|b| b.rows).sum::<u64>()
     }
 
-    /// Merges up to `count` adjacent objects, starting with the one at `first`, if there are at least two.
-    pub fn merge_objects(&self, first: usize, count: usize, part_bytes: u64) {
-        let mut state = self.ingesters.lock();
-        let flushed = |shard: ShardId| state.shards[shard.index as usize].flushed.0;
-        let segments = state.catalog.segments().map(|s| (s.place(), s.name.clone(), s.through <= flushed(s.shard)));
-        let blocks = state.catalog.blocks().map(|block| (block.place, block.name.clone(), true));
-        let mut all: Vec<(RowPlace, String, bool)> = segments.chain(blocks).collect();
-        all.sort();
-        let first = first % all.len().max(1);
-        // Objects with rows that a head still has are not merged. In a cluster, the compactor's minimum age prevents
-        // that.
-        let run = all.into_iter().skip(first).take(count).take_while(|(_, _, dropped)| *dropped);
-        let names: Vec<String> = run.map(|(_, name, _)| name).collect();
-        if names.len() >= 2 {
-            self.replace_objects(&mut state, names, part_bytes);
-        }
-    }
-
-    /// Rewrites each object separately.
-    pub fn rewrite_objects(&self) {
-        let mut state = self.ingesters.lock();
-        let segments = state.catalog.segments().map(|segment| segment.name.clone());
-        let names: Vec<String> = segments.chain(state.catalog.blocks().map(|block| block.name.clone())).collect();
-        names.into_iter().for_each(|name| self.replace_objects(&mut state, vec![name], u64::MAX));
-    }
-
-    /// Merges objects like the compactor, without deleted rows.
-    fn replace_objects(&self, state: &mut IngesterState, names: Vec<String>, part_bytes: u64) {
-        let asked: Vec<_> = state.catalog.deletes().open_requests().map(|(_, request)| request.clone()).collect();
-        let of_rows = asked.iter().filter(|request| request.signal != Signal::Traces);
-        let hidden = HiddenRows::from_requests(of_rows.map(|request| &**request)).expect("reads");
-        let inputs = MergeInputs::from_names(&state.catalog, &names).expect("all are there");
-        let _within = RUNTIME.enter();
-        let open =
-            |name: &String| SegmentReader::open(self.store.object(name)).expect("opens").tenant_sections(&tenant());
-        let sections = names.iter().filter_map(open);
-        let place = inputs.place().expect("a place");
-        let flushed = inputs.flushed();
-        let parts: Vec<TenantPart> = match self.signal {
-            Signal::Logs => {
-                let readers: Vec<_> = sections.map(|s| logs::LogPartReader::open(s).expect("opens")).collect();
-                let merge = logs::LogMerge::new(tenant(), &readers, TimeRange::ALL, part_bytes, &logs_settings());
-                let merge = merge.expect("begins").with_filter(Box::new(move |page| hidden.remove_hidden(page)));
-                merge.collect::<Result<_, _>>().expect("merges")
-            }
-            Signal::Traces => self.merge_spans(state, &names, part_bytes),
-            _ => {
-                let readers: Vec<_> =
-                    sections.map(|s| Arc::new(metrics::MetricPartReader::open(s).expect("opens"))).collect();
-                let range = TimeRange::ALL;
-                let merge = metrics::MetricMerge::new(tenant(), &readers, range, part_bytes, &metrics_settings());
-                let merge =
-                    merge.expect("begins").with_filter(Box::new(move |series, _| hidden.remove_from_series(series)));
-                merge.collect::<Result<_, _>>().expect("merges")
-            }
-        };
-        let mut added = Vec::new();
-        for part in parts {
-            state.blocks += 1;
-            let name = ObjectName::block(&tenant(), self.signal, EPOCH, state.blocks).to_string();
-            let meta = BlockMeta {
-                signal: self.signal,
-                level: inputs.level(),
-                epoch: EPOCH,
-                created: 0,
-                order: place.order,
-                after: place.after,
-                shard: place.shard.index,
-                flushed: flushed.iter().map(|(shard, through)| (shard.index, *through)).collect(),
-            };
-            let rows = part.rows;
-            let TimeRange { min, max } = part.times;
-            let (data, _) = block::write_block(meta, part);
-            added.push(BlockEntry {
-                name: name.clone(),
-                signal: self.signal,
-                tenant: tenant(),
-                level: inputs.level(),
-                place,
-                created: state.now_ms,
-                rows,
-                raw_bytes: 0,
-                bytes: data.len() as u64,
-                min,
-                max,
-                flushed: flushed.clone(),
-                without: asked.iter().map(|request| request.version).collect(),
-                shortened: Vec::new(),
-            });
-            self.write_object(&name, data);
-        }
-        let without = asked.iter().map(|request| (tenant(), request.version)).collect();
-        let replace = CatalogCommand::Replace { epoch: EPOCH, removed: names, added, without, is_repair: false };
-        let replaced = state.catalog.apply(&replace.encode());
-        assert!(matches!(replaced, CatalogReply::Done { .. }), "{replaced:?}");
-    }
-
     fn write_object(&self, name: &str, data: Bytes) {
         RUNTIME.block_on(self.store.put(name, data)).expect("written");
     }
-}
 
-impl TestWorld {
     /// Creates a delete request. Returns its version.
     pub fn request_delete(&self, query: &str, range: TimeRange) -> u64 {
         let signal = self.signal;
@@ -468,96 +366,10 @@ impl TestWorld {
     }
 }
 
-impl FakeIngesters {
-    fn delete(&self, command: control::deletes::DeleteCommand) -> v1::DeleteReply {
-        match self.lock().catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode()) {
-            CatalogReply::Delete { reply, version } => {
-                let reply = serde_json::to_vec(&reply).expect("writes").into();
-                v1::DeleteReply { reply, version }
-            }
-            other => panic!("{other:?}"),
-        }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, IngesterState> {
-        self.0.lock().expect("nobody panicked")
-    }
-
-    fn link(&self) -> ServiceLink {
-        let routes = tonic::service::Routes::new(ReadServer::new(self.clone()));
-        link_to(routes.add_service(ControlServer::new(self.clone())))
-    }
-}
-
 fn link_to(routes: tonic::service::Routes) -> ServiceLink {
     let routes = routes.prepare();
     link::in_memory(tower::service_fn(move |request: http::Request<Body>| {
         let routes = routes.clone();
         async move { routes.oneshot(request).await.map(|response| response.map(Body::new)) }
     }))
-}
-
-#[tonic::async_trait]
-impl Read for FakeIngesters {
-    type SelectStream = stream::Iter<std::vec::IntoIter<Result<v1::SelectReply, Status>>>;
-
-    async fn select(&self, request: Request<v1::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
-        let request = request.into_inner();
-        let shard = rows::decode_shard(request.shard).expect("a shard");
-        let state = self.lock();
-        if state.leaderless == Some(shard.signal) {
-            return Err(Status::unavailable("no leader"));
-        }
-        let changed = state.catalog.deletes().changed_version();
-        let together = request.accepts_batches && shard.index != OUTDATED_SHARD;
-        let (mut replies, end) = state.shards[shard.index as usize].select(request, changed);
-        if state.names_shards
-            && let Some(Rows::Position(position)) = replies.first_mut()
-        {
-            name_tenant_shards(&state.shards, shard, position);
-        }
-        drop(state);
-        if together {
-            let batch = replies.drain(1..).map(|reply| v1::SelectReply { reply: Some(reply) }).collect();
-            replies.push(Rows::Batch(v1::ReplyBatch { replies: batch }));
-        }
-        let replies = replies.into_iter().map(|reply| Ok(v1::SelectReply { reply: Some(reply) }));
-        let replies: Vec<_> = replies.chain(end.err().map(Err)).collect();
-        Ok(Response::new(stream::iter(replies)))
-    }
-
-    async fn read_part(&self, request: Request<v1::ReadPartRequest>) -> Result<Response<v1::ReadPartReply>, Status> {
-        let v1::ReadPartRequest { id, start, end, .. } = request.into_inner();
-        let id = u128::from_le_bytes(id[..].try_into().expect("an id"));
-        let data = self.lock().pool.read(&tenant(), id, start..end).ok_or_else(|| Status::not_found("no such part"))?;
-        Ok(Response::new(v1::ReadPartReply { data }))
-    }
-}
-
-#[tonic::async_trait]
-impl Control for FakeIngesters {
-    async fn catalog(&self, _: Request<v1::CatalogRequest>) -> Result<Response<v1::CatalogReply>, Status> {
-        let catalog = &self.lock().catalog;
-        Ok(Response::new(v1::CatalogReply { version: catalog.version(), catalog: catalog.encode().into() }))
-    }
-
-    async fn propose(&self, _: Request<v1::ProposeRequest>) -> Result<Response<v1::ProposeReply>, Status> {
-        Err(Status::unimplemented("nobody proposes"))
-    }
-
-    async fn delete(&self, request: Request<v1::DeleteRequest>) -> Result<Response<v1::DeleteReply>, Status> {
-        let command = serde_json::from_slice(&request.into_inner().command).expect("a command");
-        Ok(Response::new(self.delete(command)))
-    }
-
-    async fn remove_tenant(
-        &self,
-        _: Request<v1::RemoveTenantRequest>,
-    ) -> Result<Response<v1::RemoveTenantReply>, Status> {
-        Err(Status::unimplemented("nobody asks"))
-    }
-
-    async fn placement(&self, _: Request<v1::PlacementRequest>) -> Result<Response<v1::PlacementReply>, Status> {
-        Err(Status::unimplemented("the placement stays as it is"))
-    }
 }

@@ -1,0 +1,94 @@
+//! Answers a querier's calls as ingesters would.
+
+use super::*;
+use futures::stream;
+use tonic::{Request, Response, Status};
+use transport::v1::control_server::{Control, ControlServer};
+use transport::v1::read_server::{Read, ReadServer};
+use transport::v1::select_reply::Reply as Rows;
+
+impl FakeIngesters {
+    pub(super) fn delete(&self, command: control::deletes::DeleteCommand) -> v1::DeleteReply {
+        match self.lock().catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode()) {
+            CatalogReply::Delete { reply, version } => {
+                let reply = serde_json::to_vec(&reply).expect("writes").into();
+                v1::DeleteReply { reply, version }
+            }
+            other => panic!("{other:?}"),
+        }
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, IngesterState> {
+        self.0.lock().expect("nobody panicked")
+    }
+
+    pub(super) fn link(&self) -> ServiceLink {
+        let routes = tonic::service::Routes::new(ReadServer::new(self.clone()));
+        link_to(routes.add_service(ControlServer::new(self.clone())))
+    }
+}
+
+#[tonic::async_trait]
+impl Read for FakeIngesters {
+    type SelectStream = stream::Iter<std::vec::IntoIter<Result<v1::SelectReply, Status>>>;
+
+    async fn select(&self, request: Request<v1::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
+        let request = request.into_inner();
+        let shard = rows::decode_shard(request.shard).expect("a shard");
+        let state = self.lock();
+        if state.leaderless == Some(shard.signal) {
+            return Err(Status::unavailable("no leader"));
+        }
+        let changed = state.catalog.deletes().changed_version();
+        let together = request.accepts_batches && shard.index != OUTDATED_SHARD;
+        let (mut replies, end) = state.shards[shard.index as usize].select(request, changed);
+        if state.names_shards
+            && let Some(Rows::Position(position)) = replies.first_mut()
+        {
+            name_tenant_shards(&state.shards, shard, position);
+        }
+        drop(state);
+        if together {
+            let batch = replies.drain(1..).map(|reply| v1::SelectReply { reply: Some(reply) }).collect();
+            replies.push(Rows::Batch(v1::ReplyBatch { replies: batch }));
+        }
+        let replies = replies.into_iter().map(|reply| Ok(v1::SelectReply { reply: Some(reply) }));
+        let replies: Vec<_> = replies.chain(end.err().map(Err)).collect();
+        Ok(Response::new(stream::iter(replies)))
+    }
+
+    async fn read_part(&self, request: Request<v1::ReadPartRequest>) -> Result<Response<v1::ReadPartReply>, Status> {
+        let v1::ReadPartRequest { id, start, end, .. } = request.into_inner();
+        let id = u128::from_le_bytes(id[..].try_into().expect("an id"));
+        let data = self.lock().pool.read(&tenant(), id, start..end).ok_or_else(|| Status::not_found("no such part"))?;
+        Ok(Response::new(v1::ReadPartReply { data }))
+    }
+}
+
+#[tonic::async_trait]
+impl Control for FakeIngesters {
+    async fn catalog(&self, _: Request<v1::CatalogRequest>) -> Result<Response<v1::CatalogReply>, Status> {
+        let catalog = &self.lock().catalog;
+        Ok(Response::new(v1::CatalogReply { version: catalog.version(), catalog: catalog.encode().into() }))
+    }
+
+    async fn propose(&self, _: Request<v1::ProposeRequest>) -> Result<Response<v1::ProposeReply>, Status> {
+        Err(Status::unimplemented("nobody proposes"))
+    }
+
+    async fn delete(&self, request: Request<v1::DeleteRequest>) -> Result<Response<v1::DeleteReply>, Status> {
+        let command = serde_json::from_slice(&request.into_inner().command).expect("a command");
+        Ok(Response::new(self.delete(command)))
+    }
+
+    async fn remove_tenant(
+        &self,
+        _: Request<v1::RemoveTenantRequest>,
+    ) -> Result<Response<v1::RemoveTenantReply>, Status> {
+        Err(Status::unimplemented("nobody asks"))
+    }
+
+    async fn placement(&self, _: Request<v1::PlacementRequest>) -> Result<Response<v1::PlacementReply>, Status> {
+        Err(Status::unimplemented("the placement stays as it is"))
+    }
+}
