@@ -27,6 +27,7 @@ struct FigureTest {
     /// Each visible span once.
     spans: Vec<PlainSpan>,
     kept_share: f64,
+    mismatches: Vec<String>,
 }
 
 #[test]
@@ -41,7 +42,15 @@ impl FigureTest {
         let world = TestWorld::new(Signal::Traces, SHARDS);
         let querier = world.querier(Arc::new(LimitTable::new(&LimitOverrides::default())));
         let routes = crate::router(querier.clone()).merge(crate::insight_router(querier, ""));
-        FigureTest { seed, chance: seeded_choices(seed), world, routes, spans: Vec::new(), kept_share: 1.0 }
+        FigureTest {
+            seed,
+            chance: seeded_choices(seed),
+            world,
+            routes,
+            spans: Vec::new(),
+            kept_share: 1.0,
+            mismatches: Vec::new(),
+        }
     }
 
     fn run(mut self) {
@@ -84,6 +93,8 @@ impl FigureTest {
         self.world.rewrite_objects();
         versions.into_iter().for_each(|version| self.world.finish_delete(version));
         self.check("after their rewrite");
+
+        assert!(self.mismatches.is_empty(), "seed {}:\n{}", self.seed, self.mismatches.join("\n"));
     }
 
     fn send(&mut self, batch: &[PlainSpan]) {
@@ -118,7 +129,7 @@ impl FigureTest {
         }
     }
 
-    fn compare(&self, figure: &SpanFigure, found: BTreeMap<String, f64>, seconds: TimeRange, stage: &str) {
+    fn compare(&mut self, figure: &SpanFigure, found: BTreeMap<String, f64>, seconds: TimeRange, stage: &str) {
         let times = TimeRange::new(seconds.min * SECOND, seconds.max * SECOND);
         let mut by_trace: BTreeMap<&str, BTreeMap<u128, f64>> = found.keys().map(|key| (&**key, [].into())).collect();
         for term in figure.terms.iter().filter(|term| times.contains(term.time)) {
@@ -131,8 +142,10 @@ impl FigureTest {
             let variance: f64 = traces.values().map(|value| value * value * (1.0 / self.kept_share - 1.0)).sum();
             let allowed = 1e-3 + if reads_rows { MAX_DEVIATIONS * variance.sqrt() } else { 0.0 };
             let found = found.get(labels).copied().unwrap_or(0.0);
-            let context = (self.seed, stage, &figure.source, seconds, labels);
-            assert!((found - want).abs() <= allowed, "{found} instead of {want} ± {allowed}: {context:?}");
+            if !(want - allowed..=want + allowed).contains(&found) {
+                let context = (stage, &figure.source, seconds, labels);
+                self.mismatches.push(format!("{found} instead of {want} ± {allowed}: {context:?}"));
+            }
         }
     }
 

@@ -73,7 +73,7 @@ fn promql_reads_the_spans_up_to_now_without_deleted_ones() {
     assert_eq!(reader.label_values("server", &[], TimeRange::ALL), Ok(vec!["api".into(), "web".into()]));
     assert_eq!(reader.without_span_series().series(&[], TimeRange::ALL).map(|all| all.len()), Ok(0));
     assert_eq!(reader_at(&world, 9 * 86_400_000).label_values("server", &[], TimeRange::ALL), Ok(Vec::new()));
-    assert_eq!(promql_at(&reader_at(&world, 44_000), CALLS), ["web 2"]);
+    assert_eq!(promql_at(&reader_at(&world, 44_000), CALLS), ["api 0", "web 2"]);
 
     world.request_delete("{kind=client}", TimeRange::new(0, 60 * SECOND));
     assert_eq!(promql_at(&reader_at(&world, 60_000), CALLS), ["api 2", "web 1"]);

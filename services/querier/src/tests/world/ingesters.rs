@@ -41,7 +41,11 @@ impl Read for FakeIngesters {
         }
         let changed = state.catalog.deletes().changed_version();
         let together = request.accepts_batches && shard.index != OUTDATED_SHARD;
-        let (mut replies, end) = state.shards[shard.index as usize].select(request, changed);
+        let (mut replies, end) = match state.shards.iter().find(|own| own.id == shard) {
+            Some(own) => own.select(request, changed),
+            // The shards of other signals are empty.
+            None => (vec![Rows::Position(v1::HeadPosition::default())], Ok(())),
+        };
         if state.names_shards
             && let Some(Rows::Position(position)) = replies.first_mut()
         {
