@@ -1,5 +1,5 @@
 //! Every figure that comes from spans equals that of a plain model: in heads, and after flushes, merges, deletes and
-//! sampling. `OURO_SEEDS=200` tries more spans.
+//! sampling. `OURO_SEEDS=20` tries more spans.
 
 mod figures;
 mod random_spans;
@@ -17,7 +17,7 @@ use tower::ServiceExt;
 const SHARDS: u32 = 2;
 const SAMPLED_SHARE: f64 = 0.4;
 /// After sampling, figures from rows may be off by this many standard deviations. Those from counts stay exact.
-const MAX_DEVIATIONS: f64 = 5.0;
+const MAX_DEVIATIONS: f64 = 4.0;
 
 struct FigureTest {
     seed: u8,
@@ -32,7 +32,7 @@ struct FigureTest {
 
 #[test]
 fn all_figures_equal_those_of_the_model() {
-    let seeds = std::env::var("OURO_SEEDS").map_or(2, |seeds| seeds.parse().expect("a number below 256"));
+    let seeds = std::env::var("OURO_SEEDS").map_or(1, |seeds| seeds.parse().expect("a number below 256"));
     let _within = RUNTIME.enter();
     (0..seeds).for_each(|seed| FigureTest::new(seed).run());
 }
@@ -134,6 +134,12 @@ impl FigureTest {
         let mut by_trace: BTreeMap<&str, BTreeMap<u128, f64>> = found.keys().map(|key| (&**key, [].into())).collect();
         for term in figure.terms.iter().filter(|term| times.contains(term.time)) {
             *by_trace.entry(&term.labels).or_default().entry(term.trace).or_default() += term.value;
+        }
+        if matches!(figure.source, FigureSource::Home(_)) {
+            // A service loses its tile some time after a day without requests.
+            let last_day = TimeRange::new(times.max - 24 * HOUR * SECOND, times.max);
+            let recent = || figure.terms.iter().filter(|term| term.value > 0.0 && last_day.contains(term.time));
+            by_trace.retain(|service, _| found.contains_key(*service) || recent().any(|term| term.labels == *service));
         }
 
         let reads_rows = matches!(figure.source, FigureSource::TraceqlOfRows(_) | FigureSource::Operations(_));

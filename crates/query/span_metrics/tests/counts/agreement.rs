@@ -136,7 +136,7 @@ fn other_queries_need_rows() {
 #[test]
 fn sampled_out_spans_are_divided_between_steps_that_cut_their_interval() {
     let spans: Vec<_> =
-        (1..=30).map(|id| PlainSpan::new(id, 1, 0, "x").at((MIDNIGHT + id as i64) * SECOND, 1)).collect();
+        (1..=30).map(|id| PlainSpan::new(id, 1, 0, "x").at((MIDNIGHT + id as i64) * SECOND, 0)).collect();
     let parts = [sample_and_merge(&[spans.clone(), Vec::new()])];
     let query = "{} | count_over_time()";
     assert_eq!(traceql(query, steps(0, 40, 10), &[], &parts), traceql(query, steps(0, 40, 10), &spans, &[]));

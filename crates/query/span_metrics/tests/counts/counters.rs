@@ -65,7 +65,7 @@ fn spans_count_by_their_labels_durations_and_weights() {
     };
     let mut exemplars: Vec<String> = exemplars.map(describe).collect();
     exemplars.sort();
-    assert_eq!(exemplars, ["+Inf 3", "0.002 1", "0.004 2"]);
+    assert_eq!(exemplars, ["0.002 1", "0.004 2", "32.768 3"]);
 }
 
 #[test]
