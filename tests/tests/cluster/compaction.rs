@@ -19,7 +19,7 @@ fan_in = 3
 grace = "6s"
 lease = "1s"
 "#;
-const QUERIER_SETTINGS: &str = "[querier]\ncatalog_age = \"200ms\"\n";
+pub const QUERIER_SETTINGS: &str = "[querier]\ncatalog_age = \"200ms\"\n";
 
 fn new_home() -> ProgramHome {
     crate::new_home(&format!("{COMPACTOR_SETTINGS}{QUERIER_SETTINGS}"))

@@ -1,6 +1,6 @@
 //! Spans on their way from heads to blocks: through crashes, sampling and deletion.
 
-use crate::compaction::COMPACTOR_SETTINGS;
+use crate::compaction::{COMPACTOR_SETTINGS, QUERIER_SETTINGS};
 use crate::new_cluster;
 use model::Role;
 use ouro_tests::client::{TestClient, wait_until};
@@ -78,8 +78,8 @@ async fn no_acknowledged_span_is_lost_with_its_leader() {
 async fn old_traces_are_sampled_whole_and_spans_are_deleted() {
     let limits =
         "[limits]\ndeletion = true\ntraces.sampling = {after = \"1h\", keep = \"{ status = error }\", share = 0.0}\n";
-    let home =
-        crate::new_home(&format!("{COMPACTOR_SETTINGS}delete_delay = \"0s\"\n{limits}").replace("\"4s\"", "\"200ms\""));
+    let settings = format!("{COMPACTOR_SETTINGS}delete_delay = \"0s\"\n{QUERIER_SETTINGS}{limits}");
+    let home = crate::new_home(&settings.replace("\"4s\"", "\"200ms\""));
     let process = home.start();
     let client = process.client();
     let mut spans = spans_of(0..8, now_ms() - 8 * 3_600_000);
