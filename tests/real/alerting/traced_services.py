@@ -36,6 +36,7 @@ http:
   services: {{shop: {{loadBalancer: {{servers: [{{url: "http://127.0.0.1:{port}"}}]}}}}}}
 """
 VISITS = (("GET", "/products/1"), ("GET", "/products/2"), ("POST", "/orders"), ("POST", "/returns"))
+ALERTS = {("ApplicationErrorRateHigh", "shop"), ("ApplicationErrorRateHigh", "payments"), ("ApplicationTasksFailing", "refunds")}
 CALLS = {("shop", "payments"), ("shop", "refunds"), ("refunds", "payments")}
 
 
@@ -101,10 +102,9 @@ def find_calls(ouro: Ouro, metric: str) -> set[tuple[str, str]]:
     return {(series["metric"]["client"], series["metric"]["server"]) for series in result}
 
 
-def find_alerted_jobs(ouro: Ouro) -> set[str]:
+def find_firing_alerts(ouro: Ouro) -> set[tuple[str, str]]:
     alerts = ask(f"{ouro.url}/prometheus/api/v1/alerts", None, HEADERS)["alerts"]
-    firing = [alert["labels"] for alert in alerts if alert["state"] == "firing"]
-    return {labels["job"] for labels in firing if labels["alertname"] == "ApplicationErrorRateHigh"}
+    return {(alert["labels"]["alertname"], alert["labels"]["job"]) for alert in alerts if alert["state"] == "firing"}
 
 
 def check_traces(story: Story, ouro: Ouro) -> None:
@@ -138,9 +138,9 @@ def main() -> None:
             story.check("the service graph has the calls, and they succeed", not failed, failed)
 
             Bank.hangs = True
-            wait_for("an alert for each service", lambda: find_alerted_jobs(ouro) == {"shop", "payments", "refunds"}, 600)
+            wait_for("an alert for each service", lambda: find_firing_alerts(ouro) >= ALERTS, 600)
             failed = find_calls(ouro, "traces_service_graph_request_failed_total")
-            story.check("ApplicationErrorRateHigh fires for each service, and the graph has the failures", failed >= CALLS, failed)
+            story.check("a shipped alert fires for each service, and the graph has the failures", failed >= CALLS, failed)
             check_traces(story, ouro)
 
 

@@ -19,7 +19,8 @@ import { button, click, pollTexts, repeat } from "./logs/support";
 
 const ouro = await startOuro();
 const START = nowSeconds() - 3400;
-const urlOf = (page: string, params?: Params) => ouro.pageUrl(page, { tenant: "shop", ...params });
+const range = { from: START - 200, to: START + 3400 };
+const urlOf = (page: string, params?: Params) => ouro.pageUrl(page, { tenant: "shop", ...range, ...params });
 
 /** The bank hangs for the last ten of forty. */
 function order(n: number): TestTrace {
