@@ -203,7 +203,7 @@ fn run_in_process(scenario: ScenarioName, seed: u64) -> (bool, String) {
                 child.wait()?;
                 return Ok((false, format!("broken the run did not end within {RUN_TIMEOUT:?}")));
             }
-            std::thread::sleep(Duration::from_millis(2));
+            std::thread::sleep(Duration::from_millis(25));
         }
         let output = child.wait_with_output()?;
         let mut text = String::from_utf8_lossy(&output.stdout).into_owned();
