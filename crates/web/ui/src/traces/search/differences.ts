@@ -59,6 +59,8 @@ export interface WorkDifference {
 /** The number of values of each attribute that `compare` is asked for. */
 export const TOP_VALUES = 20;
 const MAX_SLOW_SHARE = 1 / 3;
+/** A larger share counts as slow only if it stands out this much more clearly, as in an outage. */
+const LARGE_SHARE_PENALTY = 10;
 const MAX_OUTLIER_SHARE = 0.05;
 /** Bounds double, so this asks for an empty bucket in between. */
 const MIN_OUTLIER_FACTOR = 3;
@@ -114,10 +116,10 @@ export function slowThreshold(histogram: SpanSeries[]): number | null {
   const splits = buckets.slice(1).map(({ bound }, index) => {
     const slow = buckets.slice(0, index + 1);
     const share = size(slow) / size(buckets);
-    return { bound, share, variance: share * (1 - share) * (mean(slow) - mean(buckets.slice(index + 1))) ** 2 };
+    const variance = share * (1 - share) * (mean(slow) - mean(buckets.slice(index + 1))) ** 2;
+    return { bound, score: share > MAX_SLOW_SHARE ? variance / LARGE_SHARE_PENALTY : variance };
   });
-  const allowed = splits.filter(({ share }) => share <= MAX_SLOW_SHARE);
-  return (allowed.toSorted((a, b) => b.variance - a.variance).at(0) ?? splits.at(0))?.bound ?? null;
+  return splits.toSorted((a, b) => b.score - a.score).at(0)?.bound ?? null;
 }
 
 /** G² of a value that `a` of `aTotal` spans have in one group, and `b` of `bTotal` in the other. */
