@@ -1,1 +1,0 @@
-import{Qt as e,Sn as t,c as n,wn as r}from"./index-Dyzfytmq.js";function i({label:i,title:a,children:o,...s}){let[c,l]=t(!1),u=()=>l(!1);return e(r,{children:[e(`button`,{type:`button`,"aria-haspopup":`dialog`,onClick:()=>l(!0),...s,children:i}),c&&e(n,{title:a,onClose:u,children:o(u)})]})}export{i as t};

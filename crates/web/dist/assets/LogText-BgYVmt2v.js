@@ -1,1 +1,0 @@
-import{a as e}from"./spans-DjmWcG27.js";import{Qt as t,wn as n}from"./index-Dyzfytmq.js";function r({text:r,hits:i}){let a=e(r,i).map(e=>{let n=e.classes?t(`span`,{class:e.classes,children:e.text}):e.text;return e.href?t(`a`,{href:e.href,target:`_blank`,rel:`noreferrer`,children:n}):n});return t(n,{children:a})}export{r as t};
