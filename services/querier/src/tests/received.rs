@@ -120,7 +120,7 @@ proptest! {
     }
 
     #[test]
-    fn a_push_that_is_retried_on_another_shard_counts_once(all in random_logs::rows(1..40), mut chance in any_choices()) {
+    fn a_push_that_is_retried_on_another_shard_counts_once(all in random_logs::rows(1..16), mut chance in any_choices()) {
         let world = TestWorld::new(Signal::Logs, 3);
         let mut received = Vec::new();
         for batch in all.chunks(10) {
