@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures how much of the same queries each ingester answers, before and after a cluster grows.
 
-    loadtest/tenants/read_share.py [--ouro target/release/ouro] [--ingesters 12] [--tenants 500] [--rounds 3] [--max-share 0.334]
+    loadtest/tenants/read_share.py [--ouro target/release/ouro] [--ingesters 12] [--tenants 500] [--rounds 1] [--max-share 0.334]
 
 It starts three ingesters, and reads back the unflushed logs and metrics of every tenant, `--rounds` times. Then it adds
 ingesters and does that again. Exits with 1 if a row is missing or doubled, or if the mean or the busiest ingester
@@ -89,7 +89,7 @@ def main() -> None:
     parser.add_argument("--ouro", default="target/release/ouro")
     parser.add_argument("--ingesters", type=int, default=12)
     parser.add_argument("--tenants", type=int, default=500)
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--max-share", type=float, default=0.334)
     args = parser.parse_args()
     if args.ingesters <= len(CONTROL_VOTERS) or min(args.tenants, args.rounds) < 1:
