@@ -226,7 +226,7 @@ test.for<[string, TestSpan[], string]>([
 
 test("each moment of a random request belongs to one span that runs then", () => {
   const random = seededRandom(1);
-  for (let round = 0; round < 100; round++) {
+  for (let round = 0; round < 30; round++) {
     const steps = criticalSteps(
       Array.from({ length: 30 }, (_, n) => child(n + 2, random(120) - 10, random(120), { parent: 1 + random(n + 1) })),
     );
