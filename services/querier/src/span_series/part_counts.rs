@@ -36,7 +36,7 @@ pub fn load_ending_counts(
     reads_calls: bool,
 ) -> Result<LoadedSpanCounts, QueryError> {
     let rows = traces.rows();
-    let mut parts = drop_repeats(&traces.open_counted_parts(times)?)?;
+    let mut parts = drop_repeats(&traces.open_parts(times)?)?;
     let mut loaded = load_span_counts(rows, &parts)?;
     if !reads_calls {
         return Ok(loaded);
@@ -45,7 +45,7 @@ pub fn load_ending_counts(
     let wider = loaded.counts.iter().map(|counts| counts.widen_for_partners(times)).fold(times, TimeRange::union);
     if wider != times {
         drop(loaded);
-        parts = drop_repeats(&traces.open_counted_parts(wider)?)?;
+        parts = drop_repeats(&traces.open_parts(wider)?)?;
         loaded = load_span_counts(rows, &parts)?;
     }
 

@@ -99,7 +99,7 @@ fn selectors_of_other_metrics_read_no_spans() {
 }
 
 #[test]
-fn metrics_need_a_leader_of_traces_only_if_the_tenant_has_flushed_spans() {
+fn only_queries_that_can_select_span_metrics_need_a_leader_of_traces() {
     let check = |world: TestWorld, want: Result<(), Reason>| {
         let list_servers = || reader_at(&world, 60_000).label_values("server", &[], TimeRange::ALL).map(drop);
         list_servers().expect("an answer");
@@ -112,16 +112,9 @@ fn metrics_need_a_leader_of_traces_only_if_the_tenant_has_flushed_spans() {
     };
     // Traces have no shards yet.
     check(TestWorld::new(Signal::Metrics, 1), Ok(()));
-    check(TestWorld::new(Signal::Traces, 1), Ok(()));
+    // Only the head knows whether a tenant without flushed spans has any.
+    check(TestWorld::new(Signal::Traces, 1), Err(Reason::Unavailable));
     check(world_with_calls(), Err(Reason::Unavailable));
-}
-
-#[test]
-fn the_first_query_of_a_querier_misses_a_leader_of_traces_too() {
-    let world = world_with_calls();
-    world.remove_leaders(Signal::Traces);
-    let servers = reader_at(&world, 60_000).label_values("server", &[], TimeRange::ALL);
-    assert_eq!(servers.map_err(|error| error.reason), Err(Reason::Unavailable));
 }
 
 #[test]

@@ -88,21 +88,6 @@ impl TraceReader {
         Ok(SelectedParts { parts, is_narrowed: candidates.skipped_objects > 0 })
     }
 
-    /// The same for queries of metrics. A tenant without flushed spans most likely has none at all, so a shard of traces
-    /// that has no leader neither fails its query nor causes a warning.
-    pub fn open_counted_parts(&self, range: TimeRange) -> Result<Vec<Arc<TracePart>>, QueryError> {
-        let has_flushed_spans = || self.rows.newest_known_time(TimeRange::ALL).is_some();
-        if !has_flushed_spans() {
-            let lenient = TraceReader { rows: TenantRows { partial: Arc::default(), ..self.rows.clone() } };
-            let parts = lenient.open_parts(range)?;
-            // A querier that has just started knows the catalog only now.
-            if !has_flushed_spans() {
-                return Ok(parts);
-            }
-        }
-        self.open_parts(range)
-    }
-
     /// Returns when the spans of a segment or block have ended at the latest. The catalog lists only their starts, but
     /// a span is sent after its end, so the time of the flush is a bound.
     fn latest_end(&self, catalog: &Catalog, name: &str) -> Option<i64> {
