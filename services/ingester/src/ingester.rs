@@ -1,6 +1,8 @@
 //! The ingester: opens the log and all shards, and serves distributors, queriers and clients of the control group.
 
-use crate::append::{self, InFlightBytes};
+mod row_services;
+
+use crate::append::InFlightBytes;
 use crate::bucket_owner::BucketClaims;
 use crate::catalog_rebuild;
 use crate::control::{ControlReplica, SecretRemoval, StateRestore, new_state};
@@ -15,7 +17,6 @@ use crate::node_id::{SINGLE_NODE_ID, WAITING_FOR_STORE};
 use crate::open_shards::OpenShards;
 use crate::peers::IngesterPeers;
 use crate::recovery::{self, RecoveryLedger};
-use crate::select::{self, SelectMessages};
 use crate::settings::{HeadMemorySettings, IngesterSettings};
 use crate::shard::LocalShard;
 use crate::shard_supervisor::ShardSupervisor;
@@ -25,10 +26,10 @@ use block::HeadPartPool;
 use consensus::{NoPeers, RaftGroup, RaftHost};
 use control::state::{ClusterCommand, FeatureVersion};
 use integrity::ownership::HeartbeatWatch;
-use model::{ByteSize, GroupId, ShardCounts, ShardId, TenantId, TimeRange, lock};
+use model::{ByteSize, GroupId, ShardCounts, ShardId, lock};
 use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode};
 use objects::ObjectStorage;
-use signals::{HeadContext, ShardQuery, SignalRegistry};
+use signals::{HeadContext, SignalRegistry};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -36,10 +37,7 @@ use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::LimitTable;
 use tokio::sync::{Notify, Semaphore};
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status};
 use transport::v1::StopPhase;
-use transport::{rows, status, v1};
 
 /// The delay between attempts of the first start to reach the object store.
 const STORE_RETRY_DELAY: Duration = Duration::from_secs(2);
@@ -376,60 +374,6 @@ impl Ingester {
         self.inner.host.clone().shutdown().await;
     }
 
-    async fn append(&self, request: v1::AppendRequest) -> Result<v1::AppendReply, IngesterError> {
-        let inner = &self.inner;
-        let shard = rows::decode_shard(request.shard)
-            .map_err(|_| IngesterError::MalformedEntry(encoding::error::DecodeError::Truncated))?;
-        let used = inner.shards.serving_bytes();
-        if used > inner.memory.heads.0 {
-            inner.shards.all().iter().for_each(|shard| shard.flush_requested.notify_one());
-            return Err(IngesterError::HeadsFull { used: ByteSize(used), limit: inner.memory.heads });
-        }
-        let _charge = inner.in_flight.charge(request.entry.len() as u64)?;
-        if self.stop_phase() >= StopPhase::Closed {
-            return Err(IngesterError::ClusterStopping);
-        }
-        let limits = inner.limits.clone();
-        let total = inner.control.table().borrow().writable().count(shard.signal);
-        let IngesterShared { compute, zstd_readers, guests, .. } = &**inner;
-        let shard = inner.shards.find(shard)?;
-        append::append_entry(&shard, request.entry, limits, total, compute, zstd_readers, guests).await
-    }
-
-    async fn select(&self, request: v1::SelectRequest) -> Result<SelectMessages, Status> {
-        let bad = |e: rows::MalformedMessage| status::grpc_status(model::Reason::BadInput, e.to_string());
-        let kind = request.kind();
-        let parts = request.parts();
-        let shard = rows::decode_shard(request.shard).map_err(bad)?;
-        let has_regex = request.matchers.iter().any(rows::is_regex);
-        let decoding = async move { rows::decode_matchers(request.matchers) };
-        let matchers =
-            if has_regex { self.inner.compute.poll_fairly(&request.tenant, decoding).await } else { decoding.await };
-        let query = ShardQuery {
-            tenant: TenantId::new(&request.tenant)
-                .map_err(|e| status::grpc_status(model::Reason::BadInput, e.to_string()))?,
-            kind,
-            matchers: matchers.map_err(bad)?,
-            range: TimeRange::new(request.min_time, request.max_time),
-            contains: request.contains,
-            limit: usize::try_from(request.limit).ok().filter(|limit| *limit > 0),
-            newest: request.newest,
-            after_index: request.after_index,
-            argument: request.argument,
-            max_bytes: request.max_bytes,
-            accepts_batches: request.accepts_batches,
-            stored_until: request.stored_until,
-            parts,
-            times_only: request.times_only,
-        };
-        let inner = &self.inner;
-        let shard = inner.shards.find(shard).map_err(|e| e.status())?;
-        inner.head_reads.fetch_add(1, Ordering::Relaxed);
-        let messages =
-            select::select_from_head(&shard, query, &inner.read_permits, &inner.compute, &inner.guests).await;
-        messages.map_err(|e| e.status())
-    }
-
     /// Flushes a shard that this node leads. With `wait`, returns once all rows that were acknowledged before are in
     /// the catalog.
     pub(crate) async fn flush_shard(&self, shard: ShardId, wait: bool) -> Result<(), IngesterError> {
@@ -462,41 +406,5 @@ impl Ingester {
             let own = shards.iter().filter(|shard| shard.id.signal == signal && shard.is_serving());
             crate::own_metrics::write_heads(out, signal, &own.map(|shard| shard.stats()).collect::<Vec<_>>());
         }
-    }
-}
-
-#[tonic::async_trait]
-impl v1::ingest_server::Ingest for Ingester {
-    async fn append(&self, request: Request<v1::AppendRequest>) -> Result<Response<v1::AppendReply>, Status> {
-        let reply = Ingester::append(self, request.into_inner()).await;
-        reply.map(Response::new).map_err(|e| e.status())
-    }
-
-    async fn flush(&self, request: Request<v1::FlushRequest>) -> Result<Response<v1::FlushReply>, Status> {
-        let v1::FlushRequest { wait, shard } = request.into_inner();
-        let shard =
-            rows::decode_shard(shard).map_err(|e| status::grpc_status(model::Reason::BadInput, e.to_string()))?;
-        Ingester::flush_shard(self, shard, wait).await.map_err(|e| e.status())?;
-        Ok(Response::new(v1::FlushReply {}))
-    }
-}
-
-#[tonic::async_trait]
-impl v1::read_server::Read for Ingester {
-    type SelectStream = ReceiverStream<Result<v1::SelectReply, Status>>;
-
-    async fn select(&self, request: Request<v1::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
-        let messages = Ingester::select(self, request.into_inner()).await?;
-        Ok(Response::new(ReceiverStream::new(messages)))
-    }
-
-    async fn read_part(&self, request: Request<v1::ReadPartRequest>) -> Result<Response<v1::ReadPartReply>, Status> {
-        let v1::ReadPartRequest { tenant, id, start, end } = request.into_inner();
-        let read = || {
-            let id = u128::from_le_bytes(id[..].try_into().ok()?);
-            self.inner.head_parts.read(&TenantId::new(&tenant).ok()?, id, start..end)
-        };
-        let missing = || status::grpc_status(model::Reason::NotFound, "this ingester has no such part of a head");
-        Ok(Response::new(v1::ReadPartReply { data: read().ok_or_else(missing)? }))
     }
 }
