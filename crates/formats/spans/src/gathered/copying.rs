@@ -56,7 +56,7 @@ fn copy_codes(
     rows: &[SourceRow],
     mut translate: impl FnMut(usize, u32) -> u32,
 ) -> Vec<u32> {
-    if let ([(_, 1)], [_, ..]) = (sources, rows) {
+    if matches!(sources, [(_, 1)]) && !rows.is_empty() {
         return vec![translate(0, 0); rows.len()];
     }
 
