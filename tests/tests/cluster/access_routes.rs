@@ -10,10 +10,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 const EVERYONE: &str = "everyone";
-/// Readers may read, and managers may change.
+/// Readers may read, and editors and managers may change.
 const EDITABLE: &str = "editable";
 const RULE_ROUTES: &str = "rules rules/{namespace} rules/{namespace}/{group}";
-const VALID_CREDENTIALS: &str = "reader writer manager foreign monitor admin";
+const VALID_CREDENTIALS: &str = "reader writer editor manager foreign monitor admin";
 
 /// The credentials that may call routes for the tenant `team`, a common prefix, and the routes.
 const ROUTES: &[(&str, &str, &str)] = &[
@@ -62,7 +62,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ),
     (EDITABLE, "", "/api/v2/alerts /api/v1/ouro/dismissals /api/v1/ouro/dashboards/{id}"),
     ("reader admin", "", "/api/v1/ouro/searches"),
-    ("manager admin", "", "/api/v1/ouro/searches/{id}"),
+    ("editor manager admin", "", "/api/v1/ouro/searches/{id}"),
     ("reader admin", "/api/v1/ouro/dashboards/{id}/", "versions versions/{number}"),
     (EDITABLE, "/api/", "dashboards/db dashboards/uid/{uid} search"),
     ("manager admin", "", "/api/v1/alerts /api/v1/alerts/config /api/v1/alerts/test"),
@@ -156,6 +156,7 @@ async fn create_credentials(server: &TestClient, data: &Path) -> Vec<(&'static s
         ("foreign", create_token(&admin, "team-2", all, None).await),
         ("reader", create_token(&admin, "team", &["read"], None).await),
         ("writer", create_token(&admin, "team", &["write"], None).await),
+        ("editor", create_token(&admin, "team", &["edit"], None).await),
         ("manager", create_token(&admin, "team", &["manage"], None).await),
         ("monitor", create_token(&admin, "ouro", &["read"], None).await),
         ("admin", token),
@@ -179,9 +180,10 @@ async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen:
             unseen.remove(&route);
             let allowed = match (allowed, method) {
                 (EDITABLE, "GET" | "HEAD") => "reader admin",
-                (EDITABLE, _) => "manager admin",
+                (EDITABLE, _) => "editor manager admin",
                 _ => allowed,
             };
+            let is_for_tenant = ![EVERYONE, VALID_CREDENTIALS, "monitor admin"].contains(&allowed);
             for (name, client) in &clients {
                 let is_allowed = allowed == EVERYONE || allowed.contains(name);
                 if !is_allowed && !VALID_CREDENTIALS.contains(name) {
@@ -189,7 +191,7 @@ async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen:
                     continue;
                 }
                 check_request(client, name, (method, &path), "team", (!is_allowed).then_some(403)).await;
-                if allowed == format!("{name} admin") && *name != "monitor" {
+                if is_allowed && is_for_tenant && *name != "admin" {
                     check_request(client, name, (method, &path), "", None).await;
                     check_request(client, name, (method, &path), "team|team-2", Some(403)).await;
                 }

@@ -4,7 +4,7 @@ use self::AccessPolicy::{Administrator, Authenticated, OwnMetrics, Public, Tenan
 use crate::gate::error::AccessError;
 use http::Method;
 use model::{ByteSize, TenantId};
-use tenancy::TenantRight::{Manage, Read, Write};
+use tenancy::TenantRight::{Edit, Manage, Read, Write};
 use tenancy::{RequestCaller, TenantRight};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,7 +67,7 @@ impl RoutePolicy {
     /// `route` is the pattern that the router matched, so no other spelling of a path can change the result.
     pub fn for_route(route: &str, method: &Method) -> RoutePolicy {
         let apis = ["/loki/api/v1/", "/prometheus/api/v1/", "/api/v1/"];
-        let editor = Tenant(if method.is_safe() { Read } else { Manage });
+        let editor = Tenant(if method.is_safe() { Read } else { Edit });
         let (access, mut cost) = match apis.iter().find_map(|api| route.strip_prefix(api)) {
             _ if http_server::is_push_path(route) => (Tenant(Write), PUSH),
             _ if let Some(access) = alerting_access(route, editor) => (access, ALERTING),
@@ -82,7 +82,7 @@ impl RoutePolicy {
     }
 }
 
-/// `editor` is the right to read or to manage, by the request's method.
+/// `editor` is the right to read or to edit, by the request's method.
 fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostPolicy) {
     match endpoint {
         "query" | "query_range" | "query_exemplars" | "read" | "patterns" => (Tenant(Read), QUERY),

@@ -101,6 +101,12 @@ impl GroupBy {
 }
 
 impl AlertRoute {
+    /// Returns the receivers of the children that take the alerts whose `label` is their receiver's name.
+    pub fn receivers_named_by(&self, label: &str) -> HashSet<&str> {
+        let is_named = |child: &&AlertRoute| child.key.matchers == format!("{{{label}={:?}}}", child.receiver);
+        self.children.iter().filter(is_named).map(|child| child.receiver.as_str()).collect()
+    }
+
     /// A route for all alerts, with Alertmanager's defaults.
     pub(crate) fn to_receiver(receiver: &str) -> AlertRoute {
         AlertRoute {

@@ -17,6 +17,10 @@ pub struct WriteAccess;
 #[derive(Debug, Clone, Copy)]
 pub struct ReadAccess;
 
+/// Permission to change dashboards and other documents.
+#[derive(Debug, Clone, Copy)]
+pub struct EditAccess;
+
 /// Permission to delete rows.
 #[derive(Debug, Clone, Copy)]
 pub struct ManageAccess;
@@ -47,6 +51,11 @@ impl<A> TenantAccess<A> {
 /// Admits a push, which is for one tenant.
 pub fn admit_write(limits: &LimitTable, caller: &RequestCaller) -> Result<TenantAccess<WriteAccess>, TenancyError> {
     admit_one(limits, caller, TenantRight::Write)
+}
+
+/// Admits a change of one tenant's documents.
+pub fn admit_edit(limits: &LimitTable, caller: &RequestCaller) -> Result<TenantAccess<EditAccess>, TenancyError> {
+    admit_one(limits, caller, TenantRight::Edit)
 }
 
 /// Admits a request that manages one tenant.

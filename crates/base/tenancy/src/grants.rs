@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// No right includes another one.
+/// `Manage` includes `Edit`. No other right includes another one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum TenantRight {
@@ -13,8 +13,16 @@ pub enum TenantRight {
     Read,
     /// Push rows.
     Write,
-    /// Delete rows, and create and revoke tokens.
+    /// Change dashboards, saved searches, rules and silences.
+    Edit,
+    /// Delete rows, configure notifications, and give others access.
     Manage,
+}
+
+impl TenantRight {
+    fn is_included_in(self, rights: &BTreeSet<TenantRight>) -> bool {
+        rights.contains(&self) || (self == TenantRight::Edit && rights.contains(&TenantRight::Manage))
+    }
 }
 
 impl fmt::Display for TenantRight {
@@ -22,6 +30,7 @@ impl fmt::Display for TenantRight {
         f.write_str(match self {
             TenantRight::Read => "read",
             TenantRight::Write => "write",
+            TenantRight::Edit => "edit",
             TenantRight::Manage => "manage",
         })
     }
@@ -39,11 +48,11 @@ pub struct AccessGrants {
 
 impl AccessGrants {
     pub fn allows(&self, tenant: &TenantId, right: TenantRight) -> bool {
-        self.allows_everywhere(right) || self.tenants.get(tenant).is_some_and(|rights| rights.contains(&right))
+        self.allows_everywhere(right) || self.tenants.get(tenant).is_some_and(|rights| right.is_included_in(rights))
     }
 
     pub fn allows_everywhere(&self, right: TenantRight) -> bool {
-        self.admin || self.all_tenants.contains(&right)
+        self.admin || right.is_included_in(&self.all_tenants)
     }
 
     /// Whether there is any right for this tenant.

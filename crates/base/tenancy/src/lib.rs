@@ -21,7 +21,8 @@ mod retention;
 mod traces;
 
 pub use admit::{
-    ManageAccess, ReadAccess, TenantAccess, WriteAccess, admit_manage, admit_reads, admit_write, join_tenants,
+    EditAccess, ManageAccess, ReadAccess, TenantAccess, WriteAccess, admit_edit, admit_manage, admit_reads,
+    admit_write, join_tenants,
 };
 pub use alerting::{NotificationLimits, RuleLimits, ShippedRules};
 pub use caller::{CredentialLookup, RequestCaller, TENANT_HEADER, VerifiedCredential};

@@ -17,7 +17,7 @@ pub struct AccessScope {
     pub tenants: BTreeSet<TenantId>,
     /// If true, the rights hold for every tenant.
     pub all_tenants: bool,
-    /// Some of `read`, `write` and `manage`.
+    /// Some of `read`, `write`, `edit` and `manage`.
     pub rights: BTreeSet<TenantRight>,
     /// If true, all rights of the administrator, without `rights`.
     pub admin: bool,
@@ -30,7 +30,7 @@ pub enum ScopeError {
     Ambiguous,
     #[error("admin has all rights; leave rights out")]
     AdminWithRights,
-    #[error("rights is empty; choose among read, write and manage")]
+    #[error("rights is empty; choose among read, write, edit and manage")]
     NoRights,
     #[error("there are {0} tenants; the limit is {MAX_TENANTS}")]
     TooManyTenants(usize),
@@ -123,12 +123,14 @@ mod tests {
     fn nobody_grants_more_than_they_have() {
         let mut grants = AccessGrants::default();
         scope(json!({"tenants": ["a"], "rights": ["manage"]})).add_to(&mut grants);
-        scope(json!({"all_tenants": true, "rights": ["read"]})).add_to(&mut grants);
+        scope(json!({"all_tenants": true, "rights": ["read", "edit"]})).add_to(&mut grants);
         for (wanted, is_managed, is_grantable) in [
             (json!({"tenants": ["a"], "rights": ["read", "manage"]}), true, true),
+            (json!({"tenants": ["a"], "rights": ["read", "edit"]}), true, true),
             (json!({"tenants": ["a"], "rights": ["write"]}), true, false),
             (json!({"tenants": ["a", "b"], "rights": ["read"]}), false, false),
             (json!({"all_tenants": true, "rights": ["read"]}), false, false),
+            (json!({"tenants": ["b"], "rights": ["edit"]}), false, false),
             (json!({"admin": true}), false, false),
         ] {
             let wanted = scope(wanted);

@@ -9,6 +9,7 @@ use model::{Role, TenantId};
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeMap;
+use tenancy::TenantRight;
 
 const RECORD_JSON_BYTES: u64 = 300;
 /// Every member keeps a copy of the state, so each kind of record is limited.
@@ -60,7 +61,7 @@ pub enum CredentialError {
     TenantFull(TenantId),
     #[error("there are {MAX_RECORDS} of these, which is the limit; remove one first")]
     Full,
-    #[error("the control group does not know this command; upgrade all ingesters first")]
+    #[error("the cluster does not know this right or command yet; upgrade all members, and start all ingesters")]
     UnknownCommand,
 }
 
@@ -91,6 +92,15 @@ impl CredentialCommand {
     pub fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_default()
     }
+
+    fn min_version(&self) -> FeatureVersion {
+        let scope = match self {
+            CredentialCommand::Create { record, .. } => &record.scope,
+            CredentialCommand::SetGroup { mapping: Some(mapping), .. } => &mapping.scope,
+            _ => return FeatureVersion::INITIAL,
+        };
+        if scope.rights.contains(&TenantRight::Edit) { FeatureVersion::EDIT_RIGHT } else { FeatureVersion::INITIAL }
+    }
 }
 
 impl CredentialState {
@@ -104,6 +114,11 @@ impl CredentialState {
     }
 
     fn apply(&mut self, command: CredentialCommand, features: FeatureVersion) -> CredentialReply {
+        // An older replica cannot parse such a command, so it does not count it either.
+        if features < command.min_version() {
+            return Err(CredentialError::UnknownCommand);
+        }
+
         self.version += 1;
         match command {
             CredentialCommand::Create { record, proof } => self.create(*record, proof, features)?,

@@ -36,8 +36,10 @@ impl FeatureVersion {
     pub const STANDBY_HEADS: FeatureVersion = FeatureVersion(6);
     /// Shards list their guests, and queries ask only the shards of their tenant.
     pub const SHARD_TENANTS: FeatureVersion = FeatureVersion(6);
+    /// Credentials and groups can have the right `edit`. An older member could not read its copy of them.
+    pub const EDIT_RIGHT: FeatureVersion = FeatureVersion(7);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion::DERIVED_OBJECTS;
+    pub const SUPPORTED: FeatureVersion = FeatureVersion::EDIT_RIGHT;
 
     /// Returns the text by which a member tells others its release and what it supports, such as `0.1.0+features.2`.
     /// Gossip has no other field that older releases pass on.

@@ -55,7 +55,7 @@ pub async fn save_dashboard(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<impl IntoResponse, WebError> {
-    let history = managed_history(&request)?;
+    let history = editable_history(&request)?;
     let body = DashboardBody::parse(body)?;
     let etag = etag_of(&body.json);
     let save = DashboardSave {
@@ -70,7 +70,7 @@ pub async fn save_dashboard(
 }
 
 pub async fn delete_dashboard(request: WebRequest, Path(id): Path<String>) -> Result<StatusCode, WebError> {
-    managed_history(&request)?.delete(&id, request.caller.name(), &request.backends.write_locks).await?;
+    editable_history(&request)?.delete(&id, request.caller.name(), &request.backends.write_locks).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -89,8 +89,8 @@ fn readable_history(request: &WebRequest) -> Result<DashboardHistory, WebError> 
     Ok(DashboardHistory::new(&request.backends.store, &request.readable_documents(DASHBOARD_FOLDER)?.tenant))
 }
 
-fn managed_history(request: &WebRequest) -> Result<DashboardHistory, WebError> {
-    Ok(DashboardHistory::new(&request.backends.store, &request.managed_documents(DASHBOARD_FOLDER)?.tenant))
+fn editable_history(request: &WebRequest) -> Result<DashboardHistory, WebError> {
+    Ok(DashboardHistory::new(&request.backends.store, &request.editable_documents(DASHBOARD_FOLDER)?.tenant))
 }
 
 fn json_response(json: Bytes) -> impl IntoResponse {

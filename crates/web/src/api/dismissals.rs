@@ -33,7 +33,7 @@ pub async fn list_dismissals(request: WebRequest) -> Result<Json<DismissalTimes>
 }
 
 pub async fn change_dismissal(request: WebRequest, json: Bytes) -> Result<StatusCode, WebError> {
-    let documents = request.managed_documents(DISMISSAL_FOLDER)?;
+    let documents = request.editable_documents(DISMISSAL_FOLDER)?;
     let change: DismissalChange = decode(&json)?;
     if !(1..=MAX_NAME_BYTES).contains(&change.application.len()) {
         return Err(WebError::Invalid(format!("the name of an application has 1 to {MAX_NAME_BYTES} bytes")));

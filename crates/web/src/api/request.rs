@@ -59,6 +59,11 @@ impl WebRequest {
         }
     }
 
+    pub fn editable_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {
+        let admitted = tenancy::admit_edit(self.backends.gate.store.limits(), &self.caller)?;
+        Ok(TenantDocuments::new(&self.backends.store, folder, admitted.tenant()))
+    }
+
     pub fn managed_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {
         let admitted = tenancy::admit_manage(self.backends.gate.store.limits(), &self.caller)?;
         Ok(TenantDocuments::new(&self.backends.store, folder, admitted.tenant()))

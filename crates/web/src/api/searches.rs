@@ -33,7 +33,7 @@ fn describe_search(search: ListedDocument<SavedSearch>) -> Value {
 }
 
 pub async fn save_search(request: WebRequest, Path(id): Path<String>, json: Bytes) -> Result<StatusCode, WebError> {
-    let searches = request.managed_documents(SEARCH_FOLDER)?;
+    let searches = request.editable_documents(SEARCH_FOLDER)?;
     if json.len() > MAX_SEARCH_BYTES {
         return Err(WebError::Invalid(format!("the search has {} bytes; the limit is {MAX_SEARCH_BYTES}", json.len())));
     }
@@ -44,7 +44,7 @@ pub async fn save_search(request: WebRequest, Path(id): Path<String>, json: Byte
 }
 
 pub async fn delete_search(request: WebRequest, Path(id): Path<String>) -> Result<StatusCode, WebError> {
-    let searches = request.managed_documents(SEARCH_FOLDER)?;
+    let searches = request.editable_documents(SEARCH_FOLDER)?;
     searches.delete(&id).await?;
     telemetry::audit("search deleted", request.caller.name(), format_args!("{id} of {}", searches.tenant));
     Ok(StatusCode::NO_CONTENT)

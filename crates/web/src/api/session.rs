@@ -19,7 +19,13 @@ pub async fn describe_session(request: WebRequest) -> Result<Json<Value>, WebErr
     }
     tenants.retain(|tenant| grants.allows(tenant, TenantRight::Read));
 
-    let describe = |tenant| json!({ "name": tenant, "can_manage": grants.allows(tenant, TenantRight::Manage) });
+    let describe = |tenant| {
+        json!({
+            "name": tenant,
+            "can_edit": grants.allows(tenant, TenantRight::Edit),
+            "can_manage": grants.allows(tenant, TenantRight::Manage),
+        })
+    };
     let url = |url: &str| (!url.is_empty()).then(|| url.trim_end_matches('/').to_owned());
     Ok(Json(json!({
         "version": env!("CARGO_PKG_VERSION"),

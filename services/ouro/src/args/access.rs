@@ -118,7 +118,7 @@ pub enum SessionsSubcommand {
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("reach").required(true).args(["tenant", "all_tenants", "admin"])))]
 pub struct ScopeArgs {
-    /// Any of read, write and manage, separated by commas.
+    /// Any of read, write, edit and manage, separated by commas.
     #[arg(long, value_delimiter = ',', value_parser = parse_right, required_unless_present = "admin")]
     pub rights: Vec<TenantRight>,
     /// Grant the rights for every tenant, including future ones.

@@ -16,6 +16,8 @@ use tokio::time::Instant;
 
 /// How long a request waits for a ruler that is just taking its leases.
 const OWNER_WAIT: Duration = Duration::from_secs(2);
+/// The label by which an alert from the web interface names its receiver.
+const RECEIVER_LABEL: &str = "notify";
 const TOO_MANY_ALERTS: &str = "alerts were refused, since too many are firing (limits.notifications.max_alerts)";
 /// The maps of an alert and their spare capacity, beyond its `size_bytes`.
 const ALERT_OVERHEAD_BYTES: usize = 1500;
@@ -54,8 +56,13 @@ pub async fn list_receivers(request: RulerRequest) -> RulerResponse {
     let TenantAlerts { config, report, saved } = fetch_alerts(&request).await?;
     let settings = request.ruler.settings();
     let names = BTreeSet::from_iter(config.route.reachable_receivers(&settings.tenant_labels(&request.tenant)));
+    let selectable = config.route.receivers_named_by(RECEIVER_LABEL);
+
     let receivers = names.into_iter().filter(|name| filter.shows_receiver(name)).map(|name| {
         let mut shown = json!({ "name": name, "integrations": config.integration_kinds(name) });
+        if selectable.contains(name) {
+            shown["isSelectable"] = json!(true);
+        }
         let is_full = report.is_full && name == config.route.receiver;
         let error = saved.config_fault().or(report.errors.get(name).map(String::as_str));
         if let Some(why) = error.or(is_full.then_some(TOO_MANY_ALERTS)) {

@@ -71,8 +71,7 @@ fn boxed_endpoint(methods: MethodFilter, handler: RulerHandler) -> MethodRouter<
 async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> RulerResponse {
     let (mut parts, body) = request.into_parts();
     let caller = RequestCaller::take_from(&mut parts.extensions)?;
-    let only_reads = parts.method.is_safe() && !parts.uri.path().starts_with("/api/v1/alerts");
-    let tenants = caller.select_tenants(if only_reads { TenantRight::Read } else { TenantRight::Manage })?;
+    let tenants = caller.select_tenants(required_right(&parts))?;
     let [tenant] = tenants.try_into().map_err(|_| RulerError::ManyTenants)?;
     let limit = if let ApiTarget::ForMembers(_) = target { MAX_MEMBER_BODY_BYTES } else { MAX_BODY_BYTES };
     let body = read_body(body, limit).await?;
@@ -88,6 +87,14 @@ async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> Ru
     let _turn = OptionFuture::from(queue.as_ref().map(|queue| queue.change_turn.acquire())).await;
     let memory = parts.extensions.get().cloned().unwrap_or_else(|| ruler.inner.memory.new_query());
     handler(RulerRequest { ruler, tenant, parts, path, body, memory, actor }).await
+}
+
+fn required_right(parts: &Parts) -> TenantRight {
+    // The notification configuration contains secrets.
+    if parts.uri.path().starts_with("/api/v1/alerts") {
+        return TenantRight::Manage;
+    }
+    if parts.method.is_safe() { TenantRight::Read } else { TenantRight::Edit }
 }
 
 /// A test saves nothing, and changes must not wait for its receiver.

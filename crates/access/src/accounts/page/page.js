@@ -11,7 +11,7 @@ const TOKENS_PATH = "/api/v1/ouro/tokens";
 const INVITATION_PREFIX = "invitation=";
 const HOME_PAGE = "/ui/";
 /** @type {Record<string, string>} */
-const RIGHT_WORDS = { read: "read", write: "send", manage: "manage" };
+const RIGHT_WORDS = { read: "read", write: "send", edit: "make dashboards and alerts from", manage: "manage" };
 
 /** @param {string} id */
 const element = (id) => /** @type {HTMLElement} */ (document.getElementById(id));

@@ -1,7 +1,7 @@
 //! Which tenants a request is admitted for.
 
 use super::*;
-use crate::TenantRight::{Manage, Read, Write};
+use crate::TenantRight::{Edit, Manage, Read, Write};
 use crate::{AccessGrants, TENANT_HEADER, VerifiedCredential};
 use http::{HeaderMap, HeaderValue};
 use proptest::prelude::*;
@@ -29,6 +29,7 @@ fn admit(caller: &RequestCaller, right: TenantRight) -> Result<String, TenancyEr
     Ok(match right {
         Read => join_tenants(&admit_reads(&limits, caller)?),
         Write => admit_write(&limits, caller)?.tenant().to_string(),
+        Edit => admit_edit(&limits, caller)?.tenant().to_string(),
         Manage => admit_manage(&limits, caller)?.tenant().to_string(),
     })
 }
@@ -45,7 +46,7 @@ fn check(caller: RequestCaller, right: TenantRight, want: Result<&str, &str>) {
 #[test]
 fn a_trusted_caller_names_any_tenant() {
     let trusted = |values: &[&[u8]]| RequestCaller::trusted(&headers(values));
-    for right in [Read, Write, Manage] {
+    for right in [Read, Write, Edit, Manage] {
         check(trusted(&[]), right, Ok("anonymous"));
         check(trusted(&[b""]), right, Ok("anonymous"));
         check(trusted(&[b" "]), right, Ok("anonymous"));
@@ -111,13 +112,14 @@ proptest! {
     fn no_header_reaches_another_tenant(
         values in prop::collection::vec(forged_names(), 0..3),
         user in prop::option::of(forged_names()),
-        granted in prop::sample::select(vec![Read, Write, Manage]),
+        granted in prop::sample::select(vec![Read, Write, Edit, Manage]),
     ) {
         let bytes: Vec<&[u8]> = values.iter().map(String::as_bytes).collect();
         let caller = caller(&[("py", granted)], &headers(&bytes), user.as_deref());
         let is_own = |value: &String| value.trim_ascii().is_empty() || value.split('|').all(|name| name == "py");
-        for right in [Read, Write, Manage] {
-            let is_allowed = right == granted && values.len() < 2 && values.iter().all(is_own);
+        for right in [Read, Write, Edit, Manage] {
+            let is_granted = right == granted || (right, granted) == (Edit, Manage);
+            let is_allowed = is_granted && values.len() < 2 && values.iter().all(is_own);
             prop_assert_eq!(admit(&caller, right).ok(), is_allowed.then(|| "py".to_owned()));
         }
     }

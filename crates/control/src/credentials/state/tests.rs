@@ -90,3 +90,18 @@ fn an_unknown_command_changes_nothing() {
     assert_eq!(state.apply_command(br#"{"rotate":{}}"#, FeatureVersion::SUPPORTED), br#"{"Err":"unknown_command"}"#);
     assert_eq!(state, CredentialState::default());
 }
+
+#[test]
+fn the_right_to_edit_is_unknown_beside_older_members() {
+    let mut record = record(Token, "a", 1);
+    record.scope.rights.insert(TenantRight::Edit);
+    let mapping = Some(GroupMapping { scope: record.scope.clone(), template: None });
+    for command in
+        [CredentialCommand::Create { record, proof: None }, CredentialCommand::SetGroup { name: "a".into(), mapping }]
+    {
+        let mut state = CredentialState::default();
+        assert_eq!(state.apply(command.clone(), FeatureVersion::SHARD_TENANTS), Err(CredentialError::UnknownCommand));
+        assert_eq!(state, CredentialState::default());
+        assert_eq!(state.apply(command, FeatureVersion::EDIT_RIGHT), Ok(()));
+    }
+}

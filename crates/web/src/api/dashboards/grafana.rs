@@ -4,7 +4,7 @@
 use super::body::{DashboardBody, DashboardHead};
 use super::history::{DashboardSave, SaveCondition};
 use super::versions::content_hash;
-use super::{NO_SUCH_DASHBOARD, managed_history, readable_history};
+use super::{NO_SUCH_DASHBOARD, editable_history, readable_history};
 use crate::api::documents::{DocumentDescriptions, ListedDocument, decode};
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
@@ -50,7 +50,7 @@ pub struct GrafanaDashboard {
 }
 
 pub async fn save_dashboard(request: WebRequest, body: Bytes) -> Result<Json<Value>, GrafanaApiError> {
-    let history = managed_history(&request)?;
+    let history = editable_history(&request)?;
     let body = DashboardBody::parse_wrapped(&body)?;
     let uid = match body.head.uid() {
         Some(uid) => uid,
@@ -72,7 +72,7 @@ pub async fn save_dashboard(request: WebRequest, body: Bytes) -> Result<Json<Val
 
 /// A dashboard without a `uid` is known by its title, so that a script that runs again makes no second copy.
 async fn choose_uid(request: &WebRequest, body: &DashboardBody) -> Result<String, WebError> {
-    let dashboards = request.managed_documents(DASHBOARD_FOLDER)?;
+    let dashboards = request.editable_documents(DASHBOARD_FOLDER)?;
     let all = dashboards.list(&request.memory, |_, other: DashboardHead| other.title == body.head.title).await?;
     match all.into_iter().find(|other| other.content) {
         None => Ok(hex::encode(rand::random::<[u8; 7]>())),
@@ -99,9 +99,9 @@ pub async fn read_dashboard(
 }
 
 pub async fn delete_dashboard(request: WebRequest, Path(uid): Path<String>) -> Result<Json<Value>, GrafanaApiError> {
-    let json = request.managed_documents(DASHBOARD_FOLDER)?.read(&uid).await?.ok_or(NO_SUCH_DASHBOARD)?;
+    let json = request.editable_documents(DASHBOARD_FOLDER)?.read(&uid).await?.ok_or(NO_SUCH_DASHBOARD)?;
     let title = decode(&json).map(|head: DashboardHead| head.title).unwrap_or_default();
-    managed_history(&request)?.delete(&uid, request.caller.name(), &request.backends.write_locks).await?;
+    editable_history(&request)?.delete(&uid, request.caller.name(), &request.backends.write_locks).await?;
     Ok(Json(json!({ "id": numeric_id(&uid), "message": format!("Dashboard {title} deleted"), "title": title })))
 }
 
