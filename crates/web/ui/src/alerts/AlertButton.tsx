@@ -6,9 +6,9 @@ import type { AlertedQuery } from "./form/draft";
 
 const loadDialogs = () => import("./form/dialogs");
 
-/** Takes log queries too, whose lines it counts. Renders nothing without a query or without the right `manage`. */
+/** Takes log queries too, whose lines it counts. Renders nothing without a query or without the right `edit`. */
 export function AlertButton({ class: className, ...alerted }: AlertedQuery & { class?: string }) {
-  if (!useSession().canManage || !alerted.query.trim()) return null;
+  if (!useSession().canEdit || !alerted.query.trim()) return null;
   const open = async () => (await loadDialogs()).openQueryAlert(alerted);
   return (
     <button type="button" class={className} aria-haspopup="dialog" onClick={open}>
@@ -19,7 +19,7 @@ export function AlertButton({ class: className, ...alerted }: AlertedQuery & { c
 
 export function ApplicationAlertButton(props: AlertedApplication & { class?: string }) {
   const { class: className = "quiet small", ...application } = props;
-  if (!useSession().canManage) return null;
+  if (!useSession().canEdit) return null;
   const open = async () => (await loadDialogs()).openApplicationAlert(application);
   return (
     <button type="button" class={className} aria-haspopup="dialog" onClick={open}>

@@ -65,7 +65,7 @@ export function AlertsPage() {
 }
 
 function NewAlertButton() {
-  if (!useSession().canManage) return null;
+  if (!useSession().canEdit) return null;
   const open = () =>
     openQueryAlert({ language: "logql", query: '{service_name=~".+"} | classify | line_level="error"' });
   return (

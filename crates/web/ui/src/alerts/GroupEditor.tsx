@@ -8,7 +8,7 @@ import { AlertForm } from "./form/AlertForm";
 import { parseGroup } from "./form/draft";
 import { mayBeFromForm } from "./form/storage";
 import { deleteGroup, isEditable, readGroup, saveGroup } from "./groupStorage";
-import { ManageButton } from "./ManageDialog";
+import { EditButton } from "./ManageDialog";
 import type { RuleGroup } from "./rules";
 import { YamlField } from "./YamlField";
 
@@ -36,7 +36,7 @@ rules:
 
 export function AddGroupButton() {
   return (
-    <ManageButton label="Add rules" title="Add a group of rules" isWide>
+    <EditButton label="Add rules" title="Add a group of rules" isWide>
       {(onDone) => (
         <ActionForm label="Save" action={({ file, yaml }) => saveGroup({ file: file.trim() }, yaml)} onDone={onDone}>
           <p class="muted">
@@ -46,7 +46,7 @@ export function AddGroupButton() {
           <YamlField initial={EXAMPLE} />
         </ActionForm>
       )}
-    </ManageButton>
+    </EditButton>
   );
 }
 
@@ -56,19 +56,19 @@ export function GroupButtons({ group }: { group: RuleGroup }) {
   return (
     <>
       {isAlert && (
-        <ManageButton class="small" label="Edit alert" title={`Edit “${group.name}”`} isWide>
+        <EditButton class="small" label="Edit alert" title={`Edit “${group.name}”`} isWide>
           {(onDone) => <EditForm group={group} prefersForm onDone={onDone} />}
-        </ManageButton>
+        </EditButton>
       )}
-      <ManageButton
+      <EditButton
         class="small"
         label={isAlert ? "Edit as YAML" : "Edit group"}
         title={`Edit “${group.name}” in ${group.file}`}
         isWide
       >
         {(onDone) => <EditForm group={group} onDone={onDone} />}
-      </ManageButton>
-      <ManageButton class="small" label={isAlert ? "Delete alert" : "Delete group"} title={`Delete “${group.name}”?`}>
+      </EditButton>
+      <EditButton class="small" label={isAlert ? "Delete alert" : "Delete group"} title={`Delete “${group.name}”?`}>
         {(onDone) => (
           <ActionForm label="Delete" action={() => deleteGroup(group)} onDone={onDone}>
             <p>
@@ -77,7 +77,7 @@ export function GroupButtons({ group }: { group: RuleGroup }) {
             </p>
           </ActionForm>
         )}
-      </ManageButton>
+      </EditButton>
     </>
   );
 }

@@ -45,13 +45,14 @@ function ManageDialog({ children, ...dialog }: DialogContent & { onClose: () => 
   );
 }
 
+type ButtonProps = DialogContent & { label: string; class?: string };
+
 /** Renders nothing without the right `manage`. */
-export function ManageButton({
-  label,
-  class: className,
-  ...content
-}: DialogContent & { label: string; class?: string }) {
-  if (!useSession().canManage) return null;
+export const ManageButton = (props: ButtonProps) => (useSession().canManage ? <EditButton {...props} /> : null);
+
+/** Renders nothing without the right `edit`. */
+export function EditButton({ label, class: className, ...content }: ButtonProps) {
+  if (!useSession().canEdit) return null;
   return (
     <button type="button" class={className} aria-haspopup="dialog" onClick={() => openManageDialog(content)}>
       {label}

@@ -54,9 +54,9 @@ function NoRules() {
     <Empty title="This tenant has no rules">
       <p>
         A rule raises an alert from logs or metrics.{" "}
-        {useSession().canManage
+        {useSession().canEdit
           ? "Click “New alert”, or “Alert on this” on a tile, a query or a panel."
-          : "Ask someone who manages this tenant to add one."}
+          : "Ask someone who manages this tenant for the right to edit."}
       </p>
       <p>
         An administrator can turn on rules for applications and Kubernetes with <code>limits.rules.shipped</code>.

@@ -32,6 +32,8 @@ export interface Receiver {
   name: string;
   /** Such as `email`. */
   integrations: string[];
+  /** Whether a route sends it the alerts that name it. */
+  isSelectable?: boolean;
   lastError?: string;
 }
 

@@ -10,7 +10,8 @@ export interface Session {
   /** The mode is `open`, and other machines can reach the port. */
   is_exposed: boolean;
   /** The tenants that the caller may read. An administrator may also name others. */
-  tenants: { name: string; can_manage: boolean }[];
+  /** Older queriers do not send `can_edit`. */
+  tenants: { name: string; can_edit?: boolean; can_manage: boolean }[];
   /** Where agents push, if that is not the address of the interface. */
   push_url: string | null;
   grafana_url: string | null;

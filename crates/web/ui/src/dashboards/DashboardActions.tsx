@@ -21,10 +21,10 @@ interface ActionsProps {
 }
 
 export function DashboardActions({ id, json, isShipped, resolved, children }: ActionsProps) {
-  const { canManage } = useSession();
+  const { canEdit, canManage } = useSession();
   return (
     <div class="row">
-      {canManage && (isShipped ? <SaveCopy json={json} /> : children)}
+      {canEdit && (isShipped ? <SaveCopy json={json} /> : children)}
       <button type="button" onClick={() => saveFile(`${id}.json`, [JSON.stringify({ ...json, id: null }, null, 2)])}>
         Export
       </button>
@@ -33,7 +33,7 @@ export function DashboardActions({ id, json, isShipped, resolved, children }: Ac
           {() => <ShareForm title={json.title ?? id} dashboard={resolved} />}
         </DialogButton>
       )}
-      {canManage && !isShipped && <DeleteButton id={id} title={json.title} />}
+      {canEdit && !isShipped && <DeleteButton id={id} title={json.title} />}
     </div>
   );
 }

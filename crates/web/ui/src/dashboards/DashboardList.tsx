@@ -15,19 +15,19 @@ import { SHIPPED } from "./shipped/all";
 import { createDashboard, listDashboards, savedParams, SHIPPED_IDS } from "./storage";
 
 export function DashboardList() {
-  const { canManage, tenant, tenants, is_admin } = useSession();
+  const { canEdit, canManage, tenant, tenants, is_admin } = useSession();
   const saved = useData(listDashboards, []);
   const mayReadOuro = is_admin || tenants.some(({ name }) => name === "ouro");
   return (
     <>
       <div class="row">
         <h1 class="grow">Dashboards</h1>
-        {canManage && saved.data && (
+        {canEdit && saved.data && (
           <DialogButton label="Import from Grafana" title="Import a dashboard">
             {() => <ImportForm existing={saved.data!} />}
           </DialogButton>
         )}
-        {canManage && <NewDashboardButton />}
+        {canEdit && <NewDashboardButton />}
       </div>
       <div class="dash-shipped">
         {SHIPPED_IDS.filter((id) => id !== "ouro" || mayReadOuro).map((id) => (
@@ -62,13 +62,13 @@ function NewDashboardButton() {
 }
 
 function SavedDashboards({ list }: { list: DashboardSummary[] }) {
-  const { canManage } = useSession();
+  const { canEdit } = useSession();
   if (!list.length) {
     return (
       <Empty title="No saved dashboards">
-        {canManage
+        {canEdit
           ? "Create one, pin a query in Logs or Metrics, or import a dashboard from Grafana."
-          : "Ask someone who manages this tenant to save one."}
+          : "Ask someone who manages this tenant for the right to edit."}
       </Empty>
     );
   }

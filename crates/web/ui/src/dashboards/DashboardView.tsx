@@ -52,7 +52,7 @@ function Heading({ title }: { title?: string }) {
 }
 
 function StoredDashboard({ id, initial, isShipped }: { id: string; initial: DashboardJson; isShipped: boolean }) {
-  const canEdit = useSession().canManage && !isShipped;
+  const canEdit = useSession().canEdit && !isShipped;
   const [saved, setSaved] = useState(initial);
   const [notice, setNotice] = useState<string>();
   const editButton = useRef<HTMLButtonElement>(null);

@@ -13,7 +13,7 @@ import type { DashboardJson } from "./model/grafana";
 import { createDashboard, listDashboards, savedParams, updateDashboard } from "./storage";
 
 export function PinButton(pinned: PinnedQuery) {
-  if (!useSession().canManage || !pinned.query.trim()) return null;
+  if (!useSession().canEdit || !pinned.query.trim()) return null;
   return (
     <DialogButton label="Pin" title="Pin to a dashboard">
       {() => <PinForm {...pinned} />}

@@ -90,7 +90,7 @@ function Dismissal({ application: { name, last_seen }, now, isDismissed, onChang
     <>
       <p class="row small">
         <span class="grow muted">Last data {formatAgo(last_seen, now)}</span>
-        {useSession().canManage && (
+        {useSession().canEdit && (
           <button class="tile-action" title="A dismissed tile returns with the next data" onClick={toggle}>
             {isDismissed ? "Restore" : "Dismiss as retired"}
           </button>

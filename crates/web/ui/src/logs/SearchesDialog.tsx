@@ -28,7 +28,7 @@ export function SearchesDialog({ query, onClose }: { query: string; onClose: () 
 }
 
 function SavedSearches({ query, onOpen }: { query: string; onOpen: () => void }) {
-  const { tenant, canManage } = useSession();
+  const { tenant, canEdit } = useSession();
   const columns = useParams().getAll("column");
   const saved = useData(listSearches, []);
   const [error, setError] = useState<Error>();
@@ -40,7 +40,7 @@ function SavedSearches({ query, onOpen }: { query: string; onOpen: () => void })
 
   return (
     <>
-      {canManage && (
+      {canEdit && (
         <ActionForm
           class="row inline-form"
           label="Save"
@@ -56,7 +56,7 @@ function SavedSearches({ query, onOpen }: { query: string; onOpen: () => void })
         {(searches) => (
           <ul class="log-searches" aria-label="Saved searches">
             {searches.length === 0 && (
-              <li class="muted">None yet. {!canManage && "Someone who manages this tenant can save one."}</li>
+              <li class="muted">None yet. {!canEdit && "Someone with the right to edit can save one."}</li>
             )}
             {searches.map((search) => (
               <li key={search.id}>
@@ -64,7 +64,7 @@ function SavedSearches({ query, onOpen }: { query: string; onOpen: () => void })
                   {search.title}
                 </a>
                 <code class="grow truncate muted">{shortText(search.query)}</code>
-                {canManage && <IconButton icon="×" label={`Delete ${search.title}`} onClick={() => remove(search)} />}
+                {canEdit && <IconButton icon="×" label={`Delete ${search.title}`} onClick={() => remove(search)} />}
               </li>
             ))}
           </ul>

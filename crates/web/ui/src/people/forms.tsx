@@ -15,7 +15,8 @@ const LIFETIME_DAYS = [1, 7, 30];
 const DEFAULT_DAYS = 7;
 /** In addition to `read`, without which the interface shows nothing. */
 const FURTHER_RIGHTS = [
-  ["manage", "change dashboards and alerts, publish links, delete data, invite and remove people"],
+  ["edit", "change dashboards, saved searches, alerts and silences"],
+  ["manage", "edit, set up notifications, publish links, delete data, invite and remove people"],
   ["write", "send logs, metrics and traces"],
 ] as const;
 const LOCAL_HOSTS = /^(localhost|127\.[\d.]+|\[::1\])$/;

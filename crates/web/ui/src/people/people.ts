@@ -3,7 +3,7 @@
 import { request, requestJson, serverUrl } from "../api/http";
 import { OURO_API } from "../api/ouro";
 
-export type Right = "read" | "write" | "manage";
+export type Right = "read" | "write" | "edit" | "manage";
 
 export interface Scope {
   tenants: string[];
@@ -63,7 +63,8 @@ export async function remove({ id }: Person): Promise<void> {
 }
 
 export function hasRight({ admin, all_tenants, tenants }: Grants, tenant: string, right: Right): boolean {
-  return admin || all_tenants.includes(right) || (Object.hasOwn(tenants, tenant) && tenants[tenant].includes(right));
+  const rights = new Set([...all_tenants, ...(Object.hasOwn(tenants, tenant) ? tenants[tenant] : [])]);
+  return admin || rights.has(right) || (right === "edit" && rights.has("manage"));
 }
 
 /** `credential` is a name as the server writes it, such as `person Ada (3f9c0a1b2d4e5f60)`. */

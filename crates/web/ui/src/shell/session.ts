@@ -10,6 +10,8 @@ export interface TenantSession extends Session {
   tenant: string;
   /** Whether `tenant` is a list such as `a|b`, which can only be read. */
   hasSeveralTenants: boolean;
+  /** Whether they may change dashboards, searches, rules and silences. */
+  canEdit: boolean;
   canManage: boolean;
 }
 
@@ -27,6 +29,7 @@ export function useSession(): TenantSession {
   const tenant = useParams().get("tenant") ?? "";
   if (!session) throw new Error("this page has no session");
   const hasSeveralTenants = splitTenants(tenant).length > 1;
-  const isManager = session.is_admin || session.tenants.some(({ name, can_manage }) => name === tenant && can_manage);
-  return { ...session, tenant, hasSeveralTenants, canManage: isManager && !hasSeveralTenants };
+  const rights = session.tenants.find(({ name }) => name === tenant);
+  const canManage = !hasSeveralTenants && (session.is_admin || Boolean(rights?.can_manage));
+  return { ...session, tenant, hasSeveralTenants, canEdit: canManage || Boolean(rights?.can_edit), canManage };
 }

@@ -16,15 +16,18 @@ import { canNotify } from "../notifications/delivery";
 import { AddReceiverButton } from "../notifications/ReceiverForm";
 
 export function ReceiverChoice({ value, onChange }: { value: string; onChange: (receiver: string) => void }) {
-  const { alertmanager_url } = useSession();
+  const { alertmanager_url, canManage } = useSession();
   const { data, error, reload } = useData(
-    (signal) => Promise.all([readConfig(signal), fetchList("receivers", signal)]),
+    (signal) => Promise.all([canManage ? readConfig(signal) : undefined, fetchList("receivers", signal)]),
     [],
   );
   const [stored, reachable] = data ?? [];
   const config = stored?.config;
   const own = config?.receivers.filter((receiver) => kindsOf(receiver).length > 0).map(({ name }) => name) ?? [];
   const notifying = reachable?.filter(canNotify).map(({ name }) => name) ?? [];
+  // Only those who manage the tenant can add the route that a receiver lacks.
+  const routed = reachable?.filter((one) => one.isSelectable && canNotify(one)).map(({ name }) => name) ?? [];
+  const advice = canManage ? "Add or choose a receiver." : "Ask someone who manages this tenant to add a receiver.";
 
   let fallback = "As the routes decide";
   if (config && !needsRoutes(config))
@@ -34,7 +37,7 @@ export function ReceiverChoice({ value, onChange }: { value: string; onChange: (
   const warnings = [];
   if (error) warnings.push(`Cannot list the receivers: ${error.message}`);
   if (!value && fallback === "Nobody" && !alertmanager_url && !notifying.includes("external"))
-    warnings.push("Nobody is told of this alert: it only shows in Ouro. Add or choose a receiver.");
+    warnings.push(`Nobody is told of this alert: it only shows in Ouro. ${advice}`);
   if (value && stored && config && !hasLabelRoute(config, value) && rewriteLoses(stored))
     warnings.push(REWRITE_WARNING);
 
@@ -49,7 +52,7 @@ export function ReceiverChoice({ value, onChange }: { value: string; onChange: (
         Who is told
         <select value={value} onChange={(event) => onChange(event.currentTarget.value)}>
           <option value="">{fallback}</option>
-          {[...new Set([...own, value])].filter(Boolean).map((name) => (
+          {[...new Set([...own, ...routed, value])].filter(Boolean).map((name) => (
             <option key={name} value={name}>
               {name}
             </option>

@@ -1,6 +1,7 @@
 // The tenant's own Alertmanager configuration. Changes keep every field that they do not concern.
 
 import { ApiError, request, requestJson } from "../../api/http";
+import { fetchList } from "../alertmanager";
 
 export type ConfigFields = Record<string, unknown>;
 
@@ -79,11 +80,16 @@ export async function updateConfig(change: (config: TenantConfig | null) => Tena
   if (changed !== config) await writeConfig({ version, config: changed });
 }
 
-export const routeByLabel = (name: string) =>
-  updateConfig((config) => {
+/** Needs the right `manage` only if the route is missing. */
+export async function routeByLabel(name: string): Promise<void> {
+  const receivers = await fetchList("receivers", new AbortController().signal).catch(() => []);
+  if (receivers.some((receiver) => receiver.name === name && receiver.isSelectable)) return;
+
+  await updateConfig((config) => {
     if (!config || !findReceiver(config, name)) throw new Error(`The receiver ${name} no longer exists.`);
     return withLabelRoute(config, name);
   });
+}
 
 export interface TestRequest {
   receiver: string;

@@ -8,7 +8,7 @@ import { plural } from "../../format/number";
 import { parseDuration } from "../../format/time";
 import { useSession } from "../../shell/session";
 import { createSilence, fetchList, type RoutedAlert } from "../alertmanager";
-import { ManageButton } from "../ManageDialog";
+import { EditButton } from "../ManageDialog";
 import { formatMatcher, matchersText, parseMatchers } from "./matchers";
 
 /** The server moves a start in the past to its own time, so a fast clock here does not delay the silence. */
@@ -16,9 +16,9 @@ const START_AT_ONCE = "2000-01-01T00:00:00Z";
 
 export function SilenceButton({ labels, ...button }: { labels: Labels; label: string; class?: string }) {
   return (
-    <ManageButton {...button} title="Silence alerts">
+    <EditButton {...button} title="Silence alerts">
       {(onDone) => <SilenceForm labels={labels} onDone={onDone} />}
-    </ManageButton>
+    </EditButton>
   );
 }
 

@@ -5,7 +5,7 @@ import { Empty, Loaded } from "../../components/Status";
 import { plural } from "../../format/number";
 import { formatInterval } from "../../format/time";
 import { expireSilence, type RoutedAlert, type Silence } from "../alertmanager";
-import { ManageButton } from "../ManageDialog";
+import { EditButton } from "../ManageDialog";
 import type { DeliveryState } from "../notifications/delivery";
 import { ExternalNotice } from "../notifications/ReceiverList";
 import { formatMatcher } from "./matchers";
@@ -58,13 +58,13 @@ function SilenceRow({ silence, alerts }: { silence: Silence; alerts?: RoutedAler
         {formatInterval({ start, end })}, by {createdBy}
       </span>
       {status.state !== "expired" && (
-        <ManageButton class="small" label="Expire" title="Expire this silence?">
+        <EditButton class="small" label="Expire" title="Expire this silence?">
           {(onDone) => (
             <ActionForm label="Expire" action={() => expireSilence(id)} onDone={onDone}>
               <p>“{comment}” ends now, and the alerts that it matches are sent again.</p>
             </ActionForm>
           )}
-        </ManageButton>
+        </EditButton>
       )}
     </li>
   );

@@ -11,7 +11,8 @@ const SCOPES = { tenants: "Some tenants", all_tenants: "All tenants", admin: "Ad
 const RIGHTS = {
   read: "query, and see dashboards, alerts and usage",
   write: "push logs, metrics and traces",
-  manage: "change dashboards and alerts, share, create tokens, delete rows",
+  edit: "change dashboards, saved searches, alerts and silences",
+  manage: "edit, set up notifications, share, create tokens, delete rows",
 };
 
 export function GroupForm({ group, groups, onSaved }: { group?: Group; groups: Group[]; onSaved: () => void }) {
