@@ -22,6 +22,7 @@ mod session;
 mod settings;
 mod usage;
 
+pub use dashboards::to_classic_dashboard;
 pub use documents::WriteLocks;
 pub use operator::tenant_router;
 pub use request::WebBackends;

@@ -296,6 +296,8 @@ def documents() -> Iterator[WorstRequest]:
     yield WorstRequest("a long list of tenants", "POST", under("/api/v1/ouro/", "tokens people"), {}, token)
     usage = fill(b'{"title":"t","days":366,"expires":1,"tenants":[', b'"hostile",', b'"hostile"]}', 2 * MIB)
     yield WorstRequest("a long list of tenants", "POST", ["/api/v1/ouro/usage/links"], {}, usage)
+    tabs = fill(b'{"title":"t","elements":{},"layout":{"spec":{"tabs":[', b'{"spec":{"":0}},', b"{}]}}}", MIB // 2)
+    yield WorstRequest("a large dashboard to convert", "PUT", ["/api/v1/ouro/dashboards/{id}"], {}, tabs)
     wrapped = fill(b'{"dashboard":{"title":"t","panels":[', b"{},", b"{}]}}", 2 * MIB)
     yield WorstRequest("a title among all dashboards", "POST", ["/api/dashboards/db"], {}, wrapped)
     yield WorstRequest("too large", "PUT", ["/api/v1/ouro/searches/{id}"], {}, dashboard, refusal="the limit is")

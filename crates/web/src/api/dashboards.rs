@@ -4,6 +4,7 @@
 //! - `history` saves a dashboard if nobody else has changed it, and keeps its `versions`.
 //! - `lease` lets the queriers save one at a time.
 //! - `grafana` serves the routes that provisioning scripts call.
+//! - `v2` converts Grafana's V2 format to the classic one.
 
 mod body;
 pub mod grafana;
@@ -11,7 +12,10 @@ mod history;
 mod lease;
 #[cfg(test)]
 mod tests;
+mod v2;
 mod versions;
+
+pub use self::v2::to_classic_dashboard;
 
 use self::body::{DashboardBody, DashboardHead};
 use self::history::{DashboardHistory, DashboardSave, SaveCondition, VersionSummary};
@@ -23,7 +27,7 @@ use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, StatusCode, header};
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use control::catalog::object_name::DASHBOARD_FOLDER;
 use serde::Deserialize;
 use serde_json::json;
@@ -35,6 +39,12 @@ pub struct DashboardSaveParams {
     message: Option<String>,
 }
 
+#[derive(Deserialize)]
+pub struct DashboardReadParams {
+    #[serde(default)]
+    classic: bool,
+}
+
 pub async fn list_dashboards(request: WebRequest) -> Result<Json<DocumentDescriptions>, WebError> {
     let dashboards = request.readable_documents(DASHBOARD_FOLDER)?;
     let describe = |ListedDocument { id, updated, content }: ListedDocument<DashboardHead>| {
@@ -43,9 +53,13 @@ pub async fn list_dashboards(request: WebRequest) -> Result<Json<DocumentDescrip
     dashboards.describe_by_title(&request.memory, describe).await.map(Json)
 }
 
-pub async fn read_dashboard(request: WebRequest, Path(id): Path<String>) -> Result<impl IntoResponse, WebError> {
+pub async fn read_dashboard(
+    request: WebRequest,
+    Path(id): Path<String>,
+    Query(params): Query<DashboardReadParams>,
+) -> Result<Response, WebError> {
     let json = request.readable_documents(DASHBOARD_FOLDER)?.read(&id).await?.ok_or(NO_SUCH_DASHBOARD)?;
-    Ok(json_response(json))
+    json_response(&request, &params, json)
 }
 
 pub async fn save_dashboard(
@@ -57,6 +71,7 @@ pub async fn save_dashboard(
 ) -> Result<impl IntoResponse, WebError> {
     let history = editable_history(&request)?;
     let body = DashboardBody::parse(body)?;
+    body.check_convertible(&request.memory)?;
     let etag = etag_of(&body.json);
     let save = DashboardSave {
         id,
@@ -81,8 +96,10 @@ pub async fn list_versions(request: WebRequest, Path(id): Path<String>) -> Resul
 pub async fn read_version(
     request: WebRequest,
     Path((id, number)): Path<(String, u64)>,
-) -> Result<impl IntoResponse, WebError> {
-    Ok(json_response(readable_history(&request)?.read_version(&id, number).await?))
+    Query(params): Query<DashboardReadParams>,
+) -> Result<Response, WebError> {
+    let json = readable_history(&request)?.read_version(&id, number).await?;
+    json_response(&request, &params, json)
 }
 
 fn readable_history(request: &WebRequest) -> Result<DashboardHistory, WebError> {
@@ -93,8 +110,11 @@ fn editable_history(request: &WebRequest) -> Result<DashboardHistory, WebError> 
     Ok(DashboardHistory::new(&request.backends.store, &request.editable_documents(DASHBOARD_FOLDER)?.tenant))
 }
 
-fn json_response(json: Bytes) -> impl IntoResponse {
-    ([(header::CONTENT_TYPE, "application/json".to_owned()), (header::ETAG, etag_of(&json))], json)
+/// The `ETag` is that of the stored dashboard, so that a converted one can be saved in its place.
+fn json_response(request: &WebRequest, params: &DashboardReadParams, stored: Bytes) -> Result<Response, WebError> {
+    let headers = [(header::CONTENT_TYPE, "application/json".to_owned()), (header::ETAG, etag_of(&stored))];
+    let json = if params.classic { to_classic_dashboard(stored, &request.memory)? } else { stored };
+    Ok((headers, json).into_response())
 }
 
 fn etag_of(json: &[u8]) -> String {

@@ -1,9 +1,12 @@
 //! Reads the body of a save: a dashboard, or Grafana's `{"dashboard": …, "overwrite": …}` around one.
+//! The dashboard can be a resource, which has it in `spec`.
 
 use super::history::SaveCondition;
+use super::v2::to_classic_dashboard;
 use crate::api::documents::{check_title, decode};
 use crate::api::error::WebError;
 use axum::body::Bytes;
+use model::QueryMemory;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::value::RawValue;
@@ -38,6 +41,18 @@ fn parse_key<T: DeserializeOwned>(value: Option<&RawValue>) -> Option<T> {
 struct WrapperKeys {
     title: Option<IgnoredAny>,
     dashboard: Option<IgnoredAny>,
+    spec: Option<IgnoredAny>,
+}
+
+#[derive(Deserialize)]
+struct DashboardResource {
+    metadata: Option<ResourceMetadata>,
+    spec: Box<RawValue>,
+}
+
+#[derive(Deserialize)]
+struct ResourceMetadata {
+    name: Option<Box<RawValue>>,
 }
 
 #[derive(Deserialize)]
@@ -59,7 +74,7 @@ impl DashboardBody {
     /// A body with a title is a dashboard, whatever other keys it has.
     pub fn parse(body: Bytes) -> Result<DashboardBody, WebError> {
         match decode(&body)? {
-            WrapperKeys { title: None, dashboard: Some(_) } => DashboardBody::parse_wrapped(&body),
+            WrapperKeys { title: None, dashboard: Some(_), .. } => DashboardBody::parse_wrapped(&body),
             _ => DashboardBody::parse_plain(body),
         }
     }
@@ -74,8 +89,21 @@ impl DashboardBody {
         Ok(DashboardBody { condition, message: wrapper.message, ..plain })
     }
 
-    fn parse_plain(json: Bytes) -> Result<DashboardBody, WebError> {
-        let head: DashboardHead = decode(&json)?;
+    /// Refuses a dashboard that could be saved but not shown.
+    pub fn check_convertible(&self, memory: &QueryMemory) -> Result<(), WebError> {
+        to_classic_dashboard(self.json.clone(), memory).map(drop)
+    }
+
+    fn parse_plain(mut json: Bytes) -> Result<DashboardBody, WebError> {
+        let mut resource_name = None;
+        if let WrapperKeys { title: None, spec: Some(_), .. } = decode(&json)? {
+            let resource: DashboardResource = decode(&json)?;
+            resource_name = resource.metadata.and_then(|metadata| metadata.name);
+            json = Bytes::copy_from_slice(resource.spec.get().as_bytes());
+        }
+
+        let mut head: DashboardHead = decode(&json)?;
+        head.uid = resource_name.or(head.uid);
         check_title(&head.title)?;
         Ok(DashboardBody { json, head, condition: SaveCondition::Always, message: None })
     }

@@ -4,7 +4,7 @@
 use super::body::{DashboardBody, DashboardHead};
 use super::history::{DashboardSave, SaveCondition};
 use super::versions::content_hash;
-use super::{NO_SUCH_DASHBOARD, editable_history, readable_history};
+use super::{NO_SUCH_DASHBOARD, editable_history, readable_history, to_classic_dashboard};
 use crate::api::documents::{DocumentDescriptions, ListedDocument, decode};
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
@@ -52,6 +52,7 @@ pub struct GrafanaDashboard {
 pub async fn save_dashboard(request: WebRequest, body: Bytes) -> Result<Json<Value>, GrafanaApiError> {
     let history = editable_history(&request)?;
     let body = DashboardBody::parse_wrapped(&body)?;
+    body.check_convertible(&request.memory)?;
     let uid = match body.head.uid() {
         Some(uid) => uid,
         None => choose_uid(&request, &body).await?,
@@ -87,8 +88,10 @@ pub async fn read_dashboard(
 ) -> Result<Json<GrafanaDashboard>, GrafanaApiError> {
     let history = readable_history(&request)?;
     let current = history.read_current(&uid).await?.ok_or(NO_SUCH_DASHBOARD)?;
-    request.memory.charge(current.json.len() as u64 * MEMORY_PER_BYTE).map_err(WebError::from)?;
-    let mut dashboard: BTreeMap<String, Box<RawValue>> = decode(&current.json)?;
+    let json = to_classic_dashboard(current.json, &request.memory)?;
+
+    request.memory.charge(json.len() as u64 * MEMORY_PER_BYTE).map_err(WebError::from)?;
+    let mut dashboard: BTreeMap<String, Box<RawValue>> = decode(&json)?;
     for (key, value) in [("id", json!(numeric_id(&uid))), ("uid", json!(uid)), ("version", json!(current.number))] {
         dashboard.insert(key.to_owned(), to_raw_value(&value).map_err(WebError::from)?);
     }

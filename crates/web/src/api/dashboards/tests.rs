@@ -147,6 +147,8 @@ fn a_body_is_a_dashboard_or_its_wrapper() {
         (format!(r#"{{"dashboard": {plain}, "folderUid": "f"}}"#), Some(Version(3))),
         (format!(r#"{{"dashboard": {plain}, "overwrite": true}}"#), Some(Always)),
         (format!(r#"{{"dashboard": {plain}, "overwrite": "yes"}}"#), None),
+        (format!(r#"{{"kind": "Dashboard", "spec": {plain}}}"#), Some(Always)),
+        (format!(r#"{{"dashboard": {{"metadata": {{"name": "n"}}, "spec": {plain}}}}}"#), Some(Version(3))),
         (r#"{"dashboard": ["T"]}"#.to_owned(), None),
         (r#"{"dashboard": {"title": ""}}"#.to_owned(), None),
         (r#"{"dashboard": null}"#.to_owned(), None),

@@ -32,6 +32,8 @@ interface WriteOptions {
 
 const MAX_SAVE_ATTEMPTS = 4;
 const MAX_MESSAGE_LENGTH = 300;
+/** The server converts a dashboard that is stored in Grafana's V2 format. */
+const AS_CLASSIC = { classic: "true" };
 
 const pathOf = (id: string) => `${OURO_API}/dashboards/${encodeURIComponent(id)}`;
 
@@ -46,7 +48,7 @@ export async function listDashboards(signal?: AbortSignal) {
 }
 
 export async function readDashboard(id: string, options?: RequestOptions): Promise<TaggedDashboard> {
-  const response = await request(pathOf(id), options);
+  const response = await request(pathOf(id), { ...options, params: AS_CLASSIC });
   return { json: await response.json(), etag: response.headers.get("ETag") };
 }
 
@@ -65,7 +67,7 @@ export const listVersions = (id: string, signal?: AbortSignal) =>
   requestJson<DashboardVersion[]>(`${pathOf(id)}/versions`, { signal });
 
 export const readVersion = (id: string, version: number) =>
-  requestJson<DashboardJson>(`${pathOf(id)}/versions/${version}`);
+  requestJson<DashboardJson>(`${pathOf(id)}/versions/${version}`, { params: AS_CLASSIC });
 
 /** Repeats a read and a write if someone else saved between the two. */
 export async function retryConflicts<T>(readAndWrite: () => Promise<T>): Promise<T> {

@@ -23,7 +23,6 @@ test.each([
   ["by ID", "1860"],
   ["no list", "null"],
   ["no list", '{"panels": {}}'],
-  ["V2", '{"spec": {"elements": {}, "layout": {}}}'],
   ["not in Grafana's format", '{"panels": [{"targets": 1}]}'],
   ["limit is 2 MiB", JSON.stringify({ panels: [], description: "é".repeat(1 << 20) })],
 ])("refuses with “%s”", (message, text) => expect(() => parseDashboard(text)).toThrow(message));

@@ -12,11 +12,8 @@ const isObject = (value: unknown): value is Record<string, unknown> => typeof va
 export function parseDashboard(text: string): DashboardJson {
   const json = unwrap(parseJson(text.trim()));
   if (typeof json === "number") throw new Error("Ouro does not download by ID. Import the dashboard's JSON file.");
-  if (isObject(json) && json.elements && json.layout) {
-    throw new Error("This is Grafana's V2 format. Export the dashboard again with the model “Classic”.");
-  }
-  if (!isObject(json) || ![json.panels, json.rows].some(Array.isArray)) {
-    throw new Error("This is not a Grafana dashboard: it has no list of “panels” or “rows”.");
+  if (!isObject(json) || !([json.panels, json.rows].some(Array.isArray) || isObject(json.elements))) {
+    throw new Error("This is not a Grafana dashboard: it has no list of “panels”, “rows” or “elements”.");
   }
   const dashboard = { ...json, title: (typeof json.title === "string" && json.title.trim()) || "Untitled" };
   const bytes = new Blob([JSON.stringify(dashboard)]).size;
@@ -47,5 +44,8 @@ function parseJson(text: string): unknown {
 
 /** Grafana's HTTP API wraps a dashboard in `dashboard`, and its resource API in `spec`. */
 function unwrap(json: unknown): unknown {
-  return (isObject(json) && [json.dashboard, json.spec].find(isObject)) || json;
+  if (!isObject(json)) return json;
+  if (isObject(json.dashboard)) return json.dashboard;
+  if (!isObject(json.spec)) return json;
+  return isObject(json.metadata) ? { uid: json.metadata.name, ...json.spec } : json.spec;
 }
