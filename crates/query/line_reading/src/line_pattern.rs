@@ -30,6 +30,11 @@ pub struct LinePattern {
     pub severity: LineSeverity,
     pub kind: PatternKind,
     pub title: String,
+    /// Whether the program or a label states a level. Otherwise the severity is inferred.
+    pub has_level: bool,
+    /// The site and the masked path of a request: `wiki@file/shop/orders/<_>/pay`. The site may be missing. Empty for
+    /// other lines, and for a status of 404.
+    pub endpoint: String,
 }
 
 /// What the stream and the structured metadata of a line say about it.
@@ -185,7 +190,9 @@ impl LinePattern {
     /// The pattern under which its lines are counted if there are too many patterns. Requests keep their status.
     pub fn overflow(&self) -> LinePattern {
         match self.request() {
-            Some([.., status]) => LinePattern { title: format!("{WILDCARD} {WILDCARD} {status}"), ..*self },
+            Some([.., status]) => {
+                LinePattern { title: format!("{WILDCARD} {WILDCARD} {status}"), endpoint: String::new(), ..*self }
+            }
             None => LinePattern { severity: self.severity, ..LinePattern::default() },
         }
     }
