@@ -1,13 +1,17 @@
 //! Decodes chunks in the format of Prometheus's storage, in which remote read streams samples: XOR chunks of floats,
-//! and chunks of float histograms.
+//! and chunks of integer or float histograms.
 //!
 //! Source of the formats: Prometheus's `tsdb/docs/format/chunks.md`.
 
+mod bits;
+
 use super::histogram::{check_histogram, check_spans};
+use bits::{ChunkBits, DeltaInteger, TRUNCATED_CHUNK, XorFloat};
 use encoding::error::DecodeError;
 use encoding::protobuf::ProtobufFields;
 use model::Histogram;
 use model::histogram::{BucketSpan, CUSTOM_BUCKETS, ResetHint};
+use model::rows::STALE_NAN_BITS;
 
 /// The samples of a chunk, with times in Unix milliseconds.
 #[derive(Debug, Clone, PartialEq)]
@@ -16,13 +20,17 @@ pub enum ChunkSamples {
     Histograms(Vec<(i64, Histogram)>),
 }
 
-const TRUNCATED_CHUNK: DecodeError = DecodeError::Chunk { why: "it has fewer bytes than its layout says" };
+/// Bounds the buckets and spans of all histograms in a chunk, of which each takes one bit or none.
+const MAX_CHUNK_NUMBERS: u64 = 4 << 20;
 
 /// Decodes a `prometheus.Chunk`.
-///
-/// # Errors
-/// Fails if the chunk is invalid or has another type. Only Prometheus itself sends chunks of integer histograms.
 pub fn decode_chunk(message: &[u8]) -> Result<ChunkSamples, DecodeError> {
+    let (kind, data) = split_chunk(message)?;
+    decode_samples(kind, data)
+}
+
+/// Returns the encoding and the data of a `prometheus.Chunk`.
+pub fn split_chunk(message: &[u8]) -> Result<(u64, &[u8]), DecodeError> {
     let mut kind = 0;
     let mut data = &[][..];
     for field in ProtobufFields::new(message) {
@@ -33,17 +41,29 @@ pub fn decode_chunk(message: &[u8]) -> Result<ChunkSamples, DecodeError> {
             _ => {}
         }
     }
-    match kind {
-        1 => decode_floats(data).map(ChunkSamples::Floats),
-        3 => decode_histograms(data).map(ChunkSamples::Histograms),
-        _ => Err(DecodeError::Chunk { why: "it contains neither floats nor float histograms" }),
-    }
+    Ok((kind, data))
+}
+
+/// Decodes the data of a chunk. Blocks and remote read number the encodings alike.
+///
+/// # Errors
+/// Fails if the data is invalid or has another encoding.
+pub fn decode_samples(kind: u64, data: &[u8]) -> Result<ChunkSamples, DecodeError> {
+    let why = match kind {
+        1 => return decode_floats(data).map(ChunkSamples::Floats),
+        2 | 3 => return decode_histograms(data, kind == 2).map(ChunkSamples::Histograms),
+        4 => "its encoding XOR2 is not supported",
+        5 => "its encoding histogramST is not supported",
+        6 => "its encoding floathistogramST is not supported",
+        _ => "its encoding is unknown",
+    };
+    Err(DecodeError::Chunk { why })
 }
 
 fn decode_floats(data: &[u8]) -> Result<Vec<(i64, f64)>, DecodeError> {
     let mut bits = ChunkBits { data, at: 0 };
     let count = bits.read_bits(16)?;
-    let mut samples = Vec::new();
+    let mut samples = Vec::with_capacity((count as usize).min(4 * data.len()));
     let mut time = 0i64;
     let mut step = 0i64;
     let mut value = XorFloat::default();
@@ -65,39 +85,94 @@ fn decode_floats(data: &[u8]) -> Result<Vec<(i64, f64)>, DecodeError> {
     Ok(samples)
 }
 
-fn decode_histograms(data: &[u8]) -> Result<Vec<(i64, Histogram)>, DecodeError> {
+fn decode_histograms(data: &[u8], is_integer: bool) -> Result<Vec<(i64, Histogram)>, DecodeError> {
     let mut bits = ChunkBits { data, at: 0 };
     let count = bits.read_bits(16)?;
     let header = bits.read_bits(8)?;
     let (layout, [positive, negative]) = read_layout(&mut bits)?;
-    let mut time = bits.read_varbit()?;
-    let mut step = 0i64;
-    let mut numbers = vec![XorFloat::default(); 3 + positive + negative];
-    for number in &mut numbers {
-        number.bits = bits.read_bits(64)?;
+    let numbers =
+        positive + negative + layout.positive_spans.len() + layout.negative_spans.len() + layout.custom_values.len();
+    if count.max(4) * numbers as u64 > MAX_CHUNK_NUMBERS {
+        return Err(DecodeError::Chunk { why: "it has too many buckets" });
     }
+
+    let column = if is_integer {
+        CountColumn::Integer(DeltaInteger::default())
+    } else {
+        CountColumn::Float(XorFloat::default())
+    };
+    let mut totals = [column.clone(), column.clone()];
+    let mut sides = [vec![column.clone(); positive], vec![column; negative]];
+    let mut times = DeltaInteger::default();
+    let mut sums = XorFloat::default();
+
     let mut samples = Vec::new();
     for at in 0..count {
-        if at > 0 {
-            step = step.wrapping_add(bits.read_varbit()?);
-            time = time.wrapping_add(step);
-            numbers.iter_mut().try_for_each(|number| number.read_next(&mut bits))?;
+        let is_first = at == 0;
+        let time = times.read(&mut bits, is_first)?;
+        let count = totals[0].read_total(&mut bits, is_first)?;
+        let zero_count = totals[1].read_total(&mut bits, is_first)?;
+        let sum = sums.read(&mut bits, is_first)?;
+        // A later staleness marker has no buckets.
+        if !is_first && sum.to_bits() == STALE_NAN_BITS {
+            samples.push((time, Histogram { sum, integer: is_integer, ..Histogram::default() }));
+            continue;
         }
-        let mut values = numbers.iter().map(|number| f64::from_bits(number.bits));
-        let mut next = || values.next().unwrap_or_default();
+
         let value = Histogram {
-            count: next(),
-            zero_count: next(),
-            sum: next(),
+            count,
+            zero_count,
+            sum,
             reset: reset_hint(header, at),
-            positive: values.by_ref().take(positive).collect(),
-            negative: values.collect(),
+            integer: is_integer,
+            positive: read_buckets(&mut sides[0], &mut bits, is_first)?,
+            negative: read_buckets(&mut sides[1], &mut bits, is_first)?,
             ..layout.clone()
         };
         check_histogram(&value)?;
         samples.push((time, value));
     }
     Ok(samples)
+}
+
+/// One count of a chunk's histograms, from sample to sample.
+#[derive(Clone)]
+enum CountColumn {
+    Integer(DeltaInteger),
+    Float(XorFloat),
+}
+
+impl CountColumn {
+    fn read_total(&mut self, bits: &mut ChunkBits<'_>, is_first: bool) -> Result<f64, DecodeError> {
+        match self {
+            CountColumn::Integer(column) if is_first => {
+                column.value = bits.read_unsigned_varbit()? as i64;
+                Ok(column.value as f64)
+            }
+            CountColumn::Integer(column) => Ok(column.read(bits, false)? as f64),
+            CountColumn::Float(column) => column.read(bits, is_first),
+        }
+    }
+}
+
+/// Integer buckets are stored as differences to the bucket before.
+fn read_buckets(
+    columns: &mut [CountColumn],
+    bits: &mut ChunkBits<'_>,
+    is_first: bool,
+) -> Result<Vec<f64>, DecodeError> {
+    let mut counts = Vec::with_capacity(columns.len());
+    let mut last = 0i64;
+    for column in columns {
+        counts.push(match column {
+            CountColumn::Integer(column) => {
+                last = last.wrapping_add(column.read(bits, is_first)?);
+                last as f64
+            }
+            CountColumn::Float(column) => column.read(bits, is_first)?,
+        });
+    }
+    Ok(counts)
 }
 
 /// The header's hint applies to the first sample. Later ones have no reset before them, unless the chunk has gauge
@@ -146,125 +221,10 @@ fn read_spans(bits: &mut ChunkBits<'_>) -> Result<(Vec<BucketSpan>, usize), Deco
         spans.push(BucketSpan { length, offset: bits.read_varbit()? as i32 });
     }
     let named = spans.iter().map(|span| u64::from(span.length)).sum::<u64>();
-    // The first count of each bucket takes 64 bits. This check prevents that a few bytes declare many buckets.
-    let named = usize::try_from(named).ok().filter(|named| *named <= bits.data.len() / 8).ok_or(TRUNCATED_CHUNK)?;
+    // The first count of each bucket takes a bit or more. This check prevents that a few bytes declare many buckets.
+    let named = usize::try_from(named).ok().filter(|named| *named <= bits.data.len() * 8).ok_or(TRUNCATED_CHUNK)?;
     check_spans(&spans)?;
     Ok((spans, named))
-}
-
-/// Reads bits, starting with the highest of each byte.
-struct ChunkBits<'d> {
-    data: &'d [u8],
-    /// The index of the next bit.
-    at: usize,
-}
-
-impl ChunkBits<'_> {
-    fn read_bits(&mut self, count: u32) -> Result<u64, DecodeError> {
-        let mut out = 0u64;
-        let mut left = count;
-        while left > 0 {
-            let byte = *self.data.get(self.at / 8).ok_or(TRUNCATED_CHUNK)?;
-            let there = 8 - (self.at % 8) as u32;
-            let now = left.min(there);
-            out = out << now | u64::from(byte >> (there - now)) & ((1 << now) - 1);
-            self.at += now as usize;
-            left -= now;
-        }
-        Ok(out)
-    }
-
-    /// Reads up to `most` ones and returns their number. If there are fewer, also reads the zero after them.
-    fn count_ones(&mut self, most: usize) -> Result<usize, DecodeError> {
-        for count in 0..most {
-            if self.read_bits(1)? == 0 {
-                return Ok(count);
-            }
-        }
-        Ok(most)
-    }
-
-    /// Reads a number between -(2^(bits-1) - 1) and 2^(bits-1).
-    fn read_signed(&mut self, bits: u32) -> Result<i64, DecodeError> {
-        let value = self.read_bits(bits)?;
-        let is_negative = bits < 64 && value > 1 << (bits - 1);
-        Ok(if is_negative { value as i64 - (1 << bits) } else { value as i64 })
-    }
-
-    /// Reads a varint with seven bits per byte, lowest first.
-    fn read_varint(&mut self) -> Result<u64, DecodeError> {
-        let mut out = 0;
-        for shift in (0..64).step_by(7) {
-            let byte = self.read_bits(8)?;
-            out |= (byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok(out);
-            }
-        }
-        Err(DecodeError::Chunk { why: "a number has more than 64 bits" })
-    }
-
-    /// Reads the second-order difference of timestamps.
-    fn read_time_step(&mut self) -> Result<i64, DecodeError> {
-        match self.count_ones(4)? {
-            0 => Ok(0),
-            ones => self.read_signed([14, 17, 20, 64][ones - 1]),
-        }
-    }
-
-    fn read_varbit(&mut self) -> Result<i64, DecodeError> {
-        match self.read_width()? {
-            0 => Ok(0),
-            width => self.read_signed(width),
-        }
-    }
-
-    fn read_unsigned_varbit(&mut self) -> Result<u64, DecodeError> {
-        let width = self.read_width()?;
-        self.read_bits(width)
-    }
-
-    /// Reads the width of a number, which is encoded as a number of ones.
-    fn read_width(&mut self) -> Result<u32, DecodeError> {
-        Ok([0, 3, 6, 9, 12, 18, 25, 56, 64][self.count_ones(8)?])
-    }
-
-    /// Reads a bound of a custom bucket: either its thousandths plus one, or 0 and the float itself.
-    fn read_bound(&mut self) -> Result<f64, DecodeError> {
-        match self.read_unsigned_varbit()? {
-            0 => Ok(f64::from_bits(self.read_bits(64)?)),
-            thousandths => Ok((thousandths - 1) as f64 / 1000.0),
-        }
-    }
-}
-
-/// A float that is encoded as the difference to the previous one.
-#[derive(Clone, Default)]
-struct XorFloat {
-    bits: u64,
-    /// The numbers of zeros before and after the bits that differed last.
-    leading: u32,
-    trailing: u32,
-}
-
-impl XorFloat {
-    fn read_next(&mut self, bits: &mut ChunkBits<'_>) -> Result<(), DecodeError> {
-        match bits.count_ones(2)? {
-            0 => return Ok(()),
-            1 => {}
-            _ => {
-                self.leading = bits.read_bits(5)? as u32;
-                let width = match bits.read_bits(6)? as u32 {
-                    0 => 64,
-                    width => width,
-                };
-                let trailing = (64 - self.leading).checked_sub(width);
-                self.trailing = trailing.ok_or(DecodeError::Chunk { why: "a float has more than 64 bits" })?;
-            }
-        }
-        self.bits ^= bits.read_bits(64 - self.leading - self.trailing)? << self.trailing;
-        Ok(())
-    }
 }
 
 #[cfg(test)]
@@ -296,7 +256,8 @@ mod tests {
             (1, &[][..], "fewer bytes"),
             (1, &[0, 1, 2], "fewer bytes"),
             (1, &[0, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff], "more than 64 bits"),
-            (2, &[0, 0], "neither"),
+            (4, &[0, 0], "XOR2"),
+            (9, &[0, 0], "unknown"),
             (3, &[0, 1, 0, 0, 0], "fewer bytes"),
         ] {
             let error = decode_chunk(&chunk(kind, data)).expect_err("refused").to_string();
@@ -307,7 +268,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn arbitrary_bytes_do_not_panic(kind in prop_oneof![Just(1u64), Just(3)], data in prop::collection::vec(any::<u8>(), 0..400)) {
+        fn arbitrary_bytes_do_not_panic(kind in 1..4u64, data in prop::collection::vec(any::<u8>(), 0..400)) {
             let _ = decode_chunk(&chunk(kind, &data));
         }
     }

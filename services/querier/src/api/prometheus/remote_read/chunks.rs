@@ -101,7 +101,9 @@ fn can_share_chunk(before: &Histogram, next: &Histogram) -> bool {
         (false, ResetHint::Unknown) => grows(),
         (false, ResetHint::Yes | ResetHint::Gauge) => false,
     };
+    // Readers expect no buckets in a staleness marker that follows another sample.
     is_one
+        && next.sum.to_bits() != model::rows::STALE_NAN_BITS
         && before.schema == next.schema
         && before.zero_threshold.to_bits() == next.zero_threshold.to_bits()
         && before.positive_spans == next.positive_spans
