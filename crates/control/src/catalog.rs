@@ -9,6 +9,7 @@ mod block_index;
 mod command;
 mod compaction_lease;
 mod entry;
+pub mod imports;
 mod installation_id;
 mod merge_records;
 pub mod object_name;

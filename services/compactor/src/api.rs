@@ -1,17 +1,19 @@
 //! HTTP API for operators. In a cluster, queriers forward these routes to a compactor.
 
+use crate::backfill;
 use crate::compactor::Compactor;
 use crate::counters::CompactorTotals;
 use crate::error::CompactorError;
 use crate::merge_progress::MergeStatus;
 use crate::retention::{HeldRows, expired_objects};
 use crate::tenant_deletion;
-use axum::extract::{Query, State};
+use axum::extract::{DefaultBodyLimit, Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use control::catalog::Catalog;
+use control::catalog::imports::MAX_UPLOAD_BYTES;
 use integrity::CatalogObject;
 use model::clock::unix_millis;
 use model::{Signal, TenantId};
@@ -22,6 +24,7 @@ use tenancy::RequestCaller;
 
 /// Returns the route `/catalog` and those under `/compactor`. The two for deleting a tenant are Mimir's.
 pub fn router(compactor: Compactor) -> Router {
+    let upload = post(backfill::upload_block).layer(DefaultBodyLimit::max(MAX_UPLOAD_BYTES.as_usize()));
     Router::new()
         .route("/catalog", get(list_objects))
         .route("/compactor/status", get(compactor_status))
@@ -30,6 +33,8 @@ pub fn router(compactor: Compactor) -> Router {
         .route("/compactor/confirm", post(confirm_expiry))
         .route("/compactor/delete_tenant", post(tenant_deletion::delete_tenant))
         .route("/compactor/delete_tenant_status", get(tenant_deletion::deletion_status))
+        .route("/compactor/import", upload.get(backfill::import_status))
+        .route("/compactor/import_done", post(backfill::save_catalog))
         .with_state(compactor)
 }
 

@@ -87,7 +87,7 @@ pub async fn end_merge_lease(control: &ControlGroup, seen: CompactionLease) -> R
 
 /// Returns a random name, so that each lease gets its own epoch. Commands of an earlier lease that are still under way
 /// are then refused.
-fn new_holder_name() -> String {
+pub fn new_holder_name() -> String {
     format!("compactor-{:016x}", RandomState::new().build_hasher().finish())
 }
 

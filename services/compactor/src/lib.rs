@@ -12,9 +12,11 @@
 //!   rows, `orphans` finds objects to delete, and `repair` verifies merged blocks before their inputs are deleted.
 //! - `scrubber` reads all objects slowly. `damaged_objects` has those that it or a merge found damaged, and `salvage`
 //!   rewrites them when that is due.
+//! - `backfill` stores the blocks of `ouro import`.
 //! - `api` reports the state and `counters` the metrics.
 
 mod api;
+mod backfill;
 mod bucket_janitor;
 mod buffered_object;
 mod compactor;

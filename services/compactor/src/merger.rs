@@ -18,6 +18,7 @@ use model::{TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::{ObjectStorage, UploadBody};
 use signals::{MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -259,6 +260,10 @@ impl BlockMerger {
         let min = times.min;
         let max = times.max;
         let bytes = data.size_bytes() as u64;
+        // After rows were deleted or lost, an import must be able to add them again.
+        let keeps_receipts = without.is_empty() && job.damaged.is_none();
+        let imported = inputs.blocks.iter().filter(|block| keeps_receipts && block.tenant == tenant);
+        let imports: BTreeSet<_> = imported.flat_map(|block| block.imports.iter().copied()).collect();
         let without = without.iter().map(|request| request.version).collect();
         let shortened = passed.iter().filter(|passed| max <= passed.end).map(|passed| passed.version).collect();
         let entry = BlockEntry {
@@ -276,6 +281,7 @@ impl BlockMerger {
             flushed,
             without,
             shortened,
+            imports: imports.into_iter().collect(),
         };
         (entry, data)
     }

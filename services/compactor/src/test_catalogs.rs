@@ -69,6 +69,7 @@ pub fn replace_by_block(mut catalog: Catalog, owner: &str, removed: &[&str]) -> 
         flushed: inputs.flushed(),
         without: Vec::new(),
         shortened: Vec::new(),
+        imports: Vec::new(),
     };
     apply_command(
         &mut catalog,

@@ -71,7 +71,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("reader admin", "/api/v1/ouro/", "usage/applications traces/operations"),
     ("manager admin", "", "/api/v1/ouro/usage/links"),
     ("admin", "", "/doctor /api/v1/ouro/cluster /api/v1/ouro/tenants"),
-    ("admin", "/compactor/", "status expired held confirm delete_tenant delete_tenant_status"),
+    ("admin", "/compactor/", "status expired held confirm delete_tenant delete_tenant_status import import_done"),
     ("admin", "/api/v1/ouro/", "sessions sessions/{id} groups groups/{name}"),
 ];
 /// Served only on the port for members.

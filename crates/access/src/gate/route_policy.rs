@@ -61,6 +61,7 @@ const ACCOUNT: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: By
 const DOCUMENT: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize::mib(2) };
 const ALERTING: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize::mib(4) };
 const OPERATOR: CostPolicy = CostPolicy { work: RouteWork::Operator, max_body: ByteSize::mib(2) };
+const IMPORT: CostPolicy = CostPolicy { max_body: control::catalog::imports::MAX_UPLOAD_BYTES, ..OPERATOR };
 const MEMBER: CostPolicy = CostPolicy { max_body: ByteSize(transport::link::MAX_MESSAGE_BYTES as u64), ..OPERATOR };
 
 impl RoutePolicy {
@@ -128,6 +129,7 @@ fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "/auth/token" | "/auth/invitation" | "/auth/invitation/accept" => (Public, ACCOUNT),
         "/auth/github" | "/auth/github/callback" => (Public, ACCOUNT),
         "/prometheus/rule_batch/1" => (Tenant(Read), QUERY),
+        "/compactor/import" => (Administrator, IMPORT),
         "/ruler/groups" | "/ruler/alerts" => (Administrator, MEMBER),
         _ => (Administrator, OPERATOR),
     }

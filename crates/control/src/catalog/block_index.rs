@@ -7,9 +7,10 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::sync::Arc;
 
-/// The JSON of an entry without its texts and lists, and that of one element of `flushed`.
+/// The JSON of an entry without its texts and lists, and that of one element of `flushed` and `imports`.
 const ENTRY_JSON_BYTES: usize = 250;
 const FLUSHED_JSON_BYTES: usize = 40;
+const RECEIPT_JSON_BYTES: usize = 105;
 
 /// Clones share their contents.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -76,7 +77,8 @@ impl BlockIndex {
 
 fn json_bytes(block: &BlockEntry) -> u64 {
     let texts = 2 * block.name.len() + block.tenant.as_str().len();
-    (ENTRY_JSON_BYTES + texts + block.flushed.len() * FLUSHED_JSON_BYTES) as u64
+    let lists = block.flushed.len() * FLUSHED_JSON_BYTES + block.imports.len() * RECEIPT_JSON_BYTES;
+    (ENTRY_JSON_BYTES + texts + lists) as u64
 }
 
 impl Serialize for BlockIndex {

@@ -42,6 +42,8 @@ pub enum CatalogCommand {
         #[serde(default, rename = "anew")]
         is_repair: bool,
     },
+    /// Adds a block, unless the catalog has its receipt. Needs the lease of this epoch.
+    Import { epoch: u64, block: BlockEntry },
     /// Replaces derived objects by at most one. Adding one needs the lease of this epoch, and sources that are all in
     /// the catalog and in no other object of the kind.
     ReplaceDerived { epoch: u64, removed: Vec<String>, added: Option<DerivedEntry> },

@@ -8,8 +8,9 @@
 use model::TenantId;
 use serde::{Deserialize, Serialize};
 
-/// No name of an object begins with it.
+/// No name of an object begins with these.
 const DERIVED_INPUT_PREFIX: &str = "derived:";
+const IMPORT_INPUT_PREFIX: &str = "import:";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CompactionLease {
@@ -29,6 +30,15 @@ impl CompactionLease {
     /// merge of that object, nor with other tenants and kinds.
     pub fn derived_input(tenant: &TenantId, kind: &str, object: &str) -> String {
         format!("{DERIVED_INPUT_PREFIX}{kind}:{tenant}:{object}")
+    }
+
+    /// Returns the input of a lease that only protects a new block from the janitor. `attempt` must be unique.
+    pub fn import_input(attempt: &str) -> String {
+        format!("{IMPORT_INPUT_PREFIX}{attempt}")
+    }
+
+    pub(crate) fn is_for_import(&self) -> bool {
+        matches!(&self.inputs[..], [input] if input.starts_with(IMPORT_INPUT_PREFIX))
     }
 
     pub fn is_for_derived_object(&self) -> bool {

@@ -1,5 +1,6 @@
 //! The catalog's entries for shards, segments, blocks and derived objects.
 
+use crate::catalog::imports::ImportReceipt;
 use model::{ShardId, Signal, TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
 
@@ -63,7 +64,7 @@ pub struct RowPlace {
     pub shard: ShardId,
 }
 
-/// Rows of one tenant, merged from segments or blocks.
+/// Rows of one tenant, merged from segments or blocks, or imported.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct BlockEntry {
     /// The object's name.
@@ -74,7 +75,7 @@ pub struct BlockEntry {
     pub level: u8,
     /// The place of its newest segment. The same for all blocks of one replacement.
     pub place: RowPlace,
-    /// The creation time of its newest segment in Unix milliseconds.
+    /// The creation time of its newest segment in Unix milliseconds. For imported rows, the time of the newest.
     pub created: i64,
     pub rows: u64,
     pub raw_bytes: u64,
@@ -91,6 +92,9 @@ pub struct BlockEntry {
     /// The versions of shorter retentions that have already been applied to it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shortened: Vec<u64>,
+    /// The uploads whose rows are in it, or in another block of the same merge.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub imports: Vec<ImportReceipt>,
 }
 
 /// An object that was computed from a tenant's rows in other objects, such as an index. It can be built again.
@@ -112,6 +116,13 @@ pub struct DerivedEntry {
     pub max: i64,
     /// The segments or blocks that it describes. Some may have left the catalog.
     pub sources: Vec<String>,
+}
+
+impl RowPlace {
+    /// Imported blocks precede all segments. They are ordered by day, so that merges join neighbouring days.
+    pub fn of_import(signal: Signal, day: u32, epoch: u64) -> RowPlace {
+        RowPlace { order: 0, after: u64::from(day) << 32 | epoch & u64::from(u32::MAX), shard: ShardId::new(signal, 0) }
+    }
 }
 
 impl DerivedEntry {

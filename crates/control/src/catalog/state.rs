@@ -2,6 +2,7 @@
 
 mod changes;
 mod derived;
+mod imports;
 
 pub use changes::CatalogChange;
 
@@ -158,6 +159,7 @@ impl Catalog {
 
     fn apply_at(&mut self, command: &[u8], features: FeatureVersion) -> CatalogReply {
         let knows_derived = features >= FeatureVersion::DERIVED_OBJECTS;
+        let knows_imports = features >= FeatureVersion::IMPORTS;
         match serde_json::from_slice(command) {
             Ok(CatalogCommand::Add { segment }) => self.add(segment),
             Ok(CatalogCommand::Restore { .. }) if self.version > 0 => {
@@ -185,11 +187,12 @@ impl Catalog {
                 self.increment_version()
             }
             Ok(CatalogCommand::Replace { without, .. }) if !self.deletes.are_open(&without) => CatalogReply::Withdrawn,
-            Ok(CatalogCommand::Replace { epoch, removed, added, without, is_repair }) => {
+            Ok(CatalogCommand::Replace { epoch, removed, mut added, without, is_repair }) => {
                 match replacement::check_replacement(self, &removed, &added) {
                     Ok(()) => {
                         self.merges.release(epoch);
                         self.merge_records.record(self.version + 1, &removed, &added, is_repair);
+                        self.pass_on_receipts(&removed, &mut added);
                         self.remove(&removed);
                         added.into_iter().for_each(|block| self.blocks.insert(Arc::new(block)));
                         if !without.is_empty() {
@@ -208,6 +211,10 @@ impl Catalog {
             }
             Ok(CatalogCommand::MarkUnaffected { epoch, blocks, requests }) => {
                 self.mark_unaffected(epoch, &blocks, &requests)
+            }
+            Ok(CatalogCommand::Import { epoch, block }) if knows_imports => self.import(epoch, block),
+            Ok(CatalogCommand::Import { .. }) => {
+                CatalogReply::Refused { why: format!("the cluster has feature version {features}") }
             }
             Ok(CatalogCommand::Settle { version, .. }) => {
                 self.merge_records.confirm(version, |name| self.merges.lease_on(name).is_some());
@@ -229,6 +236,7 @@ impl Catalog {
             // Leases do not matter to readers, so the version stays the same.
             Ok(CatalogCommand::Lease(asked))
                 if (knows_derived && asked.is_for_derived_object())
+                    || (knows_imports && asked.is_for_import())
                     || asked.inputs.iter().all(|name| self.contains(name)) =>
             {
                 CatalogReply::Lease { lease: self.request_lease(asked), version: self.version }

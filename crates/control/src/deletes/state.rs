@@ -38,6 +38,11 @@ impl DeleteRequests {
         self.changed
     }
 
+    /// Makes readers wait for this catalog version, as after a new request. For rows that no head announces.
+    pub(crate) fn require_version(&mut self, version: u64) {
+        self.changed = version;
+    }
+
     /// A tenant's requests, oldest first.
     pub fn tenant_requests(&self, tenant: &TenantId) -> &[Arc<DeleteRequest>] {
         self.tenants.get(tenant).map_or(&[], Vec::as_slice)

@@ -38,6 +38,8 @@ impl FeatureVersion {
     pub const SHARD_TENANTS: FeatureVersion = FeatureVersion(6);
     /// Credentials and groups can have the right `edit`. An older member could not read its copy of them.
     pub const EDIT_RIGHT: FeatureVersion = FeatureVersion(7);
+    /// The catalog accepts imported blocks, and keeps their receipts.
+    pub const IMPORTS: FeatureVersion = FeatureVersion(7);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion::EDIT_RIGHT;
 

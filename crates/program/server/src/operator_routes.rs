@@ -6,7 +6,7 @@
 
 use access::gate::{AccessGate, AccessMode};
 use axum::body::{Body, Bytes};
-use axum::extract::{Request, State};
+use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, get, on};
@@ -34,9 +34,9 @@ const MAX_STATUS_BYTES: usize = 1 << 20;
 
 type ForwardResult = Result<Response, (StatusCode, String)>;
 
-/// Returns the routes of a querier. None of them has a body.
+/// Returns the routes of a querier.
 pub fn proxy_router(mesh: Mesh) -> Router {
-    let forward_to = |role, method| on(method, move |mesh, caller, head| forward(role, mesh, caller, head));
+    let forward_to = |role, method| on(method, move |mesh, caller, head, body| forward(role, mesh, caller, head, body));
     Router::new()
         .route("/snapshot", forward_to(Role::Ingester, MethodFilter::GET))
         .route("/catalog/adopt", forward_to(Role::Ingester, MethodFilter::POST))
@@ -46,7 +46,11 @@ pub fn proxy_router(mesh: Mesh) -> Router {
         .route("/compactor/confirm", forward_to(Role::Compactor, MethodFilter::POST))
         .route("/compactor/delete_tenant", forward_to(Role::Compactor, MethodFilter::POST))
         .route("/compactor/delete_tenant_status", forward_to(Role::Compactor, MethodFilter::GET))
+        .route("/compactor/import", forward_to(Role::Compactor, MethodFilter::GET.or(MethodFilter::POST)))
+        .route("/compactor/import_done", forward_to(Role::Compactor, MethodFilter::POST))
         .route("/compactor/status", get(collect_statuses))
+        // The gate has limited the bodies.
+        .route_layer(DefaultBodyLimit::disable())
         .with_state(mesh)
 }
 
@@ -92,8 +96,9 @@ async fn forward(
     State(mesh): State<Mesh>,
     Extension(caller): Extension<RequestCaller>,
     head: Parts,
+    body: Bytes,
 ) -> ForwardResult {
-    let mut request = ForwardedRequest::new(&head, Bytes::new(), caller.name(), FORWARD_TIMEOUT).streamed();
+    let mut request = ForwardedRequest::new(&head, body, caller.name(), FORWARD_TIMEOUT).streamed();
     // The administrator may name any tenant.
     if let Some(tenant) = head.headers.get(TENANT_HEADER) {
         request = request.with_header(TENANT_HEADER, tenant.clone());

@@ -60,6 +60,7 @@ fn merged_block(catalog: &Catalog, name: &str, owner: &str, removed: &[&str]) ->
         flushed: inputs.flushed(),
         without: Vec::new(),
         shortened: Vec::new(),
+        imports: Vec::new(),
     }
 }
 

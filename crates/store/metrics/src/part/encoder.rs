@@ -133,7 +133,7 @@ impl MetricEncoder {
     }
 
     /// Encoded size so far, without labels and unfinished pages.
-    pub(crate) fn encoded_bytes(&self) -> usize {
+    pub fn encoded_bytes(&self) -> usize {
         self.page_bytes.len() + self.times.bytes.len()
     }
 

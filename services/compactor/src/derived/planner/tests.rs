@@ -96,6 +96,7 @@ impl PlannedBucket {
             flushed: inputs.flushed(),
             without: Vec::new(),
             shortened: Vec::new(),
+            imports: Vec::new(),
         }];
         self.apply(CatalogCommand::Replace { epoch: 1, removed, added, without: Vec::new(), is_repair: false });
     }

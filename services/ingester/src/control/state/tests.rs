@@ -201,6 +201,7 @@ fn any_catalog_command() -> impl Strategy<Value = Vec<u8>> {
         flushed: vec![(shard, through)],
         without: Vec::new(),
         shortened: Vec::new(),
+        imports: Vec::new(),
     });
     let tenant = TenantId::anonymous();
     let delete = prop_oneof![

@@ -91,6 +91,7 @@ impl TestWorld {
                 flushed: flushed.clone(),
                 without: asked.iter().map(|request| request.version).collect(),
                 shortened: Vec::new(),
+                imports: Vec::new(),
             });
             self.write_object(&name, data);
         }

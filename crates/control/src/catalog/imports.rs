@@ -1,0 +1,45 @@
+//! What the catalog remembers of `ouro import`, and what that command and a compactor exchange.
+
+use model::{ByteSize, Signal, TenantId};
+use serde::{Deserialize, Serialize};
+
+pub const MAX_UPLOAD_BYTES: ByteSize = ByteSize::mib(128);
+
+/// Records one upload. It is part of the entry of the block with its rows, so retention, deletion, backups and rebuilds
+/// keep or drop both together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ImportReceipt {
+    /// A hash of the rows.
+    pub id: u64,
+    /// A hash of the source and the time range that they were read from.
+    pub window: u64,
+    pub rows: u64,
+    /// In the last upload of a window that was read without an error: the rows of all its uploads. Otherwise 0.
+    pub total: u64,
+    /// Likewise, the rows that the source has in the window, including repeated and deleted ones.
+    pub read: u64,
+}
+
+/// The parameters of `GET /compactor/import`.
+#[derive(Debug, Deserialize)]
+pub struct ImportTarget {
+    pub tenant: TenantId,
+    pub signal: Signal,
+}
+
+/// Its answer.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct ImportStatus {
+    /// Sorted.
+    pub receipts: Vec<ImportReceipt>,
+    /// Older rows have expired. In the signal's unit.
+    pub oldest_time: i64,
+    /// `limits.discover.service_name`, so that imported streams get the same labels as pushed ones.
+    pub service_name_labels: Vec<String>,
+}
+
+impl ImportStatus {
+    pub fn has_upload(&self, id: u64) -> bool {
+        self.receipts.binary_search_by_key(&id, |receipt| receipt.id).is_ok()
+    }
+}
