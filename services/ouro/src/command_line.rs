@@ -9,7 +9,7 @@ use crate::commands::cluster::{DrainArgs, PlanArgs, RecoverArgs, RolloutArgs};
 use crate::commands::rows::RulesSubcommand;
 use agent::AgentArgs;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use client::{ConnectionArgs, ExportArgs, PushArgs};
+use client::{ConnectionArgs, ExportArgs, ImportArgs, PushArgs};
 use doctor::DoctorArgs;
 use kubernetes::KubernetesSubcommand;
 use model::Role;
@@ -32,7 +32,10 @@ pub struct OuroArgs {
 const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
     (
         "Commands",
-        &["agent", "push", "errors", "changed", "query", "tail", "labels", "metrics", "export", "why", "rules"],
+        &[
+            "agent", "push", "errors", "changed", "query", "tail", "labels", "metrics", "export", "import", "why",
+            "rules",
+        ],
     ),
     ("Access", &["login", "tokens", "people", "groups", "sessions"]),
     (
@@ -108,6 +111,8 @@ pub enum OuroCommand {
     Metrics(MetricsArgs),
     /// Export lines or samples to a Parquet file, or spans as OTLP.
     Export(ExportArgs),
+    /// Import the history of Prometheus, Mimir, Thanos or Loki.
+    Import(Box<ImportArgs>),
     /// Show why lines, samples or spans of the last hours were not stored.
     Why(ShowArgs),
     /// Check, test, upload and list recording and alerting rules.

@@ -30,6 +30,7 @@ pub fn run(args: OuroArgs) -> ExitCode {
         Some(OuroCommand::Errors(errors)) => run_command(rows::show_errors(errors)),
         Some(OuroCommand::Labels(labels)) => run_command(rows::show_labels(labels)),
         Some(OuroCommand::Metrics(metrics)) => run_command(rows::show_metrics(metrics)),
+        Some(OuroCommand::Import(import)) => run_command(client::import_rows(*import)),
         Some(OuroCommand::Export(export)) => run_command(client::export_rows(export)),
         Some(OuroCommand::Tail(tail)) => run_command(rows::tail_lines(tail)),
         Some(OuroCommand::Push(push)) => run_command(client::push_lines(push)),

@@ -8,7 +8,7 @@ pub const DEFAULT_ADDRESS: &str = "http://127.0.0.1:3100";
 const TOKEN_VARIABLE: &str = "OURO_TOKEN";
 
 /// The server, the tenant and the credential.
-#[derive(Debug, Default, clap::Args)]
+#[derive(Debug, Clone, Default, clap::Args)]
 pub struct ConnectionArgs {
     /// URL of the Ouro server.
     #[arg(long, default_value = DEFAULT_ADDRESS, env = "OURO_ADDRESS")]

@@ -2,11 +2,11 @@
 //! public APIs.
 
 mod args;
-mod logs;
+pub(crate) mod logs;
 mod metrics;
 mod parquet_table;
-mod progress;
-mod range;
+pub(crate) mod progress;
+pub(crate) mod range;
 mod span_lines;
 mod target;
 mod windows;

@@ -15,6 +15,8 @@ pub struct ApiClient {
     http: reqwest::Client,
     address: String,
     tenant: String,
+    /// Whether the server is the one that `ConnectionArgs` name, so that errors can advise on these.
+    is_ouro: bool,
 }
 
 /// Why a request failed.
@@ -74,7 +76,12 @@ impl ApiClient {
     pub fn new(server: &ConnectionArgs) -> anyhow::Result<ApiClient> {
         let address = normalize_address(&server.address)?;
         let http = api_client_builder(server)?.build()?;
-        Ok(ApiClient { http, address, tenant: server.describe_tenant() })
+        Ok(ApiClient { http, address, tenant: server.describe_tenant(), is_ouro: true })
+    }
+
+    /// For another system with the same APIs. It gets only the headers of `http`.
+    pub fn from_parts(http: reqwest::Client, address: String) -> ApiClient {
+        ApiClient { http, address, tenant: "the tenant".to_owned(), is_ouro: false }
     }
 
     pub fn describe_tenant(&self) -> &str {
@@ -135,7 +142,7 @@ impl ApiClient {
     async fn send(&self, request: reqwest::RequestBuilder) -> Result<reqwest::Response, RequestError> {
         let response = request.send().await.map_err(|error| {
             if let Some(text) = explain_tls_failure(&error, &self.address) {
-                return RequestError::permanent(anyhow!(text));
+                return RequestError::permanent(if self.is_ouro { anyhow!(text) } else { error.into() });
             }
             let is_too_large = error.is_timeout() && !error.is_connect();
             RequestError {
@@ -150,6 +157,7 @@ impl ApiClient {
         }
         let text = response.text().await.unwrap_or_default();
         let advice = match status.as_u16() {
+            _ if !self.is_ouro => "",
             401 => " (commands take the token from OURO_TOKEN or --token-file)",
             403 if text.contains("X-Scope-OrgID") => " (commands name the tenant with --tenant)",
             // Older releases do not explain an unknown route.
@@ -163,7 +171,8 @@ impl ApiClient {
     }
 
     fn unreachable_message(&self) -> String {
-        format!("cannot connect to {}; check that Ouro runs there, or set --address", self.address)
+        let advice = if self.is_ouro { "; check that Ouro runs there, or set --address" } else { "" };
+        format!("cannot connect to {}{advice}", self.address)
     }
 }
 

@@ -1,7 +1,7 @@
-//! The client of Ouro's HTTP API, and the two commands that move many rows: `push` and `export`.
+//! The client of Ouro's HTTP API, and the commands that move many rows: `push`, `import` and `export`.
 //!
 //! Release builds optimize this crate, but not the other commands in `ouro`. An `async fn` is compiled in the crate
-//! that awaits it, so both commands return boxed futures.
+//! that awaits it, so these commands return boxed futures.
 
 #[macro_use]
 extern crate printing;
@@ -9,12 +9,15 @@ extern crate printing;
 mod connection;
 mod export;
 pub mod http;
+mod import;
 pub mod language;
 mod push;
+mod remote_read;
 mod tls;
 
 pub use connection::{ConnectionArgs, DEFAULT_ADDRESS};
 pub use export::ExportArgs;
+pub use import::ImportArgs;
 pub use push::PushArgs;
 pub use tls::explain_tls_failure;
 
@@ -23,6 +26,11 @@ use futures::future::LocalBoxFuture;
 #[inline(never)]
 pub fn push_lines(args: PushArgs) -> LocalBoxFuture<'static, anyhow::Result<()>> {
     Box::pin(push::push_lines(args))
+}
+
+#[inline(never)]
+pub fn import_rows(args: ImportArgs) -> LocalBoxFuture<'static, anyhow::Result<()>> {
+    Box::pin(import::import_rows(args))
 }
 
 #[inline(never)]

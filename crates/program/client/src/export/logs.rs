@@ -6,7 +6,7 @@
 mod line;
 mod same_time;
 
-pub use line::ExportedLine;
+pub use line::{ByteArrayPairs, ExportedLine};
 
 use super::parquet_table::ParquetTable;
 use super::progress::ExportProgress;
@@ -34,12 +34,29 @@ const TARGET_BYTES: usize = 16 << 20;
 /// Number of concurrent requests. The server works on the next windows while lines are written.
 const MAX_CONCURRENT_WINDOWS: usize = 4;
 
+/// Receives lines in time order.
+pub trait LineSink {
+    async fn add_lines(&mut self, lines: Vec<ExportedLine>) -> anyhow::Result<()>;
+
+    fn line_count(&self) -> u64;
+}
+
+impl LineSink for ParquetTable<ExportedLine> {
+    async fn add_lines(&mut self, lines: Vec<ExportedLine>) -> anyhow::Result<()> {
+        self.add_rows(lines).await
+    }
+
+    fn line_count(&self) -> u64 {
+        self.count()
+    }
+}
+
 /// Writes all lines of a query in the range, in time order.
 pub async fn export_lines(
     client: &ApiClient,
     query: &LogExpr,
     range: &Range<i64>,
-    table: &mut ParquetTable<ExportedLine>,
+    sink: &mut impl LineSink,
     progress: &mut ExportProgress,
 ) -> anyhow::Result<()> {
     let source = LineFetcher::new(client, progress).await?;
@@ -74,16 +91,16 @@ pub async fn export_lines(
         if lines.len() >= source.limit {
             until = drop_last_time(&mut lines);
             if lines.is_empty() {
-                same_time::write_lines_at(&source, query, until, table, progress).await?;
+                same_time::write_lines_at(&source, query, until, sink, progress).await?;
                 until += 1;
             }
             if until < window.end {
                 answers.push_front(ask(until..window.end));
             }
         }
-        table.add_rows(lines).await?;
+        sink.add_lines(lines).await?;
         windows.adapt_width(until - window.start, share);
-        progress.advance_to(until, table.count());
+        progress.advance_to(until, sink.line_count());
     }
 }
 

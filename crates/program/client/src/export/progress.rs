@@ -34,15 +34,16 @@ impl ExportProgress {
             bar.set_style(style);
         }
         bar.enable_steady_tick(Duration::from_millis(200));
-        ExportProgress {
-            bar,
-            start: range.start,
-            name,
-            rows: 0,
-            max_stall: MAX_STALL,
-            stalled_since: None,
-            backoff: RETRY_BACKOFF,
-        }
+        ExportProgress::with_bar(bar, range.start, name)
+    }
+
+    fn with_bar(bar: ProgressBar, start: i64, name: &'static str) -> ExportProgress {
+        ExportProgress { bar, start, name, rows: 0, max_stall: MAX_STALL, stalled_since: None, backoff: RETRY_BACKOFF }
+    }
+
+    /// Only retries, for a caller that has its own bar.
+    pub fn without_bar() -> ExportProgress {
+        ExportProgress::with_bar(ProgressBar::hidden(), 0, "rows")
     }
 
     /// Retries without pauses, for at most this long.
@@ -87,7 +88,12 @@ impl ExportProgress {
             let text = format!("no progress for {:?}; try again later", self.max_stall);
             return Err(error.source).context(text);
         }
-        self.bar.set_message(format!("waiting: {:#}", error.source));
+        let message = format!("waiting: {:#}", error.source).replace(char::is_control, " ");
+        let has_bar = self.bar.length().is_some();
+        if !has_bar && self.bar.message() != message {
+            eprintln!("{message}");
+        }
+        self.bar.set_message(message);
         tokio::time::sleep(self.backoff.next_pause()).await;
         Ok(())
     }

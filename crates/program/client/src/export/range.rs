@@ -23,7 +23,7 @@ pub fn parse_range(args: &ExportArgs, now: i64) -> anyhow::Result<Range<i64>> {
 }
 
 /// Parses a date or a date with a time, with an optional offset. The default is UTC, like the exported times.
-fn parse_time(text: &str) -> anyhow::Result<i64> {
+pub fn parse_time(text: &str) -> anyhow::Result<i64> {
     let time = match text.parse::<Timestamp>() {
         Ok(time) => time,
         Err(_) => {

@@ -16,8 +16,8 @@ pub struct ExportedLine {
     pub time: i64,
     pub text: ByteArray,
     /// Stream labels.
-    labels: ByteArrayPairs,
-    structured_metadata: ByteArrayPairs,
+    pub labels: ByteArrayPairs,
+    pub structured_metadata: ByteArrayPairs,
     /// Labels that pipeline stages extracted.
     parsed: ByteArrayPairs,
 }

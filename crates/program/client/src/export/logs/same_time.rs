@@ -1,8 +1,7 @@
 //! Exports lines with the same time if there are more than fit into a response. They are requested in parts, with
 //! filters on the text.
 
-use super::{ExportedLine, LineFetcher};
-use crate::export::parquet_table::ParquetTable;
+use super::{LineFetcher, LineSink};
 use crate::export::progress::ExportProgress;
 use crate::export::range::format_time;
 use anyhow::bail;
@@ -13,7 +12,7 @@ pub async fn write_lines_at(
     source: &LineFetcher<'_>,
     query: &LogExpr,
     time: i64,
-    table: &mut ParquetTable<ExportedLine>,
+    sink: &mut impl LineSink,
     progress: &mut ExportProgress,
 ) -> anyhow::Result<()> {
     let mut parts = vec![query.clone()];
@@ -27,8 +26,8 @@ pub async fn write_lines_at(
             }
         };
         if lines.len() < source.limit {
-            table.add_rows(lines).await?;
-            progress.set_rows(table.count());
+            sink.add_lines(lines).await?;
+            progress.set_rows(sink.line_count());
             continue;
         }
         let texts: Vec<&str> = lines.iter().filter_map(|line| line.text.as_utf8().ok()).collect();

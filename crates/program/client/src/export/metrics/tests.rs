@@ -9,7 +9,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
-use encoding::protobuf::ProtobufFields;
+use encoding::protobuf::{ProtobufFields, put_bytes, put_uint};
 use encoding::varint::put_varint;
 use http::StatusCode;
 use proptest::prelude::*;
