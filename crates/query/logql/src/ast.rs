@@ -69,6 +69,15 @@ pub enum PipelineStage {
     Classify,
     /// Keeps the rows that have all terms, and none of the excluded ones. Not in Loki.
     Search(Vec<SearchTerm>),
+    /// Compares a field wherever a row has it. Not in Loki.
+    Where(FieldFilterExpr),
+}
+
+/// The conditions of `where`: `"status>=500" or "level=error"`. A `-` before them excludes their rows.
+#[derive(Debug, Clone, PartialEq)]
+pub struct FieldFilterExpr {
+    pub alternatives: Vec<String>,
+    pub is_excluded: bool,
 }
 
 /// A term of `search`: `"text"`, or `-"text"` to exclude it.

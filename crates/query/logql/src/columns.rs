@@ -111,6 +111,7 @@ impl ColumnRunner {
             match step {
                 PipelineStep::Line(filter) => table.filter_lines(filter, searches)?,
                 PipelineStep::Search(search) => table.search_terms(search, searches, metadata)?,
+                PipelineStep::Where(filter) => table.filter_fields(filter, searches, metadata)?,
                 PipelineStep::Parse(parser) => {
                     table.parse_lines(parser, pipeline, parsed, awaited.as_ref(), searches)?
                 }

@@ -63,7 +63,7 @@ fn candidates() -> impl Iterator<Item = (&'static str, LogqlToken)> {
     let functions = FUNCTIONS.map(|name| (name, LogqlToken::Function(name)));
     let symbols = SYMBOLS.map(|symbol| (symbol, LogqlToken::Sym(symbol)));
     // These stages have no token of their own. They fit wherever another stage does.
-    let own_stages = ["classify", "search"].map(|name| (name, LogqlToken::Keyword("decolorize")));
+    let own_stages = ["classify", "search", "where"].map(|name| (name, LogqlToken::Keyword("decolorize")));
     words.chain(own_stages).chain(functions).chain(symbols).chain([("[5m]", LogqlToken::Range(300_000_000_000))])
 }
 

@@ -97,6 +97,10 @@ impl Display for PipelineStage {
             PipelineStage::Keep(list) => write!(f, "| keep {}", format_selectors(list)),
             PipelineStage::Decolorize => f.write_str("| decolorize"),
             PipelineStage::Classify => f.write_str("| classify"),
+            PipelineStage::Where(filter) => {
+                let conditions: Vec<_> = filter.alternatives.iter().map(|text| quote(text)).collect();
+                write!(f, "| where {}{}", if filter.is_excluded { "-" } else { "" }, conditions.join(" or "))
+            }
             PipelineStage::Search(terms) => {
                 f.write_str("| search")?;
                 terms.iter().try_for_each(|term| write!(f, " {term}"))

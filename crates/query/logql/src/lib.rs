@@ -5,8 +5,8 @@
 //! - [`parse`] parses a query into the tree of [`ast`]. `display` and `pretty` format it as text again.
 //!   [`completion`] asks the parser what can follow the start of a query.
 //! - `plan` decides which stages run, in which order, and what the index looks up. [`explain`] shows that.
-//! - `pipeline` runs the stages row by row, and so defines what they mean. `classify` and `term_search` are the two
-//!   that Loki does not have.
+//! - `pipeline` runs the stages row by row, and so defines what they mean. `classify`, `term_search` and
+//!   `field_filter` are those that Loki does not have.
 //! - `columns` runs the same stages on stored rows, mostly without building their lines.
 //! - [`entries`] evaluates log queries, and [`metric`] metric queries, with the shared operators of the crate `eval`.
 //! - [`detected_fields`] and [`patterns`] analyze lines for Loki's APIs of the same names.
@@ -27,6 +27,7 @@ mod capture_regex;
 mod classify;
 mod columns;
 mod display;
+mod field_filter;
 mod ip;
 mod label_filter;
 mod lexer;

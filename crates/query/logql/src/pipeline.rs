@@ -5,6 +5,7 @@ use crate::capture_pattern::CapturePattern;
 use crate::capture_regex::CaptureRegex;
 use crate::classify;
 use crate::error::LogqlParseError;
+use crate::field_filter::FieldFilter;
 use crate::label_filter::CompiledLabelFilter;
 use crate::line_filter::{CompiledLineFilter, candidate_rows};
 use crate::line_parsers::{LineParser, NEW_LINE, json, logfmt, span_in};
@@ -14,7 +15,7 @@ use crate::row::{
 use crate::term_search::TermSearch;
 use crate::text_template::{TemplateScope, TextTemplate};
 use go_template::PlainPart;
-use model::{GoRegex, LogPage, Matcher, RegexBudget, RegexReplacement};
+use model::{GoRegex, Labels, LogPage, Matcher, RegexBudget, RegexReplacement};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
@@ -48,6 +49,7 @@ pub(crate) enum PipelineStep {
     Decolorize(GoRegex),
     Classify,
     Search(TermSearch),
+    Where(FieldFilter),
 }
 
 #[derive(Debug)]
@@ -128,6 +130,7 @@ impl LogPipeline {
         self.steps[..self.leading_filters].iter().all(|step| match step {
             PipelineStep::Line(filter) => filter.keeps(page.line(row)),
             PipelineStep::Search(search) => search.keeps(page.line(row), page.metadata(row)),
+            PipelineStep::Where(filter) => filter.keeps(page.line(row), page.metadata(row), &page.labels),
             _ => true,
         })
     }
@@ -212,6 +215,7 @@ impl PipelineStep {
             }
             PipelineStage::Classify => PipelineStep::Classify,
             PipelineStage::Search(terms) => PipelineStep::Search(TermSearch::new(terms)?),
+            PipelineStage::Where(filter) => PipelineStep::Where(FieldFilter::new(filter, regexes)?),
         })
     }
 
@@ -243,7 +247,7 @@ impl PipelineStep {
     }
 
     pub(crate) fn filters_lines(&self) -> bool {
-        matches!(self, PipelineStep::Line(_) | PipelineStep::Search(_))
+        matches!(self, PipelineStep::Line(_) | PipelineStep::Search(_) | PipelineStep::Where(_))
     }
 
     /// Returns whether the step reads no labels, keeps the line and drops no rows.
@@ -259,6 +263,9 @@ impl PipelineStep {
             PipelineStep::Line(test) => return test.keeps(&row.line),
             PipelineStep::Label(test) => return test.keeps(row),
             PipelineStep::Search(test) => return test.keeps(&row.line, row.stored_metadata),
+            PipelineStep::Where(test) => {
+                return test.keeps(&row.line, row.stored_metadata, row.stored_stream.unwrap_or(&Labels::empty()));
+            }
             PipelineStep::Classify => classify::add_labels(row, |name| pipeline.wants_label(name)),
             PipelineStep::Parse(parser) if !parser.changes_line() && pipeline.has_found_all(row) => {}
             PipelineStep::Parse(parser) => {

@@ -180,7 +180,8 @@ impl PlanDraft {
                 PipelineStage::Line(filter) if filter.op == LineOp::Contains => 0,
                 PipelineStage::Line(filter) if filter.op == LineOp::NotContains => 1,
                 PipelineStage::Line(_) | PipelineStage::Search(_) => 2,
-                _ => 3,
+                PipelineStage::Where(_) => 3,
+                _ => 4,
             });
         }
     }

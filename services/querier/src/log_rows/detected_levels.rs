@@ -23,7 +23,11 @@ pub fn can_add_after_query(expr: &LogqlExpr) -> bool {
                 | PipelineStage::Pattern(_)
                 | PipelineStage::Classify
         );
-        is_parser || matches!(stage, PipelineStage::Line(_) | PipelineStage::Label(_) | PipelineStage::Search(_))
+        is_parser
+            || matches!(
+                stage,
+                PipelineStage::Line(_) | PipelineStage::Label(_) | PipelineStage::Search(_) | PipelineStage::Where(_)
+            )
     };
     matches!(expr, LogqlExpr::Log(log) if log.stages.iter().all(leaves_all)) && !query_uses_levels(expr)
 }

@@ -6,7 +6,7 @@ use model::{Labels, LogPage};
 
 pub const SEEDS: &[&[u8]] = &[b"\0{\"a\":{\"b\":[1]}}", b"\x02a=1 b=\"c d\""];
 
-const STAGES: [&str; 12] = [
+const STAGES: [&str; 13] = [
     "| json",
     "| json x=\"a.b[0]\", y=\"a\"",
     "| logfmt",
@@ -15,6 +15,7 @@ const STAGES: [&str; 12] = [
     r"| regexp `(?P<a>\w+.)\b(?:é|.*?=)+(?P<b>[^ä]{1,3})?`",
     "| decolorize",
     "| classify",
+    "| where \"status>=500\" or \"a.b=ä<_>\" or \"duration>1s\"",
     "| search \"ä<_>a\" -\"null\"",
     "| pattern \"<a> <_>b<c>\"",
     "|= ip(\"10.0.0.0/8\")",

@@ -3,6 +3,7 @@
 use super::forms::{DenseCache, GroupForms, TextForm};
 use super::metadata::MetadataTemplates;
 use super::table::{BatchStop, RowTable};
+use crate::field_filter::FieldFilter;
 use crate::line_filter::CompiledLineFilter;
 use crate::search_profile::SearchProfile;
 use crate::term_search::{DETECTED_LEVEL, EXCEPTION_TYPE, TermSearch};
@@ -159,6 +160,35 @@ impl RowTable<'_> {
             }
             self.retain_rows(|_, row| found[row as usize] != term.is_excluded);
         }
+        Ok(())
+    }
+
+    /// Builds only the lines that neither the stream nor a search for the value rules out.
+    pub(super) fn filter_fields(
+        &mut self,
+        filter: &FieldFilter,
+        searches: &mut FormSearches,
+        templates: &mut MetadataTemplates,
+    ) -> Result<(), BatchStop> {
+        if let Some(keeps) = filter.keeps_stream(self.batch.labels()) {
+            self.retain_rows(|_, _| keeps);
+            return Ok(());
+        }
+        if let Some(search) = &filter.prefilter {
+            self.search_terms(search, searches, templates)?;
+        }
+        if self.rows.is_empty() {
+            return Ok(());
+        }
+
+        let rows = self.rows.clone();
+        let lines = self.built_lines(&rows)?;
+        let mut passes = vec![false; self.len];
+        for (row, metadata) in rows.iter().zip(self.batch.read_metadata(&rows)?) {
+            self.check_limits()?;
+            passes[*row as usize] = filter.keeps(self.value(&lines, *row), Some(&metadata), self.batch.labels());
+        }
+        self.retain_rows(|_, row| passes[row as usize]);
         Ok(())
     }
 

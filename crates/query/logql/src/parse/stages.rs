@@ -124,6 +124,9 @@ impl LogqlParser<'_> {
         if self.eat_stage_name("search") {
             return Ok(Some(PipelineStage::Search(self.search_terms()?)));
         }
+        if self.eat_stage_name("where") {
+            return Ok(Some(PipelineStage::Where(self.field_filter()?)));
+        }
         let LogqlToken::Keyword(keyword) = self.peek() else {
             return Ok(Some(PipelineStage::Label(self.label_filter()?)));
         };
@@ -179,6 +182,16 @@ impl LogqlParser<'_> {
                 return Ok(terms);
             }
         }
+    }
+
+    /// Parses `-"a=b" or "c>1"`.
+    fn field_filter(&mut self) -> LogqlParseResult<FieldFilterExpr> {
+        let is_excluded = self.eat("-");
+        let mut alternatives = vec![self.string()?];
+        while self.eat("or") {
+            alternatives.push(self.string()?);
+        }
+        Ok(FieldFilterExpr { alternatives, is_excluded })
     }
 
     fn logfmt(&mut self) -> LogqlParseResult<PipelineStage> {

@@ -2,10 +2,11 @@
 
 use super::changes_line;
 use crate::ast::{FormatValue, LabelFilterExpr, LabelFormat, PipelineStage};
+use crate::field_filter::required_value;
 use crate::line_filter::required_literals;
 use crate::regex_analysis::RequiredLiterals;
 use crate::term_search::{DETECTED_LEVEL, literals_of_term};
-use line_reading::CLASSIFIED_LABELS;
+use line_reading::{CLASSIFIED_LABELS, WILDCARD};
 use log_columns::{RequiredText, TextCondition};
 use model::{MatchOp, Matcher};
 use std::collections::HashMap;
@@ -29,6 +30,10 @@ pub(super) fn find_condition(stages: &[PipelineStage]) -> Option<TextCondition> 
             PipelineStage::Search(terms) => {
                 let required = terms.iter().filter(|term| !term.is_excluded);
                 conditions.extend(required.map(|term| to_condition(&literals_of_term(&term.text), false)));
+            }
+            PipelineStage::Where(filter) => {
+                let parts = required_value(filter).unwrap_or_default().split(WILDCARD);
+                conditions.extend(parts.map(|part| has_text(part, false, true)));
             }
             PipelineStage::Label(filter) => conditions.push(sources.of_filter(filter)),
             PipelineStage::LabelFormat(formats) => formats.iter().for_each(|format| sources.add_format(format)),

@@ -73,7 +73,7 @@ const WORDS: [&str; 64] = [
     "2KB",
 ];
 
-const STAGES: [&str; 16] = [
+const STAGES: [&str; 17] = [
     "| json",
     "| json x=\"a.b[0][\\\"c\\\"]\"",
     "| logfmt",
@@ -82,6 +82,7 @@ const STAGES: [&str; 16] = [
     "| unpack",
     "| decolorize",
     "| classify",
+    "| where \"status>=500\" or \"a.b=ä<_>\" or \"duration>1s\"",
     "| search \"ä<_>a\" -\"null\"",
     "| pattern \"<a> <_>b<c>\"",
     "| regexp \"(?P<a>.)\\\\w*(?P<b>x)?\"",

@@ -26,6 +26,7 @@ fn canonical_forms() {
         (r#"rate(({a="b"} |= "x")[1h30m] offset -5m)"#, r#"rate({a="b"} |= "x"[1h30m] offset -5m0s)"#),
         (r#"topk(3, rate({a="b"}[5m])) by (c)"#, r#"topk by (c)(3,rate({a="b"}[5m]))"#),
         (r#"sum without (c) (rate({a="b"}[5m])) * 2 ^ 3 ^ 1"#, r#"(sum without (c)(rate({a="b"}[5m])) * 8)"#),
+        (r#"{a="b"}|Where-`x>1`or"y"|where="z""#, r#"{a="b"} | where -"x>1" or "y" | where="z""#),
         (r#"{a="b"}|Search `x y`-"z"|CLASSIFY"#, r#"{a="b"} | search "x y" -"z" | classify"#),
         (r#"{a="b"} | classify != "x" | search > 1"#, r#"{a="b"} | classify!="x" | search>1"#),
         ("1 - 2 - 3", "-4"),

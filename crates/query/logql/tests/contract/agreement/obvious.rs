@@ -148,7 +148,9 @@ fn run_stage(
             let color = Regex::new("\u{1b}\\[[0-9;]*m").expect("good");
             seen.line = color.replace_all(&seen.line, "").into_owned();
         }
-        PipelineStage::Classify | PipelineStage::Search(_) => unreachable!("random queries have only Loki's stages"),
+        PipelineStage::Classify | PipelineStage::Search(_) | PipelineStage::Where(_) => {
+            unreachable!("random queries have only Loki's stages")
+        }
         PipelineStage::LineFormat(template) => seen.line = render(template, &seen.scope()),
         PipelineStage::LabelFormat(formats) => {
             // All templates see the labels before the stage.

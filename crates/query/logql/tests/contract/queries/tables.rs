@@ -127,6 +127,7 @@ fn label_stages() {
 #[test]
 fn search() {
     check("search");
+    check("where");
 }
 
 #[test]

@@ -1,0 +1,108 @@
+//! The `where` stage: compares a field wherever a row has it, so that a query needs no parser.
+
+mod condition;
+
+use crate::ast::{FieldFilterExpr, SearchTerm};
+use crate::term_search::TermSearch;
+use condition::FieldCondition;
+use model::{Labels, RegexBudget};
+
+/// Each condition parses the line.
+const MAX_CONDITIONS: usize = 16;
+
+#[derive(Debug)]
+pub(crate) struct FieldFilter {
+    alternatives: Vec<FieldCondition>,
+    is_excluded: bool,
+    /// Unless its stream decides, a row can only pass if this search finds it.
+    pub prefilter: Option<TermSearch>,
+}
+
+impl FieldFilter {
+    /// Compiles the stage. The error is a message for the user.
+    pub(crate) fn new(expr: &FieldFilterExpr, regexes: &mut RegexBudget) -> Result<FieldFilter, String> {
+        if expr.alternatives.len() > MAX_CONDITIONS {
+            return Err(format!("where has {} conditions; the limit is {MAX_CONDITIONS}", expr.alternatives.len()));
+        }
+        let alternatives = expr.alternatives.iter().map(|text| FieldCondition::new(text, regexes));
+        let alternatives = alternatives.collect::<Result<_, _>>()?;
+
+        // JSON may escape what stands between words.
+        let words = required_value(expr).unwrap_or_default().split(|c: char| !c.is_ascii_alphanumeric());
+        let longest = words.max_by_key(|word| word.len()).filter(|word| !word.is_empty());
+        let prefilter = longest.map(|word| TermSearch::new(&[SearchTerm { text: word.into(), is_excluded: false }]));
+        Ok(FieldFilter { alternatives, is_excluded: expr.is_excluded, prefilter: prefilter.transpose()? })
+    }
+
+    /// Returns whether the rows of a stream pass, if its labels alone decide that.
+    pub(crate) fn keeps_stream(&self, stream: &Labels) -> Option<bool> {
+        self.alternatives.iter().any(|condition| condition.holds_for_stream(stream)).then_some(!self.is_excluded)
+    }
+
+    pub(crate) fn keeps(&self, line: &str, metadata: Option<&Labels>, stream: &Labels) -> bool {
+        self.keeps_stream(stream).unwrap_or_else(|| {
+            let holds = |condition: &FieldCondition| condition.holds(line, metadata, stream);
+            self.prefilter.as_ref().is_none_or(|search| search.keeps(line, metadata))
+                && self.alternatives.iter().any(holds) != self.is_excluded
+        })
+    }
+}
+
+/// Returns a text with wildcards that each passing row has in its line, its metadata or a stream label.
+pub(crate) fn required_value(expr: &FieldFilterExpr) -> Option<&str> {
+    match &expr.alternatives[..] {
+        [only] if !expr.is_excluded => condition::stored_value(only),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn compile(alternatives: Vec<String>, is_excluded: bool) -> Result<FieldFilter, String> {
+        FieldFilter::new(&FieldFilterExpr { alternatives, is_excluded }, &mut RegexBudget::default())
+    }
+
+    proptest! {
+        #[test]
+        fn the_place_of_a_field_does_not_matter(
+            fields in prop::collection::btree_map("[ab]{1,2}", 0..13, 0..4),
+            name in "[ab]{1,2}",
+            symbol in "=|!=|<|<=|>|>=",
+            bound in 0..13,
+            is_excluded in any::<bool>(),
+        ) {
+            let holds = |value: &i32| match value.cmp(&bound) {
+                std::cmp::Ordering::Less => symbol.contains(['<', '!']),
+                std::cmp::Ordering::Equal => symbol.contains('=') && symbol != "!=",
+                std::cmp::Ordering::Greater => symbol.contains(['>', '!']),
+            };
+            let want = fields.get(&name).is_some_and(holds) != is_excluded;
+
+            let filter = compile(vec![format!("{name}{symbol}{bound}")], is_excluded).expect("one condition");
+            let labels = Labels::from_pairs(fields.iter().map(|(name, value)| (name.clone(), value.to_string())));
+            let json: Vec<_> = fields.iter().map(|(name, value)| format!("{name:?}:{value}")).collect();
+            let logfmt: Vec<_> = fields.iter().map(|(name, value)| format!("{name}={value}")).collect();
+            let none = Labels::empty();
+            prop_assert_eq!(filter.keeps("x", None, &labels), want);
+            prop_assert_eq!(filter.keeps("x", Some(&labels), &none), want);
+            prop_assert_eq!(filter.keeps(&format!("{{{}}}", json.join(",")), None, &none), want);
+            prop_assert_eq!(filter.keeps(&logfmt.join(" "), None, &none), want);
+        }
+
+        #[test]
+        fn any_condition_finds_its_own_text(text in r#"(a|status|level)(=|!=|>=)([aB5xä"\\(=/]|<_>){0,4}"#) {
+            let filter = compile(vec![text.clone()], false).expect("one condition");
+            let line = format!("tried {text} twice");
+            prop_assert!(filter.keeps(&line, None, &Labels::from_pairs([("a", "other")])));
+        }
+    }
+
+    #[test]
+    fn the_number_of_conditions_is_limited() {
+        let error = compile(vec!["a=b".into(); MAX_CONDITIONS + 1], false).expect_err("too many");
+        assert_eq!(error, "where has 17 conditions; the limit is 16");
+    }
+}

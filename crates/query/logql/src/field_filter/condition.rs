@@ -1,0 +1,210 @@
+//! One condition of the `where` stage, such as `status>=500`. docs/query.md states its rules.
+
+use crate::ast::ComparisonOp;
+use crate::classify::is_classified_label;
+use crate::line_parsers::LineParser;
+use crate::line_parsers::logfmt::LogfmtMode;
+use crate::quantity::{parse_float, parse_go_duration};
+use crate::term_search::DETECTED_LEVEL;
+use line_reading::{LineClassifier, WILDCARD};
+use model::{GoRegex, Labels, RegexBudget};
+
+/// An operator comes before those with which it begins.
+const OPERATORS: [(&str, ComparisonOp); 6] = [
+    ("!=", ComparisonOp::NotEqual),
+    (">=", ComparisonOp::GreaterEqual),
+    ("<=", ComparisonOp::LessEqual),
+    ("=", ComparisonOp::Equal),
+    (">", ComparisonOp::Greater),
+    ("<", ComparisonOp::Less),
+];
+
+/// Short names, and the label that each also stands for.
+const ALIASES: [(&str, &str); 10] = [
+    ("app", "service_name"),
+    ("service", "service_name"),
+    ("level", "line_level"),
+    ("status", "request_status"),
+    ("method", "request_method"),
+    ("path", "request_path"),
+    ("route", "request_route"),
+    ("duration", "request_seconds"),
+    ("client", "request_client"),
+    ("agent", "request_agent"),
+];
+
+/// In ascending order.
+const LEVELS: [&str; 4] = ["debug", "info", "warn", "error"];
+
+/// What can stand around `name=value` in a sentence or a URL.
+const TEXT_START: &str = r"(?:^|\W)";
+const TEXT_END: &str = r#"(?:[.:]?(?:\s|$)|[,;&#'"`)\]}>|\\\x1b])"#;
+
+#[derive(Debug)]
+pub(super) struct FieldCondition {
+    /// Finds the condition as it is written.
+    text: GoRegex,
+    /// `None` if the condition is only a text.
+    comparison: Option<FieldComparison>,
+}
+
+#[derive(Debug)]
+struct FieldComparison {
+    /// As `json` would name it.
+    name: String,
+    /// The same as `name` if that is no alias.
+    label: String,
+    op: ComparisonOp,
+    operand: Operand,
+}
+
+#[derive(Debug)]
+enum Operand {
+    /// The index compares the labels of streams with their case.
+    Text {
+        in_stream: GoRegex,
+        in_row: GoRegex,
+    },
+    Number(f64),
+    Nanoseconds(i64),
+    /// A position in [`LEVELS`].
+    Level(usize),
+}
+
+impl FieldCondition {
+    pub fn new(text: &str, regexes: &mut RegexBudget) -> Result<FieldCondition, String> {
+        let mut compile = |pattern: String| regexes.compile(&pattern).map_err(|error| error.to_string());
+        let Some((name, op, value)) = split_comparison(text) else {
+            return Ok(FieldCondition { text: compile(format!("(?is){}", to_pattern(text, ".*")))?, comparison: None });
+        };
+
+        let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        let label = label_of(&name).to_owned();
+        let operand = match level_rank(value).filter(|_| label == "line_level") {
+            Some(rank) => Some(Operand::Level(rank)),
+            None if matches!(op, ComparisonOp::Equal | ComparisonOp::NotEqual) => {
+                let is_status_class =
+                    label == "request_status" && matches!(value.as_bytes(), [b'1'..=b'5', b'x', b'x']);
+                let pattern = if is_status_class { value.replace('x', r"\d") } else { to_pattern(value, ".*") };
+                let in_stream = compile(format!("(?s)^{pattern}$"))?;
+                Some(Operand::Text { in_stream, in_row: compile(format!("(?is)^{pattern}$"))? })
+            }
+            None => parse_float(value).map(Operand::Number).or(parse_go_duration(value).ok().map(Operand::Nanoseconds)),
+        };
+
+        Ok(FieldCondition {
+            text: compile(format!("(?i){TEXT_START}{}{TEXT_END}", to_pattern(text, r"\S*")))?,
+            comparison: operand.map(|operand| FieldComparison { name, label, op, operand }),
+        })
+    }
+
+    /// Whether it holds for all rows of a stream.
+    pub fn holds_for_stream(&self, stream: &Labels) -> bool {
+        let comparison = self.comparison.as_ref().filter(|comparison| comparison.op != ComparisonOp::NotEqual);
+        comparison.is_some_and(|comparison| comparison.test_stream(stream) == Some(true))
+    }
+
+    pub fn holds(&self, line: &str, metadata: Option<&Labels>, stream: &Labels) -> bool {
+        let holds_for_fields = |comparison: &FieldComparison| {
+            comparison.test_row(line, metadata, stream) == Some(comparison.op != ComparisonOp::NotEqual)
+        };
+        self.comparison.as_ref().is_some_and(holds_for_fields)
+            || self.text.is_match(line)
+            || stored_fields(metadata).any(|(_, value)| self.text.is_match(value))
+    }
+}
+
+/// The tests return whether any value passes, or `None` if there is none to compare. For `!=`, they test for `=`.
+impl FieldComparison {
+    fn has_name(&self, name: &str) -> bool {
+        name.eq_ignore_ascii_case(&self.name) || name == self.label
+    }
+
+    fn test_stream(&self, stream: &Labels) -> Option<bool> {
+        let results = stream.iter().filter(|(name, _)| self.has_name(name)).map(|(_, value)| match &self.operand {
+            Operand::Text { in_stream, .. } => Some(in_stream.is_match(value)),
+            _ => self.test_value(value),
+        });
+        results.max().flatten()
+    }
+
+    fn test_row(&self, line: &str, metadata: Option<&Labels>, stream: &Labels) -> Option<bool> {
+        let mut result = self.test_stream(stream);
+        let mut test = |value: &str| result = result.max(self.test_value(value));
+        stored_fields(metadata).filter(|(name, _)| self.has_name(name)).for_each(|(_, value)| test(value));
+        parse_fields(line, &|name| self.has_name(name), test);
+
+        // A line's own number may have another unit than the classified one.
+        let is_decided = result == Some(true) || result.is_some() && matches!(self.operand, Operand::Number(_));
+        if !is_decided && is_classified_label(&self.label) {
+            LineClassifier::default().classify(line, metadata, stream, |name, value| {
+                if name == self.label {
+                    let is_timed = name == "request_seconds" && matches!(self.operand, Operand::Nanoseconds(_));
+                    let found = if is_timed { self.test_value(&format!("{value}s")) } else { self.test_value(value) };
+                    result = result.max(found);
+                }
+            });
+        }
+        result
+    }
+
+    fn test_value(&self, value: &str) -> Option<bool> {
+        let op = if self.op == ComparisonOp::NotEqual { ComparisonOp::Equal } else { self.op };
+        Some(match &self.operand {
+            Operand::Text { in_row, .. } => in_row.is_match(value),
+            Operand::Number(bound) => op.holds(parse_float(value)?, *bound),
+            Operand::Nanoseconds(bound) => op.holds(parse_go_duration(value).ok()?, *bound),
+            Operand::Level(bound) => op.holds(level_rank(value)?, *bound),
+        })
+    }
+}
+
+/// Returns the value of `name=value`, unless `classify` may compute it.
+pub(super) fn stored_value(text: &str) -> Option<&str> {
+    let (name, op, value) = split_comparison(text)?;
+    let name = name.replace(['.', '-'], "_");
+    let label = label_of(&name);
+    let is_stored = !is_classified_label(label) || matches!(label, "request_client" | "request_path");
+    (op == ComparisonOp::Equal && is_stored && value.is_ascii()).then_some(value)
+}
+
+/// Returns the name, the operator, and the value without its quotes.
+fn split_comparison(text: &str) -> Option<(&str, ComparisonOp, &str)> {
+    let name_end = text.find(|c: char| !c.is_ascii_alphanumeric() && !"_.-@".contains(c)).filter(|end| *end > 0)?;
+    let (name, rest) = text.split_at(name_end);
+    let (op, value) = OPERATORS.iter().find_map(|(symbol, op)| Some((*op, rest.strip_prefix(symbol)?)))?;
+    let unquoted = ['"', '\''].into_iter().find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote));
+    (!value.is_empty() && !rest.starts_with(WILDCARD)).then_some((name, op, unquoted.unwrap_or(value)))
+}
+
+fn label_of(name: &str) -> &str {
+    ALIASES.iter().find(|(alias, _)| alias.eq_ignore_ascii_case(name)).map_or(name, |(_, label)| label)
+}
+
+fn level_rank(level: &str) -> Option<usize> {
+    let level = if level.eq_ignore_ascii_case("warning") { "warn" } else { level };
+    LEVELS.iter().position(|known| known.eq_ignore_ascii_case(level))
+}
+
+fn to_pattern(text: &str, wildcard: &str) -> String {
+    text.split(WILDCARD).map(regex_syntax::escape).collect::<Vec<_>>().join(wildcard)
+}
+
+fn stored_fields(metadata: Option<&Labels>) -> impl Iterator<Item = (&str, &str)> {
+    metadata.into_iter().flat_map(Labels::iter).filter(|(name, _)| *name != DETECTED_LEVEL)
+}
+
+/// Reads JSON, also behind a prefix, and logfmt.
+fn parse_fields(line: &str, is_wanted: &dyn Fn(&str) -> bool, mut found: impl FnMut(&str)) {
+    let mut parse = |parser: LineParser, text: &str| {
+        // The fields before a fault count.
+        let _ = parser.parse(text, is_wanted, &mut |_, value| found(&value));
+    };
+    let json_start = line.find('{');
+    if let Some(start) = json_start {
+        parse(LineParser::Json, &line[start..]);
+    }
+    if json_start != Some(0) && line.contains('=') {
+        parse(LineParser::Logfmt(LogfmtMode { strict: false, keep_empty: false }, Vec::new()), line);
+    }
+}
