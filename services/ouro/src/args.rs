@@ -3,6 +3,7 @@
 mod access;
 mod backup;
 mod cluster;
+mod range;
 mod rows;
 mod server;
 mod shared;

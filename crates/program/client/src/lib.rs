@@ -17,6 +17,7 @@ mod tls;
 
 pub use connection::{ConnectionArgs, DEFAULT_ADDRESS};
 pub use export::ExportArgs;
+pub use export::range::parse_time;
 pub use import::ImportArgs;
 pub use push::PushArgs;
 pub use tls::explain_tls_failure;

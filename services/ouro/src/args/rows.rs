@@ -1,13 +1,13 @@
 //! The arguments of the commands that show a tenant's rows.
 
+use super::range::RangeArgs;
 use client::ConnectionArgs;
 
 /// The server, the tenant and the time range.
 #[derive(Debug, clap::Args)]
 pub struct LookbackArgs {
-    /// How far back: 30m, 1h, 7d.
-    #[arg(long, default_value = "1h")]
-    pub since: String,
+    #[command(flatten)]
+    pub range: RangeArgs,
     #[command(flatten)]
     pub server: ConnectionArgs,
 }
@@ -17,7 +17,7 @@ impl LookbackArgs {
         let tenant = self.server.describe_tenant();
         let is_own_or_unknown = self.server.tenant_name().is_none_or(|name| name == model::tenant::OURO_TENANT);
         let own = if is_own_or_unknown { "" } else { "; use --tenant ouro for those of Ouro itself" };
-        format!("{tenant} has no {what} in the last {}; use --since for a longer range{own}", self.since)
+        format!("{tenant} has no {what} {}{own}", self.range.describe_empty())
     }
 }
 
@@ -53,9 +53,8 @@ pub struct QueryArgs {
     /// The query, such as `rate(http_requests_total[5m])`, `{service="ouro"} |= "flushed"` or `{status=error}`; or a
     /// trace id.
     pub query: String,
-    /// How far back: 30m, 1h, 2d [default: 1h for logs and traces, the current value for metrics].
-    #[arg(long)]
-    pub since: Option<String>,
+    #[command(flatten)]
+    pub range: RangeArgs,
     /// Maximum number of lines or traces.
     #[arg(long, default_value_t = 100)]
     pub limit: u32,

@@ -1,23 +1,16 @@
-//! The time range of commands with `--since`.
+//! Formats times for requests and tables.
 
-use anyhow::Context;
-use model::clock::{unix_seconds, unix_time};
+use model::clock::unix_seconds;
 use std::time::Duration;
 
-/// A range that ends now.
+/// Times since the Unix epoch.
+#[derive(Debug, Clone, Copy, PartialEq)]
 pub struct LookbackRange {
-    start: Duration,
-    end: Duration,
+    pub start: Duration,
+    pub end: Duration,
 }
 
 impl LookbackRange {
-    /// `since` is text such as `30m` or `7d`.
-    pub fn until_now(since: &str) -> anyhow::Result<LookbackRange> {
-        let since = settings::duration::parse(since).context("--since")?;
-        let end = unix_time();
-        Ok(LookbackRange { start: end.saturating_sub(since), end })
-    }
-
     /// Returns the parameters `start` and `end` of the query APIs.
     pub fn params(&self) -> Vec<(&'static str, String)> {
         vec![("start", format_seconds(self.start)), ("end", format_seconds(self.end))]

@@ -19,7 +19,7 @@ struct LabelNamesResponse {
 
 pub async fn show_labels(args: LabelsArgs) -> anyhow::Result<()> {
     let client = ApiClient::new(&args.look.server)?;
-    let range = LookbackRange::until_now(&args.look.since)?;
+    let range = args.look.range.resolve()?;
     if let Some(name) = &args.name {
         let values = fetch_names(&client, &format!("/loki/api/v1/label/{name}/values"), &range).await?;
         values.iter().for_each(|value| println!("{}", printable(value)));

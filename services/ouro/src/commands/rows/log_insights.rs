@@ -4,7 +4,6 @@ use crate::args::InsightArgs;
 use crate::commands::rows::query_response::format_local_time;
 use crate::output::table::format_table;
 use crate::output::terminal::printable;
-use crate::output::time_range::LookbackRange;
 use anyhow::Context;
 use client::http::ApiClient;
 use insights::{ApplicationFinding, ChangeKind, ChangeReport, ErrorReport, FieldChange, PatternChange, PatternReport};
@@ -73,7 +72,7 @@ async fn fetch_report<T: DeserializeOwned>(
     endpoint: &str,
     option: (&'static str, String),
 ) -> anyhow::Result<T> {
-    let mut params = LookbackRange::until_now(&args.look.since)?.params();
+    let mut params = args.look.range.resolve()?.params();
     params.extend(args.service.iter().map(|service| ("query", format!("{{service_name={}}}", model::quoted(service)))));
     params.push(option);
     let text = ApiClient::new(&args.look.server)?.get(&format!("/api/v1/ouro/{endpoint}"), &params).await?;
@@ -121,9 +120,9 @@ fn print_table(header: &[&str], rows: Vec<Vec<String>>, omitted: usize) {
 
 fn print_next_steps(args: &InsightArgs, first: &PatternReport) {
     println!(
-        "\nto see lines:  {} --since {}",
+        "\nto see lines:  {} {}",
         printable(&args.look.server.client_command("query", &first.query)),
-        args.look.since
+        args.look.range.flags()
     );
     if let Some(url) = &first.settings_url {
         println!("its settings:  {}", printable(url));

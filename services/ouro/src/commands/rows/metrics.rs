@@ -3,7 +3,6 @@
 use crate::args::MetricsArgs;
 use crate::output::table::format_table;
 use crate::output::terminal::printable;
-use crate::output::time_range::LookbackRange;
 use anyhow::Context;
 use client::http::ApiClient;
 use serde::Deserialize;
@@ -41,7 +40,7 @@ type MetadataByFamily = BTreeMap<String, Vec<MetadataEntry>>;
 
 pub async fn show_metrics(args: MetricsArgs) -> anyhow::Result<()> {
     let client = ApiClient::new(&args.look.server)?;
-    let mut params = LookbackRange::until_now(&args.look.since)?.params();
+    let mut params = args.look.range.resolve()?.params();
     params.push(("limit", METRIC_LIMIT.to_string()));
     let statistics: TsdbStatistics = get_data(&client, "/prometheus/api/v1/status/tsdb", &params).await?;
     let families: MetadataByFamily = get_data(&client, "/prometheus/api/v1/metadata", &[]).await?;

@@ -8,7 +8,7 @@ use crate::commands::rows::result_table::format_data;
 use crate::commands::rows::search_progress::search_lines;
 use crate::commands::rows::traces::{run_trace_query, show_trace};
 use crate::output::terminal::printable;
-use crate::output::time_range::format_seconds;
+use crate::output::time_range::{LookbackRange, format_seconds};
 use anyhow::{Context, bail};
 use client::http::ApiClient;
 use client::language::{
@@ -19,9 +19,6 @@ use std::time::Duration;
 
 /// Maximum number of points in a range query.
 const MAX_POINTS: u64 = 120;
-
-/// Default time range of log queries.
-const DEFAULT_LOGS_LOOKBACK: Duration = Duration::from_secs(3600);
 
 pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
     let client = ApiClient::new(&args.server)?;
@@ -43,9 +40,11 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
         eprintln!("ouro: to query traces, add --traces; attributes need a scope there, as in resource.service.name");
     }
     let language = choose_language(&args.query, args.logs, args.metrics);
-    let since = args.since.as_deref().map(settings::duration::parse).transpose().context("--since")?;
     let now = unix_time();
-    let text = send_query(&client, &args, language, since, now).await?;
+    // Rollups answer only for windows that end at whole seconds.
+    let now = if language == QueryLanguage::LogMetrics { Duration::from_secs(now.as_secs() + 1) } else { now };
+    let range = args.range.resolve_at(now)?;
+    let text = send_query(&client, &args, language, range).await?;
     // The text is valid PromQL, so it is a trace id only if no metric has that name.
     if let Some(id) = trace_id
         && serde_json::from_str::<QueryResponse>(&text).is_ok_and(|answer| answer.data.is_empty())
@@ -68,9 +67,12 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
     let is_empty = answer.data.is_empty();
     print!("{}", printable(&format_data(answer.data)));
     if is_empty {
-        let since = since.unwrap_or(DEFAULT_LOGS_LOOKBACK);
-        let empty = EmptyResult { client: &client, language, query: &args.query, now, since };
-        if let Some(reason) = empty.find_reason().await {
+        let since = range.end - range.start;
+        let empty = EmptyResult { client: &client, language, query: &args.query, now: range.end, since };
+        // The reasons would mistake a tenant with only later rows for an empty one.
+        if !args.range.ends_now() {
+            eprintln!("ouro: nothing matches {}", args.range.describe_empty());
+        } else if let Some(reason) = empty.find_reason().await {
             eprintln!("ouro: {}", printable(&reason));
         }
         if !is_chosen && traceql::parse(&args.query).is_ok() {
@@ -84,8 +86,7 @@ async fn send_query(
     client: &ApiClient,
     args: &QueryArgs,
     language: QueryLanguage,
-    since: Option<Duration>,
-    now: Duration,
+    range: LookbackRange,
 ) -> anyhow::Result<String> {
     let base = if language == QueryLanguage::Metrics { "/prometheus/api/v1" } else { "/loki/api/v1" };
     let mut params = vec![("query", args.query.clone())];
@@ -93,22 +94,16 @@ async fn send_query(
         params.push(("explain", "true".to_owned()));
     }
 
-    let range = match (language, since) {
-        (QueryLanguage::Logs, since) => since.unwrap_or(DEFAULT_LOGS_LOOKBACK),
-        (_, Some(since)) => since,
-        (_, None) => return client.get(&format!("{base}/query"), &params).await,
-    };
+    if language != QueryLanguage::Logs && !args.range.has_start() {
+        if !args.range.ends_now() {
+            params.push(("time", format_seconds(range.end)));
+        }
+        return client.get(&format!("{base}/query"), &params).await;
+    }
 
-    // Rollups answer only for windows that end at whole seconds.
-    let now = if language == QueryLanguage::LogMetrics { Duration::from_secs(now.as_secs() + 1) } else { now };
-    let start = now.saturating_sub(range);
-    let step = (range.as_secs() / MAX_POINTS).max(1);
-    params.extend([
-        ("start", format_seconds(start)),
-        ("end", format_seconds(now)),
-        ("step", step.to_string()),
-        ("limit", args.limit.to_string()),
-    ]);
+    let step = ((range.end - range.start).as_secs() / MAX_POINTS).max(1);
+    params.extend(range.params());
+    params.extend([("step", step.to_string()), ("limit", args.limit.to_string())]);
 
     let path = format!("{base}/query_range");
     let prints_lines = language == QueryLanguage::Logs && !args.json && !args.explain;

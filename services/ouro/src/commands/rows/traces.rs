@@ -8,15 +8,12 @@ use crate::output::table::format_table;
 use crate::output::terminal::printable;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
-use model::clock::unix_seconds;
 use spans::TraceId;
 use spans::api::Message;
 use spans::api::tempo::{
     TempoRangeResponse, TempoRangeSeries, TempoSearchResponse, TempoTraceMatch, TempoTraceResponse,
 };
 use traceql::{SpansetStage, TraceqlBody};
-
-const DEFAULT_SINCE: &str = "1h";
 
 type QueryParams<'p> = &'p [(&'p str, String)];
 
@@ -25,12 +22,11 @@ pub async fn run_trace_query(client: &ApiClient, args: &QueryArgs) -> anyhow::Re
         return show_trace(client, id, args.json).await;
     }
     let query = traceql::parse(&args.query).context("invalid TraceQL query")?;
-    let since = args.since.as_deref().unwrap_or(DEFAULT_SINCE);
-    let lookback = settings::duration::parse(since).context("--since")?;
-    // The API takes whole seconds, and the range must include this moment.
-    let now = unix_seconds();
-    let start = now.saturating_sub(lookback.as_secs());
-    let mut params = vec![("q", args.query.clone()), ("start", start.to_string()), ("end", (now + 1).to_string())];
+    let range = args.range.resolve()?;
+    // The API takes whole seconds.
+    let end = range.end.as_secs() + u64::from(range.end.subsec_nanos() > 0);
+    let mut params =
+        vec![("q", args.query.clone()), ("start", range.start.as_secs().to_string()), ("end", end.to_string())];
     let TraceqlBody::Search(pipeline) = query.body else {
         params.push(("exemplars", "0".to_owned()));
         return show_series(client, &params, args.json).await;
@@ -44,10 +40,7 @@ pub async fn run_trace_query(client: &ApiClient, args: &QueryArgs) -> anyhow::Re
         eprintln!("ouro: some spans cannot be read now, so traces may be missing");
     }
     let Some(newest) = traces.first() else {
-        eprintln!(
-            "ouro: {} has no such traces in the last {since}; use --since for a longer range",
-            client.describe_tenant()
-        );
+        eprintln!("ouro: {} has no such traces {}", client.describe_tenant(), args.range.describe_empty());
         println!("no traces");
         return Ok(());
     };
