@@ -10,6 +10,7 @@
 //! stale marker are visible. So these series are not saved anywhere, and the next ruler can end the series of its
 //! predecessor.
 
+mod alert_event;
 mod alert_texts;
 mod deferred_samples;
 mod evaluator;

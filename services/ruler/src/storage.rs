@@ -1,5 +1,6 @@
 //! The rows that rules read and write. Times are Unix milliseconds.
 
+pub mod line_query;
 pub mod memory_rows;
 
 use crate::backend::RulerBackend;
@@ -9,7 +10,8 @@ use crate::memory_account::MemoryReservation;
 use crate::record::{self, LabeledSample, RecordedValue};
 use crate::runtime::lock;
 use alerting::notifications::LabelMap;
-use alerting::templates::MAX_LINES;
+use eval::source::LogDirection;
+use line_query::{FoundLine, LineQuery};
 use memory_rows::MemoryRows;
 use model::{Labels, RuleLanguage, TenantId};
 use promql::rule_batch::{BatchAnswer, RuleBatch};
@@ -124,25 +126,29 @@ impl RuleStorage {
         record::parse_label_sets(&rows.query_json(path, tenants, form, memory).await?)
     }
 
-    /// Returns the newest lines of a log query, oldest first.
+    /// Returns the lines of a log query, oldest first.
     pub async fn query_lines(
         &self,
         tenants: QueryTenants<'_>,
-        query: &str,
-        range_ns: Range<i64>,
-    ) -> Result<Vec<String>, RulerError> {
-        let mut entries = match self {
-            Self::Memory(rows) => lock(rows).query_entries(query, range_ns)?,
+        query: &LineQuery,
+    ) -> Result<Vec<FoundLine>, RulerError> {
+        let is_backward = query.direction == LogDirection::Backward;
+        let mut lines = match self {
+            Self::Memory(rows) => lock(rows).query_lines(query)?,
             Self::Remote(rows) => {
-                let Range { start, end } = range_ns;
-                let form =
-                    format!("{}&start={start}&end={end}&limit={MAX_LINES}&direction=backward", query_form(query, &[]));
-                parse_entries(&rows.query("/loki/api/v1/query_range", tenants, form).await?)?
+                let Range { start, end } = query.range_ns;
+                let direction = if is_backward { "backward" } else { "forward" };
+                let form = query_form(&query.log.to_string(), &[]);
+                let form = format!("{form}&start={start}&end={end}&limit={}&direction={direction}", query.limit);
+                parse_lines(&rows.query("/loki/api/v1/query_range", tenants, form).await?)?
             }
         };
-        entries.reverse();
-        entries.sort_by_key(|(time_ns, _)| *time_ns);
-        Ok(entries.into_iter().map(|(_, line)| line).collect())
+
+        if is_backward {
+            lines.reverse();
+        }
+        lines.sort_by_key(|line| line.time_ns);
+        Ok(lines)
     }
 
     pub async fn push(&self, tenant: &TenantId, series: &[(Labels, RecordedValue)], at: i64) -> Result<(), RulerError> {
@@ -233,6 +239,8 @@ struct LokiAnswerSample {
 
 #[derive(Deserialize)]
 struct LokiAnswerStream {
+    #[serde(default)]
+    stream: LabelMap,
     values: Vec<(String, String)>,
 }
 
@@ -258,7 +266,13 @@ fn parse_log_samples(answer: &[u8]) -> Result<Vec<LabeledSample<RecordedValue>>,
         .collect()
 }
 
-fn parse_entries(answer: &[u8]) -> Result<Vec<(i64, String)>, RulerError> {
-    let entries = parse_result::<Vec<LokiAnswerStream>>(answer)?.into_iter().flat_map(|stream| stream.values);
-    entries.map(|(time_ns, line)| Ok((parse_number(&time_ns)?, line))).collect()
+fn parse_lines(answer: &[u8]) -> Result<Vec<FoundLine>, RulerError> {
+    let mut lines = Vec::new();
+    for LokiAnswerStream { stream, values } in parse_result::<Vec<LokiAnswerStream>>(answer)? {
+        let labels = Labels::from_pairs(stream);
+        for (time_ns, text) in values {
+            lines.push(FoundLine { time_ns: parse_number(&time_ns)?, text, labels: labels.clone() });
+        }
+    }
+    Ok(lines)
 }

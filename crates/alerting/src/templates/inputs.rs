@@ -16,6 +16,16 @@ pub struct AlertData<'a> {
     pub time: i64,
     /// The newest log lines, oldest first, by query. The empty query stands for the lines that the alert counts.
     pub lines: &'a HashMap<String, Vec<String>>,
+    /// The event that says most about those lines, by query. It is empty if there are no lines.
+    pub events: &'a HashMap<String, AlertEvent>,
+}
+
+#[derive(Debug, Default)]
+pub struct AlertEvent {
+    /// One line, as on the home page.
+    pub title: String,
+    /// With its stack trace.
+    pub text: String,
 }
 
 /// The labels and values of series, by query.
@@ -28,6 +38,8 @@ pub enum ExpandError {
     MissingAnswer(String),
     #[error("the log lines of the query {0:?} are needed")]
     MissingLines(String),
+    #[error("an event of the query {0:?} is needed")]
+    MissingEvent(String),
     /// The position and the reason.
     #[error("{0}")]
     Failed(String),

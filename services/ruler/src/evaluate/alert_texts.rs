@@ -1,13 +1,16 @@
 //! Turns the result of an alerting rule into alerts: expands templates, and runs the queries that they ask for.
 
 use super::RuleEvaluator;
+use super::alert_event::fetch_event;
 use crate::alert::FoundAlert;
 use crate::error::RulerError;
 use crate::group::{AlertingSpec, GroupSource, RuleGroup, RuleSpec};
 use crate::memory_account::MemoryReservation;
 use crate::record::{LabeledSample, RecordedValue};
 use crate::runtime::TimeSlice;
-use alerting::templates::{AlertData, AlertTemplate, ExpandError, QueryAnswers};
+use crate::storage::line_query::LineQuery;
+use alerting::templates::{AlertData, AlertEvent, AlertTemplate, ExpandError, MAX_LINES, QueryAnswers};
+use eval::source::LogDirection;
 use logql::LogqlExpr;
 use logql::ast::{LabelFilterExpr, MetricExpr, PipelineStage};
 use model::{Labels, LabelsBuilder, Matcher, RuleLanguage};
@@ -34,6 +37,7 @@ struct AlertBuilder<'a> {
     at: i64,
     answers: QueryAnswers,
     lines: HashMap<String, Vec<String>>,
+    events: HashMap<String, AlertEvent>,
     line_queries: usize,
     text_bytes: usize,
     begun: Instant,
@@ -61,11 +65,21 @@ pub async fn build_alerts(
     }
     let templates = rule.labels.values().chain(alerting.annotations.values()).filter(|text| text.contains("{{"));
     memory.grow(templates.map(String::len).sum::<usize>() * PARSED_TEMPLATE_BYTES)?;
-    let begun = Instant::now();
-    let slice = TimeSlice::begin();
-    let (answers, lines, line_queries, text_bytes) = Default::default();
-    let builder =
-        AlertBuilder { evaluator, group, rule, at, answers, lines, line_queries, text_bytes, begun, slice, memory };
+
+    let builder = AlertBuilder {
+        evaluator,
+        group,
+        rule,
+        at,
+        answers: QueryAnswers::new(),
+        lines: HashMap::new(),
+        events: HashMap::new(),
+        line_queries: 0,
+        text_bytes: 0,
+        begun: Instant::now(),
+        slice: TimeSlice::begin(),
+        memory,
+    };
     poll_blocking(builder.build_all(alerting, samples)).await
 }
 
@@ -84,6 +98,7 @@ impl AlertBuilder<'_> {
             let metric = Labels::from_pairs(metric);
             let value = value.as_float().unwrap_or(0.0);
             self.lines.remove("");
+            self.events.remove("");
             let mut built = LabelsBuilder::from(&metric);
             built.remove(model::labels::METRIC_NAME);
             for (name, text) in self.expand_all(&labels, &metric, value).await? {
@@ -133,13 +148,23 @@ impl AlertBuilder<'_> {
         loop {
             let external_labels = &settings.external_labels;
             let external_url = &settings.external_url;
-            let data = AlertData { labels, external_labels, external_url, value, time: self.at, lines: &self.lines };
+            let data = AlertData {
+                labels,
+                external_labels,
+                external_url,
+                value,
+                time: self.at,
+                lines: &self.lines,
+                events: &self.events,
+            };
             match template.expand(&data, &self.answers) {
                 Err(ExpandError::MissingAnswer(query)) => {
                     let found = storage.query_floats(self.group.into(), &query, self.at, &mut self.memory).await?;
                     self.answers.insert(query, found);
                 }
-                Err(ExpandError::MissingLines(_)) if self.line_queries == MAX_LINE_QUERIES => {
+                Err(ExpandError::MissingLines(_) | ExpandError::MissingEvent(_))
+                    if self.line_queries == MAX_LINE_QUERIES =>
+                {
                     return Ok(format!("(only {MAX_LINE_QUERIES} alerts of a rule have lines)"));
                 }
                 Err(ExpandError::MissingLines(query)) => {
@@ -147,13 +172,21 @@ impl AlertBuilder<'_> {
                     let found = self.fetch_lines(&query, labels).await?;
                     self.lines.insert(query, found);
                 }
+                Err(ExpandError::MissingEvent(query)) => {
+                    self.line_queries += 1;
+                    let event = match self.plan_line_query(&query, labels)? {
+                        Some(planned) => fetch_event(storage, self.group, &planned).await?,
+                        None => AlertEvent::default(),
+                    };
+                    self.events.insert(query, event);
+                }
                 expanded => return expanded.map_err(RulerError::invalid),
             }
         }
     }
 
     /// An empty query stands for the rule's expression, narrowed to the labels of the alert's series.
-    async fn fetch_lines(&self, query: &str, labels: &Labels) -> Result<Vec<String>, RulerError> {
+    fn plan_line_query(&self, query: &str, labels: &Labels) -> Result<Option<LineQuery>, RulerError> {
         let (query, labels) = match (query, self.rule.language) {
             ("", RuleLanguage::PromQl) => {
                 return Err(RulerError::invalid("in a rule over metrics, lines needs a log query"));
@@ -164,7 +197,7 @@ impl AlertBuilder<'_> {
         let (log, range_ns, offset_ns) = match logql::parse(query).map_err(RulerError::invalid)? {
             LogqlExpr::Log(log) => (log, DEFAULT_LINE_RANGE_NS, 0),
             LogqlExpr::Metric(metric) => {
-                let Some(mut range) = metric.first_range().cloned() else { return Ok(Vec::new()) };
+                let Some(mut range) = metric.first_range().cloned() else { return Ok(None) };
                 let of_lines = labels.iter().filter(|(name, _)| !adds_label(&metric, name));
                 range.log.stages.extend(
                     of_lines
@@ -175,12 +208,14 @@ impl AlertBuilder<'_> {
         };
         // A range includes its end, and a log query its start.
         let end = self.at.saturating_mul(1_000_000).saturating_sub(offset_ns).saturating_add(1);
-        let lines = self
-            .evaluator
-            .storage
-            .query_lines(self.group.into(), &log.to_string(), end.saturating_sub(range_ns)..end)
-            .await?;
-        Ok(lines.iter().map(|line| line.trim_end().chars().take(MAX_LINE_CHARS).collect()).collect())
+        let range_ns = end.saturating_sub(range_ns)..end;
+        Ok(Some(LineQuery { log, range_ns, limit: MAX_LINES, direction: LogDirection::Backward }))
+    }
+
+    async fn fetch_lines(&self, query: &str, labels: &Labels) -> Result<Vec<String>, RulerError> {
+        let Some(query) = self.plan_line_query(query, labels)? else { return Ok(Vec::new()) };
+        let lines = self.evaluator.storage.query_lines(self.group.into(), &query).await?;
+        Ok(lines.iter().map(|line| line.text.trim_end().chars().take(MAX_LINE_CHARS).collect()).collect())
     }
 }
 

@@ -1,10 +1,11 @@
 //! Samples and log lines in memory, which the real query engines read.
 
+use super::line_query::{FoundLine, LineQuery};
 use crate::error::RulerError;
 use crate::record::{LabeledSample, RecordedValue, label_map};
-use alerting::templates::MAX_LINES;
-use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SeriesIter, SeriesSource, SourceError};
+use eval::source::{LogSelection, LogSource, PageIter, SeriesIter, SeriesSource, SourceError};
 use eval::value::{QueryValue, SampleValue};
+use logql::LogqlExpr;
 use model::rows::HistogramSample;
 use model::{Labels, LogPage, Matcher, RuleLanguage, SeriesSamples, TimeRange};
 use promql::PromqlOptions;
@@ -52,20 +53,18 @@ impl MemoryRows {
         }
     }
 
-    /// Returns the newest lines with their times.
-    pub fn query_entries(&self, query: &str, range_ns: Range<i64>) -> Result<Vec<(i64, String)>, RulerError> {
-        let expr = logql::parse(query).map_err(RulerError::invalid)?;
-        let streams = logql::select_entries(
-            self,
-            &expr,
-            range_ns.start,
-            range_ns.end,
-            MAX_LINES,
-            LogDirection::Backward,
-            &Default::default(),
-        );
-        let entries = streams.map_err(RulerError::invalid)?.into_iter().flat_map(|stream| stream.entries);
-        Ok(entries.map(|entry| (entry.time_ns, entry.line)).collect())
+    pub fn query_lines(&self, query: &LineQuery) -> Result<Vec<FoundLine>, RulerError> {
+        let expr = LogqlExpr::Log(query.log.clone());
+        let Range { start, end } = query.range_ns;
+        let streams = logql::select_entries(self, &expr, start, end, query.limit, query.direction, &Default::default());
+
+        let mut lines = Vec::new();
+        for stream in streams.map_err(RulerError::invalid)? {
+            for entry in stream.entries {
+                lines.push(FoundLine { time_ns: entry.time_ns, text: entry.line, labels: stream.labels.clone() });
+            }
+        }
+        Ok(lines)
     }
 }
 

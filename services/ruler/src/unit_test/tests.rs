@@ -8,6 +8,7 @@ groups:
   - {name: writes, rules: [{record: first, expr: up}, {record: ahead, expr: up offset -1m}]}
   - name: alerts
     rules:
+      - {alert: Failing, expr: up == 7, annotations: {event: '{{ $q := `{a=~\".+\"} |~ \"Error|500\"` }}{{ eventTitle $q }}|{{ eventText $q }}'}}
       - {alert: Down, expr: up == 0, annotations: {at: '{{ $externalLabels.site }}{{ $externalURL }}'}}
 ";
 
@@ -131,4 +132,20 @@ async fn time_passes_as_in_promtool() {
     let external = "start_timestamp: 90, external_labels: {site: 1.50}, external_url: /x, \
                     alert_rule_test: [{alertname: Down, eval_time: 70s, exp_alerts: [{exp_annotations: {at: 1.50/x}}]}]";
     check(&with_series("1 0", external), "").await;
+}
+
+#[tokio::test]
+async fn an_alert_names_one_exception_with_the_frames_of_its_own_stream() {
+    let traceback = ["Traceback (most recent call last):", "  File a.py, line 1", "KeyError: PORT"];
+    let lines = traceback.iter().chain(&["GET /a 500 3ms"]).enumerate();
+    let lines: String =
+        lines.map(|(ms, line)| format!("{{at: {ms}ms, every: 10s, count: 5, line: '{line}'}},")).collect();
+    let other = "{stream: '{a=\"c\"}', lines: [{at: 40001ms, line: '  File other.py, line 2'}]}";
+    let logs = format!("input_logs: [{{stream: '{{a=\"b\"}}', lines: [{lines}]}}, {other}],");
+
+    for (logs, event) in [(logs.as_str(), format!("KeyError: PORT|{}", traceback.join("\n"))), ("", "|".into())] {
+        let alerts = format!("[{{exp_annotations: {{event: {event:?}}}}}]");
+        let test = format!("{logs} alert_rule_test: [{{eval_time: 1m, alertname: Failing, exp_alerts: {alerts}}}]");
+        check(&with_series("7 7", &test), "").await;
+    }
 }

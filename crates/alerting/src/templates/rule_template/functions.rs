@@ -16,6 +16,8 @@ const ARGS_DEPTH: usize = 8;
 
 pub(super) const RULE_FUNCTIONS: &[FunctionSignature] = &[
     ("args", 0, UNBOUNDED),
+    ("eventText", 0, 1),
+    ("eventTitle", 0, 1),
     ("externalURL", 0, 0),
     ("first", 1, 1),
     ("graphLink", 1, 1),
@@ -74,7 +76,9 @@ pub(super) fn call<'a>(
 ) -> Result<TemplateValue<'a>, ExpandError> {
     Ok(match name {
         "query" => query(state, string(&args[0])?)?,
-        "lines" | "now" | "externalURL" | "pathPrefix" => read_context(state.data, name, args)?,
+        "lines" | "eventText" | "eventTitle" | "now" | "externalURL" | "pathPrefix" => {
+            read_context(state.data, name, args)?
+        }
         "first" => list(&args[0], "[]sample")?.first().cloned().ok_or("first() called on vector with no elements")?,
         "value" => sample(&args[0])?.1,
         "strvalue" => label("__value__", &args[0])?,
@@ -117,6 +121,11 @@ fn read_context(
             let query = args.get(1).map(string).transpose()?.unwrap_or_default();
             let lines = data.lines.get(&query).ok_or(ExpandError::MissingLines(query))?;
             TemplateValue::text(lines[lines.len().saturating_sub(count)..].join("\n"))
+        }
+        "eventText" | "eventTitle" => {
+            let query = args.first().map(string).transpose()?.unwrap_or_default();
+            let event = data.events.get(&query).ok_or(ExpandError::MissingEvent(query))?;
+            TemplateValue::text(if name == "eventText" { event.text.as_str() } else { event.title.as_str() })
         }
         "now" => TemplateValue::Float(data.time as f64 / 1000.0),
         "externalURL" => TemplateValue::text(data.external_url),

@@ -12,8 +12,15 @@ fn run(text: &str, value: f64, answers: &QueryAnswers) -> Result<String, ExpandE
     let external = BTreeMap::from([("cluster".to_owned(), "c".to_owned())]);
     let external_url = "http://o/rules/";
     let time = 1_435_065_584_128;
-    let data =
-        AlertData { labels: &labels, external_labels: &external, external_url, value, time, lines: &HashMap::new() };
+    let data = AlertData {
+        labels: &labels,
+        external_labels: &external,
+        external_url,
+        value,
+        time,
+        lines: &HashMap::new(),
+        events: &HashMap::new(),
+    };
     AlertTemplate::parse(text).map_err(|error| error.to_string())?.expand(&data, answers)
 }
 
