@@ -3,6 +3,7 @@
 //! - `session` tells the interface who the visitor is.
 //! - `dashboards` and `links` keep a tenant's dashboards and public links in the object store (`documents`).
 //! - `searches` keeps its saved searches there too, and `dismissals` the tiles that it has dismissed.
+//! - `error_marks` keeps the errors that it has resolved or ignores.
 //! - `public` shows the dashboard of a link to anyone who has its secret.
 //! - `usage` reports what tenants send and store, and what that costs.
 //! - `offboarding` lists and ends the credentials and links of a person who leaves.
@@ -12,6 +13,7 @@ mod dashboards;
 mod dismissals;
 mod documents;
 mod error;
+mod error_marks;
 mod links;
 mod offboarding;
 mod operator;
@@ -32,7 +34,7 @@ pub use usage::record_applications;
 use self::dashboards::grafana;
 use axum::Router;
 use axum::http::header;
-use axum::middleware::map_response;
+use axum::middleware::{map_request_with_state, map_response};
 use axum::response::Response;
 use axum::routing::{delete, get, put};
 use std::sync::Arc;
@@ -44,6 +46,8 @@ const API_HEADERS: [(header::HeaderName, &str); 2] =
 pub fn router(backends: WebBackends) -> Router {
     let backends = Arc::new(backends);
     let meter = usage::ApplicationMeter::new(&backends.querier, &backends.gate);
+    let insight_routes = querier::insight_router(backends.querier.clone(), &backends.settings.settings_url)
+        .route_layer(map_request_with_state(backends.clone(), error_marks::attach_marks));
     Router::new()
         .route("/api/v1/ouro/session", get(session::describe_session))
         .route("/api/v1/ouro/dashboards", get(dashboards::list_dashboards))
@@ -59,6 +63,7 @@ pub fn router(backends: WebBackends) -> Router {
         .route("/api/v1/ouro/searches", get(searches::list_searches))
         .route("/api/v1/ouro/searches/{id}", put(searches::save_search).delete(searches::delete_search))
         .route("/api/v1/ouro/dismissals", get(dismissals::list_dismissals).post(dismissals::change_dismissal))
+        .route("/api/v1/ouro/errors/marks", get(error_marks::list_marks).post(error_marks::change_mark))
         .route("/api/v1/ouro/links", get(links::list_links).post(links::create_link))
         .route("/api/v1/ouro/links/{id}", delete(links::revoke_link))
         .route(
@@ -70,7 +75,7 @@ pub fn router(backends: WebBackends) -> Router {
         .route("/api/v1/ouro/usage/links", axum::routing::post(links::create_usage_link))
         .with_state(backends.clone())
         .merge(public::router(backends.clone()))
-        .merge(querier::insight_router(backends.querier.clone(), &backends.settings.settings_url))
+        .merge(insight_routes)
         .route_layer(map_response(async |response: Response| (API_HEADERS, response)))
         .merge(crate::router(&backends.settings.folder))
 }

@@ -48,7 +48,7 @@ mod tail;
 mod tests;
 mod trace_rows;
 
-pub use api::insight_api::insight_router;
+pub use api::insight_api::{MarkedErrors, insight_router};
 pub use api::{router, ruler_router};
 pub use error::QueryError;
 pub use querier::Querier;

@@ -160,6 +160,8 @@ def store_documents(divisor: int) -> Iterator[WorstRequest]:
         yield store("PUT", OURO + "searches/{id}", fill(b'{"title":"t","query":"","columns":[', b'"a",', b'""]}', 16 << 10), id=str(number))
     for number in share(500, divisor):
         yield store("POST", OURO + "dismissals", {"application": str(number).ljust(2048, ESCAPED), "is_dismissed": True})
+    for number in share(200, divisor):
+        yield store("POST", OURO + "errors/marks", {"application": "a", "title": "<_> " * 490 + str(number), "status": "ignored"})
 
     for number in share(90, divisor):
         for route in under(OURO, "tokens people"):
@@ -167,7 +169,7 @@ def store_documents(divisor: int) -> Iterator[WorstRequest]:
 
 
 def read_documents() -> Iterator[WorstRequest]:
-    routes = under(OURO, "searches dashboards links dismissals dashboards/{id}/versions dashboards/{id}/versions/{number}")
+    routes = under(OURO, "searches dashboards links dismissals errors/marks dashboards/{id}/versions dashboards/{id}/versions/{number}")
     for route in [*routes, "/api/search", "/api/dashboards/uid/{uid}"]:
         yield replace(read("all documents", [route], {}, id="large0", uid="large0", number="2"), is_listing=True)
     yield read("all credentials", under(OURO, "people/{id}/creations tokens people whoami session refused"), {}, id="hostile")

@@ -60,7 +60,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
         "/alertmanager/api/v2/",
         "alerts alerts/ alerts/groups silences silences/ silence/{id} status receivers",
     ),
-    (EDITABLE, "", "/api/v2/alerts /api/v1/ouro/dismissals /api/v1/ouro/dashboards/{id}"),
+    (EDITABLE, "", "/api/v2/alerts /api/v1/ouro/dismissals /api/v1/ouro/errors/marks /api/v1/ouro/dashboards/{id}"),
     ("reader admin", "", "/api/v1/ouro/searches"),
     ("editor manager admin", "", "/api/v1/ouro/searches/{id}"),
     ("reader admin", "/api/v1/ouro/dashboards/{id}/", "versions versions/{number}"),

@@ -102,7 +102,7 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "ouro/refused" => (Tenant(Read), ACCOUNT),
         "ouro/dashboards" | "ouro/dashboards/{id}" => (editor, DOCUMENT),
         "ouro/dashboards/{id}/versions" | "ouro/dashboards/{id}/versions/{number}" => (Tenant(Read), DOCUMENT),
-        "ouro/dismissals" | "ouro/searches" | "ouro/searches/{id}" => (editor, DOCUMENT),
+        "ouro/dismissals" | "ouro/errors/marks" | "ouro/searches" | "ouro/searches/{id}" => (editor, DOCUMENT),
         "ouro/links" | "ouro/links/{id}" | "delete" | "admin/tsdb/delete_series" => (Tenant(Manage), DOCUMENT),
         "ouro/whoami" | "ouro/tokens" | "ouro/tokens/{id}" | "ouro/session" => (Authenticated, ACCOUNT),
         "ouro/people" | "ouro/people/{id}" | "ouro/people/{id}/creations" => (Authenticated, ACCOUNT),

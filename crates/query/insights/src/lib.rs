@@ -2,6 +2,7 @@
 //!
 //! - `summary` counts the patterns (see the crate `line_reading`) of a row group by stream and time. These summaries
 //!   are stored and cached. Those of many row groups can be folded into one by application.
+//! - `marks` mutes the errors in them that a tenant has resolved or ignores.
 //! - `health` judges each application by the summaries and metrics of its last days.
 //! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns.
 //!   `long_tail` bounds their number in tallies and folds.
@@ -13,6 +14,7 @@ mod changes;
 mod explanation;
 mod health;
 mod long_tail;
+mod marks;
 mod overview;
 mod report;
 mod statistics;
@@ -33,6 +35,7 @@ pub use health::{
     MeasuredRequests, RequestFigures, SLOWDOWN_HISTORY_SECONDS, TroubleKind, judge_applications,
 };
 pub use line_reading::{LineSeverity, fold_event};
+pub use marks::{ActiveMarks, ErrorMark};
 pub use overview::{ErrorReport, OverviewReport, build_overview, list_errors, overview_steps};
 pub use report::{InsightInput, PatternReport};
 pub use steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval};

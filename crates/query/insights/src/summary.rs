@@ -3,6 +3,7 @@
 mod encoding;
 mod fold;
 mod folded_stream;
+mod muting;
 mod step_fold;
 mod stream_totals;
 
@@ -40,7 +41,7 @@ pub struct LogSummary {
     memory_bytes: usize,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct StreamSummary {
     pub labels: Labels,
     pub series: Vec<CountSeries>,
@@ -56,7 +57,7 @@ pub(crate) struct DurationCount {
     pub count: u16,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct CountSeries {
     /// An index into [`LogSummary::patterns`].
     pub pattern: u32,

@@ -51,6 +51,13 @@ pub fn split_words(title: &str) -> impl Iterator<Item = &str> {
     title.split_inclusive(SEPARATORS)
 }
 
+/// Whether `general` is `title`, or could be made of it by [`generalize_titles`].
+pub fn is_variant_of(title: &str, general: &str) -> bool {
+    let mut words = title.split(SEPARATORS);
+    let fits = |wanted: &str| words.next().is_some_and(|word| word == wanted || wanted == WILDCARD);
+    general.split(SEPARATORS).all(fits) && words.next().is_none()
+}
+
 fn is_similar(first: &[&str], other: &[&str]) -> bool {
     first.iter().zip(other).filter(|(a, b)| a == b).count() as f64 >= MIN_SIMILARITY * first.len() as f64
 }

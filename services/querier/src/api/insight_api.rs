@@ -15,12 +15,13 @@ use crate::execution::{QueryOptions, request_scope};
 use crate::log_rows::summaries::summarize_logs;
 use crate::log_rows::summary_request::{SummaryRequest, judged_second};
 use crate::querier::Querier;
-use axum::Router;
 use axum::middleware::from_fn;
 use axum::routing::get;
+use axum::{Extension, Router};
 use eval::source::LogDirection;
 use insights::{
-    ApplicationFinding, HABIT_SECONDS, HealthInput, HealthVerdict, InsightInput, LogSummary, SecondsInterval,
+    ActiveMarks, ApplicationFinding, ErrorMark, HABIT_SECONDS, HealthInput, HealthVerdict, InsightInput, LogSummary,
+    SecondsInterval,
 };
 use logql::ast::{LogExpr, LogqlExpr};
 use model::{Labels, LogPage, Matcher, Reason, TimeRange};
@@ -42,6 +43,15 @@ const MAX_ERRORS: u32 = 5000;
 struct InsightRequest {
     request: LokiRequest,
     settings_url: Arc<str>,
+    marked: MarkedErrors,
+}
+
+/// The tenant's marks, which a layer around [`insight_router`] adds to the extensions of a request.
+#[derive(Clone, Default)]
+pub struct MarkedErrors {
+    pub marks: Vec<ErrorMark>,
+    /// Says why marks are missing.
+    pub warning: Option<String>,
 }
 
 /// Summaries, and the second since which they have all selected lines.
@@ -56,8 +66,10 @@ type InsightHandler = fn(&InsightRequest, &QueryContext) -> Result<Value, QueryE
 pub fn insight_router(querier: Querier, settings_url: &str) -> Router {
     let endpoint = |handler: InsightHandler| {
         let settings_url: Arc<str> = settings_url.into();
-        get(async move |request: ApiRequest| {
-            let answer = run_handler(Arc::new(InsightRequest { request: request.into(), settings_url }), handler).await;
+        get(async move |marked: Option<Extension<MarkedErrors>>, request: ApiRequest| {
+            let marked = marked.unwrap_or_default().0;
+            let insight = InsightRequest { request: request.into(), settings_url, marked };
+            let answer = run_handler(Arc::new(insight), handler).await;
             answer.map_or_else(|error| failure(&error), json_response)
         })
     };
@@ -76,10 +88,11 @@ pub fn insight_router(querier: Querier, settings_url: &str) -> Router {
 async fn run_handler(insight: Arc<InsightRequest>, handler: InsightHandler) -> Result<String, QueryError> {
     let querier = insight.request.querier.clone();
     let admitted = insight.request.admit_tenants()?;
+    let missing_marks = insight.marked.warning.clone();
     let work = move |context: &QueryContext| handler(&insight, context);
     let (mut answer, missing_rows) = querier.executor().run_query(admitted, QueryOptions::default(), work).await?;
     if let Some(Value::Array(warnings)) = answer.get_mut("warnings") {
-        warnings.extend(missing_rows.into_iter().map(Value::String));
+        warnings.extend(missing_rows.into_iter().chain(missing_marks).map(Value::String));
     }
     Ok(answer.to_string())
 }
@@ -89,7 +102,7 @@ impl InsightRequest {
         let interval = self.interval(context)?;
         let matchers = self.matchers()?;
         let logs =
-            summarize(context, &SummaryRequest::for_overview(&matchers, interval, interval.end - HABIT_SECONDS))?;
+            self.summarize(context, &SummaryRequest::for_overview(&matchers, interval, interval.end - HABIT_SECONDS))?;
         let mut measured = MeasuredApplications::new();
         let mut warnings = Vec::new();
         if let Err(error) = measure_figures(context, interval, &mut measured) {
@@ -113,7 +126,7 @@ impl InsightRequest {
         let interval = self.interval(context)?;
         let matchers = self.matchers()?;
         let limit = self.request.parse_count("limit", DEFAULT_ERRORS, MAX_ERRORS)?;
-        let logs = summarize(context, &SummaryRequest::for_overview(&matchers, interval, interval.start))?;
+        let logs = self.summarize(context, &SummaryRequest::for_overview(&matchers, interval, interval.start))?;
         let list = |input: &InsightInput<'_>| insights::list_errors(input, interval, limit);
         charged_json(context, self.with_input(context, &logs, &matchers, interval.start, list)?)
     }
@@ -124,8 +137,10 @@ impl InsightRequest {
         let wants_last_week = self.wants_last_week(interval)?;
         let compared = insights::compared_interval(interval);
         let history_start = compared.start.min(interval.start - HISTORY_SECONDS);
-        let logs =
-            summarize(context, &SummaryRequest::new(&matchers, compared, history_start, interval.end - HABIT_SECONDS))?;
+        let logs = self.summarize(
+            context,
+            &SummaryRequest::new(&matchers, compared, history_start, interval.end - HABIT_SECONDS),
+        )?;
         let mut warnings = Vec::new();
         let verdicts = judge(context, &logs, &matchers, interval, &mut MeasuredApplications::new(), &mut warnings);
         let findings = ApplicationFinding::list(verdicts);
@@ -139,7 +154,7 @@ impl InsightRequest {
             }
             let baseline = insights::week_earlier(selection);
             let earlier =
-                summarize(context, &SummaryRequest::new(&matchers, baseline, baseline.start, baseline.start))?;
+                self.summarize(context, &SummaryRequest::new(&matchers, baseline, baseline.start, baseline.start))?;
             Ok::<_, QueryError>(insights::compare_with_last_week(input, &earlier.summaries, selection))
         })??;
         report.findings = findings;
@@ -180,6 +195,25 @@ impl InsightRequest {
     fn matchers(&self) -> Result<Vec<Matcher>, QueryError> {
         let query = self.request.params.get("query").map(parse_logql).transpose()?;
         Ok(query.as_ref().and_then(LogqlExpr::first_selector).unwrap_or_default().to_vec())
+    }
+
+    fn summarize(&self, context: &QueryContext, request: &SummaryRequest) -> Result<SummarizedLogs, QueryError> {
+        let mut logs = SummarizedLogs { summaries: Vec::new(), complete_since: request.history_start };
+        for reader in context.logs.tenants() {
+            let (summaries, since) = summarize_logs(reader, request, &*context.spare_threads)?;
+            logs.summaries.extend(summaries);
+            logs.complete_since = logs.complete_since.max(since);
+        }
+
+        let marks = ActiveMarks::new(&self.marked.marks, self.interval(context)?.end);
+        for summary in &mut logs.summaries {
+            context.budget.check()?;
+            if let Some(marked) = marks.apply(summary) {
+                context.budget.hold(marked.memory_bytes().saturating_sub(summary.memory_bytes()))?;
+                *summary = Arc::new(marked);
+            }
+        }
+        Ok(logs)
     }
 
     /// Calls `answer` with the summaries that have lines since the Unix second `since`.
@@ -232,16 +266,6 @@ impl InsightRequest {
 fn charged_json(context: &QueryContext, report: impl Serialize) -> Result<Value, QueryError> {
     context.reserve_answer(2 * json_bytes(&report)?)?;
     Ok(json!(report))
-}
-
-fn summarize(context: &QueryContext, request: &SummaryRequest) -> Result<SummarizedLogs, QueryError> {
-    let mut logs = SummarizedLogs { summaries: Vec::new(), complete_since: request.history_start };
-    for reader in context.logs.tenants() {
-        let (summaries, since) = summarize_logs(reader, request, &*context.spare_threads)?;
-        logs.summaries.extend(summaries);
-        logs.complete_since = logs.complete_since.max(since);
-    }
-    Ok(logs)
 }
 
 fn judge(

@@ -4,7 +4,7 @@ use encoding::cursor::{ByteCursor, CursorError};
 use encoding::varint::{put_signed, put_varint};
 use model::TimeRange;
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct FoldedStream {
     /// From the stream's own first line to its last.
     pub times: TimeRange,
@@ -14,7 +14,7 @@ pub(crate) struct FoldedStream {
     pub series: Vec<SeriesOrigin>,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct SeriesOrigin {
     /// The position of the stream that has the first line.
     pub first_stream: usize,

@@ -4,6 +4,7 @@ mod health;
 mod healthy_community;
 mod healthy_days;
 mod long_tail;
+mod marks;
 mod memory;
 mod planted_faults;
 mod stories;

@@ -1,0 +1,50 @@
+//! Errors that a tenant has marked as resolved or ignored. Their lines are muted in the summaries, before anything is
+//! judged or listed.
+
+use crate::application::application_of;
+use crate::summary::LogSummary;
+use crate::variants::is_variant_of;
+use hashbrown::HashMap;
+use serde::{Deserialize, Serialize};
+
+/// A range counts as the present if it ended this long before a mark: pages stay open, and clocks differ.
+const PRESENT_SECONDS: i64 = 300;
+
+/// Times are Unix seconds.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ErrorMark {
+    pub application: String,
+    /// As a report has it.
+    pub title: String,
+    pub time: i64,
+    /// Later lines count again. It is `time` for a resolved error, and `None` for one that is ignored for good.
+    pub until: Option<i64>,
+}
+
+/// The marks that apply to one request.
+pub struct ActiveMarks<'m> {
+    by_application: HashMap<&'m str, Vec<&'m ErrorMark>>,
+}
+
+impl<'m> ActiveMarks<'m> {
+    /// `end` is the Unix second at which the request's range ends. A mark does not change reports about the past.
+    pub fn new(marks: &'m [ErrorMark], end: i64) -> ActiveMarks<'m> {
+        let mut by_application: HashMap<_, Vec<_>> = HashMap::new();
+        for mark in marks.iter().filter(|mark| mark.time <= end.saturating_add(PRESENT_SECONDS)) {
+            by_application.entry(mark.application.as_str()).or_default().push(mark);
+        }
+        ActiveMarks { by_application }
+    }
+
+    /// Returns a copy in which the marked lines are no errors, or `None` if the summary has no such lines.
+    pub fn apply(&self, summary: &LogSummary) -> Option<LogSummary> {
+        if self.by_application.is_empty() {
+            return None;
+        }
+        summary.mute_errors(|stream, title| {
+            let marks = self.by_application.get(application_of(stream)?.1)?;
+            let matching = marks.iter().filter(|mark| is_variant_of(title, &mark.title));
+            matching.map(|mark| mark.until.unwrap_or(i64::MAX)).max()
+        })
+    }
+}
