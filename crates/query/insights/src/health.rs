@@ -1,32 +1,46 @@
 //! How an application is doing now, judged by its own habits.
 //!
-//! `activity` counts what it did in each minute of its history. `restarts`, `failures`, `silence` and `slowdown` each
-//! look for one kind of trouble in these counts. docs/health.md states their rules.
+//! `activity` counts what it did in each minute of its history, and `owners` finds its targets and containers.
+//! `processes`, `restarts`, `recurring`, `failures`, `failing_routes`, `silence` and `slowdown` each look for one kind of
+//! trouble. `evidence` says what a verdict rests on. docs/health.md states the rules.
 
 mod activity;
 mod episode;
+mod evidence;
+mod failing_routes;
 mod failures;
 mod measured;
+mod owners;
+mod processes;
+mod recurring;
+mod request_groups;
 mod restarts;
 mod silence;
 mod slowdown;
+mod wording;
 
-pub use measured::{DurationSample, MeasuredApplication, MeasuredRequests, RequestFigures};
-pub use slowdown::HISTORY_SECONDS as SLOWDOWN_HISTORY_SECONDS;
+pub use evidence::HealthEvidence;
+pub use measured::{
+    DurationSample, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RequestFigures,
+};
 
 use crate::application::{ApplicationKey, application_of};
+use crate::steps::{DAY_SECONDS, to_seconds};
 use crate::summary::{CountSeries, LogSummary, StreamTotals};
 use crate::tally::MAX_APPLICATIONS;
 use activity::ApplicationActivity;
 use line_reading::LinePattern;
-use model::{Labels, Matcher};
+use model::{Labels, Matcher, TimeRange};
+use owners::ProcessOwners;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use wire::discover::SERVICE_NAME;
 
 /// Long enough to include the whole previous weekend on a Monday.
 pub const HABIT_SECONDS: i64 = 10 * 86_400;
+/// Older routes, durations and messages are not used.
+pub const DETAIL_SECONDS: i64 = DAY_SECONDS + 6 * 3600;
 /// Errors that are older say nothing about now.
 const RECENT_ERROR_MINUTES: usize = 15;
 
@@ -60,11 +74,14 @@ pub struct HealthFinding {
     pub text: String,
     /// The route that slowed down.
     pub route: Option<String>,
+    /// Of a slowdown: Unix seconds, and the median seconds of its requests then. It begins before the slowdown.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub latency: Vec<(i64, f32)>,
 }
 
 impl HealthFinding {
     fn new(kind: TroubleKind, since: i64, text: String) -> HealthFinding {
-        HealthFinding { kind, since, text, route: None }
+        HealthFinding { kind, since, text, route: None, latency: Vec::new() }
     }
 }
 
@@ -75,6 +92,11 @@ pub struct HealthVerdict {
     pub name: String,
     pub health: ApplicationHealth,
     pub finding: Option<HealthFinding>,
+    /// The verdict in a few words.
+    pub badge: &'static str,
+    /// What speaks against an application without a finding, apart from errors.
+    pub doubt: Option<String>,
+    pub evidence: BTreeSet<HealthEvidence>,
     /// The Unix second of its last line or sample.
     pub last_seen: i64,
 }
@@ -86,6 +108,7 @@ pub struct HealthInput<'a> {
     pub matchers: &'a [Matcher],
     /// By the name of the application.
     pub measured: &'a BTreeMap<String, MeasuredApplication>,
+    pub processes: &'a [ProcessSeries],
     /// Unix seconds.
     pub now: i64,
 }
@@ -96,51 +119,141 @@ struct SummarizedStream<'s> {
     series: &'s [CountSeries],
     totals: &'s StreamTotals,
     patterns: &'s [LinePattern],
+    /// Those of its own lines. The series of a folded summary also have the lines of other streams.
+    own_times: TimeRange,
+    has_titles: bool,
 }
 
-/// Judges each application that has lines or requests in the history.
+impl<'s> SummarizedStream<'s> {
+    fn list(summary: &'s LogSummary) -> impl Iterator<Item = SummarizedStream<'s>> {
+        let has_titles = summary.has_titles();
+        summary.streams.iter().zip(&summary.totals).enumerate().map(move |(number, (stream, totals))| {
+            SummarizedStream {
+                labels: &stream.labels,
+                series: &stream.series,
+                totals,
+                patterns: &summary.patterns,
+                own_times: summary.folded.get(number).map_or(totals.times, |folded| folded.times),
+                has_titles,
+            }
+        })
+    }
+
+    /// The series with lines since a Unix second.
+    fn series_since(&self, since: i64) -> impl Iterator<Item = (&'s LinePattern, &'s CountSeries)> + use<'s> {
+        let patterns = self.patterns;
+        let all = if to_seconds(self.totals.times.max) >= since { self.series } else { &[] };
+        let recent = all.iter().filter(move |series| to_seconds(series.times.max) >= since);
+        recent.map(move |series| (&patterns[series.pattern as usize], series))
+    }
+}
+
+#[derive(Default)]
+struct ApplicationData<'s> {
+    streams: Vec<SummarizedStream<'s>>,
+    processes: Vec<&'s ProcessSeries>,
+}
+
+type ApplicationMap<'s> = BTreeMap<ApplicationKey<'s>, ApplicationData<'s>>;
+
+/// Judges each application that has lines, requests, checks or troubled containers in the history.
 pub fn judge_applications(input: &HealthInput<'_>) -> Vec<HealthVerdict> {
-    let judge = |((label, name), streams): (ApplicationKey<'_>, Vec<SummarizedStream<'_>>)| {
-        let measured = input.measured.get(name).filter(|_| label == SERVICE_NAME);
-        let activity = ApplicationActivity::count(&streams, measured, input.now)?;
-        let finding = restarts::find_restart_loop(&activity)
-            .or_else(|| restarts::find_failed_start(&activity))
-            .or_else(|| failures::find_failure(&activity))
-            .or_else(|| silence::find_silence(&activity))
-            .or_else(|| slowdown::find_slowdown(&streams, measured, input.now));
-        let health = health_of(finding.as_ref(), &activity);
-        Some(HealthVerdict { label: label.into(), name: name.into(), health, finding, last_seen: activity.last_seen })
-    };
-    group_by_application(input).into_iter().filter_map(judge).collect()
+    group_by_application(input).iter().filter_map(|(key, data)| judge_application(input, *key, data)).collect()
 }
 
-fn group_by_application<'s>(input: &HealthInput<'s>) -> BTreeMap<ApplicationKey<'s>, Vec<SummarizedStream<'s>>> {
-    let mut applications: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    let streams = input.summaries.iter().flat_map(|summary| {
-        let patterns = &summary.patterns;
-        let all = summary.streams.iter().zip(&summary.totals);
-        let all =
-            all.map(|(one, totals)| SummarizedStream { labels: &one.labels, series: &one.series, totals, patterns });
-        let selected = all.filter(|stream| Matcher::all_match(input.matchers, stream.labels));
-        selected.filter_map(|stream| Some((application_of(stream.labels)?, Some(stream))))
-    });
-    let is_selected = |name: &str| Matcher::all_match(input.matchers, &Labels::from_pairs([(SERVICE_NAME, name)]));
-    let serving = input.measured.iter().filter(|(name, measured)| !measured.requests.is_empty() && is_selected(name));
-    for (key, stream) in streams.chain(serving.map(|(name, _)| ((SERVICE_NAME, name.as_str()), None))) {
-        if applications.len() < MAX_APPLICATIONS || applications.contains_key(&key) {
-            applications.entry(key).or_default().extend(stream);
+fn judge_application(
+    input: &HealthInput<'_>,
+    (label, name): ApplicationKey<'_>,
+    ApplicationData { streams, processes }: &ApplicationData<'_>,
+) -> Option<HealthVerdict> {
+    let now = input.now;
+    let measured = input.measured.get(name).filter(|_| label == SERVICE_NAME);
+    let activity = ApplicationActivity::count(streams, measured, now).or_else(|| {
+        let heartbeats = processes.iter().flat_map(|series| &series.points).map(|(time, _)| *time).collect();
+        ApplicationActivity::count(&[], Some(&MeasuredApplication { heartbeats, ..Default::default() }), now)
+    })?;
+    let messages = recurring::find_recurring(&activity, streams);
+
+    let finding = processes::find_restart_loop(processes, now)
+        .or_else(|| restarts::find_restart_loop(&activity))
+        .or_else(|| recurring::find_repeated_start(&activity, streams, &messages))
+        .or_else(|| restarts::find_failed_start(&activity))
+        .or_else(|| processes::find_outage(processes, now, |since| activity.has_served_since(since)))
+        .or_else(|| failing_routes::find_failing_route(&activity, streams, measured))
+        .or_else(|| failures::find_failure(&activity))
+        .or_else(|| recurring::find_stuck(&activity, &messages))
+        .or_else(|| silence::find_silence(&activity))
+        .or_else(|| slowdown::find_slowdown(streams, measured, now));
+    let doubt = processes::find_incident(processes, now).or_else(|| recurring::find_complaint(&messages));
+
+    let mut recent = activity.minutes.iter().rev().take(RECENT_ERROR_MINUTES);
+    let has_errors = recent.any(|minute| minute.errors + minute.requests.failed > 0.0);
+    let health = match finding.as_ref().map(|finding| finding.kind) {
+        Some(TroubleKind::Restarts | TroubleKind::Errors | TroubleKind::Refusals) => ApplicationHealth::Failing,
+        Some(TroubleKind::Silence) => ApplicationHealth::Silent,
+        Some(TroubleKind::Slowdown) => ApplicationHealth::Slow,
+        None if has_errors || doubt.is_some() => ApplicationHealth::Errors,
+        None => ApplicationHealth::Ok,
+    };
+
+    let verdict = HealthVerdict {
+        label: label.into(),
+        name: name.into(),
+        health,
+        badge: "",
+        doubt: doubt.filter(|_| finding.is_none()),
+        finding,
+        evidence: evidence::list_evidence(&activity, measured, processes),
+        last_seen: activity.last_seen,
+    };
+    Some(HealthVerdict { badge: evidence::choose_badge(&verdict, has_errors, now), ..verdict })
+}
+
+fn group_by_application<'s>(input: &HealthInput<'s>) -> ApplicationMap<'s> {
+    let mut applications = ApplicationMap::new();
+    let streams = input.summaries.iter().flat_map(|summary| SummarizedStream::list(summary));
+    for stream in streams.filter(|stream| Matcher::all_match(input.matchers, stream.labels)) {
+        if let Some(data) = application_of(stream.labels).and_then(|key| admit(&mut applications, key)) {
+            data.streams.push(stream);
         }
+    }
+
+    for (name, measured) in input.measured {
+        if !measured.requests.is_empty() && input.selects(name) {
+            admit(&mut applications, (SERVICE_NAME, name));
+        }
+    }
+
+    if !input.processes.is_empty() {
+        add_processes(input, &mut applications);
     }
     applications
 }
 
-fn health_of(finding: Option<&HealthFinding>, activity: &ApplicationActivity<'_>) -> ApplicationHealth {
-    let mut recent = activity.minutes.iter().rev().take(RECENT_ERROR_MINUTES);
-    match finding.map(|finding| finding.kind) {
-        Some(TroubleKind::Restarts | TroubleKind::Errors | TroubleKind::Refusals) => ApplicationHealth::Failing,
-        Some(TroubleKind::Silence) => ApplicationHealth::Silent,
-        Some(TroubleKind::Slowdown) => ApplicationHealth::Slow,
-        None if recent.any(|minute| minute.errors + minute.requests.failed > 0.0) => ApplicationHealth::Errors,
-        None => ApplicationHealth::Ok,
+fn add_processes<'s>(input: &HealthInput<'s>, applications: &mut ApplicationMap<'s>) {
+    let mut owners = ProcessOwners::default();
+    for ((_, name), data) in applications.iter().filter(|((label, _), _)| *label == SERVICE_NAME) {
+        let streams: hashbrown::HashSet<_> = data.streams.iter().map(|stream| stream.labels).collect();
+        owners.add_application(name, streams.into_iter());
+    }
+
+    let owned: Vec<_> = input.processes.iter().filter_map(|series| Some((owners.owner_of(series)?, series))).collect();
+    for &(name, series) in &owned {
+        if (series.signal.is_check() || series.trouble_since(input.now).is_some()) && input.selects(name) {
+            admit(applications, (SERVICE_NAME, name));
+        }
+    }
+    for (name, series) in owned {
+        applications.entry((SERVICE_NAME, name)).and_modify(|data| data.processes.push(series));
+    }
+}
+
+fn admit<'a, 's>(all: &'a mut ApplicationMap<'s>, key: ApplicationKey<'s>) -> Option<&'a mut ApplicationData<'s>> {
+    (all.len() < MAX_APPLICATIONS || all.contains_key(&key)).then(|| all.entry(key).or_default())
+}
+
+impl HealthInput<'_> {
+    fn selects(&self, name: &str) -> bool {
+        Matcher::all_match(self.matchers, &Labels::from_pairs([(SERVICE_NAME, name)]))
     }
 }

@@ -5,12 +5,13 @@
 //! - `marks` mutes the errors in them that a tenant has resolved or ignores.
 //! - `health` judges each application by the summaries and metrics of its last days.
 //! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns.
-//!   `long_tail` bounds their number in tallies and folds.
+//!   `long_tail` bounds their number in tallies and folds, and `endpoints` that of the paths of requests.
 //! - `overview` and `changes` build their responses of a tally, with the tests in `statistics`.
 //! - [`traces`] tells from spans where the time of views and tasks goes.
 
 mod application;
 mod changes;
+mod endpoints;
 mod explanation;
 mod health;
 mod long_tail;
@@ -31,8 +32,9 @@ pub use changes::{
     week_earlier,
 };
 pub use health::{
-    ApplicationHealth, DurationSample, HABIT_SECONDS, HealthFinding, HealthInput, HealthVerdict, MeasuredApplication,
-    MeasuredRequests, RequestFigures, SLOWDOWN_HISTORY_SECONDS, TroubleKind, judge_applications,
+    ApplicationHealth, DETAIL_SECONDS, DurationSample, HABIT_SECONDS, HealthEvidence, HealthFinding, HealthInput,
+    HealthVerdict, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RequestFigures, TroubleKind,
+    judge_applications,
 };
 pub use line_reading::{LineSeverity, fold_event};
 pub use marks::{ActiveMarks, ErrorMark};

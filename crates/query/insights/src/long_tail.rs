@@ -4,6 +4,7 @@
 //! A report merges the variants of a pattern in the end, so most can be merged early. The most frequent ones stay apart.
 //! They show to the report which words are variable, so that it also merges the variants of other summaries.
 
+use crate::endpoints::{EndpointTree, site_of};
 use crate::summary::find_role;
 use crate::variants::{MIN_ROUTE_VARIANTS, MIN_WORD_VARIANTS, generalize_titles, split_words};
 use hashbrown::{HashMap, HashSet};
@@ -36,6 +37,7 @@ impl TailLimit {
     /// Merges rare variants. If more than `max_titles` patterns of a severity are left, the rarest lose their titles,
     /// unless they are errors or have a role.
     pub fn shorten<S: PatternSums>(&mut self, patterns: &mut HashMap<LinePattern, S>, max_titles: usize) {
+        shorten_endpoints(patterns);
         merge_rare_variants(patterns);
         if patterns.len() > max_titles {
             remove_rare_titles(patterns, max_titles);
@@ -48,7 +50,20 @@ impl TailLimit {
 pub fn without_title(pattern: &LinePattern) -> LinePattern {
     match pattern.request() {
         Some(_) => pattern.overflow(),
-        None => LinePattern { title: String::new(), ..*pattern },
+        None => LinePattern { title: String::new(), endpoint: String::new(), ..*pattern },
+    }
+}
+
+fn shorten_endpoints<S: PatternSums>(patterns: &mut HashMap<LinePattern, S>) {
+    let mut requests: Vec<_> = patterns.extract_if(|pattern, _| !pattern.endpoint.is_empty()).collect();
+    requests.sort_by_cached_key(|(pattern, sums)| (Reverse(sums.lines()), pattern.endpoint.clone()));
+
+    // Only the second pass knows all paths with too many children.
+    let mut tree = EndpointTree::default();
+    requests.iter_mut().for_each(|(pattern, _)| tree.shorten(pattern));
+    for (mut pattern, sums) in requests {
+        tree.shorten(&mut pattern);
+        add_sums(patterns, pattern, sums);
     }
 }
 
@@ -61,9 +76,13 @@ fn merge_rare_variants<S: PatternSums>(patterns: &mut HashMap<LinePattern, S>) {
 
     let mut kept: HashMap<LinePattern, KeptVariants> = HashMap::new();
     for ((pattern, sums), title) in all {
-        let general = title.map(|title| LinePattern { title, ..pattern });
+        let general = title.map(|title| LinePattern { title, endpoint: site_of(&pattern.endpoint).into(), ..pattern });
         let general = general.filter(|general| {
-            !kept.entry(general.clone()).or_default().admit(&pattern, general)
+            general.title != pattern.title
+                && !kept
+                    .entry(LinePattern { endpoint: String::new(), ..general.clone() })
+                    .or_default()
+                    .admit(&pattern, general)
                 && find_role(general) == find_role(&pattern)
         });
         add_sums(patterns, general.unwrap_or(pattern), sums);

@@ -1,7 +1,8 @@
 //! How each application is doing, and its errors.
 
 use crate::health::{
-    ApplicationHealth, HealthFinding, HealthVerdict, MeasuredApplication, MeasuredRequests, RequestFigures, TroubleKind,
+    ApplicationHealth, HealthEvidence, HealthFinding, HealthVerdict, MeasuredApplication, MeasuredRequests,
+    RequestFigures, TroubleKind,
 };
 use crate::report::{
     CountedPattern, InsightInput, PatternReport, ReleaseReport, expand_url, largest_patterns, list_releases,
@@ -14,7 +15,7 @@ use line_reading::is_host_refusal;
 use model::Labels;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const MAX_STEPS: i64 = 60;
 /// Measured requests are known by the minute, for a day.
@@ -33,13 +34,16 @@ pub struct OverviewReport {
     pub warnings: Vec<String>,
 }
 
-/// `health`, `finding` and `last_seen` are about the end of the range. All else is about the whole range.
+/// The fields from `health` to `last_seen` are about the end of the range. All else is about the whole range.
 #[derive(Debug, Serialize)]
 pub struct ApplicationReport {
     pub name: String,
     pub selector: String,
     pub health: ApplicationHealth,
     pub finding: Option<HealthFinding>,
+    pub badge: &'static str,
+    pub doubt: Option<String>,
+    pub evidence: BTreeSet<HealthEvidence>,
     pub last_seen: i64,
     pub lines: u64,
     pub errors: u64,
@@ -116,6 +120,9 @@ fn describe_application(
         health: verdict.health,
         errors_since: finding.as_ref().filter(|_| verdict.health == ApplicationHealth::Failing).map(|one| one.since),
         finding,
+        badge: verdict.badge,
+        doubt: verdict.doubt.clone(),
+        evidence: verdict.evidence.clone(),
         last_seen: verdict.last_seen,
         lines,
         errors: error_counts.iter().sum(),

@@ -12,12 +12,13 @@ pub use fold::{SummaryDetail, SummaryFold};
 pub use step_fold::StepFold;
 pub(crate) use stream_totals::{PatternRole, RequestsByOutcome, StreamTotals, find_role};
 
+use crate::endpoints::EndpointTree;
 use crate::statistics::duration_bucket;
 use crate::steps::to_seconds;
 use eval::source::{RowBatch, SourceError};
 use folded_stream::FoldedStream;
 use hashbrown::HashMap;
-use line_reading::{LinePattern, LineSeverity};
+use line_reading::{LinePattern, LineSeverity, PatternKind};
 use model::{Labels, LogPage, TimeRange};
 use stream_totals::PatternWeight;
 
@@ -96,6 +97,13 @@ impl LogSummary {
         self.memory_bytes
     }
 
+    /// False if it was folded with [`SummaryDetail::Habits`], and has lost titles of messages by that.
+    pub(crate) fn has_titles(&self) -> bool {
+        let messages = || self.patterns.iter().filter(|pattern| pattern.kind == PatternKind::Message);
+        messages().any(|pattern| !pattern.title.is_empty() && find_role(pattern).is_none())
+            || messages().all(|pattern| !pattern.title.is_empty())
+    }
+
     fn measure_memory(&self) -> usize {
         let of_series = |series: &CountSeries| {
             size_of::<CountSeries>() + size_of_val(&*series.counts) + size_of_val(&*series.durations)
@@ -106,7 +114,8 @@ impl LogSummary {
                 + stream.releases.iter().map(|release| size_of_val(release) + release.0.len()).sum::<usize>()
                 + stream.series.iter().map(of_series).sum::<usize>()
         };
-        let titles = self.patterns.iter().map(|pattern| size_of::<LinePattern>() + pattern.title.len());
+        let titles =
+            self.patterns.iter().map(|pattern| size_of::<LinePattern>() + pattern.title.len() + pattern.endpoint.len());
         let totals = self.totals.iter().map(StreamTotals::memory_bytes);
         size_of::<LogSummary>() + self.streams.iter().map(of_stream).chain(titles).chain(totals).sum::<usize>()
     }
@@ -118,6 +127,9 @@ pub struct SummaryBuilder {
     resolution_seconds: u32,
     pattern_ids: HashMap<LinePattern, u32>,
     patterns_by_severity: [usize; LineSeverity::ALL.len()],
+    endpoints: EndpointTree,
+    /// A buffer for a pattern whose endpoint is cut.
+    shortened: LinePattern,
     streams: Vec<StreamSummary>,
     stream_ids: HashMap<Labels, usize>,
     series_ids: HashMap<(usize, u32), usize>,
@@ -140,9 +152,12 @@ impl SummaryBuilder {
     }
 
     pub fn finish(&mut self) -> LogSummary {
-        let SummaryBuilder { resolution_seconds, pattern_ids, mut streams, .. } = std::mem::take(self);
-        let mut patterns = vec![LinePattern::default(); pattern_ids.len()];
-        pattern_ids.into_iter().for_each(|(pattern, id)| patterns[id as usize] = pattern);
+        let SummaryBuilder { resolution_seconds, pattern_ids, mut streams, mut endpoints, .. } = std::mem::take(self);
+        let mut numbered = Vec::from_iter(pattern_ids);
+        numbered.sort_unstable_by_key(|(_, id)| *id);
+        let mut patterns: Vec<_> = numbered.into_iter().map(|(pattern, _)| pattern).collect();
+        patterns.iter_mut().for_each(|pattern| endpoints.shorten(pattern));
+
         for stream in &mut streams {
             stream.series.shrink_to_fit();
             for series in &mut stream.series {
@@ -208,6 +223,16 @@ impl SummaryBuilder {
     }
 
     fn pattern_id(&mut self, pattern: &LinePattern) -> u32 {
+        if let Some(id) = self.pattern_ids.get(pattern) {
+            return *id;
+        }
+
+        let LinePattern { mut title, mut endpoint, .. } = std::mem::take(&mut self.shortened);
+        title.clone_from(&pattern.title);
+        self.endpoints.admit(&pattern.endpoint).clone_into(&mut endpoint);
+        self.shortened = LinePattern { title, endpoint, ..*pattern };
+
+        let pattern = &self.shortened;
         self.pattern_ids.get(pattern).copied().unwrap_or_else(|| {
             let count = &mut self.patterns_by_severity[pattern.severity as usize];
             let next_id = self.pattern_ids.len() as u32;

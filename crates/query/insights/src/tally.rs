@@ -40,7 +40,12 @@ impl TallySource<'_> {
             || pattern.kind != PatternKind::Message
             || pattern.is_error()
             || is_host_refusal(&pattern.title);
-        if is_named { Cow::Borrowed(pattern) } else { Cow::Owned(without_title(pattern)) }
+        match is_named {
+            false => Cow::Owned(without_title(pattern)),
+            true if pattern.endpoint.is_empty() => Cow::Borrowed(pattern),
+            // Only health tells endpoints apart.
+            true => Cow::Owned(LinePattern { title: pattern.title.clone(), endpoint: String::new(), ..*pattern }),
+        }
     }
 
     fn step_of(&self, steps: CountSteps, time: i64) -> Option<usize> {
@@ -328,7 +333,7 @@ impl<'s> ApplicationTally<'s> {
                 self.first_failure_ns = self.first_failure_ns.min(tally.first_ns);
             }
             tally.is_merged = title.as_ref().is_some_and(|title| *title != pattern.title);
-            let pattern = LinePattern { title: title.unwrap_or(pattern.title), ..pattern };
+            let pattern = LinePattern { title: title.unwrap_or(pattern.title), has_level: false, ..pattern };
             add_sums(&mut self.patterns, pattern, tally);
         }
     }

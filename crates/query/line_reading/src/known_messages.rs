@@ -52,7 +52,7 @@ pub fn is_host_refusal(title: &str) -> bool {
 }
 
 /// Whether anyone on the internet can cause this message, at any time.
-pub(crate) fn is_client_fault(title: &str) -> bool {
+pub fn is_client_fault(title: &str) -> bool {
     is_host_refusal(title) || (has_any(title, &CLIENT_FAULTS) && !title.contains("upstream"))
 }
 

@@ -23,7 +23,7 @@ mod text_search;
 
 pub use classifier::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS, stored_values};
 pub use json_slots::JsonSlots;
-pub use known_messages::{is_failed_start, is_host_refusal, is_server_start};
+pub use known_messages::{is_client_fault, is_failed_start, is_host_refusal, is_server_start};
 pub use line_pattern::{LinePattern, PatternKind, fold_event};
 pub use masking::WILDCARD;
 pub use row_reader::{RowReader, RowReading};

@@ -30,6 +30,6 @@ pub use writer::RollupWriter;
 pub const ROLLUP_KIND: &str = "rollup";
 
 const _: () = assert!(
-    line_reading::CLASS_VERSION == 1 && insights::SUMMARY_VERSION == 2,
+    line_reading::CLASS_VERSION == 1 && insights::SUMMARY_VERSION == 3,
     "rollups with other classes or summaries need another ROLLUP_KIND"
 );

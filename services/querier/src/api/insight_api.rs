@@ -6,7 +6,7 @@ mod trace_operations;
 use crate::api::api_request::ApiRequest;
 use crate::api::loki::request::{LokiRequest, check_query_range, failure, parse_logql, parse_selector, query_options};
 use crate::api::loki_json::json_response;
-use crate::api::request_metrics::{MeasuredApplications, measure_figures, measure_history};
+use crate::api::request_metrics::{MeasuredApplications, measure_figures, measure_history, measure_processes};
 use crate::api::request_params::parse_loki_time;
 use crate::api::tempo::response::json_bytes;
 use crate::error::QueryError;
@@ -280,7 +280,11 @@ fn judge(
     if let Err(error) = measure_history(context, now, measured) {
         warnings.push(format!("health is judged without metrics: {error}"));
     }
-    insights::judge_applications(&HealthInput { summaries: &logs.summaries, matchers, measured, now })
+    let processes = &measure_processes(context, now).unwrap_or_else(|error| {
+        warnings.push(format!("health is judged without targets and containers: {error}"));
+        Vec::new()
+    });
+    insights::judge_applications(&HealthInput { summaries: &logs.summaries, matchers, measured, processes, now })
 }
 
 fn read_event(

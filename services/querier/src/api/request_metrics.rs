@@ -1,32 +1,25 @@
-//! What the metrics of HTTP servers, or else spans, say about applications: their requests, their latency, and that
-//! they run.
+//! What the metrics of servers, proxies and containers, or else spans, say about applications: their requests, their
+//! latency, and that they run.
 
-mod histograms;
+mod conventions;
 mod job_names;
+mod processes;
+mod reader;
+mod routes;
 
-use crate::api::prometheus::query_options;
+pub use processes::measure_processes;
+
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
-use eval::value::{QueryValue, SampleValue, SeriesPoints};
-use histograms::{DURATION_HISTOGRAMS, HttpHistogram};
-use insights::{DurationSample, HABIT_SECONDS, MeasuredApplication, MeasuredRequests, RequestFigures, SecondsInterval};
+use conventions::{REQUEST_CONVENTIONS, RequestConvention, RequestReporter};
+use insights::{HABIT_SECONDS, MeasuredApplication, RequestFigures, SecondsInterval};
 use job_names::{JobNames, MAX_NAMES_WITH_SLASH};
-use model::{Labels, Matcher};
+use model::Labels;
+use reader::{HISTORY_SECONDS, MetricReader, list_requests};
 use std::collections::BTreeMap;
 
 /// By the name of the application.
 pub type MeasuredApplications = BTreeMap<String, MeasuredApplication>;
-
-/// It includes the same time yesterday.
-const HISTORY_SECONDS: i64 = 26 * 3600;
-/// It has two samples if they are a minute apart.
-const WINDOW_SECONDS: i64 = 150;
-/// Counters of spans have a sample at each multiple of this.
-const SPAN_SAMPLE_SECONDS: i64 = 15;
-/// Buckets are read only for this many routes, whose mean duration has risen most, and as many young ones.
-const MAX_SLOW_ROUTES: usize = 8;
-/// The mean of a route with a shorter history may be mostly that of its slowdown.
-const YOUNG_ROUTE_SECONDS: i64 = 3 * 3600;
 
 /// Adds the figures of an interval.
 pub fn measure_figures(
@@ -34,33 +27,13 @@ pub fn measure_figures(
     interval: SecondsInterval,
     all: &mut MeasuredApplications,
 ) -> Result<(), QueryError> {
-    let metrics = HttpMetricReader::new(context, interval.end)?;
-    for histogram in &DURATION_HISTOGRAMS {
-        let by_job = |query: String| {
-            let values = metrics.read_instant(&query)?.into_iter();
-            let values = values.map(|(labels, value)| (labels.value("job").to_owned(), value));
-            Ok::<BTreeMap<String, f64>, QueryError>(values.collect())
-        };
-        let increase = |labels: &str, selector: String| {
-            let by_job =
-                format!("sum by ({}{labels}) (increase({selector}[{}s]))", histogram.job_label(), interval.seconds());
-            format!("sum by (job{labels}) ({})", histogram.with_application_as_job(&by_job, &metrics.jobs))
-        };
-        let requests = by_job(increase("", histogram.selector("count", "")))?;
-        if requests.is_empty() {
-            continue;
-        }
-        let failed = by_job(increase("", histogram.selector("count", &histogram.failed_matcher())))?;
-        let p95 = by_job(format!("histogram_quantile(0.95, {})", increase(", le", histogram.selector("bucket", ""))))?;
-        for (job, count) in requests {
-            let figures = &mut all.entry(job.clone()).or_default().figures;
-            if figures.requests.is_none() {
-                *figures = RequestFigures {
-                    requests: Some(count.round() as u64),
-                    failed_requests: Some(failed.get(&job).map_or(0, |count| count.round() as u64)),
-                    p95_seconds: p95.get(&job).map(|p95| p95 * histogram.seconds_per_unit),
-                    is_of_spans: histogram.is_of_spans,
-                };
+    let reader = RequestReader::new(context, interval.end)?;
+    for convention in reader.find_conventions(interval.start)? {
+        for (name, found) in reader.read_figures(convention, interval.seconds())? {
+            let known = &mut all.entry(name).or_default().figures;
+            // Figures without failures give way, but not to those of a sample.
+            if known.failed_requests.is_none() && found.requests >= known.requests.map(|count| count / 2) {
+                *known = RequestFigures { p95_seconds: known.p95_seconds.or(found.p95_seconds), ..found };
             }
         }
     }
@@ -69,36 +42,40 @@ pub fn measure_figures(
 
 /// Adds the history up to the Unix second `now`.
 pub fn measure_history(context: &QueryContext, now: i64, all: &mut MeasuredApplications) -> Result<(), QueryError> {
-    let metrics = HttpMetricReader::new(context, now)?;
-    for histogram in &DURATION_HISTOGRAMS {
-        let mut found = metrics.read_requests(histogram)?;
-        if histogram.is_of_spans {
+    let reader = RequestReader::new(context, now)?;
+    for convention in reader.find_conventions(now - HISTORY_SECONDS)? {
+        let mut found = reader.read_requests(convention)?;
+        if convention.reporter != RequestReporter::Application {
             for (name, application) in &mut found {
-                all.entry(name.clone()).or_default().tasks = std::mem::take(&mut application.tasks);
+                all.entry(name.clone()).or_default().tasks.append(&mut application.tasks);
             }
-            found.retain(|name, _| all.get(name).is_none_or(|known| known.requests.is_empty()));
+            found.retain(|name, _| !all[name].has_statuses());
             // These counters have samples whether the application runs or not.
             for application in found.values_mut() {
                 let served = application.requests.iter().filter(|minute| minute.count > 0.0);
                 application.heartbeats.extend(served.map(|minute| minute.time));
             }
         } else if !found.is_empty() {
-            metrics.add_heartbeats(&histogram.selector("count", ""), all)?;
+            reader.add_heartbeats(&convention.selector("count", ""), all)?;
         }
+
         if !found.is_empty() {
-            metrics.add_slow_routes(histogram, &mut found)?;
+            reader.add_routes(convention, &mut found)?;
         }
         found.into_iter().for_each(|(name, application)| add_missing(all.entry(name).or_default(), application));
     }
-    metrics.add_heartbeats("target_info", all)?;
-    metrics.add_old_heartbeats(all)
+
+    reader.add_heartbeats("target_info", all)?;
+    reader.add_old_heartbeats(all)
 }
 
-/// Adds what a later histogram says, unless an earlier one has said it.
+/// Adds what a later convention says, unless an earlier one has said it.
 fn add_missing(known: &mut MeasuredApplication, more: MeasuredApplication) {
-    if known.requests.is_empty() {
+    if !known.has_statuses() {
         known.requests = more.requests;
         known.has_only_tasks = more.has_only_tasks;
+        known.is_of_spans = more.is_of_spans;
+        known.failing_routes = more.failing_routes;
     }
     known.heartbeats.extend(more.heartbeats);
     for (route, durations) in more.durations {
@@ -106,52 +83,98 @@ fn add_missing(known: &mut MeasuredApplication, more: MeasuredApplication) {
     }
 }
 
-struct HttpMetricReader<'c> {
-    context: &'c QueryContext,
-    now: i64,
+struct RequestReader<'c> {
+    metrics: MetricReader<'c>,
     jobs: JobNames,
 }
 
-impl<'c> HttpMetricReader<'c> {
-    fn new(context: &'c QueryContext, now: i64) -> Result<HttpMetricReader<'c>, QueryError> {
-        let mut reader = HttpMetricReader { context, now, jobs: JobNames { services_with_slash: Vec::new() } };
+impl<'c> RequestReader<'c> {
+    fn new(context: &'c QueryContext, now: i64) -> Result<RequestReader<'c>, QueryError> {
+        let metrics = MetricReader { context, now };
         let services =
-            reader.read_instant(r#"count by (service) (traces_spanmetrics_calls_total{service=~".+/.+"})"#)?;
+            metrics.read_instant(r#"count by (service) (traces_spanmetrics_calls_total{service=~".+/.+"})"#)?;
         let names = services.iter().map(|(labels, _)| labels.value("service").to_owned());
-        reader.jobs.services_with_slash = names.take(MAX_NAMES_WITH_SLASH).collect();
-        Ok(reader)
+        Ok(RequestReader {
+            metrics,
+            jobs: JobNames { services_with_slash: names.take(MAX_NAMES_WITH_SLASH).collect() },
+        })
+    }
+
+    /// Returns those that may have samples since a Unix second. The metrics of spans are computed, and not looked up.
+    fn find_conventions(&self, since: i64) -> Result<Vec<&'static RequestConvention>, QueryError> {
+        let stored = REQUEST_CONVENTIONS.iter().filter(|convention| !convention.is_of_spans());
+        let existing = self.metrics.find_existing(stored.map(|convention| convention.metric("count")), since)?;
+        Ok(REQUEST_CONVENTIONS
+            .iter()
+            .filter(|one| one.is_of_spans() || existing.contains(&*one.metric("count")))
+            .collect())
     }
 
     fn application_of<'a>(&self, labels: &Labels, all: &'a mut MeasuredApplications) -> &'a mut MeasuredApplication {
         all.entry(self.jobs.application(labels.value("job")).to_owned()).or_default()
     }
 
-    /// Returns the applications that have the histogram.
-    fn read_requests(&self, histogram: &HttpHistogram) -> Result<MeasuredApplications, QueryError> {
-        let job_label = histogram.job_label();
-        let selector = histogram.selector("count", &format!("{job_label}!=\"\""));
-        let mut found = MeasuredApplications::new();
-        for series in self.read_counts(histogram, &histogram.request_labels(), &selector)? {
-            let labels = series.labels();
-            let status = histogram.status(&labels);
-            let minutes = series.points.iter().map(|(ms, count)| MeasuredRequests {
-                time: ms / 1000,
-                status,
-                count: *count as f32,
-            });
-            let application = found.entry(histogram.application(&labels, &self.jobs).to_owned()).or_default();
-            let had_only_tasks = application.has_only_tasks || application.requests.is_empty();
-            application.has_only_tasks = had_only_tasks && histogram.is_task(&labels);
-            if histogram.is_task(&labels) {
-                application.tasks.extend(minutes.clone());
+    fn read_figures(
+        &self,
+        convention: &RequestConvention,
+        seconds: i64,
+    ) -> Result<BTreeMap<String, RequestFigures>, QueryError> {
+        let increase = |labels: &str, part: &str| {
+            format!("sum by ({labels}) (increase({}[{seconds}s]))", convention.selector(part, ""))
+        };
+
+        // All requests, and the failed ones if any has a status.
+        let mut counts: BTreeMap<String, (f64, Option<f64>)> = BTreeMap::new();
+        for (labels, count) in self.metrics.read_instant(&increase(&convention.request_labels(), "count"))? {
+            let (all, failed) = counts.entry(convention.application(&labels, &self.jobs).to_owned()).or_default();
+            *all += count;
+            if let status @ 1.. = convention.status(&labels) {
+                *failed.get_or_insert(0.0) += if status >= 500 { count } else { 0.0 };
             }
-            application.requests.extend(minutes);
+        }
+
+        let mut p95 = BTreeMap::new();
+        if let Some(seconds_per_unit) = convention.seconds_per_unit.filter(|_| !counts.is_empty()) {
+            let buckets = increase(&format!("{}, le", convention.application_label), "bucket");
+            let buckets = convention.with_application_as_job(&buckets, &self.jobs);
+            let found =
+                self.metrics.read_instant(&format!("histogram_quantile(0.95, sum by (job, le) ({buckets}))"))?;
+            p95.extend(found.iter().map(|(labels, value)| (labels.value("job").to_owned(), value * seconds_per_unit)));
+        }
+
+        let figures = counts.into_iter().map(|(name, (all, failed))| {
+            let figures = RequestFigures {
+                requests: Some(all.round() as u64),
+                failed_requests: failed.map(|count| count.round() as u64),
+                p95_seconds: p95.get(&name).copied(),
+                is_of_spans: convention.is_of_spans(),
+            };
+            (name, figures)
+        });
+        Ok(figures.collect())
+    }
+
+    /// Returns the applications that follow the convention.
+    fn read_requests(&self, convention: &RequestConvention) -> Result<MeasuredApplications, QueryError> {
+        let selector = convention.selector("count", "");
+        let mut found = MeasuredApplications::new();
+        for series in self.metrics.read_counts(convention, &convention.request_labels(), &selector)? {
+            let labels = series.labels();
+            let status = convention.status(&labels);
+            let application = found.entry(convention.application(&labels, &self.jobs).to_owned()).or_default();
+            application.is_of_spans = convention.is_of_spans();
+            let had_only_tasks = application.has_only_tasks || application.requests.is_empty();
+            application.has_only_tasks = had_only_tasks && convention.is_task(&labels);
+            if convention.is_task(&labels) {
+                application.tasks.extend(list_requests(&series, status));
+            }
+            application.requests.extend(list_requests(&series, status));
         }
         Ok(found)
     }
 
     fn add_heartbeats(&self, metric: &str, all: &mut MeasuredApplications) -> Result<(), QueryError> {
-        for series in self.read_minutes(&format!("max by (job) (timestamp({metric}))"))? {
+        for series in self.metrics.read_minutes(&format!("max by (job) (timestamp({metric}))"))? {
             let times = series.points.iter().map(|(_, time)| *time as i64);
             self.application_of(&series.labels(), all).heartbeats.extend(times);
         }
@@ -160,8 +183,9 @@ impl<'c> HttpMetricReader<'c> {
 
     /// Keeps an application silent whose samples ended before the history.
     fn add_old_heartbeats(&self, all: &mut MeasuredApplications) -> Result<(), QueryError> {
-        let earlier = SecondsInterval { start: self.now - HABIT_SECONDS, end: self.now - HISTORY_SECONDS };
-        for series in self.read_range("max by (job) (timestamp(target_info))", earlier, 3600)? {
+        let earlier =
+            SecondsInterval { start: self.metrics.now - HABIT_SECONDS, end: self.metrics.now - HISTORY_SECONDS };
+        for series in self.metrics.read_range("max by (job) (timestamp(target_info))", earlier, 3600)? {
             let heartbeats = &mut self.application_of(&series.labels(), all).heartbeats;
             if heartbeats.is_empty() {
                 heartbeats.extend(series.points.iter().map(|(_, time)| *time as i64));
@@ -170,109 +194,22 @@ impl<'c> HttpMetricReader<'c> {
         Ok(())
     }
 
-    fn add_slow_routes(&self, histogram: &HttpHistogram, found: &mut MeasuredApplications) -> Result<(), QueryError> {
-        let successful = histogram.successful_matcher();
-        let route_labels = histogram.route_labels();
-        let labels = [&[histogram.job_label()], route_labels].concat();
-        for (route, _) in self.read_instant(&risen_routes_query(histogram, &labels.join(", ")))? {
-            let Some(application) = found.get_mut(histogram.application(&route, &self.jobs)) else { continue };
-            let matchers = labels.iter().map(|name| Matcher::equal(*name, route.value(name)).to_string());
-            let matchers = matchers.chain([successful.clone()]).collect::<Vec<_>>().join(", ");
-            let buckets = self.read_counts(histogram, "le", &histogram.selector("bucket", &matchers))?;
-            let name = route_labels.iter().find_map(|name| route.get(name)).unwrap_or_default().to_owned();
-            application.durations.entry(name).or_insert_with(|| split_buckets(&buckets, histogram));
+    fn add_routes(&self, convention: &RequestConvention, found: &mut MeasuredApplications) -> Result<(), QueryError> {
+        for (route, durations) in routes::read_slow_routes(&self.metrics, convention)? {
+            if let Some(application) = found.get_mut(convention.application(&route, &self.jobs)) {
+                application.durations.entry(routes::route_name(convention, &route)).or_insert(durations);
+            }
+        }
+
+        let mut requests = found.values().flat_map(|application| &application.requests);
+        if convention.route_labels.is_empty() || !requests.any(|minute| minute.status >= 500 && minute.count > 0.0) {
+            return Ok(());
+        }
+        for (route, requests) in routes::read_failing_routes(&self.metrics, convention)? {
+            if let Some(application) = found.get_mut(convention.application(&route, &self.jobs)) {
+                application.failing_routes.insert(routes::route_name(convention, &route), requests);
+            }
         }
         Ok(())
     }
-
-    /// Returns the increase of counters in each minute, summed by `labels`. The comparisons drop NaN.
-    fn read_counts(
-        &self,
-        histogram: &HttpHistogram,
-        labels: &str,
-        selector: &str,
-    ) -> Result<Vec<SeriesPoints>, QueryError> {
-        let estimated = format!("60 * rate({selector}[{WINDOW_SECONDS}s])");
-        if !histogram.is_of_spans {
-            return self.read_minutes(&format!("sum by ({labels}) ({estimated}) >= 0"));
-        }
-        // The increase of computed series is exact. A collector may push these series with fewer samples.
-        let query = format!("sum by ({labels}) (increase({selector}[60001ms]) or {estimated}) >= 0");
-        let end = self.now - self.now.rem_euclid(SPAN_SAMPLE_SECONDS);
-        self.read_range(&query, SecondsInterval { start: end - HISTORY_SECONDS, end }, 60)
-    }
-
-    fn read_minutes(&self, query: &str) -> Result<Vec<SeriesPoints>, QueryError> {
-        self.read_range(query, SecondsInterval { start: self.now - HISTORY_SECONDS, end: self.now }, 60)
-    }
-
-    fn read_range(
-        &self,
-        query: &str,
-        range: SecondsInterval,
-        step_seconds: i64,
-    ) -> Result<Vec<SeriesPoints>, QueryError> {
-        let options = query_options(self.context, query, None);
-        let [start_ms, end_ms, step_ms] = [range.start, range.end, step_seconds].map(|seconds| seconds * 1000);
-        match promql::range(&self.context.metrics, &parse(query)?, start_ms, end_ms, step_ms, &options)?.value {
-            QueryValue::Matrix(series) => Ok(series),
-            _ => Ok(Vec::new()),
-        }
-    }
-
-    /// Returns the finite values.
-    fn read_instant(&self, query: &str) -> Result<Vec<(Labels, f64)>, QueryError> {
-        let options = query_options(self.context, query, None);
-        let answer = promql::evaluate_instant(&self.context.metrics, &parse(query)?, self.now * 1000, &options)?;
-        let QueryValue::Vector(samples) = answer.value else { return Ok(Vec::new()) };
-        let finite = samples.into_iter().filter_map(|sample| match sample.value {
-            SampleValue::Float(value) if value.is_finite() => Some((sample.labels, value)),
-            _ => None,
-        });
-        Ok(finite.collect())
-    }
-}
-
-fn parse(query: &str) -> Result<promql::PromqlExpr, QueryError> {
-    promql::parse(query).map_err(|error| QueryError::bad_input(error.to_string()))
-}
-
-/// Selects the routes that may have slowed down. Young ones are also compared with their fastest minutes.
-fn risen_routes_query(histogram: &HttpHistogram, labels: &str) -> String {
-    let sum = |part: &str, range: &str| {
-        format!("sum by ({labels}) (increase({}{range}))", histogram.selector(part, &histogram.successful_matcher()))
-    };
-    let mean = |range: &str| format!("({} / {})", sum("sum", range), sum("count", range));
-    let recent = format!("({} > {})", mean("[15m]"), 0.05 / histogram.seconds_per_unit);
-    let daily = mean("[1d]");
-    let moving = mean(&format!("[{WINDOW_SECONDS}s]"));
-    let fastest = format!("min_over_time(({moving} > 0)[{YOUNG_ROUTE_SECONDS}s:1m])");
-    let old_requests = sum("count", &format!("[1d] offset {YOUNG_ROUTE_SECONDS}s"));
-    let risen = format!("{recent} / {daily} > 1.2");
-    let young = format!("{recent} / {fastest} > 2 unless {old_requests} > 0");
-    format!("topk({MAX_SLOW_ROUTES}, {risen}) or topk({MAX_SLOW_ROUTES}, {young})")
-}
-
-/// Turns the cumulative counts of a histogram into those between its bounds, dated to the middle of their window.
-fn split_buckets(buckets: &[SeriesPoints], histogram: &HttpHistogram) -> Vec<DurationSample> {
-    let seconds_per_unit = histogram.seconds_per_unit;
-    let window_seconds = if histogram.is_of_spans { 60 } else { WINDOW_SECONDS };
-    let bound_of =
-        |series: &SeriesPoints| Some((series.labels().get("le")?.parse::<f64>().ok()? * seconds_per_unit) as f32);
-    let mut buckets: Vec<_> = buckets.iter().filter_map(|series| Some((bound_of(series)?, &series.points))).collect();
-    buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
-    // The bound and the count of the bucket below, by time.
-    let mut below: BTreeMap<i64, (f32, f64)> = BTreeMap::new();
-    let mut samples = Vec::new();
-    for (high_seconds, points) in buckets {
-        for &(time_ms, cumulative) in points {
-            let (low_seconds, faster) = below.insert(time_ms, (high_seconds, cumulative)).unwrap_or_default();
-            if cumulative - faster > 1e-6 {
-                let count = (cumulative - faster) as f32;
-                let time = time_ms / 1000 - window_seconds / 2;
-                samples.push(DurationSample { time, low_seconds, high_seconds, count });
-            }
-        }
-    }
-    samples
 }

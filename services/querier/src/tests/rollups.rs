@@ -76,7 +76,13 @@ fn reports_of(reader: &LogReader, request: &SummaryRequest) -> serde_json::Value
     let (summaries, complete_since) = summarize_logs(reader, request, &|| None).expect("summaries");
     let summaries = &summaries[..];
     let measured = &BTreeMap::new();
-    let verdicts = insights::judge_applications(&HealthInput { summaries, matchers, measured, now: interval.end - 1 });
+    let verdicts = insights::judge_applications(&HealthInput {
+        summaries,
+        matchers,
+        measured,
+        processes: &[],
+        now: interval.end - 1,
+    });
     let input = InsightInput {
         summaries,
         complete_since,

@@ -1,7 +1,7 @@
 //! What an application did in each minute of its history.
 
 use super::measured::MeasuredApplication;
-use super::{HABIT_SECONDS, SummarizedStream};
+use super::{HABIT_SECONDS, RECENT_ERROR_MINUTES, SummarizedStream};
 use crate::steps::to_seconds;
 use crate::summary::{CountSeries, PatternRole, RequestsByOutcome};
 use hashbrown::HashMap;
@@ -9,6 +9,7 @@ use model::Labels;
 
 pub const MINUTE_SECONDS: i64 = 60;
 pub const DAY_MINUTES: usize = 1440;
+const RATE_LAG_MINUTES: usize = 2;
 
 pub struct ApplicationActivity<'s> {
     /// From the minute of its first line or sample to that of `now`. Never empty.
@@ -24,8 +25,8 @@ pub struct ApplicationActivity<'s> {
     pub has_only_tasks: bool,
     /// The series of error lines that name an exception, by their title.
     pub exceptions: HashMap<&'s str, Vec<&'s CountSeries>>,
-    /// The times and numbers of a server's starts, by their stream.
-    pub starts: HashMap<&'s Labels, Vec<(u32, u32)>>,
+    /// The times and numbers of a server's starts, by their stream and title.
+    pub starts: HashMap<(&'s Labels, &'s str), Vec<(u32, u32)>>,
 }
 
 /// The counts of lines are those of `LineTotals`.
@@ -33,9 +34,12 @@ pub struct ApplicationActivity<'s> {
 pub struct MinuteActivity {
     pub events: f32,
     pub errors: f32,
+    pub guessed_errors: f32,
     pub requests: RequestsByOutcome,
     pub tasks: RequestsByOutcome,
     pub routine_lines: f32,
+    pub leveled_lines: f32,
+    pub logged_requests: f32,
     pub measured_requests: f32,
     pub has_start: bool,
     pub has_samples: bool,
@@ -73,13 +77,13 @@ impl<'s> ApplicationActivity<'s> {
             activity.add_totals(stream);
             for &(position, role) in &stream.totals.roles {
                 let series = &stream.series[position];
+                let title = stream.patterns[series.pattern as usize].title.as_str();
                 match role {
-                    PatternRole::Start => activity.add_starts(stream.labels, series),
+                    PatternRole::Start => activity.add_starts((stream.labels, title), series),
                     PatternRole::FailedStart => {
                         activity.last_failed_start = activity.last_failed_start.max(last_second(series, now));
                     }
                     PatternRole::Exception => {
-                        let title = &stream.patterns[series.pattern as usize].title;
                         activity.exceptions.entry(title).or_default().push(series);
                     }
                     PatternRole::HostRefusal { is_exception } => host_refusals.push((is_exception, series)),
@@ -101,24 +105,34 @@ impl<'s> ApplicationActivity<'s> {
         ((self.first_seen.div_euclid(MINUTE_SECONDS) + minute as i64) * MINUTE_SECONDS).max(self.first_seen)
     }
 
+    /// Whether requests have succeeded lately, and clearly after a Unix second. Rates of metrics lag behind.
+    pub fn has_served_since(&self, time: i64) -> bool {
+        let first = self.minute_of(time.min(self.now)).map_or(0, |minute| minute + RATE_LAG_MINUTES);
+        let mut recent = self.minutes.iter().skip(first).rev().take(RECENT_ERROR_MINUTES);
+        recent.any(|minute| minute.requests.served() - minute.requests.failed >= 1.0)
+    }
+
     fn add_totals(&mut self, stream: &SummarizedStream<'_>) {
         for &(time, totals) in &stream.totals.counts {
             let Some(index) = self.minute_of(time.into()) else { continue };
             let minute = &mut self.minutes[index];
             minute.events += totals.events;
             minute.errors += totals.errors;
+            minute.guessed_errors += totals.guessed_errors;
             minute.routine_lines += totals.routine_lines;
+            minute.leveled_lines += totals.leveled_lines;
+            minute.logged_requests += totals.requests.all;
             minute.requests.add(totals.requests, 1.0);
         }
     }
 
-    fn add_starts(&mut self, stream: &'s Labels, series: &CountSeries) {
+    fn add_starts(&mut self, key: (&'s Labels, &'s str), series: &CountSeries) {
         for &(time, _) in &series.counts {
             if let Some(index) = self.minute_of(time.into()) {
                 self.minutes[index].has_start = true;
             }
         }
-        self.starts.entry(stream).or_default().extend(&series.counts);
+        self.starts.entry(key).or_default().extend(&series.counts);
         self.last_start = self.last_start.max(last_second(series, self.now));
     }
 
@@ -173,10 +187,11 @@ fn last_line_of(stream: &SummarizedStream<'_>, now: i64) -> Option<i64> {
     }
 }
 
-/// The second of the last line up to `now`. If later lines follow, it is the start of that line's minute.
+/// The second of the last line up to `now`. If later lines follow, it can be the start of that line's minute.
 pub fn last_second(series: &CountSeries, now: i64) -> Option<i64> {
+    let first = Some(to_seconds(series.times.min)).filter(|first| *first <= now);
     match to_seconds(series.times.max) {
         last if last <= now => Some(last),
-        _ => series.counts.iter().map(|(time, _)| i64::from(*time)).filter(|time| *time <= now).max(),
+        _ => series.counts.iter().map(|(time, _)| i64::from(*time)).filter(|time| *time <= now).max().max(first),
     }
 }

@@ -11,16 +11,16 @@ use crate::steps::to_seconds;
 use crate::summary::CountSeries;
 
 /// A G² that chance exceeds once in a million tests. Each minute of a day is a test.
-const CONVINCING_SCORE: f64 = 24.0;
+pub const CONVINCING_SCORE: f64 = 24.0;
 const MIN_BAD_EVENTS: f64 = 3.0;
-const MIN_FAILING_FRACTION: f64 = 0.05;
+pub const MIN_FAILING_FRACTION: f64 = 0.05;
 /// Healthy sites fail up to this part of their requests.
 const TOLERATED_FRACTION: f64 = 0.01;
 /// Errors follow the traffic, whose peak is up to three times its mean.
 const MIN_ERROR_FACTOR: f64 = 4.0;
 /// A younger application has no habits yet, and failures are not taken for those of a deploy.
 const YOUNG_MINUTES: usize = 10;
-const MOST: f64 = 0.5;
+pub const MOST: f64 = 0.5;
 /// An exception is new for this long.
 const NEW_SECONDS: i64 = 3600;
 /// An exception with this many messages has names in them.
@@ -31,7 +31,7 @@ const SERVED_MINUTES: usize = 60;
 const LONG_REFUSAL_MINUTES: usize = 30;
 
 pub fn find_failure(activity: &ApplicationActivity<'_>) -> Option<HealthFinding> {
-    let errors = shares(activity, |minute| MinuteShare::new(minute.errors, minute.events.max(minute.requests.all)));
+    let errors = shares(activity, error_share);
     let noun = if activity.has_only_tasks { "tasks" } else { "requests" };
     find_failed_work(activity, noun, |minute| MinuteShare::new(minute.requests.failed, minute.requests.all))
         .or_else(|| {
@@ -41,6 +41,12 @@ pub fn find_failure(activity: &ApplicationActivity<'_>) -> Option<HealthFinding>
         .or_else(|| find_new_exception(activity))
         .or_else(|| find_more_errors(activity, &errors))
         .or_else(|| find_constant_errors(activity, &errors))
+}
+
+/// A word such as "failed" is weak evidence while most lines are routine.
+fn error_share(minute: &MinuteActivity) -> MinuteShare {
+    let doubtful = if minute.guessed_errors < minute.routine_lines { minute.guessed_errors } else { 0.0 };
+    MinuteShare::new(minute.errors - doubtful, minute.events.max(minute.requests.all))
 }
 
 fn shares(activity: &ApplicationActivity<'_>, share: impl Fn(&MinuteActivity) -> MinuteShare) -> Vec<MinuteShare> {
@@ -106,7 +112,11 @@ fn find_new_exception(activity: &ApplicationActivity<'_>) -> Option<HealthFindin
     };
     let new = activity.exceptions.iter().filter_map(|(title, series)| Some((first_of_new(activity, series)?, *title)));
     let (since, title) = new.filter(|(_, title)| !has_names(title)).min()?;
-    Some(HealthFinding::new(TroubleKind::Errors, since, format!("it raises a new {}", type_of(title))))
+
+    let name = type_of(title);
+    let is_name = name.chars().all(|letter| letter.is_alphanumeric() || "._$\\".contains(letter));
+    let text = format!("it raises a new {}", if is_name && !name.is_empty() { &name } else { "exception" });
+    Some(HealthFinding::new(TroubleKind::Errors, since, text))
 }
 
 /// Returns the first time of an exception that goes on, and that is too frequent to have been missing by chance.
@@ -158,18 +168,25 @@ fn has_more_errors(now: &[MinuteShare], before: &[MinuteShare]) -> bool {
     by_errors.max(by_minutes) >= CONVINCING_SCORE
 }
 
-/// An application that has always failed has no better time to compare with.
+/// An application that has always failed has no better time to compare with. But many healthy programs log nothing
+/// except errors, such as those of their clients, so only exceptions without any work count then.
 fn find_constant_errors(activity: &ApplicationActivity<'_>, minutes: &[MinuteShare]) -> Option<HealthFinding> {
     let episode = find_episode(minutes, MOST, 0.0)?;
     let latest = &minutes[minutes.len().saturating_sub(YOUNG_MINUTES)..];
     let events = MinuteShare::sum(latest);
     let is_constant = count_bad_minutes(latest) + 1 >= latest.len() && events.fraction() >= MOST;
-    (is_constant && events.bad >= MIN_BAD_EVENTS).then(|| {
+
+    let since = activity.start_of(minutes.len() - latest.len());
+    let raises = activity.exceptions.values().flatten().any(|series| last_second(series, activity.now) >= Some(since));
+    let before = &minutes[..episode.start];
+    let was_better = before.len() > BLIP_MINUTES && (count_bad_minutes(before) as f64) < MOST * before.len() as f64;
+    let is_unusual = minutes.len() < RECOVERY_MINUTES || was_better || (raises && !activity.has_served_since(since));
+    (is_constant && is_unusual && events.bad >= MIN_BAD_EVENTS).then(|| {
         let text = format!("{} of its lines are errors", format_percent(events.fraction()));
         HealthFinding::new(TroubleKind::Errors, activity.start_of(episode.start), text)
     })
 }
 
-fn format_percent(fraction: f64) -> String {
+pub fn format_percent(fraction: f64) -> String {
     format!("{:.0}%", 100.0 * fraction)
 }

@@ -1,5 +1,6 @@
 //! What metrics say about an application. Times are Unix seconds.
 
+use model::Labels;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -12,10 +13,20 @@ pub struct MeasuredApplication {
     pub tasks: Vec<MeasuredRequests>,
     /// Whether `requests` are all consumer spans, such as those of a Celery worker.
     pub has_only_tasks: bool,
+    pub is_of_spans: bool,
+    /// By route. Only those that have failed lately.
+    pub failing_routes: BTreeMap<String, Vec<MeasuredRequests>>,
     /// A time in each minute in which it sent samples.
     pub heartbeats: Vec<i64>,
     /// By route. Routes that cannot be slow may be left out.
     pub durations: BTreeMap<String, Vec<DurationSample>>,
+}
+
+impl MeasuredApplication {
+    /// Without a status, requests do not show failures.
+    pub fn has_statuses(&self) -> bool {
+        self.requests.iter().any(|requests| requests.status > 0)
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
@@ -31,6 +42,7 @@ pub struct RequestFigures {
 #[derive(Debug, Clone, Copy)]
 pub struct MeasuredRequests {
     pub time: i64,
+    /// 0 if it is unknown.
     pub status: u16,
     pub count: f32,
 }
@@ -42,4 +54,46 @@ pub struct DurationSample {
     pub low_seconds: f32,
     pub high_seconds: f32,
     pub count: f32,
+}
+
+/// A series about one target or container.
+#[derive(Debug, Clone)]
+pub struct ProcessSeries {
+    pub metric: &'static str,
+    pub signal: ProcessSignal,
+    /// Whether an exporter reports it for a container other than its own.
+    pub is_of_container: bool,
+    pub labels: Labels,
+    /// A time and a value for each minute that has one, in ascending order.
+    pub points: Vec<(i64, f64)>,
+}
+
+/// What the values of a [`ProcessSeries`] mean.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProcessSignal {
+    /// 0 if the scrape of its metrics failed.
+    Scrape,
+    /// 0 if the service itself did not answer.
+    Probe,
+    /// 1 while it cannot start, for the cause in the label `reason`.
+    Waiting,
+    StartTime,
+    /// A counter.
+    Restarts,
+    /// A counter of kills for lack of memory.
+    MemoryKills,
+    /// 1 if its last run ended with such a kill.
+    EndedByMemory,
+}
+
+impl ProcessSignal {
+    pub fn is_check(self) -> bool {
+        matches!(self, ProcessSignal::Scrape | ProcessSignal::Probe)
+    }
+}
+
+impl ProcessSeries {
+    pub(super) fn target(&self) -> &str {
+        ["exported_pod", "pod", "name", "instance"].iter().find_map(|name| self.labels.get(name)).unwrap_or("it")
+    }
 }

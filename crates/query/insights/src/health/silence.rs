@@ -43,9 +43,14 @@ pub fn find_silence(activity: &ApplicationActivity<'_>) -> Option<HealthFinding>
         let text = format!("no {signal}; usual pauses last up to {}", format_minutes(usual));
         Some(HealthFinding::new(TroubleKind::Silence, since, text))
     };
+    // Other lines may go on. After a day, the access log is taken to be switched off.
+    let last_served = activity.minutes.iter().rev().take(DAY_MINUTES).position(|minute| minute.requests.all > 0.0);
+    let requests_end = last_served.map(|age| activity.start_of(activity.minutes.len() - age));
+
     judge("lines or metrics", activity.last_seen, &samples)
         .or_else(|| judge("lines", last_work?, &lines))
         .or_else(|| judge("requests", last_work?, &|minute| minute.measured_requests))
+        .or_else(|| judge("requests", requests_end?, &|minute| minute.requests.served()))
 }
 
 /// If the time since the Unix second `since` is an unusual pause of some events, returns the minutes of a usual one.

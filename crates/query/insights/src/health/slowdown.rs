@@ -3,14 +3,13 @@
 use super::activity::MINUTE_SECONDS;
 use super::episode::{MinuteShare, length_of_excess, without_blip};
 use super::measured::{DurationSample, MeasuredApplication};
-use super::{HealthFinding, SummarizedStream, TroubleKind};
+use super::request_groups::group_requests;
+use super::{DETAIL_SECONDS, HealthFinding, SummarizedStream, TroubleKind};
 use crate::statistics::{duration_bounds, g_squared};
-use crate::steps::{DAY_SECONDS, to_seconds};
+use crate::steps::DAY_SECONDS;
 use crate::summary::CountSeries;
 use std::collections::BTreeMap;
 
-/// Older durations of requests are not used.
-pub const HISTORY_SECONDS: i64 = DAY_SECONDS + 6 * 3600;
 /// The present is the last three minutes with requests, or the last five requests, within half an hour.
 const PRESENT_SECONDS: i64 = 180;
 const MAX_PRESENT_SECONDS: i64 = 1800;
@@ -26,12 +25,16 @@ const COLD_MINUTES: usize = 3;
 const MAX_TAIL_FRACTION: f64 = 0.2;
 /// Slow requests come in groups, so chance exceeds this more often than its G² says.
 const CONVINCING_SCORE: f64 = 30.0;
+/// The chart of a slowdown has up to this many points, and begins at least this long before it.
+const CHART_POINTS: i64 = 60;
+const CHART_LEAD_SECONDS: i64 = 1800;
 
 struct RouteSlowdown {
     since: i64,
     seconds: f32,
     usual_seconds: f32,
     score: f64,
+    latency: Vec<(i64, f32)>,
 }
 
 /// Returns the clearest slowdown.
@@ -40,42 +43,31 @@ pub fn find_slowdown(
     measured: Option<&MeasuredApplication>,
     now: i64,
 ) -> Option<HealthFinding> {
-    let mut suspects = logged_routes(streams, now - MAX_PRESENT_SECONDS, |_| true);
-    suspects.retain(|_, series| may_be_slow(series, now));
+    let mut suspects = group_requests(streams, now - MAX_PRESENT_SECONDS, |_| true);
+    suspects.retain(|_, series| may_be_slow(&series.successful, now));
     // Only these few routes are worth a look at their history.
     let history = if suspects.is_empty() { &[] } else { streams };
-    let logged = logged_routes(history, now - HISTORY_SECONDS, |route| suspects.contains_key(route)).into_iter();
-    let logged = logged.map(|([method, route], series)| (route, format!("{method} {route}"), samples_of(&series)));
+    let logged =
+        BTreeMap::from_iter(group_requests(history, now - DETAIL_SECONDS, |group| suspects.contains_key(group)));
+
+    // Of equal scores the last wins, which is then that of the most specific group.
+    let logged = logged.into_iter().rev();
+    let logged = logged
+        .map(|(group, series)| (group.route().unwrap_or_default(), group.to_string(), samples_of(&series.successful)));
     let measured = measured.into_iter().flat_map(|measured| &measured.durations);
     let measured = measured.map(|(route, samples)| (route.as_str(), route.clone(), samples.clone()));
     let slow = logged.chain(measured).filter_map(|(route, name, samples)| Some((route, name, judge(samples, now)?)));
     let (route, name, slowdown) = slow.max_by(|a, b| a.2.score.total_cmp(&b.2.score))?;
+
     let subject = if name.is_empty() { "a request" } else { &name };
     let [seconds, usual] = [slowdown.seconds, slowdown.usual_seconds].map(format_seconds);
     let text = format!("{subject} takes about {seconds} instead of {usual}");
     let route = Some(route.to_owned()).filter(|route| !route.is_empty());
-    Some(HealthFinding { route, ..HealthFinding::new(TroubleKind::Slowdown, slowdown.since, text) })
-}
-
-/// The series of successful requests with durations and with lines since a Unix second, by method and route.
-fn logged_routes<'s>(
-    streams: &[SummarizedStream<'s>],
-    since: i64,
-    is_wanted: impl Fn(&[&'s str; 2]) -> bool,
-) -> BTreeMap<[&'s str; 2], Vec<&'s CountSeries>> {
-    let mut routes: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for stream in streams.iter().filter(|stream| to_seconds(stream.totals.times.max) >= since) {
-        let recent = stream.series.iter().filter(|series| to_seconds(series.times.max) >= since);
-        for series in recent.filter(|series| !series.durations.is_empty()) {
-            if let Some([method, route, status]) = stream.patterns[series.pattern as usize].request()
-                && status.starts_with(['2', '3'])
-                && is_wanted(&[method, route])
-            {
-                routes.entry([method, route]).or_default().push(series);
-            }
-        }
-    }
-    routes
+    Some(HealthFinding {
+        route,
+        latency: slowdown.latency,
+        ..HealthFinding::new(TroubleKind::Slowdown, slowdown.since, text)
+    })
 }
 
 /// Whether half of the requests since some recent minute are slow.
@@ -103,7 +95,7 @@ fn samples_of(series: &[&CountSeries]) -> Vec<DurationSample> {
 }
 
 fn judge(mut samples: Vec<DurationSample>, now: i64) -> Option<RouteSlowdown> {
-    samples.retain(|sample| (now - HISTORY_SECONDS..=now).contains(&sample.time) && sample.count > 0.0);
+    samples.retain(|sample| (now - DETAIL_SECONDS..=now).contains(&sample.time) && sample.count > 0.0);
     samples.iter_mut().for_each(|sample| sample.time -= sample.time.rem_euclid(MINUTE_SECONDS));
     samples.sort_unstable_by_key(|sample| sample.time);
     let present = median(present_samples(&samples, now)?).filter(|median| median.low_seconds >= MIN_SLOW_SECONDS)?;
@@ -127,7 +119,22 @@ fn judge(mut samples: Vec<DurationSample>, now: i64) -> Option<RouteSlowdown> {
         && tail.fraction() <= MAX_TAIL_FRACTION
         && score >= CONVINCING_SCORE
         && slow_share(&same_time).fraction() < 0.5;
-    is_slow.then(|| RouteSlowdown { since, seconds: midpoint(present), usual_seconds: midpoint(usual), score })
+    is_slow.then(|| RouteSlowdown {
+        since,
+        seconds: midpoint(present),
+        usual_seconds: midpoint(usual),
+        score,
+        latency: chart(&samples, since, now),
+    })
+}
+
+/// Returns the median of each step that has requests. `samples` are sorted by time.
+fn chart(samples: &[DurationSample], since: i64, now: i64) -> Vec<(i64, f32)> {
+    let start = since - (now - since).max(CHART_LEAD_SECONDS);
+    let step = ((now - start) / CHART_POINTS / MINUTE_SECONDS + 1) * MINUTE_SECONDS;
+    let shown = &samples[samples.partition_point(|sample| sample.time < start)..];
+    let steps = shown.chunk_by(|a, b| a.time / step == b.time / step);
+    steps.filter_map(|samples| Some((samples[0].time / step * step, midpoint(median(samples)?)))).collect()
 }
 
 fn present_samples(samples: &[DurationSample], now: i64) -> Option<&[DurationSample]> {

@@ -13,7 +13,7 @@ use model::{Labels, TimeRange};
 
 /// Stored summaries of other versions are ignored. Raise it when the encoding changes, or when a line gets another
 /// pattern or duration: otherwise the old and the new pattern of the same lines would be reported as a change.
-pub const SUMMARY_VERSION: u8 = 2;
+pub const SUMMARY_VERSION: u8 = 3;
 
 /// By their codes.
 const KINDS: [PatternKind; 5] = [
@@ -111,8 +111,9 @@ impl SummaryEncoder {
         put_varint(&mut self.out.times, self.scale.first_second.into());
         self.add_len(summary.patterns.len());
         for pattern in &summary.patterns {
-            self.out.structure.extend([pattern.severity as u8, pattern.kind as u8]);
+            self.out.structure.extend([pattern.severity as u8, pattern.kind as u8, pattern.has_level.into()]);
             self.add_text(&pattern.title);
+            self.add_text(&pattern.endpoint);
         }
         for stream in &summary.streams {
             self.add_len(stream.series.len());
@@ -194,7 +195,8 @@ impl SummaryDecoder<'_> {
     fn read_pattern(&mut self) -> Option<LinePattern> {
         let severity = *LineSeverity::ALL.get(read_number::<usize>(&mut self.input.structure)?)?;
         let kind = *KINDS.get(read_number::<usize>(&mut self.input.structure)?)?;
-        Some(LinePattern { severity, kind, title: self.read_text()? })
+        let has_level = read_number::<usize>(&mut self.input.structure)? > 0;
+        Some(LinePattern { severity, kind, has_level, title: self.read_text()?, endpoint: self.read_text()? })
     }
 
     fn read_stream(&mut self, labels: Labels, pattern_count: usize) -> Option<StreamSummary> {

@@ -106,7 +106,7 @@ impl SummaryFold {
 
                 let owned = self.series.entry(owner).or_default();
                 let sums = owned.sums.entry(pattern.clone()).or_insert_with(|| {
-                    self.memory_bytes += ITEM_BYTES + pattern.title.len();
+                    self.memory_bytes += ITEM_BYTES + pattern.endpoint.len() + pattern.title.len();
                     SeriesSums { first, last, counts: BTreeMap::new(), durations: BTreeMap::new() }
                 });
                 sums.first = sums.first.min(first);
@@ -214,7 +214,10 @@ impl StreamSums {
 
 impl SeriesByPattern {
     fn memory_bytes(&self) -> usize {
-        self.sums.iter().map(|(pattern, sums)| ITEM_BYTES + pattern.title.len() + sums.count_bytes()).sum()
+        self.sums
+            .iter()
+            .map(|(pattern, sums)| ITEM_BYTES + pattern.endpoint.len() + pattern.title.len() + sums.count_bytes())
+            .sum()
     }
 }
 

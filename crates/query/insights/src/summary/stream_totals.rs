@@ -20,8 +20,12 @@ pub(crate) struct LineTotals {
     /// Lines without the frames of stack traces, which would outnumber their errors.
     pub events: f32,
     pub errors: f32,
+    /// Those of them that only their words make errors.
+    pub guessed_errors: f32,
     /// Those that are neither errors, warnings nor bad requests. Only they show a habit.
     pub routine_lines: f32,
+    /// Those that state their level.
+    pub leveled_lines: f32,
     pub requests: RequestsByOutcome,
 }
 
@@ -30,7 +34,7 @@ pub(crate) struct LineTotals {
 pub(crate) struct RequestsByOutcome {
     pub all: f32,
     pub failed: f32,
-    /// Those with a status from 400 to 499, and those with 400.
+    /// Those that were the client's fault, and those with the status 400.
     pub rejected: f32,
     pub refused: f32,
 }
@@ -57,14 +61,23 @@ impl PatternWeight {
         if pattern.kind != PatternKind::Untitled || pattern.is_error() {
             let status = pattern.request().and_then(|[.., status]| status.parse().ok());
             // Scanners come and go.
-            let is_routine = pattern.severity > LineSeverity::Warning && !matches!(status, Some(400..500));
+            let is_routine = pattern.severity > LineSeverity::Warning && !status.is_some_and(is_rejection);
             line.events = 1.0;
             line.errors = pattern.is_error().into();
+            line.guessed_errors =
+                (pattern.is_error() && pattern.kind == PatternKind::Message && !pattern.has_level).into();
             line.routine_lines = is_routine.into();
+            line.leveled_lines = pattern.has_level.into();
             line.requests = status.map(RequestsByOutcome::one).unwrap_or_default();
+            line.requests.failed *= line.errors;
         }
         PatternWeight { line, role: find_role(pattern) }
     }
+}
+
+/// Any client gets a 501 or 505 for an unknown method or version.
+fn is_rejection(status: u16) -> bool {
+    matches!(status, 400..=499 | 501 | 505)
 }
 
 pub(crate) fn find_role(pattern: &LinePattern) -> Option<PatternRole> {
@@ -106,7 +119,9 @@ impl LineTotals {
     pub(super) fn add(&mut self, line: LineTotals, count: f32) {
         self.events += line.events * count;
         self.errors += line.errors * count;
+        self.guessed_errors += line.guessed_errors * count;
         self.routine_lines += line.routine_lines * count;
+        self.leveled_lines += line.leveled_lines * count;
         self.requests.add(line.requests, count);
     }
 }
@@ -115,8 +130,8 @@ impl RequestsByOutcome {
     pub fn one(status: u16) -> RequestsByOutcome {
         RequestsByOutcome {
             all: 1.0,
-            failed: (status >= 500).into(),
-            rejected: (400..500).contains(&status).into(),
+            failed: (status >= 500 && !is_rejection(status)).into(),
+            rejected: is_rejection(status).into(),
             refused: (status == 400).into(),
         }
     }

@@ -40,6 +40,11 @@ fn silence_is_judged_by_habits() {
         ("killed days ago", &[lines(6 * DAY, 5 * DAY, 60, "done")], "Silent"),
         ("killed on its first morning", &[lines(30, 10, 30, "done")], "Silent"),
         ("killed twice", &[lines(DAY, 60, 30, "done"), lines(30, 8, 30, "done")], "Silent"),
+        (
+            "only its timer goes on",
+            &[lines(DAY, 9, 10, GOOD), lines(DAY, 0, 60, "tick")],
+            "Silent for 9 min: no requests",
+        ),
         ("being deployed", &[lines(DAY, 3, 30, "done")], "Ok"),
         ("hourly job", &[lines(DAY + 59, 0, 3600, "done")], "Ok"),
         ("hourly job that missed a run", &[lines(DAY + 110, 100, 3600, "done")], "Ok"),
@@ -95,7 +100,8 @@ fn failing_is_about_now() {
         ),
         ("everyday exception", &[good(DAY, 0), lines(DAY + 1, 0, 600, "KeyError: 'A'")], "Errors"),
         ("errors", &[lines(DAY, 0, 30, "done"), lines(10, 0, 30, "ERROR lost")], "Failing for 10 min: 20 errors"),
-        ("never worked", &[lines(DAY, 0, 30, "ERROR lost")], "Failing for 1440 min: 100% of its lines"),
+        ("logs only errors, and always has", &[lines(DAY, 0, 30, "ERROR duplicate key")], "Errors"),
+        ("never worked", &[lines(DAY, 0, 30, "KeyError: 'A'")], "Failing for 1440 min: 100% of its lines"),
         (
             "hourly job",
             &[lines(9 * DAY + 30, 300, 3600, "done"), lines(270, 0, 3600, "ERROR lost")],
@@ -110,6 +116,8 @@ fn a_scanner_is_no_outage() {
         ("scanner", &[lines(DAY, 0, 100, GOOD), lines(4, 0, 60, WRONG_HOST)], "Ok"),
         ("only scanners", &[lines(DAY, 0, 10, "GET /.env 404")], "Ok"),
         ("files are gone", &[lines(DAY, 9, 10, GOOD), lines(9, 0, 10, "GET /a 404")], "Failing for 9 min: 100%"),
+        ("unknown methods", &[lines(DAY, 0, 10, GOOD), lines(20, 0, 10, "PUT /a 501")], "Ok"),
+        ("a page that never worked", &[lines(DAY, 0, 2, GOOD), lines(9, 0, 60, "GET /odd 500")], "Errors"),
         ("busy scanner", &[lines(DAY, 0, 10, GOOD), lines(10, 0, 1, "GET / 400")], "Ok"),
         (
             "wrong hosts",
@@ -135,6 +143,19 @@ fn a_restart_loop_is_no_deploy() {
         ("started later", &[gave_up.clone(), lines(30, 29, 60, start)], "Ok"),
         ("two deploys", &[lines(DAY, 0, 30, GOOD), lines(5, 0, 200, start)], "Ok"),
         ("mended", &[lines(120, 60, 10, start)], "Ok"),
+    ]);
+}
+
+#[test]
+fn complaints_count_at_any_level() {
+    let work = |to: i64| lines(DAY, to, 30, "INFO done");
+    let retries = |from: i64| lines(from, 0, 30, "WARN broker is away");
+    check(&[
+        ("instead of work", &[work(9), retries(9)], "Failing for 9 min: it keeps logging"),
+        ("beside work", &[work(0), retries(9)], "Errors"),
+        ("as always", &[work(0), retries(DAY)], "Ok"),
+        ("of the system", &[work(0), lines(9, 0, 30, "INFO sync: No space left on device")], "Failing for 9 min"),
+        ("while serving", &[lines(DAY, 0, 30, GOOD), lines(9, 0, 30, "WARN statsd: Connection refused")], "Errors"),
     ]);
 }
 

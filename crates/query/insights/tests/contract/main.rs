@@ -1,5 +1,6 @@
 //! What people see for the logs of applications that work, and that break.
 
+mod any_program;
 mod health;
 mod healthy_community;
 mod healthy_days;
@@ -37,7 +38,7 @@ fn judge(
     measured: &BTreeMap<String, MeasuredApplication>,
     now: i64,
 ) -> Vec<HealthVerdict> {
-    judge_applications(&HealthInput { summaries, matchers: &[], measured, now })
+    judge_applications(&HealthInput { summaries, matchers: &[], measured, processes: &[], now })
 }
 
 fn input(summaries: &[Arc<LogSummary>]) -> InsightInput<'_> {

@@ -115,7 +115,13 @@ fn each_detail_gives_the_answers_that_it_is_for() {
 
     let answers = |summaries: &[Arc<LogSummary>]| {
         let measured = &BTreeMap::new();
-        let verdicts = insights::judge_applications(&HealthInput { summaries, matchers: &[], measured, now: 7199 });
+        let verdicts = insights::judge_applications(&HealthInput {
+            summaries,
+            matchers: &[],
+            measured,
+            processes: &[],
+            now: 7199,
+        });
         let input = InsightInput {
             summaries,
             complete_since: 0,
@@ -153,7 +159,13 @@ fn a_fold_by_step_gives_the_same_overview_in_less_memory() {
         let interval = SecondsInterval { start, end: 10_101 };
         let overview = |summaries: &[Arc<LogSummary>]| {
             let measured = &BTreeMap::new();
-            let verdicts = insights::judge_applications(&HealthInput { summaries, matchers, measured, now: 10_100 });
+            let verdicts = insights::judge_applications(&HealthInput {
+                summaries,
+                matchers,
+                measured,
+                processes: &[],
+                now: 10_100,
+            });
             let input = InsightInput {
                 summaries,
                 complete_since: start,

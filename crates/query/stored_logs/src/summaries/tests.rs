@@ -65,7 +65,13 @@ fn describe(summary: LogSummary) -> serde_json::Value {
         reserve: &|_| true,
     };
     let measured = &Default::default();
-    let history = insights::HealthInput { summaries: input.summaries, matchers: &[], measured, now: interval.end };
+    let history = insights::HealthInput {
+        summaries: input.summaries,
+        matchers: &[],
+        measured,
+        processes: &[],
+        now: interval.end,
+    };
     let overview = insights::build_overview(&input, interval, measured, insights::judge_applications(&history));
     serde_json::json!([overview, insights::list_errors(&input, interval, 1000)])
 }

@@ -6,9 +6,7 @@ use crate::error::QueryError;
 use crate::log_rows::summary_request::{MAX_HISTORY_ROWS, SummaryRequest, judged_second};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use delete_filter::HiddenRows;
-use insights::{
-    LogSummary, SLOWDOWN_HISTORY_SECONDS, SecondsInterval, StepFold, SummaryDetail, selects_whole_applications,
-};
+use insights::{DETAIL_SECONDS, LogSummary, SecondsInterval, StepFold, SummaryDetail, selects_whole_applications};
 use model::{Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -136,7 +134,7 @@ fn fold_by_step(
 
 /// `history_rows` are those between these times and the interval.
 fn choose_detail(request: &SummaryRequest, times: TimeRange, history_rows: u64) -> SummaryDetail {
-    let durations = request.minutes_since(judged_second(request.interval) - SLOWDOWN_HISTORY_SECONDS);
+    let durations = request.minutes_since(judged_second(request.interval) - DETAIL_SECONDS);
     let needs_durations = history_rows <= MAX_HISTORY_ROWS && times.overlaps(durations);
     match request.is_history(times) && !needs_durations {
         false => SummaryDetail::Full,

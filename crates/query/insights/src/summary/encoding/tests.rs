@@ -112,7 +112,8 @@ fn changed_bytes_are_refused_or_can_be_reported() {
             };
             let interval = SecondsInterval { start: START_SECOND + 110, end: START_SECOND + 300 };
             let measured = &Default::default();
-            let history = HealthInput { summaries: input.summaries, matchers: &[], measured, now: interval.end };
+            let history =
+                HealthInput { summaries: input.summaries, matchers: &[], measured, processes: &[], now: interval.end };
             build_overview(&input, interval, measured, judge_applications(&history));
             find_changes(&input, interval);
         }

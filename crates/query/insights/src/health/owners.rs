@@ -1,0 +1,84 @@
+//! Finds the application that a target or a container belongs to.
+
+use super::measured::{ProcessSeries, ProcessSignal};
+use hashbrown::{HashMap, HashSet};
+use model::Labels;
+use wire::discover::SERVICE_NAME;
+
+/// Labels of a target that may name its application, the best first.
+const NAME_LABELS: [&str; 5] = ["app", "application", "service", "job", "instance"];
+/// Kubernetes draws the suffixes of pods' names from these, and numbers those of a StatefulSet.
+const SUFFIX_CHARACTERS: &str = "bcdfghjklmnpqrstvwxz0123456789";
+const MIN_SUFFIX_BYTES: usize = 5;
+
+#[derive(Default)]
+pub struct ProcessOwners<'s> {
+    names: HashSet<&'s str>,
+    /// By namespace, workload and container. Each of these can be empty.
+    containers: HashMap<[&'s str; 3], &'s str>,
+}
+
+impl<'s> ProcessOwners<'s> {
+    pub fn add_application(&mut self, name: &'s str, streams: impl Iterator<Item = &'s Labels>) {
+        self.names.insert(name);
+        for [namespace, workload, container] in streams.map(container_of) {
+            self.containers.insert([namespace, workload, container], name);
+            if !workload.is_empty() {
+                self.containers.entry([namespace, workload, ""]).or_insert(name);
+            }
+        }
+    }
+
+    /// Returns the name of a known application, or else a name for a new one.
+    pub fn owner_of(&self, series: &'s ProcessSeries) -> Option<&'s str> {
+        let labels = &series.labels;
+        let place @ [namespace, workload, container] = container_of(labels);
+        let places = [place, [namespace, workload, ""], [namespace, "", container]];
+        let mut places = places.iter().filter(|[_, workload, container]| !workload.is_empty() || !container.is_empty());
+        let by_logs = places.find_map(|place| self.containers.get(place).copied());
+        let is_known = |name: &&str| self.names.contains(name);
+
+        // The other labels of these series are those of their exporter.
+        if series.is_of_container {
+            let mut names = [workload, container].into_iter().filter(|name| !name.is_empty());
+            return by_logs.or_else(|| names.clone().find(is_known)).or_else(|| names.next());
+        }
+
+        let mut names = NAME_LABELS.iter().filter_map(|name| labels.get(name));
+        let probed = labels.get("instance").filter(|url| series.signal == ProcessSignal::Probe && url.contains("://"));
+        let job = labels.get("job").and_then(|job| job.rsplit('/').next());
+        labels
+            .get(SERVICE_NAME)
+            .or(by_logs)
+            .or_else(|| names.clone().chain(job).find(is_known))
+            .or_else(|| host_of(probed?))
+            .or_else(|| names.next()?.rsplit('/').next())
+            .filter(|name| !name.is_empty())
+    }
+}
+
+/// Leaves out the credentials that a URL may have.
+fn host_of(url: &str) -> Option<&str> {
+    url.split('/').nth(2)?.rsplit('@').next()
+}
+
+/// Namespace, workload and container. cAdvisor has the name of a Docker container in `name`.
+fn container_of(labels: &Labels) -> [&str; 3] {
+    let first = |names: &[&str]| names.iter().find_map(|name| labels.get(name)).unwrap_or_default();
+    [
+        first(&["exported_namespace", "namespace", "k8s_namespace_name"]),
+        workload_of(first(&["exported_pod", "pod", "pod_name", "k8s_pod_name"])),
+        first(&["exported_container", "container", "container_name", "k8s_container_name", "name"]),
+    ]
+}
+
+/// A pod that cannot start has no lines, but its predecessors have.
+fn workload_of(mut pod: &str) -> &str {
+    while let Some((rest, suffix)) = pod.rsplit_once('-')
+        && suffix.chars().all(|letter| SUFFIX_CHARACTERS.contains(letter))
+        && (suffix.len() >= MIN_SUFFIX_BYTES || suffix.parse::<u32>().is_ok())
+    {
+        pod = rest;
+    }
+    pod
+}

@@ -1,0 +1,138 @@
+//! The metrics that have the requests of applications, and how their labels differ.
+
+use super::job_names::JobNames;
+use model::{Labels, quoted};
+
+pub struct RequestConvention {
+    name: &'static str,
+    /// The unit of a histogram or summary of durations. A plain counter has none.
+    pub seconds_per_unit: Option<f64>,
+    pub reporter: RequestReporter,
+    pub application_label: &'static str,
+    /// Of these lists, the first label that a series has counts.
+    status_labels: &'static [&'static str],
+    pub route_labels: &'static [&'static str],
+    /// Matchers that all selectors have, each with a comma.
+    filter: &'static str,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum RequestReporter {
+    Application,
+    /// Each site behind it is an application.
+    Proxy,
+    /// Server and consumer spans. They have no HTTP status, but say whether they failed.
+    Spans,
+}
+
+const SERVER: RequestConvention = RequestConvention {
+    name: "",
+    seconds_per_unit: Some(1.0),
+    reporter: RequestReporter::Application,
+    application_label: "job",
+    status_labels: &["http_response_status_code", "http_status_code", "code", "status_code", "status"],
+    route_labels: &["http_route", "http_target", "handler", "route", "path", "uri"],
+    filter: "",
+};
+const PROXY: RequestConvention = RequestConvention { reporter: RequestReporter::Proxy, route_labels: &[], ..SERVER };
+const TRAEFIK: RequestConvention = RequestConvention { name: "traefik_service_request_duration_seconds", ..PROXY };
+
+/// The first that an application has counts, unless it lacks the status.
+pub const REQUEST_CONVENTIONS: [RequestConvention; 13] = [
+    // OpenTelemetry, current and old.
+    RequestConvention { name: "http_server_request_duration_seconds", ..SERVER },
+    RequestConvention { name: "http_server_duration_milliseconds", seconds_per_unit: Some(1e-3), ..SERVER },
+    RequestConvention { name: "http_request_duration_seconds", ..SERVER },
+    // Micrometer, as in Spring Boot. It also counts its scrapes.
+    RequestConvention { name: "http_server_requests_seconds", filter: r#"uri!="/actuator/prometheus", "#, ..SERVER },
+    RequestConvention { name: "flask_http_request_duration_seconds", ..SERVER },
+    RequestConvention {
+        name: "traces_spanmetrics_latency",
+        reporter: RequestReporter::Spans,
+        application_label: "service",
+        status_labels: &["status_code"],
+        route_labels: &["span_name"],
+        filter: r#"span_kind=~"SPAN_KIND_SERVER|SPAN_KIND_CONSUMER", "#,
+        ..SERVER
+    },
+    // Prometheus renames the label if the target has one of that name.
+    RequestConvention { application_label: "exported_service", ..TRAEFIK },
+    RequestConvention { application_label: "service", filter: r#"exported_service="", "#, ..TRAEFIK },
+    RequestConvention {
+        name: "nginx_ingress_controller_request_duration_seconds",
+        application_label: "ingress",
+        ..PROXY
+    },
+    RequestConvention {
+        name: "haproxy_backend_http_responses_total",
+        seconds_per_unit: None,
+        application_label: "proxy",
+        ..PROXY
+    },
+    RequestConvention { name: "http_requests_total", seconds_per_unit: None, ..SERVER },
+    RequestConvention { name: "http_server_requests_total", seconds_per_unit: None, ..SERVER },
+    RequestConvention { name: "django_http_responses_total_by_status_total", seconds_per_unit: None, ..SERVER },
+];
+
+const SPAN_ERROR: &str = "STATUS_CODE_ERROR";
+
+impl RequestConvention {
+    pub fn is_of_spans(&self) -> bool {
+        self.reporter == RequestReporter::Spans
+    }
+
+    /// `part` is `count`, `sum` or `bucket`. A plain counter is its own count.
+    pub fn metric(&self, part: &str) -> String {
+        if self.seconds_per_unit.is_some() { format!("{}_{part}", self.name) } else { self.name.to_owned() }
+    }
+
+    /// `matchers` can be empty.
+    pub fn selector(&self, part: &str, matchers: &str) -> String {
+        format!(r#"{}{{{}!="", {}{matchers}}}"#, self.metric(part), self.application_label, self.filter)
+    }
+
+    /// Matchers that leave out failed spans, and the statuses whose first digit is one of `classes`.
+    pub fn without_statuses(&self, classes: &str) -> String {
+        let matchers = self.status_labels.iter().map(|label| format!(r#"{label}!~"[{classes}]..|{SPAN_ERROR}""#));
+        matchers.collect::<Vec<_>>().join(", ")
+    }
+
+    /// Returns 0 if it is unknown. A class such as `5xx` becomes 599.
+    pub fn status(&self, labels: &Labels) -> u16 {
+        match self.status_labels.iter().find_map(|name| labels.get(name)).unwrap_or_default() {
+            SPAN_ERROR => 500,
+            _ if self.is_of_spans() => 200,
+            status => status.replace(['x', 'X'], "9").parse().unwrap_or(0),
+        }
+    }
+
+    /// The labels that [`Self::application`], [`Self::status`] and [`Self::is_task`] read.
+    pub fn request_labels(&self) -> String {
+        let kind = if self.is_of_spans() { ", span_kind" } else { "" };
+        format!("{}, {}{kind}", self.application_label, self.status_labels.join(", "))
+    }
+
+    pub fn is_task(&self, labels: &Labels) -> bool {
+        self.is_of_spans() && labels.value("span_kind") == "SPAN_KIND_CONSUMER"
+    }
+
+    pub fn application<'l>(&self, labels: &'l Labels, jobs: &JobNames) -> &'l str {
+        let name = labels.value(self.application_label);
+        match self.reporter {
+            RequestReporter::Application => jobs.application(name),
+            // Traefik appends the provider, as in `shop@docker`.
+            RequestReporter::Proxy => name.split('@').next().unwrap_or(name),
+            RequestReporter::Spans => name,
+        }
+    }
+
+    /// Wraps a query so that the label `job` of its result is the application.
+    pub fn with_application_as_job(&self, query: &str, jobs: &JobNames) -> String {
+        let pattern = match self.reporter {
+            RequestReporter::Application => jobs.pattern(),
+            RequestReporter::Proxy => "([^@]*).*".to_owned(),
+            RequestReporter::Spans => "(.+)".to_owned(),
+        };
+        format!(r#"label_replace({query}, "job", "$1", "{}", {})"#, self.application_label, quoted(&pattern))
+    }
+}

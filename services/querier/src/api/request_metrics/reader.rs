@@ -1,0 +1,98 @@
+//! Runs the PromQL behind the home page.
+
+use super::conventions::RequestConvention;
+use crate::api::prometheus::query_options;
+use crate::error::QueryError;
+use crate::execution::query_context::QueryContext;
+use eval::value::{QueryValue, SampleValue, SeriesPoints};
+use insights::{MeasuredRequests, SecondsInterval};
+use model::{Labels, MatchOp, Matcher, TimeRange};
+use std::collections::BTreeSet;
+
+/// It includes the same time yesterday.
+pub const HISTORY_SECONDS: i64 = 26 * 3600;
+/// It has two samples if they are a minute apart.
+pub const WINDOW_SECONDS: i64 = 150;
+/// Counters of spans have a sample at each multiple of this.
+const SPAN_SAMPLE_SECONDS: i64 = 15;
+
+pub struct MetricReader<'c> {
+    pub context: &'c QueryContext,
+    /// Unix seconds.
+    pub now: i64,
+}
+
+impl MetricReader<'_> {
+    /// Returns those of some metrics that may have samples since a Unix second. One lookup spares a query for each.
+    pub fn find_existing(
+        &self,
+        names: impl Iterator<Item = String>,
+        since: i64,
+    ) -> Result<BTreeSet<Box<str>>, QueryError> {
+        let matcher = Matcher::new("__name__", MatchOp::Regex, names.collect::<Vec<_>>().join("|"));
+        let matcher = matcher.map_err(|error| QueryError::bad_input(error.to_string()))?;
+        let range = TimeRange::new(since * 1000, self.now * 1000);
+        Ok(BTreeSet::from_iter(self.context.metrics.label_values("__name__", &[vec![matcher]], range)?))
+    }
+
+    /// Returns the increase of counters in each minute, summed by `labels`. The comparisons drop NaN.
+    pub fn read_counts(
+        &self,
+        convention: &RequestConvention,
+        labels: &str,
+        selector: &str,
+    ) -> Result<Vec<SeriesPoints>, QueryError> {
+        let estimated = format!("60 * rate({selector}[{WINDOW_SECONDS}s])");
+        if !convention.is_of_spans() {
+            return self.read_minutes(&format!("sum by ({labels}) ({estimated}) >= 0"));
+        }
+        // The increase of computed series is exact. A collector may push these series with fewer samples.
+        let query = format!("sum by ({labels}) (increase({selector}[60001ms]) or {estimated}) >= 0");
+        let end = self.now - self.now.rem_euclid(SPAN_SAMPLE_SECONDS);
+        self.read_range(&query, SecondsInterval { start: end - HISTORY_SECONDS, end }, 60)
+    }
+
+    pub fn read_minutes(&self, query: &str) -> Result<Vec<SeriesPoints>, QueryError> {
+        self.read_range(query, SecondsInterval { start: self.now - HISTORY_SECONDS, end: self.now }, 60)
+    }
+
+    pub fn read_range(
+        &self,
+        query: &str,
+        range: SecondsInterval,
+        step_seconds: i64,
+    ) -> Result<Vec<SeriesPoints>, QueryError> {
+        let options = query_options(self.context, query, None);
+        let [start_ms, end_ms, step_ms] = [range.start, range.end, step_seconds].map(|seconds| seconds * 1000);
+        match promql::range(&self.context.metrics, &parse(query)?, start_ms, end_ms, step_ms, &options)?.value {
+            QueryValue::Matrix(series) => Ok(series),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Returns the finite values.
+    pub fn read_instant(&self, query: &str) -> Result<Vec<(Labels, f64)>, QueryError> {
+        let options = query_options(self.context, query, None);
+        let answer = promql::evaluate_instant(&self.context.metrics, &parse(query)?, self.now * 1000, &options)?;
+        let QueryValue::Vector(samples) = answer.value else { return Ok(Vec::new()) };
+        let finite = samples.into_iter().filter_map(|sample| match sample.value {
+            SampleValue::Float(value) if value.is_finite() => Some((sample.labels, value)),
+            _ => None,
+        });
+        Ok(finite.collect())
+    }
+}
+
+fn parse(query: &str) -> Result<promql::PromqlExpr, QueryError> {
+    promql::parse(query).map_err(|error| QueryError::bad_input(error.to_string()))
+}
+
+/// Formats matchers for the values that some labels have in a series.
+pub fn match_labels(names: &[&str], series: &Labels) -> String {
+    names.iter().map(|name| Matcher::equal(*name, series.value(name)).to_string()).collect::<Vec<_>>().join(", ")
+}
+
+/// Converts a result of [`MetricReader::read_counts`].
+pub fn list_requests(series: &SeriesPoints, status: u16) -> impl Iterator<Item = MeasuredRequests> {
+    series.points.iter().map(move |(ms, count)| MeasuredRequests { time: ms / 1000, status, count: *count as f32 })
+}
