@@ -97,6 +97,8 @@ pub enum OuroCommand {
     Agent(AgentArgs),
     /// Send lines from a file or standard input.
     Push(PushArgs),
+    /// Show how each service is doing, and what that rests on.
+    Health(InsightArgs),
     /// Count recent errors by service and message.
     Errors(InsightArgs),
     /// Show which log messages are new or unusual, and since when.

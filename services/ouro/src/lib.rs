@@ -28,6 +28,7 @@ pub fn run(args: OuroArgs) -> ExitCode {
         Some(OuroCommand::Query(query)) => run_command(rows::run_query(query)),
         Some(OuroCommand::Changed(changed)) => run_command(rows::show_changes(changed)),
         Some(OuroCommand::Errors(errors)) => run_command(rows::show_errors(errors)),
+        Some(OuroCommand::Health(health)) => run_command(rows::show_health(health)),
         Some(OuroCommand::Labels(labels)) => run_command(rows::show_labels(labels)),
         Some(OuroCommand::Metrics(metrics)) => run_command(rows::show_metrics(metrics)),
         Some(OuroCommand::Import(import)) => run_command(client::import_rows(*import)),

@@ -53,6 +53,7 @@ mod tenant_federation;
 mod tenant_isolation;
 mod tenant_removal;
 mod web_documents;
+mod web_health;
 mod web_insights;
 mod web_usage;
 mod zone_outage;

@@ -16,7 +16,7 @@ mod trace_tree;
 mod traces;
 
 pub use labels::show_labels;
-pub use log_insights::{show_changes, show_errors};
+pub use log_insights::{show_changes, show_errors, show_health};
 pub use metrics::show_metrics;
 pub use query::run_query;
 pub use refusals::show_refusals;

@@ -1,4 +1,4 @@
-//! `ouro errors` and `ouro changed`: the home page and "What changed?" of the web interface, in a terminal.
+//! `ouro health`, `ouro errors` and `ouro changed`: the home page and "What changed?" in a terminal.
 
 use crate::args::InsightArgs;
 use crate::commands::rows::query_response::format_local_time;
@@ -6,16 +6,58 @@ use crate::output::table::format_table;
 use crate::output::terminal::printable;
 use anyhow::Context;
 use client::http::ApiClient;
-use insights::{ApplicationFinding, ChangeKind, ChangeReport, ErrorReport, FieldChange, PatternChange, PatternReport};
+use insights::{
+    ApplicationFinding, ChangeKind, ChangeReport, ErrorReport, FieldChange, HealthFinding, PatternChange, PatternReport,
+};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 const MAX_MESSAGE_CHARS: usize = 160;
 
+#[derive(Deserialize)]
+struct HealthReport {
+    applications: Vec<ServiceHealth>,
+    warnings: Vec<String>,
+}
+
+/// An older server sends no badge and no evidence.
+#[derive(Deserialize)]
+struct ServiceHealth {
+    name: String,
+    health: String,
+    badge: Option<String>,
+    finding: Option<HealthFinding>,
+    doubt: Option<String>,
+    #[serde(default)]
+    evidence: Vec<String>,
+}
+
+pub async fn show_health(args: InsightArgs) -> anyhow::Result<()> {
+    let report: HealthReport = fetch_report(&args, "overview", None).await?;
+    print_warnings(&report.warnings);
+    if report.applications.is_empty() {
+        println!("{}", args.look.no_rows_message("services"));
+        return Ok(());
+    }
+
+    let omitted = report.applications.len().saturating_sub(args.limit);
+    let rows = report.applications.into_iter().take(args.limit).map(health_row).collect();
+    print_table(&["service", "health", "judged by", "reason"], rows, omitted);
+    Ok(())
+}
+
+fn health_row(ServiceHealth { name, health, badge, finding, doubt, evidence }: ServiceHealth) -> Vec<String> {
+    let evidence = if evidence.is_empty() { "-".to_owned() } else { evidence.join(", ").replace('_', " ") };
+    let reason = finding.map(|finding| format!("since {}: {}", format_time(finding.since), finding.text)).or(doubt);
+    vec![name, badge.unwrap_or(health), evidence, reason.unwrap_or_default()]
+}
+
 pub async fn show_errors(args: InsightArgs) -> anyhow::Result<()> {
-    let report: ErrorReport = fetch_report(&args, "errors", ("limit", args.limit.to_string())).await?;
+    let report: ErrorReport = fetch_report(&args, "errors", Some(("limit", args.limit.to_string()))).await?;
     print_warnings(&report.warnings);
     let Some(first) = report.errors.first() else {
         println!("{}", args.look.no_rows_message("errors"));
+        eprintln!("errors are known by levels, exceptions and statuses; `ouro health` shows which services have these");
         return Ok(());
     };
     let row = |error: &PatternReport| {
@@ -27,7 +69,7 @@ pub async fn show_errors(args: InsightArgs) -> anyhow::Result<()> {
 }
 
 pub async fn show_changes(args: InsightArgs) -> anyhow::Result<()> {
-    let report: ChangeReport = fetch_report(&args, "changes", ("find", "true".into())).await?;
+    let report: ChangeReport = fetch_report(&args, "changes", Some(("find", "true".into()))).await?;
     print_warnings(&report.warnings);
     for ApplicationFinding { application, finding } in &report.findings {
         println!("{}", printable(&format!("{application}, since {}: {}", format_time(finding.since), finding.text)));
@@ -70,11 +112,11 @@ pub async fn show_changes(args: InsightArgs) -> anyhow::Result<()> {
 async fn fetch_report<T: DeserializeOwned>(
     args: &InsightArgs,
     endpoint: &str,
-    option: (&'static str, String),
+    option: Option<(&'static str, String)>,
 ) -> anyhow::Result<T> {
     let mut params = args.look.range.resolve()?.params();
     params.extend(args.service.iter().map(|service| ("query", format!("{{service_name={}}}", model::quoted(service)))));
-    params.push(option);
+    params.extend(option);
     let text = ApiClient::new(&args.look.server)?.get(&format!("/api/v1/ouro/{endpoint}"), &params).await?;
     serde_json::from_str(&text).context("cannot parse the response")
 }

@@ -1,0 +1,107 @@
+//! The tiles that the metrics of servers, proxies, scrapers and Kubernetes give.
+
+use crate::{PROGRAM, new_home};
+use ouro_tests::ledger::{REMOTE_WRITE_PATH, now_ms};
+use ouro_tests::remote_write::{WriteSeries, encode_v1};
+use serde_json::json;
+
+const MINUTES: i64 = 120;
+const FAULT_MINUTE: i64 = 100;
+
+/// Name and labels, the first value, and the change in each minute before the fault, at its start, and during it.
+const SERIES: [(&str, [f64; 4]); 24] = [
+    ("up job=well instance=a", [1.0, 0.0, 0.0, 0.0]),
+    ("process_start_time_seconds job=well instance=a", [0.0, 0.0, 6000.0, 0.0]),
+    ("up job=down instance=a", [1.0, 0.0, -1.0, 0.0]),
+    ("up job=old instance=a", [0.0, 0.0, 0.0, 0.0]),
+    ("up job=pair instance=a", [1.0, 0.0, 0.0, 0.0]),
+    ("up job=pair instance=b", [1.0, 0.0, -1.0, 0.0]),
+    ("up job=odd instance=a", [f64::NAN, 0.0, 0.0, 0.0]),
+    ("probe_success job=probes instance=https://www.example/a", [1.0, 0.0, -1.0, 0.0]),
+    ("process_start_time_seconds job=loop instance=a", [0.0, 0.0, 6000.0, 60.0]),
+    ("kube_pod_container_status_restarts_total namespace=n pod=web-7d9f8-x2x4z container=c", [0.0, 0.0, 0.0, 1.0]),
+    ("container_oom_events_total namespace=n pod=web-7d9f8-x2x4z container=c", [0.0, 0.0, 0.0, 1.0]),
+    ("kube_pod_container_status_restarts_total namespace=n pod=calm-0 container=c", [7.0, 0.0, 0.0, 0.0]),
+    ("kube_pod_container_status_waiting_reason namespace=n pod=db-0 reason=ErrImagePull", [0.0, 0.0, 1.0, 0.0]),
+    ("traefik_service_request_duration_seconds_count service=blog@file code=200", [0.0, 60.0, 0.0, 60.0]),
+    (
+        "traefik_service_request_duration_seconds_count service=t exported_service=wiki@file code=502",
+        [0.0, 0.0, 0.0, 9.0],
+    ),
+    ("traefik_service_request_duration_seconds_count service=docs@file code=200", [0.0, 10.0, 0.0, 10.0]),
+    ("traefik_service_request_duration_seconds_sum service=docs@file code=200", [0.0, 0.2, 0.0, 3.0]),
+    ("http_server_requests_seconds_count job=spring uri=/news status=200", [0.0, 97.0, 0.0, 97.0]),
+    ("http_server_requests_seconds_count job=spring uri=/pay status=200", [0.0, 3.0, 0.0, 0.0]),
+    ("http_server_requests_seconds_count job=spring uri=/pay status=500", [0.0, 0.0, 0.0, 3.0]),
+    ("http_request_duration_seconds_count job=classes", [0.0, 0.0, 0.0, 9.0]),
+    ("http_requests_total job=classes status=5xx", [0.0, 0.0, 0.0, 9.0]),
+    ("http_requests_total job=plain", [0.0, 9.0, 0.0, 9.0]),
+    ("http_requests_total job=stopped code=200", [0.0, 60.0, 0.0, 0.0]),
+];
+
+const TILES: [&str; 15] = [
+    "blog: no errors now",
+    "classes: failing: 100% of its requests failed in that time",
+    "db: failing: db-0 cannot start: ErrImagePull",
+    "docs: slow: a request takes about 300 ms instead of 20 ms",
+    "down: failing: a does not answer (up is 0)",
+    "loop: restarting: it has restarted 20 times",
+    "old: failing: a does not answer (up is 0)",
+    "pair: needs a look: b does not answer (up is 0)",
+    "plain: health unknown",
+    "shop: restarting: it has restarted 20 times; it ran out of memory",
+    "spring: failing: 100% of the requests for /pay failed",
+    "stopped: silent: no requests; usual pauses last up to a minute",
+    "well: running",
+    "wiki: failing: 100% of its requests failed in that time",
+    "www.example: failing: https://www.example/a does not answer (probe_success is 0)",
+];
+
+fn make_series(text: &str, [first, before, jump, during]: [f64; 4], start: i64) -> WriteSeries {
+    let mut labels: Vec<_> = text.split(' ').map(|pair| pair.split_once('=').unwrap_or(("__name__", pair))).collect();
+    labels.sort_unstable();
+    let first = if text.contains("start_time") { start as f64 } else { first };
+
+    let sample = |minute: i64| {
+        let fault = if minute > FAULT_MINUTE { jump + during * (minute - FAULT_MINUTE) as f64 } else { 0.0 };
+        ((start + 60 * minute) * 1000, first + before * minute.min(FAULT_MINUTE) as f64 + fault)
+    };
+    WriteSeries::new(&labels, &(0..=MINUTES).map(sample).collect::<Vec<_>>())
+}
+
+#[tokio::test]
+async fn metrics_give_tiles() {
+    let home = new_home("");
+    let process = home.start();
+    let client = process.client();
+    let end = now_ms() / 60_000 * 60 - 60;
+    let start = end - 60 * MINUTES;
+
+    let samples = encode_v1(&SERIES.map(|(text, values)| make_series(text, values, start)));
+    let stream = json!({"service_name": "shop", "namespace": "n", "pod": "web-55c6b-qqqqq", "container": "c"});
+    let lines = json!({"streams": [{"stream": stream, "values": [[format!("{start}000000000"), "hello"]]}]});
+    for (path, header, body) in [
+        (REMOTE_WRITE_PATH, ("content-encoding", "snappy"), encoding::snappy::compress(&samples)),
+        ("/loki/api/v1/push", ("content-type", "application/json"), lines.to_string().into_bytes()),
+    ] {
+        let answer = client.send("POST", path, &[("x-scope-orgid", "team"), header], body).await;
+        answer.expect("an answer").assert_status(path, 204, &[]);
+    }
+
+    let overview = client.get_json("team", "/api/v1/ouro/overview", &[("end", &(end + 2).to_string())]).await;
+    let tiles = overview["applications"].as_array().expect("a list");
+    let texts = tiles.iter().map(|tile| {
+        let parts = [&tile["name"], &tile["badge"], &tile["finding"]["text"], &tile["doubt"]];
+        parts.iter().filter_map(|part| part.as_str()).collect::<Vec<_>>().join(": ")
+    });
+    let mut texts: Vec<_> = texts.collect();
+    texts.sort();
+    assert_eq!(texts, TILES, "{}", overview["warnings"]);
+    assert_eq!(tiles.iter().find(|tile| tile["name"] == "old").expect("a tile")["errors_since"], start + 1);
+
+    // The program under test ends when its input does.
+    let (input, _writer) = std::io::pipe().expect("a pipe");
+    let arguments = ["health", "blog", "--tenant", "team", "--address", &process.url];
+    let output = std::process::Command::new(PROGRAM).args(arguments).stdin(input).output().expect("a run");
+    assert!(String::from_utf8_lossy(&output.stdout).contains("request metrics"), "{output:?}");
+}
