@@ -64,16 +64,25 @@ export interface Finding {
   text: string;
   /** The route that slowed down. */
   route: string | null;
+  /** Of a slowdown: times, and the median seconds of its requests then. */
+  latency?: [number, number][];
 }
 
-/** `health`, `finding` and `last_seen` are about the end of the range, and do not depend on its start. */
+type Evidence = "log_levels" | "access_lines" | "request_metrics" | "spans" | "probes" | "scrapes" | "restarts";
+
+/** The fields from `health` to `last_seen` are about the end of the range, and do not depend on its start. */
 export interface Application {
   name: string;
   /** LogQL stream selector. */
   selector: string;
-  /** `errors`: there were some in the last 15 minutes. */
+  /** `errors`: there were some in the last 15 minutes, or there is a `doubt`. `ok`: no trouble was found. */
   health: "failing" | "silent" | "slow" | "errors" | "ok";
   finding: Finding | null;
+  /** The verdict in a few words. An older querier sends neither this nor the next two. */
+  badge?: string;
+  /** What speaks against it, if it has no finding. */
+  doubt?: string | null;
+  evidence?: Evidence[];
   /** Its last line or sample. */
   last_seen: number;
   lines: number;

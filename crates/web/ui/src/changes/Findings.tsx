@@ -1,7 +1,9 @@
 // The applications that are failing, silent or slow at the end of the range.
 
 import type { Changes } from "../api/types";
+import { TimeChart } from "../components/TimeChart";
 import { formatLabels } from "../format/labels";
+import { formatDuration } from "../format/time";
 import { findingBadge } from "../home/health";
 import { pageUrl } from "../shell/router";
 import { rangeParams } from "../shell/timeRange";
@@ -13,6 +15,7 @@ const LEAD_SECONDS = 1800;
 
 export function Findings({ changes: { findings, end } }: { changes: Changes }) {
   const { data: tracedServices = [] } = useServices();
+  const latency = findings.length === 1 && findings[0].latency;
   return (
     <section class="card findings" aria-label="Health">
       {findings.map((finding) => {
@@ -47,6 +50,18 @@ export function Findings({ changes: { findings, end } }: { changes: Changes }) {
           </p>
         );
       })}
+      {latency && (
+        <TimeChart
+          label="Median latency before and in the slowdown"
+          height={130}
+          range={{ start: latency[0][0], end }}
+          times={latency.map(([time]) => time)}
+          series={[
+            { label: "median latency", values: latency.map(([, seconds]) => seconds), color: "var(--warning-fill)" },
+          ]}
+          format={formatDuration}
+        />
+      )}
     </section>
   );
 }

@@ -6,13 +6,13 @@ import type { Application } from "../api/types";
 import { ExternalLink } from "../components/ExternalLink";
 import { Sparkline } from "../components/Sparkline";
 import { ErrorNotice } from "../components/Status";
-import { formatAgo } from "../format/time";
+import { formatAgo, formatDuration } from "../format/time";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { OWN_TENANT } from "../shell/tenants";
 import { failedSpansUrl, serviceDashboardUrl, serviceTracesUrl } from "../traces/links";
 import { tileBars, tileFigures } from "./figures";
-import { healthBadge, isQuiet, setDismissed } from "./health";
+import { describeEvidence, healthBadge, isQuiet, setDismissed } from "./health";
 
 interface TileProps {
   application: Application;
@@ -26,7 +26,9 @@ interface TileProps {
 export function ApplicationTile(props: TileProps) {
   const { application, now, hasSpans } = props;
   const { name, selector: query, health, finding, newest_error, release, settings_url } = application;
-  const { tone, text } = healthBadge(application, now);
+  const { tone, text } = healthBadge(application);
+  const reason = finding?.text ?? application.doubt;
+  const hasFigures = application.lines > 0 || application.requests !== null;
   const dashboard =
     useSession().tenant === OWN_TENANT ? { id: "ouro" } : { id: "application", "var-application": name };
   const hasOnlySpans = application.is_of_spans && application.lines === 0;
@@ -44,7 +46,7 @@ export function ApplicationTile(props: TileProps) {
         </h2>
         <span class={`badge ${tone}`}>{text}</span>
       </header>
-      {finding && <p class="tile-finding">{finding.text}</p>}
+      {reason && <p class="tile-finding">{reason}</p>}
       {hasSpans && health === "slow" && (
         <a class="button tile-traces" href={tracesUrl}>
           Find the slow operation
@@ -55,8 +57,12 @@ export function ApplicationTile(props: TileProps) {
           Show the failed spans
         </a>
       )}
-      <Figures {...application} />
-      <Sparkline {...tileBars(application)} height={36} />
+      {hasFigures && <Figures {...application} />}
+      {finding?.latency ? (
+        <Latency points={finding.latency} />
+      ) : (
+        hasFigures && <Sparkline {...tileBars(application)} height={36} />
+      )}
       {newest_error && (
         <div>
           <p class="row">
@@ -68,7 +74,8 @@ export function ApplicationTile(props: TileProps) {
           )}
         </div>
       )}
-      {isQuiet(application, now) && <Dismissal {...props} />}
+      <p class="muted small">{describeEvidence(application)}</p>
+      {isQuiet(application) && <Dismissal {...props} />}
       <footer class="row small">
         <span class="tile-release truncate muted">
           {release && `Release ${release.name}${release.time ? `, ${formatAgo(release.time, now)}` : ""}`}
@@ -80,6 +87,16 @@ export function ApplicationTile(props: TileProps) {
         <ApplicationAlertButton name={name} selector={query} finding={finding?.kind} class="tile-action" />
       </footer>
     </article>
+  );
+}
+
+function Latency({ points }: { points: [number, number][] }) {
+  const seconds = points.map(([, median]) => median);
+  return (
+    <div>
+      <Sparkline values={seconds} color="var(--warning-fill)" height={36} />
+      <p class="muted small">Its latency before and since, up to {formatDuration(Math.max(...seconds))}</p>
+    </div>
   );
 }
 

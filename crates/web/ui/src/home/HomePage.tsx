@@ -34,7 +34,7 @@ interface HomeData extends Overview {
 async function fetchHome({ start, end }: Interval, signal: AbortSignal): Promise<HomeData> {
   const overview = await getOuro("overview", { params: { start, end }, signal });
   const now = Math.min(end, Date.now() / 1000);
-  const quiet = overview.applications.filter((application) => isQuiet(application, now));
+  const quiet = overview.applications.filter(isQuiet);
   return { ...overview, now, dismissed: await fetchDismissed(quiet, signal) };
 }
 

@@ -9,10 +9,12 @@ export function tileFigures(application: Application): Record<string, string | n
   const { lines, errors, requests, failed_requests, p95_seconds, is_of_spans, has_only_tasks } = application;
   const work = has_only_tasks ? "Tasks" : "Requests";
   const failed = requests && failed_requests !== null ? formatPercent(failed_requests / requests) : null;
+  const knowsErrors =
+    errors > 0 || application.evidence?.some((kind) => ["log_levels", "access_lines"].includes(kind)) !== false;
   return {
     [requests === null ? "Lines" : work]: formatNumber(Math.round(requests ?? lines)),
     // A span can fail without an error in the log.
-    [is_of_spans ? "Error lines" : "Errors"]: lines > 0 ? formatNumber(errors) : null,
+    [is_of_spans ? "Error lines" : "Errors"]: lines > 0 && knowsErrors ? formatNumber(errors) : null,
     [is_of_spans ? "Failed" : "5xx"]: failed,
     p95: p95_seconds === null ? null : formatDuration(p95_seconds),
   };

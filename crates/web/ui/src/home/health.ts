@@ -10,9 +10,6 @@ export interface HealthBadge {
   text: string;
 }
 
-/** Without data for this long, nothing shows that an application is well. */
-const QUIET_SECONDS = 600;
-
 const FINDING_BADGES: Record<Finding["kind"], HealthBadge> = {
   errors: { tone: "error", text: "failing" },
   refusals: { tone: "error", text: "failing" },
@@ -26,14 +23,19 @@ export function findingBadge({ kind, since }: Finding): HealthBadge {
   return { tone, text: `${text} since ${formatTime(since).slice(0, -":00".length)}` };
 }
 
-export function healthBadge(application: Application, now: number): HealthBadge {
-  if (application.finding) return findingBadge(application.finding);
-  if (application.health === "errors") return { tone: "warning", text: "some errors" };
-  return isQuiet(application, now) ? { tone: "", text: "quiet" } : { tone: "ok", text: "no errors now" };
+export function healthBadge({ finding, health, badge = health }: Application): HealthBadge {
+  if (finding) return findingBadge(finding);
+  if (health === "errors") return { tone: "warning", text: badge };
+  return { tone: badge === "no errors now" ? "ok" : "", text: badge };
 }
 
-export function isQuiet({ health, last_seen }: Application, now: number): boolean {
-  return health === "silent" || (health === "ok" && now - last_seen > QUIET_SECONDS);
+export function describeEvidence({ evidence }: Application): string | undefined {
+  if (evidence?.length === 0) return "Neither log levels nor requests are known, so errors can go unseen";
+  return evidence && `Judged by ${evidence.join(", ").replaceAll("_", " ")}`;
+}
+
+export function isQuiet({ health, badge }: Application): boolean {
+  return health === "silent" || badge === "quiet";
 }
 
 /** Returns the names of the applications that have sent nothing since they were dismissed. */
