@@ -5,6 +5,7 @@
 
 mod agent;
 mod documents;
+mod imports;
 mod pushes;
 mod query;
 mod requests;
@@ -14,9 +15,17 @@ mod target;
 pub use target::FuzzTarget;
 
 pub fn all_targets() -> impl Iterator<Item = &'static FuzzTarget> {
-    [agent::TARGETS, documents::TARGETS, pushes::TARGETS, query::TARGETS, requests::TARGETS, store::TARGETS]
-        .into_iter()
-        .flatten()
+    [
+        agent::TARGETS,
+        documents::TARGETS,
+        imports::TARGETS,
+        pushes::TARGETS,
+        query::TARGETS,
+        requests::TARGETS,
+        store::TARGETS,
+    ]
+    .into_iter()
+    .flatten()
 }
 
 #[cfg(test)]

@@ -68,6 +68,12 @@ impl<'a> BufferedFile<'a> {
 
 /// Checks the CRC32C at the end of `data`, and returns the bytes before it.
 pub fn strip_checksum<'d>(data: &'d [u8], what: &'static str) -> Result<&'d [u8], TsdbError> {
-    let (content, stored) = data.split_last_chunk().ok_or(CursorError::Truncated)?;
-    if crc32c::crc32c(content) == u32::from_be_bytes(*stored) { Ok(content) } else { Err(TsdbError::Checksum(what)) }
+    let (content, stored) = data.split_last_chunk::<4>().ok_or(CursorError::Truncated)?;
+    compare_checksum(crc32c::crc32c(content), stored, what)?;
+    Ok(content)
+}
+
+#[allow(unexpected_cfgs)] // cargo-fuzz sets `fuzzing`
+pub fn compare_checksum(computed: u32, stored: &[u8], what: &'static str) -> Result<(), TsdbError> {
+    if cfg!(fuzzing) || stored == computed.to_be_bytes() { Ok(()) } else { Err(TsdbError::Checksum(what)) }
 }

@@ -1,7 +1,7 @@
 //! The names and values of an index's labels. They can have gigabytes, so they stay on disk.
 
 use crate::error::TsdbError;
-use crate::file::{BlockFile, BufferedFile, CHECKSUM_BYTES};
+use crate::file::{BlockFile, BufferedFile, CHECKSUM_BYTES, compare_checksum};
 use encoding::cursor::ByteCursor;
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -35,9 +35,7 @@ impl SymbolTable {
         }
         groups.push((count, offset));
 
-        if file.read(offset..offset + CHECKSUM_BYTES)? != checksum.to_be_bytes() {
-            return Err(TsdbError::Checksum("the symbols of the index"));
-        }
+        compare_checksum(checksum, file.read(offset..offset + CHECKSUM_BYTES)?, "the symbols of the index")?;
         Ok(SymbolTable { groups })
     }
 
