@@ -90,7 +90,7 @@ test("a pattern and a field lead to their lines, and back", async () => {
   await page.goBack();
   await page.getByLabel("Example").waitFor();
   await page.getByRole("link", { name: "status=500" }).click();
-  await page.getByText("path=/events status=500").nth(5).waitFor();
+  await page.getByText("/events 500").nth(5).waitFor();
 });
 
 test("a slow and a silent application are named for any range, and a retired one can be dismissed", async () => {

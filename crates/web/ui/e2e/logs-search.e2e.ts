@@ -45,13 +45,47 @@ async function paste(page: Page, text: string) {
   await page.keyboard.press("ControlOrMeta+v");
 }
 
-test("a search for a status that access lines do not spell out offers the field", async () => {
-  const page = await openPage(urlOf("logs", { search: "status=502" }));
-  const offer = page.getByRole("link", { name: 'Show 20 lines with request_status="502"' });
+test("a filter in another spelling is offered", async () => {
+  const page = await openPage(urlOf("logs", { search: "status:502" }));
+  const offer = page.getByRole("link", { name: "Show 20 lines with status=502" });
   await offer.waitFor();
   await checkAccessibility(page);
   await offer.click();
   await pollStatus(page).toEqual(["20 lines"]);
+});
+
+test("filters find fields in any format, and structured lines show their message first", async () => {
+  const json = (status: number) =>
+    JSON.stringify({ level: "error", pid: 7, method: "GET", path: "/cart", status, err: "no rows", msg: "panic" });
+  const logfmt = 'level=error order=17 msg="charge failed" method=POST path=/pay status=503 duration=2s';
+  await pushLogs(ouro, "mixed", { app: "cart" }, [
+    [START + 900, json(409)],
+    [START + 2700, json(500)],
+  ]);
+  await pushLogs(ouro, "mixed", { app: "pay" }, [
+    [START + 600, "panic at /list?page=2"],
+    [START + 1800, logfmt],
+  ]);
+
+  const page = await openPage(urlOf("logs", { tenant: "mixed", search: "status>=500" }));
+  const rows = page.locator(".log-text");
+  await pollTexts(rows).toEqual([
+    'error GET /cart 500 panic err="no rows" pid=7',
+    expect.stringMatching(/^error POST \/pay 503 2 ?s charge failed order=17/),
+  ]);
+  await checkAccessibility(page);
+  await savePicture(page, "logs-structured", page.getByRole("region", { name: "Lines" }));
+  await checkFitsPhone(page);
+
+  await button(page, "Raw").click();
+  for (const [typed, lines] of Object.entries({
+    "app=cart panic": [json(500), json(409)],
+    "page=2": ["panic at /list?page=2"],
+  })) {
+    await page.getByLabel("Search lines").fill(typed);
+    await page.keyboard.press("Enter");
+    await pollTexts(rows).toEqual(lines);
+  }
 });
 
 test("words, phrases and pastes find lines and metadata, from any page", async () => {

@@ -8,7 +8,7 @@ import { fieldValue } from "./fields";
 import { type LogLine, toSeconds } from "./line";
 import { LineRow, type RowOptions } from "./LineRow";
 import { escapeRegex, type LogQuery, searchedTexts } from "./query";
-import { searchedTerms } from "./search";
+import { comparedFields, searchedTerms } from "./search";
 import { isMarked, type LogsView, toggleColumn } from "./view";
 
 const MEAN_BLOCK_LINES = 31;
@@ -43,7 +43,7 @@ function moveFocus(event: KeyboardEvent) {
 }
 
 export function LineList({ lines, query, view }: { lines: LogLine[]; query: LogQuery; view: LogsView }) {
-  const { columns, wraps } = view;
+  const { columns, wraps, isRaw } = view;
   const root = useRef<HTMLDivElement>(null);
   const showsDate = [lines[0], lines.at(-1)!].some(
     (line) => dayOf(toSeconds(line.timeNs)) !== dayOf(Date.now() / 1000),
@@ -51,8 +51,9 @@ export function LineList({ lines, query, view }: { lines: LogLine[]; query: LogQ
   const options = useMemo((): RowOptions => {
     const texts = [...searchedTexts(query), ...searchedTerms(query)].filter((text) => text.trim());
     const pattern = texts.map(escapeRegex).join("|");
-    return { query, columns, showsDate, wraps, hits: pattern ? new RegExp(`(${pattern})`, "i") : undefined };
-  }, [query, columns.join(), showsDate, wraps]);
+    const hits = pattern ? new RegExp(`(${pattern})`, "i") : undefined;
+    return { query, columns, showsDate, wraps, isRaw, hits, comparedFields: comparedFields(query) };
+  }, [query, columns.join(), showsDate, wraps, isRaw]);
   const widths = useMemo(() => columns.map((name) => columnWidth(name, lines)), [options, lines]);
 
   const marked = lines.find((line) => isMarked(line, view));

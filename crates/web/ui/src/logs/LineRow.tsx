@@ -4,6 +4,7 @@ import { useMemo, useState } from "preact/hooks";
 import { formatDateTime } from "../format/time";
 import { findTraceInLine } from "../traces/ids";
 import { traceUrl } from "../traces/links";
+import { digestLine, type SearchedParts } from "./digest";
 import { fieldValue, metadataNote } from "./fields";
 import { levelOf, type LogLine, toSeconds } from "./line";
 import { LineDetails } from "./LineDetails";
@@ -12,12 +13,12 @@ import type { LogQuery } from "./query";
 import { clip, foldLines, shortText } from "./spans";
 
 /** What all rows have in common. */
-export interface RowOptions {
+export interface RowOptions extends SearchedParts {
   query: LogQuery;
   columns: string[];
   showsDate: boolean;
   wraps: boolean;
-  hits?: RegExp;
+  isRaw: boolean;
 }
 
 interface LineRowProps {
@@ -57,10 +58,7 @@ export function LineRow({ line, options, isMarked, isTabStop }: LineRowProps) {
           ))}
           <span class="log-text">
             <TraceLink line={line} />
-            <LogText
-              text={clip(options.wraps ? line.text : foldLines(line.text), MAX_ROW_CHARACTERS)}
-              hits={options.hits}
-            />
+            <RowText line={line} options={options} />
             <MetadataNote line={line} hits={options.hits} />
           </span>
         </div>
@@ -68,6 +66,20 @@ export function LineRow({ line, options, isMarked, isTabStop }: LineRowProps) {
       </>
     ),
     [line.key, options, isMarked, isTabStop, isOpen],
+  );
+}
+
+function RowText({ line, options }: Pick<LineRowProps, "line" | "options">) {
+  const show = (text: string) => (
+    <LogText text={clip(options.wraps ? text : foldLines(text), MAX_ROW_CHARACTERS)} hits={options.hits} />
+  );
+  const digest = !options.isRaw && digestLine(line, options);
+  if (!digest) return show(line.text);
+  return (
+    <>
+      <span class="log-level">{levelOf(line)}</span> {digest.request && <b>{show(digest.request)} </b>}
+      {show(digest.message)} <span class="muted">{show(digest.fields)}</span>
+    </>
   );
 }
 

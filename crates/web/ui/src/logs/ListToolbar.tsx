@@ -51,6 +51,7 @@ export function ListToolbar({
       </select>
       {!isAround && !view.isLive && !view.showsPatterns && <ParamToggle name="oldest" label="Oldest first" />}
       {!view.showsPatterns && <ParamToggle name="wrap" label="Wrap" />}
+      {!view.showsPatterns && <ParamToggle name="raw" label="Raw" />}
       <ParamToggle name="explain" label="Explain" />
       <ParamToggle name="live" label="Live" also={{ ...NOT_AROUND, ...untilNow }} />
       <button type="button" class="small" onClick={() => setExporting(true)}>

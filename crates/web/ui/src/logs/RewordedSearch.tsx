@@ -20,7 +20,7 @@ export function RewordedSearch({ query }: { query: LogQuery }) {
   if (!data?.count) return null;
   return (
     <p class="card" role="status">
-      No line has this text.{" "}
+      No line matches this search.{" "}
       <a href={currentUrl({ query: joinQuery(data.query) })}>
         Show {plural(data.count, "line")} with <code>{data.label}</code>
       </a>

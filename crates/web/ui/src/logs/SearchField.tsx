@@ -29,7 +29,7 @@ export function SearchField({ value, onSearch }: { value: string; onSearch: (typ
         type="search"
         aria-label="Search lines"
         aria-keyshortcuts="/"
-        placeholder={'Search: words, "a phrase", -without, an address or an id'}
+        placeholder={'Search: words, "a phrase", -without, status>=500, app=cart, an id'}
         spellcheck={false}
         autocapitalize="off"
         autocomplete="off"

@@ -12,32 +12,47 @@ export interface FieldSummary {
   counts: Map<string, number>;
 }
 
-type Pair = [name: string, value: string];
+export type Pair = [name: string, value: string];
 
 const MAX_JSON_DEPTH = 16;
 const JSON_SCALAR = /"(?:[^"\\]|\\.)*"?|(-?\d[\d.eE+-]*)/g;
 const LOGFMT_PAIR = /(?:^|\s)([a-z_@][\w.-]*)=("(?:[^"\\]|\\.)*"|[^\s"=]+)(?=\s|$)/gi;
+/** Also takes the empty values, and those with `=`, that `| logfmt` skips. */
+const WHOLE_LOGFMT_PAIR = /(?:^|\s)([a-z_@][\w.-]*)=("(?:[^"\\]|\\.)*"|[^\s"]*)(?=\s|$)/gi;
 
-function jsonPairs(text: string): Pair[] {
+function jsonPairs(text: string, readsLists = false): Pair[] {
   try {
     // Numbers are read as strings, so that `1.50` and 64-bit ids stay as the server sees them.
-    return flatten(JSON.parse(text.replace(JSON_SCALAR, (token, number) => (number ? `"${token}"` : token))), []);
+    return flatten(
+      JSON.parse(text.replace(JSON_SCALAR, (token, number) => (number ? `"${token}"` : token))),
+      [],
+      readsLists,
+    );
   } catch {
     return [];
   }
 }
 
-function flatten(value: unknown, path: string[]): Pair[] {
-  if (value === null || Array.isArray(value) || path.length > MAX_JSON_DEPTH) return [];
+function flatten(value: unknown, path: string[], readsLists: boolean): Pair[] {
+  if (value === null || (Array.isArray(value) && !readsLists) || path.length > MAX_JSON_DEPTH) return [];
   if (typeof value !== "object") return [[path.join("_"), String(value)]];
-  return Object.entries(value).flatMap(([key, inner]) => flatten(inner, [...path, key.trim()]));
+  return Object.entries(value).flatMap(([key, inner]) => flatten(inner, [...path, key.trim()], readsLists));
 }
 
-const logfmtPairs = (text: string) =>
-  [...text.matchAll(LOGFMT_PAIR)].map(([, name = "", value = ""]): Pair => [
+const logfmtPairs = (text: string, pair = LOGFMT_PAIR) =>
+  [...text.matchAll(pair)].map(([, name = "", value = ""]): Pair => [
     name,
-    value[0] === '"' ? unquote(value) : value,
+    value[0] === '"' ? unquote(value) || value.slice(1, -1) : value,
   ]);
+
+export const toFieldName = (key: string) => key.replace(/\W/gu, "_").replace(/^\d/, "_$&");
+
+/** The fields of a line that consists of nothing else. A sentence with some `a=b` in it has none. */
+export function structuredPairs(text: string): Pair[] {
+  if (/^\s*\{/.test(text)) return jsonPairs(text, true);
+  const rest = text.replace(WHOLE_LOGFMT_PAIR, "");
+  return rest.trim() ? [] : logfmtPairs(text, WHOLE_LOGFMT_PAIR);
+}
 
 function findFields({ text, labels, metadata }: LogLine): Map<string, Field> {
   const fields = new Map<string, Field>();
@@ -50,7 +65,7 @@ function findFields({ text, labels, metadata }: LogLine): Map<string, Field> {
   }
   const parser = /^\s*\{/.test(text) ? "json" : "logfmt";
   for (const [key, value] of parser === "json" ? jsonPairs(text) : logfmtPairs(text)) {
-    const name = key.replace(/\W/gu, "_").replace(/^\d/, "_$&");
+    const name = toFieldName(key);
     add(Object.hasOwn(labels, name) ? `${name}_extracted` : name, value, parser);
   }
   return fields;

@@ -23,6 +23,10 @@ test.for([
   ['a AND b "OR" c or d OR -e OR', '"a" "b" "OR" "c" "or" "d" "OR" -"e" "OR"'],
   ["a OR b c", '"c" |~ "(?i)(?:a|b)"'],
   ['x *.png OR "a|b c" OR d e OR f', String.raw`"x" |~ "(?i)(?:.*\\.png|a\\|b c|d)" |~ "(?i)(?:e|f)"`],
+  ["app=cart panic status>=500", '"panic" | where "app=cart" | where "status>=500"'],
+  ['x -res.code!=2* msg="timed out"', String.raw`"x" | where -"res.code!=2<_>" | where "msg=\"timed out\""`],
+  ['x "a b" OR level>=warn', '"x" | where "a b" or "level>=warn"'],
+  ['"a=b" a==b YQ== List<T> /p?a=b --n=1 a->1', '"a=b" "a==b" "YQ==" "List<T>" "/p?a=b" "--n=1" "a->1"'],
 ])("searches for %s", ([typed, terms]) => {
   const query = searchIn(ALL, typed)!;
   expect(query).toBe(`${ALL} | search ${terms}`);
@@ -40,6 +44,7 @@ test.for([
   ['{a="b"} | search "old" | json', "x OR y", '{a="b"} |~ "(?i)(?:x|y)" | json'],
   ['{a="b"} | search "c" |~ "(?i)(?:d|e)" | json', "x", '{a="b"} | search "x" | json'],
   ['{a="b"} |~ "(?i)(?:d+|e)"', "x", '{a="b"} | search "x" |~ "(?i)(?:d+|e)"'],
+  ['{a="b"} | search "c" | where "d=e" | json', "x>1", '{a="b"} | where "x>1" | json'],
   ["vector(1)", "x", null],
 ])("in %s, searches for %s", ([query, typed, want]) => {
   expect(searchIn(query!, typed!)).toBe(want);

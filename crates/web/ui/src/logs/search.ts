@@ -1,4 +1,5 @@
-// Search as people type it, and the stages that it becomes: `| search`, and a line filter for each `OR`.
+// Search as people type it, and the stages that it becomes: `| search`, a line filter for each `OR`, and `| where`
+// for each comparison of a field.
 
 import {
   changesLines,
@@ -16,17 +17,22 @@ export interface SearchTerm {
   /** A line needs one of them. Only `OR` gives more than one. */
   texts: string[];
   isExcluded: boolean;
+  /** Whether a text compares a field, as `status>=500` does. */
+  isFilter?: boolean;
 }
 
 /** Stands for any text, in searches and in the titles of patterns. */
 export const WILDCARD = "<_>";
 
-/** A phrase, whose closing quote may be missing at the end, or else a word. */
-const TYPED_TERM = /(-?)(?:"([^"]*?)|[“”„]([^"“”]*))(?:["“”](?=\s|$)|$)|\S+/g;
+/** A phrase, whose closing quote may be missing at the end, a field with a quoted value, or else a word. */
+const TYPED_TERM = /(-?)(?:"([^"]*?)|[“”„]([^"“”]*))(?:["“”](?=\s|$)|$)|[\w.@-]+!?="[^"]*"(?=\s|$)|\S+/g;
+/** Leaves out `a==b`, `a=>b`, `List<String>` and base64. */
+const COMPARISON = /^(?:[a-z_@][\w.@-]*(?:!?=[^=>]|(?<!-)[<>]=?-?\d)|level[<>]=?[a-z])/i;
 const OPERATOR = /^(?:OR|AND)$/;
 /** Leaves out `--flag`, `->` and the `-0700]` of an access line. */
 const EXCLUDED_WORD = /^-(?!.*\]$)[^-<>]/;
 const SEARCH_STAGE = /^\|\s*search\s*["`-]/i;
+const WHERE_STAGE = /^\|\s*where\s*(-?)\s*["`]/i;
 const ANY_OF_PATTERN = /^\(\?i\)\(\?:(.*)\)$/;
 const SELECTOR = /\{\s*(?:\w+\s*[=!]|\w*\s*\}|$)/;
 const METRIC_QUERY = /^[\s(]*(?:vector\s*\(|(?:sum|avg|min|max|count|topk|rate|\w+_over_time)\s*(?:\(|by\b|without\b))/;
@@ -36,7 +42,8 @@ function readWord(word: string): SearchTerm {
   // A title joins the message and the error of a JSON line with a colon that the line lacks.
   const text = word.slice(Number(isExcluded)).replace(/(?<=[^:,])[:,]$/, "");
   // The wildcard matches a star too, so pasted text still finds its line.
-  return { texts: [/^\*{2,}$/.test(text) ? text : text.replace(/\*+/g, WILDCARD)], isExcluded };
+  const texts = [/^\*{2,}$/.test(text) ? text : text.replace(/\*+/g, WILDCARD)];
+  return { texts, isExcluded, isFilter: COMPARISON.test(text) };
 }
 
 function readToken([typed, minus, straight, curly]: RegExpExecArray): SearchTerm & { typed: string } {
@@ -53,18 +60,19 @@ export function parseSearch(typed: string): SearchTerm[] {
     .filter(({ texts }) => texts[0].replaceAll(WILDCARD, "").trim());
   const terms: SearchTerm[] = [];
   for (let at = 0; at < tokens.length; at++) {
-    const { typed: word, texts, isExcluded } = tokens[at];
+    const { typed: word, ...term } = tokens[at];
     const previous = terms.at(-1);
     const next = tokens.at(at + 1);
     if (word === "AND" && previous && next) continue;
     if (word === "OR" && previous?.isExcluded === false && next?.isExcluded === false) {
       previous.texts.push(...tokens[++at].texts);
-    } else terms.push({ texts, isExcluded });
+      previous.isFilter ||= next.isFilter;
+    } else terms.push(term);
   }
   return terms;
 }
 
-function stagesOf(terms: SearchTerm[]): string[] {
+function textStages(terms: SearchTerm[]): string[] {
   const single = terms
     .filter((term) => !isAnyOf(term))
     .map(({ texts, isExcluded }) => (isExcluded ? "-" : "") + quote(texts[0]));
@@ -75,14 +83,23 @@ function stagesOf(terms: SearchTerm[]): string[] {
   return single.length > 0 ? [`| search ${single.join(" ")}`, ...filters] : filters;
 }
 
+const whereStage = ({ texts, isExcluded }: SearchTerm) =>
+  `| where ${isExcluded ? "-" : ""}${texts.map(quote).join(" or ")}`;
+
+const stagesOf = (terms: SearchTerm[]) => [
+  ...textStages(terms.filter((term) => !term.isFilter)),
+  ...terms.filter((term) => term.isFilter).map(whereStage),
+];
+
 const sameTerms = (a: SearchTerm[], b: SearchTerm[]) => stagesOf(a).join() === stagesOf(b).join();
 
 export const isSameSearch = (a: string, b: string) => sameTerms(parseSearch(a), parseSearch(b));
 
-function formatTerm({ texts, isExcluded }: SearchTerm): string {
+function formatTerm({ texts, isExcluded, isFilter }: SearchTerm): string {
   const minus = isExcluded ? "-" : "";
   const isWord = (text: string) =>
-    !OPERATOR.test(text) && sameTerms(parseSearch(minus + text), [{ texts: [text], isExcluded }]);
+    !OPERATOR.test(text) &&
+    sameTerms(parseSearch(minus + text), [{ texts: [text], isExcluded, isFilter: isFilter && COMPARISON.test(text) }]);
   return texts.map((text) => (isWord(text) ? minus + text : `${minus}"${text}"`)).join(" OR ");
 }
 
@@ -99,6 +116,9 @@ function termsOfLineFilter(stage: string): SearchTerm[] {
 
 /** Returns no terms for other stages. */
 function termsOfStage(stage: string): SearchTerm[] {
+  const where = WHERE_STAGE.exec(stage);
+  if (where)
+    return [{ texts: tokensOf(stage).map(unquote).filter(Boolean), isExcluded: where[1] === "-", isFilter: true }];
   if (!SEARCH_STAGE.test(stage)) return termsOfLineFilter(stage);
   const tokens = tokensOf(stage).filter((token) => token.trim());
   return tokens.flatMap((token, at) =>
@@ -145,6 +165,13 @@ export const searchedTerms = ({ stages }: LogQuery) =>
   stages
     .flatMap(termsOfStage)
     .flatMap(({ texts, isExcluded }) => (isExcluded ? [] : texts.flatMap((text) => text.split(WILDCARD))));
+
+/** The names of the fields that the search compares, as `| json` gives them. */
+export const comparedFields = ({ stages }: LogQuery) =>
+  stages
+    .flatMap(termsOfStage)
+    .flatMap(({ texts, isFilter }) => (isFilter ? texts : []))
+    .map((text) => text.split(/[!=<>]/)[0].replace(/\W/g, "_"));
 
 /** Searches the lines that a log query or a metric query reads. Returns `null` if `text` has no selector. */
 export function searchIn(text: string, typed: string): string | null {

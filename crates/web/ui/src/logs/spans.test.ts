@@ -33,3 +33,7 @@ test.for([
 ])("folds %j", ([text, want]) => {
   expect(foldLines(text)).toBe(want);
 });
+
+test("a folded trace of Java shows its exception", () => {
+  expect(foldLines("failed\na.BException: c\n\tat d\n\tat e")).toBe("failed ⋯ 2 lines ⋯ a.BException: c");
+});

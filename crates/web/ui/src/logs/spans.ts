@@ -88,9 +88,10 @@ export const clip = (text: string, length: number) =>
 /** A value for a cell or a tooltip. */
 export const shortText = (text: string) => plainText(clip(text, 200));
 
-/** The first and the last line of a longer entry. One of them names the error of a stack trace. */
+/** The first and the last line of a longer entry. If that is a frame, the exception above it says more. */
 export function foldLines(text: string): string {
   const lines = text.trim().split(/\r?\n/);
   if (lines.length <= 3 || /^[{[]$/.test(lines[0])) return text;
-  return `${lines[0]} ⋯ ${lines.length - 2} lines ⋯ ${lines.at(-1)}`;
+  const cause = lines.slice(1).findLast((line) => /^(?:Caused by: )?[\w.$]*(?:Error|Exception)\b/.test(line));
+  return `${lines[0]} ⋯ ${lines.length - 2} lines ⋯ ${(/^\s/.test(lines.at(-1)!) && cause) || lines.at(-1)}`;
 }

@@ -14,6 +14,8 @@ export interface LogsView {
   limit: number;
   maxLimit: number;
   wraps: boolean;
+  /** JSON and logfmt are shown as they were written. */
+  isRaw: boolean;
   isLive: boolean;
   /** Instead of the lines. */
   showsPatterns: boolean;
@@ -43,6 +45,7 @@ export function readView(params: URLSearchParams, query: LogQuery, tenantLimit: 
     limit: Math.min(Number(digits("limit")) || (around ? 50 : 1000), maxLimit),
     maxLimit,
     wraps: params.has("wrap"),
+    isRaw: params.has("raw"),
     isLive,
     showsPatterns: params.get("view") === "patterns" && !isLive && !around,
     aroundNs: around ? BigInt(around) : null,
