@@ -5,7 +5,7 @@ import { ActionForm, TitleField } from "../components/ActionForm";
 import { Loaded } from "../components/Status";
 import { plural } from "../format/number";
 import { AlertForm } from "./form/AlertForm";
-import { parseGroup } from "./form/draft";
+import { parseGroup } from "./form/group";
 import { mayBeFromForm } from "./form/storage";
 import { deleteGroup, isEditable, readGroup, saveGroup } from "./groupStorage";
 import { EditButton } from "./ManageDialog";

@@ -5,6 +5,7 @@ import { useData } from "../../api/useData";
 import { ActionForm } from "../../components/ActionForm";
 import { Choice } from "../../components/Choice";
 import { Loaded, Loading } from "../../components/Status";
+import { useSession } from "../../shell/session";
 import { AlertPreview } from "./AlertPreview";
 import type { AlertOffer } from "./applicationAlerts";
 import { ConditionFields, QueryFields } from "./ConditionFields";
@@ -23,6 +24,7 @@ interface AlertFormProps extends AlertOffer {
 }
 
 export function AlertForm({ draft: initial, suggest, note, stored, onSaved }: AlertFormProps) {
+  const { tenant } = useSession();
   const [edits, setEdits] = useState<Partial<AlertDraft>>({});
   const [days, setDays] = useState("1");
   const typed = { ...initial, ...edits };
@@ -33,7 +35,7 @@ export function AlertForm({ draft: initial, suggest, note, stored, onSaved }: Al
   const change = (fields: Partial<AlertDraft>) => setEdits((before) => ({ ...before, ...fields }));
 
   async function save() {
-    await saveAlert(draft, stored);
+    await saveAlert(draft, tenant, stored);
     onSaved(draft);
   }
 

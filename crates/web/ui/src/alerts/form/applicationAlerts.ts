@@ -148,7 +148,7 @@ function listOffers(
 ): Record<string, AlertOffer> {
   const offers: Record<string, AlertOffer> = {};
   const offer = (title: string, fields: AlertedQuery & Partial<AlertDraft>, more: Omit<AlertOffer, "draft"> = {}) =>
-    (offers[title] = { draft: { ...newDraft(fields), ...fields }, ...more });
+    (offers[title] = { draft: { ...newDraft(fields), application: name, ...fields }, ...more });
   const sources = metrics && 2 * lines.requests <= metrics.requests ? [metrics, lines] : [lines, metrics];
   const counted = sources.find((source) => source && (source === metrics || source.requests > 0));
   const timed = sources.find((source) => source?.p95Seconds);

@@ -1,10 +1,11 @@
 // Saves the alerts of the form. Each is a rule group of its own, so that saving one never touches another.
 
-import { nullIfMissing } from "../../api/http";
+import { nullIfMissing, serverUrl } from "../../api/http";
 import { deleteGroup, readGroup, saveGroup } from "../groupStorage";
 import { routeByLabel } from "../notifications/config";
 import { type RuleGroup, ruleId } from "../rules";
-import { type AlertDraft, formatGroup } from "./draft";
+import type { AlertDraft } from "./draft";
+import { formatGroup } from "./group";
 
 const NAMESPACE = { source: "mimir", file: "alerts" } as const;
 
@@ -20,13 +21,13 @@ export const ruleIdOf = (name: string) => ruleId({ ...NAMESPACE, name }, 0);
 
 const readAlert = (name: string) => readGroup({ ...NAMESPACE, name }).catch(nullIfMissing);
 
-export async function saveAlert(draft: AlertDraft, edited?: StoredAlert): Promise<void> {
+export async function saveAlert(draft: AlertDraft, tenant: string, edited?: StoredAlert): Promise<void> {
   const name = draft.name.trim();
   if (edited && (await readAlert(edited.name)) !== edited.yaml)
     throw new Error("Someone else has changed or deleted this alert. Close the form and open it again.");
   if (name !== edited?.name && (await readAlert(name)) !== null)
     throw new Error(`There is already an alert “${name}”. Choose another name, or edit that one on the Alerts page.`);
   if (draft.receiver) await routeByLabel(draft.receiver);
-  await saveGroup(NAMESPACE, formatGroup(draft), name);
+  await saveGroup(NAMESPACE, formatGroup(draft, { server: serverUrl("").replace(/\/$/, ""), tenant }), name);
   if (edited && edited.name !== name) await deleteGroup({ ...NAMESPACE, name: edited.name });
 }
