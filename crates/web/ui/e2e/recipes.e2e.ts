@@ -1,5 +1,5 @@
 // Recipes run as the page shows them, on a server that requires tokens. access.e2e.ts runs those for a line and a file,
-// and sites.e2e.ts those for Django, Celery and nginx. No test runs the one for Alloy.
+// and sites.e2e.ts those for Django, Celery and nginx. No test runs those for Alloy, Node.js, Go, Java and Docker.
 
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -24,6 +24,8 @@ export const TOKEN_FILE = "agent.token";
 /** A package does nothing unless its driver is installed. */
 const DATABASES = ["psycopg", "psycopg2", "sqlite3"];
 
+const PIPED_HINT = "Start the program. OpenTelemetry sends metrics and traces; the pipe sends its log and its crashes.";
+
 export const RECIPES: Record<string, Recipe> = {
   line: {
     title: "One line",
@@ -107,6 +109,75 @@ export const RECIPES: Record<string, Recipe> = {
       ]),
     ],
   },
+  node: {
+    title: "Node.js",
+    steps: (target) => [
+      step("Install OpenTelemetry.", ["npm install @opentelemetry/api @opentelemetry/auto-instrumentations-node"]),
+      step("Add this to app.js, unless it handles SIGTERM itself. With OpenTelemetry, that signal no longer ends it.", [
+        'process.on("SIGTERM", () => setTimeout(() => process.exit(), 2000));',
+      ]),
+      step(PIPED_HINT, [
+        ...openTelemetryVariables("my-app", target),
+        "export OTEL_LOGS_EXPORTER=none OTEL_NODE_RESOURCE_DETECTORS=env,host",
+        "node --require @opentelemetry/auto-instrumentations-node/register app.js 2>&1 |",
+        push("--label service_name=my-app", target, "  "),
+      ]),
+    ],
+  },
+  go: {
+    title: "Go",
+    steps: (target) => [
+      step("Add this to main.go, and serve logRequests(mux). Skip this if requests are logged already.", [
+        'import ("log/slog"; "net/http"; "os"; "time")',
+        "",
+        "type statusWriter struct {",
+        "    http.ResponseWriter",
+        "    status int",
+        "}",
+        "",
+        "func (w *statusWriter) WriteHeader(status int)      { w.status = status; w.ResponseWriter.WriteHeader(status) }",
+        "func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }",
+        "",
+        "func logRequests(next http.Handler) http.Handler {",
+        "    logger := slog.New(slog.NewJSONHandler(os.Stderr, nil))",
+        "    return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {",
+        "        start, out := time.Now(), &statusWriter{w, 200}",
+        "        next.ServeHTTP(out, r)",
+        '        logger.Info("request", "method", r.Method, "path", r.URL.Path,',
+        '            "status", out.status, "duration", time.Since(start).String())',
+        "    })",
+        "}",
+      ]),
+      step("Start the program. The pipe sends its log and its panics.", [
+        "go run . 2>&1 |",
+        push("--label service_name=my-app", target, "  "),
+      ]),
+    ],
+  },
+  java: {
+    title: "Java",
+    steps: (target) => [
+      step("Download OpenTelemetry's agent.", [
+        "mvn dependency:copy -DoutputDirectory=. -Dmdep.stripVersion \\",
+        "  -Dartifact=io.opentelemetry.javaagent:opentelemetry-javaagent:2.34.0",
+      ]),
+      step(PIPED_HINT, [
+        ...openTelemetryVariables("my-app", target),
+        "export OTEL_LOGS_EXPORTER=none",
+        "java -javaagent:opentelemetry-javaagent.jar -jar app.jar 2>&1 |",
+        push("--label service_name=my-app", target, "  "),
+      ]),
+    ],
+  },
+  docker: {
+    title: "Docker",
+    steps: (target) => [
+      step("Run this on the host, as a user who may use Docker. Each container or Compose service gets a tile.", [
+        `echo "docker: {host: '\${DOCKER_HOST:-unix:///var/run/docker.sock}'}" > ouro-docker.yaml`,
+        `ouro agent --config ouro-docker.yaml ${connectionFlags(target)}`,
+      ]),
+    ],
+  },
   nginx: {
     title: "nginx",
     steps: (target) => [
@@ -163,9 +234,12 @@ function step(hint: string, lines: (string | false)[]): RecipeStep {
   return { hint, text: lines.filter((line) => line !== false).join("\n") };
 }
 
-function push(options: string, { url, tenant, needsToken }: PushTarget, indent = ""): string {
-  const token = needsToken ? `--token-file ${TOKEN_FILE} ` : "";
-  return `${indent}ouro push ${options} \\\n${indent}  ${token}--address ${quote(url)} --tenant ${quote(tenant)}`;
+function connectionFlags({ url, tenant, needsToken }: PushTarget): string {
+  return `${needsToken ? `--token-file ${TOKEN_FILE} ` : ""}--address ${quote(url)} --tenant ${quote(tenant)}`;
+}
+
+function push(options: string, target: PushTarget, indent = ""): string {
+  return `${indent}ouro push ${options} \\\n${indent}  ${connectionFlags(target)}`;
 }
 
 function installOpenTelemetry(libraries: string[], databases: string[] = []): string[] {
