@@ -10,6 +10,7 @@ interface Responses {
   "changes/fields": api.SampledChanges;
   /** When each application was dismissed, by its name. */
   dismissals: Record<string, number>;
+  "errors/marks": { marks: api.ErrorMark[] };
   event: api.LogEvent;
   complete: api.Completion;
   dashboards: api.DashboardSummary[];

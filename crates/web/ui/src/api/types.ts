@@ -114,6 +114,14 @@ export interface Overview extends StepGrid {
   warnings: string[];
 }
 
+/** An error that is resolved or ignored. Its lines count again after `until`, which is `time` if it is resolved. */
+export interface ErrorMark {
+  application: string;
+  title: string;
+  time: number;
+  until: number | null;
+}
+
 export interface PatternChange extends LogPattern {
   /** `new`: not seen since `history_start`. `count` is that of the selection. */
   change: "new" | "more" | "fewer" | "gone";

@@ -17,7 +17,9 @@ import { pageUrl, setParams, useParams } from "../shell/router";
 import { rangeParams, useTimeRange } from "../shell/timeRange";
 import { FieldChanges, useFieldRows } from "./FieldChanges";
 import { Findings } from "./Findings";
-import { PatternList } from "./PatternList";
+import { MarkedErrors } from "./MarkedErrors";
+import { useMarks } from "./marks";
+import { patternId, PatternList } from "./PatternList";
 import { ALL_STREAMS, describeGroup, groupChanges, isAgainstLastWeek } from "./wording";
 
 export function ChangesPage() {
@@ -84,6 +86,10 @@ interface ComparisonProps {
 function Comparison({ changes, query }: ComparisonProps) {
   const { patterns, findings, largest, baseline } = changes;
   const fields = useFieldRows(changes, query);
+  const marks = useMarks();
+  const isSelected = (name: string) => !query?.includes('service_name="') || query.includes(JSON.stringify(name));
+  const changed = new Set(patterns.map(patternId));
+  const otherErrors = largest.filter((one) => one.severity === "error" && !changed.has(patternId(one)));
   const isUsual = baseline && patterns.length + findings.length + fields.lines.length === 0;
   const hasLines = changes.line_counts.some((count) => count > 0);
   return (
@@ -100,12 +106,22 @@ function Comparison({ changes, query }: ComparisonProps) {
         </p>
       )}
       {groupChanges(patterns).map((group) => (
-        <PatternList key={group[0].group} title={describeGroup(group, changes)} patterns={group} changes={changes} />
+        <PatternList
+          key={group[0].group}
+          title={describeGroup(group, changes)}
+          patterns={group}
+          changes={changes}
+          marks={marks}
+        />
       ))}
       <FieldChanges changes={changes} {...fields} />
       {patterns.length === 0 && largest.length > 0 && (
-        <PatternList title="Most frequent in the selection" patterns={largest} changes={changes} />
+        <PatternList title="Most frequent in the selection" patterns={largest} changes={changes} marks={marks} />
       )}
+      {patterns.length > 0 && otherErrors.length > 0 && (
+        <PatternList title="Other errors" patterns={otherErrors} changes={changes} marks={marks} />
+      )}
+      <MarkedErrors marks={marks.filter(({ application }) => isSelected(application))} />
     </>
   );
 }

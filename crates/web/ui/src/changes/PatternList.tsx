@@ -1,7 +1,7 @@
 // Patterns as rows, each of which opens to one of its events.
 
 import { getOuro } from "../api/ouro";
-import type { Changes, LogPattern, PatternChange } from "../api/types";
+import type { Changes, ErrorMark, LogPattern, PatternChange } from "../api/types";
 import { useData } from "../api/useData";
 import { CopyButton } from "../components/CopyButton";
 import { ExternalLink } from "../components/ExternalLink";
@@ -12,6 +12,8 @@ import { formatDuration, formatTime } from "../format/time";
 import { LogText } from "../logs/LogText";
 import { pageUrl, setParams, useParams } from "../shell/router";
 import { rangeParams } from "../shell/timeRange";
+import { MarkButtons } from "./MarkedErrors";
+import { describeMarkOf } from "./marks";
 import { describeChange } from "./wording";
 
 type ListedPattern = LogPattern | PatternChange;
@@ -32,17 +34,28 @@ export function PatternList({
   title,
   patterns,
   changes,
+  marks,
 }: {
   title: string;
   patterns: ListedPattern[];
   changes: Changes;
+  marks: ErrorMark[];
 }) {
+  const errors = patterns.filter(({ severity }) => severity === "error");
   return (
     <section class="card patterns">
-      <h2>{title}</h2>
+      <header class="row">
+        <h2>{title}</h2>
+        {errors.length > 1 && <MarkButtons errors={errors} />}
+      </header>
       <ol>
         {patterns.map((pattern) => (
-          <PatternRow key={patternId(pattern)} pattern={pattern} changes={changes} />
+          <PatternRow
+            key={patternId(pattern)}
+            pattern={pattern}
+            changes={changes}
+            markNote={describeMarkOf(pattern, marks)}
+          />
         ))}
       </ol>
     </section>
@@ -53,7 +66,7 @@ function patternId({ application, severity, title }: LogPattern): string {
   return `${application} ${severity} ${title}`;
 }
 
-function PatternRow({ pattern, changes }: PatternProps) {
+function PatternRow({ pattern, changes, markNote }: PatternProps & { markNote: string }) {
   const { title, severity, explanation, application, settings_url } = pattern;
   const isOpen = useParams().get("event") === patternId(pattern);
   const change = "change" in pattern && changes.baseline && describeChange(pattern);
@@ -75,6 +88,7 @@ function PatternRow({ pattern, changes }: PatternProps) {
         <Sparkline values={pattern.counts} color={SEVERITY_COLORS[severity]} height={20} />
         <span class="number">{plural(pattern.count, "time")}</span>
       </button>
+      {markNote && <p class="pattern-detail">{markNote}</p>}
       {explanation && (
         <p class="row pattern-detail">
           <strong class="pattern-explanation">{explanation}</strong>
@@ -132,6 +146,7 @@ function EventDetail({ pattern, changes }: PatternProps) {
           </ExternalLink>
         )}
         {state.data && <CopyButton class="small" text={state.data.text} />}
+        {pattern.severity === "error" && <MarkButtons errors={[pattern]} />}
         <span class="muted">
           Seen from {formatTime(pattern.first_seen)} to {formatTime(pattern.last_seen)}.{" "}
           {describeHistory({ pattern, changes })}

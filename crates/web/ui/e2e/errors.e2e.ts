@@ -1,0 +1,86 @@
+// What people do about an error: they are told of it, resolve it, or ignore it.
+
+import { expect, test } from "vitest";
+import { button } from "./alerts/page";
+import {
+  checkAccessibility,
+  checkFitsPhone,
+  nowSeconds,
+  openPage,
+  pushLogs,
+  savePicture,
+  startOuro,
+  type TestLine,
+} from "./harness";
+
+const TITLE = "KeyError: 'coupon'";
+const TRACEBACK = ["Traceback (most recent call last):", '  File "cart.py", line 7, in total', TITLE];
+
+const ouro = await startOuro();
+const getJson = async (path: string, tenant: string) => (await ouro.request("GET", path, tenant)).json();
+const readHealth = async (tenant: string) => (await getJson("/api/v1/ouro/overview", tenant)).applications[0].health;
+
+const failure = (time: number) =>
+  ["ERROR the job failed", ...TRACEBACK].map((text, index): TestLine => [time + index / 100, text]);
+
+/** Five hours of work, with failures in the last ten minutes. */
+async function feedWorker(tenant: string) {
+  const now = nowSeconds();
+  const work = Array.from({ length: 600 }, (_, index): TestLine => [now - 30 * (600 - index), "INFO job done"]);
+  const failures = Array.from({ length: 60 }, (_, index) => failure(now - 605 + 10 * index));
+  await pushLogs(ouro, tenant, { service_name: "worker" }, [...work, ...failures.flat()]);
+}
+
+test("a resolved error comes back when it recurs, and an ignored one when it is reopened", async () => {
+  await Promise.all(["shop", "other"].map(feedWorker));
+  const page = await openPage(ouro.pageUrl("changes", { tenant: "shop", refresh: "off" }));
+  const marked = page.getByRole("region", { name: "Resolved and ignored errors" });
+  await button(page, /KeyError/).click();
+  await button(page, /^Resolve/)
+    .first()
+    .click();
+  await marked.getByText(TITLE).waitFor();
+  expect([await readHealth("shop"), await readHealth("other")]).toEqual(["ok", "failing"]);
+
+  const { time } = (await getJson("/api/v1/ouro/errors/marks", "shop")).marks.at(-1);
+  await pushLogs(ouro, "shop", { service_name: "worker" }, failure(time + 1));
+  await expect.poll(() => readHealth("shop")).toBe("errors");
+  await page.reload();
+  await page.getByText("It came back after it was resolved").first().waitFor();
+  await checkAccessibility(page);
+  await savePicture(page, "error-marks");
+  await checkFitsPhone(page);
+
+  await button(page, /^Ignore.* for good/)
+    .first()
+    .click();
+  await marked.getByText("ignored", { exact: true }).first().waitFor();
+  expect(await readHealth("shop")).toBe("ok");
+  await button(marked.locator(".row", { hasText: TITLE }), "Reopen").click();
+  await expect.poll(() => readHealth("shop")).toBe("failing");
+});
+
+test("the message of an alert names the error, has its stack once, and links to its lines", async () => {
+  await feedWorker("told");
+  const url = ouro.pageUrl("logs", { tenant: "told", search: "app=worker level=error" });
+  const page = await openPage(url, { expectedErrors: /status of 404/ });
+  await page.locator(".log-row").first().waitFor();
+  await button(page, "Alert on this").click();
+  await page.getByLabel("Name", { exact: true }).fill("Jobs");
+  await button(page, "Save alert").click();
+  await page.getByRole("link", { name: "Show the alert" }).waitFor();
+
+  // The form's group is evaluated only once a minute.
+  const path = "/prometheus/config/v1/rules/alerts";
+  const body = (await (await ouro.request("GET", `${path}/Jobs`, "told")).text()).replace("60s", "5s");
+  await fetch(ouro.url + path, { method: "POST", headers: { "X-Scope-OrgID": "told" }, body });
+  const readAlerts = async () => (await getJson("/prometheus/api/v1/alerts", "told")).data.alerts;
+  await expect.poll(readAlerts).toHaveLength(1);
+
+  const [{ annotations }] = await readAlerts();
+  expect(annotations.summary).toBe(TITLE);
+  expect(annotations.example.split(TRACEBACK.join("\n"))).toHaveLength(2);
+  expect(annotations.link).toMatch(/&from=\d{10}$/);
+  await page.goto(annotations.link);
+  await page.locator(".log-row", { hasText: TITLE }).first().waitFor();
+});

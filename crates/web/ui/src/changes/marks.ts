@@ -1,0 +1,40 @@
+// The tenant's marks of errors, and their words.
+
+import { request } from "../api/http";
+import { getOuro, OURO_API } from "../api/ouro";
+import type { ErrorMark, LogPattern } from "../api/types";
+import { useData } from "../api/useData";
+import { formatTime } from "../format/time";
+import { refresh, useTimeRange } from "../shell/timeRange";
+
+export type NamedError = Pick<ErrorMark, "application" | "title">;
+
+export interface MarkChange {
+  status: "open" | "resolved" | "ignored";
+  seconds?: number;
+}
+
+/** If they cannot be read, the page's report has a warning. */
+export function useMarks(): ErrorMark[] {
+  return useData((signal) => getOuro("errors/marks", { signal }), [useTimeRange()]).data?.marks ?? [];
+}
+
+export async function changeMarks(errors: NamedError[], change: MarkChange): Promise<void> {
+  // In turn, because all marks are one document, and requests may reach different queriers.
+  for (const { application, title } of errors) {
+    await request(`${OURO_API}/errors/marks`, { method: "POST", body: { application, title, ...change } });
+  }
+  refresh();
+}
+
+export function describeMark({ time, until }: ErrorMark): string {
+  if (until === time) return `resolved at ${formatTime(time)}`;
+  return until === null ? "ignored" : `ignored until ${formatTime(until)}`;
+}
+
+/** A listed error has a mark if it came back, or if the page is about the past. */
+export function describeMarkOf({ application, title, last_seen }: LogPattern, marks: ErrorMark[]): string {
+  const mark = marks.find((one) => one.application === application && one.title === title);
+  if (!mark) return "";
+  return `${last_seen > (mark.until ?? Infinity) ? "It came back after it" : "It"} was ${describeMark(mark)}.`;
+}
