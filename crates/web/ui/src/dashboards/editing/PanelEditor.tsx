@@ -15,6 +15,7 @@ import { followQueries, isNewPanel } from "./followQueries";
 import { isEqual, setPath } from "./json";
 import { applyPanel } from "./panelChanges";
 import { PanelOptions } from "./PanelOptions";
+import { PresetChoice } from "./PresetChoice";
 import { QueryList } from "./QueryList";
 import { sortThresholds } from "./ThresholdList";
 import { useSettled } from "./useSettled";
@@ -53,6 +54,7 @@ export function PanelEditor({ draft, initial, resolved, hasOpenChanges }: PanelE
       <div class="dash-editor">
         <PanelOptions json={json} panel={panel} shown={shown} update={update} />
         <div class="stack">
+          {isNew && <PresetChoice json={json} range={resolved.range} update={update} />}
           <Preview json={json} panel={panel} resolved={resolved} />
           {shown.type === "text" ? (
             <TextField

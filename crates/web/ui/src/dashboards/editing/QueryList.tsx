@@ -1,13 +1,21 @@
 // The queries of the panel that is being edited.
 
-import { useState } from "preact/hooks";
+import { useRef } from "preact/hooks";
+import { useData } from "../../api/useData";
 import { Choice } from "../../components/Choice";
+import { ErrorNotice } from "../../components/Status";
 import { QueryEditor } from "../../editor/QueryEditor";
+import { fetchMetrics } from "../../metrics/api";
+import type { MetricInfo } from "../../metrics/suggestions";
+import { useTimeRange } from "../../shell/timeRange";
 import type { DashboardJson, PanelJson, TargetJson } from "../model/grafana";
-import { looksLikeLogql } from "../model/suggestions";
+import { looksLikeLogql, suggestLegend } from "../model/suggestions";
+import { MIN_STEP } from "../shipped/build";
 import { Checkbox, IconButton } from "./fields";
+import { isNewPanel } from "./followQueries";
 import { addTarget, isInstant, setInstant, setLanguage, setTarget, targetLanguage } from "./panelChanges";
 import type { PanelUpdate } from "./PanelEditor";
+import { QueryBuilder } from "./QueryBuilder";
 
 export const LANGUAGES = { promql: "Metrics", logql: "Logs" };
 
@@ -20,8 +28,11 @@ interface QueryListProps {
 export function QueryList(props: QueryListProps) {
   const { json, panel, update } = props;
   const targets = panel.targets ?? [];
-  const variables = (json.templating?.list ?? []).filter(({ type }) => type !== "datasource");
-  const names = [...variables.map(({ name }) => name), "__rate_interval", "__interval", "__range"];
+  const variables = (json.templating?.list ?? [])
+    .filter(({ type }) => type !== "datasource")
+    .map(({ name }) => `$${name}`);
+  const range = useTimeRange();
+  const metrics = useData((signal) => fetchMetrics(range, signal), []);
 
   function add({ currentTarget }: { currentTarget: HTMLElement }) {
     update((old) => addTarget(json, old));
@@ -34,26 +45,49 @@ export function QueryList(props: QueryListProps) {
     <>
       {targets.map((target, index) => (
         // Each field holds its own text, so all begin anew when the list changes.
-        <Query key={`${index} of ${targets.length}`} {...props} target={target} index={index} />
+        <Query
+          key={`${index} of ${targets.length}`}
+          {...props}
+          target={target}
+          index={index}
+          metrics={metrics.data ?? []}
+          variables={variables}
+        />
       ))}
+      {metrics.error && <ErrorNotice error={metrics.error} onRetry={metrics.reload} />}
       <div class="row">
         <button type="button" onClick={add}>
           Add query
         </button>
         <p class="grow muted small">
-          Queries can use <code>{names.map((name) => `$${name}`).join(" ")}</code>
+          Queries can use <code>{variables.join(" ")} $__rate_interval $__interval $__range</code>
         </p>
       </div>
     </>
   );
 }
 
-function Query({ json, panel, update, target, index }: QueryListProps & { target: TargetJson; index: number }) {
+interface QueryProps extends QueryListProps {
+  target: TargetJson;
+  index: number;
+  metrics: MetricInfo[];
+  variables: string[];
+}
+
+function Query({ json, panel, update, target, index, metrics, variables }: QueryProps) {
   const name = target.refId ?? String.fromCharCode(65 + index);
   const language = targetLanguage(json, panel, target);
   const change = (edit: (target: TargetJson) => TargetJson) =>
     update((old) => setTarget(old, index, edit(old.targets![index])));
   const set = (changes: TargetJson) => change((old) => ({ ...old, ...changes }));
+
+  function setBuilt(expr: string) {
+    // A legend that names the groups follows them.
+    const namesGroups = panel.type !== "heatmap" && target.legendFormat === suggestLegend(target.expr ?? "");
+    set(namesGroups ? { expr, legendFormat: suggestLegend(expr) } : { expr });
+    // A rate needs two samples, also of a program that sends one a minute.
+    if (isNewPanel(panel) && expr.includes("$__rate_interval")) update((old) => ({ interval: MIN_STEP, ...old }));
+  }
 
   function switchToLogs({ currentTarget }: { currentTarget: HTMLElement }) {
     const group = currentTarget.closest(".dash-query")!;
@@ -86,11 +120,14 @@ function Query({ json, panel, update, target, index }: QueryListProps & { target
           onClick={() => update((old) => ({ ...old, targets: old.targets!.toSpliced(index, 1) }))}
         />
       </div>
+      {language === "promql" && (
+        <QueryBuilder text={target.expr ?? ""} metrics={metrics} variables={variables} onChange={setBuilt} />
+      )}
       {language ? (
         <QueryField
           key={JSON.stringify(target.datasource)}
           language={language}
-          initial={target.expr ?? ""}
+          text={target.expr ?? ""}
           onEdit={(expr) => set({ expr })}
         />
       ) : (
@@ -110,11 +147,20 @@ function Query({ json, panel, update, target, index }: QueryListProps & { target
 
 interface QueryFieldProps {
   language: keyof typeof LANGUAGES;
-  initial: string;
+  text: string;
   onEdit: (query: string) => void;
 }
 
-function QueryField({ language, initial, onEdit }: QueryFieldProps) {
-  const [value] = useState(initial);
-  return <QueryEditor language={language} value={value} onEdit={onEdit} onRun={onEdit} />;
+/** The editor keeps its cursor while someone types, and begins anew when the builder or a preset writes the query. */
+function QueryField({ language, text, onEdit }: QueryFieldProps) {
+  const field = useRef({ key: 0, initial: text, typed: text });
+  if (text !== field.current.typed) field.current = { key: field.current.key + 1, initial: text, typed: text };
+
+  function edit(typed: string) {
+    field.current.typed = typed;
+    onEdit(typed);
+  }
+
+  const { key, initial } = field.current;
+  return <QueryEditor key={key} language={language} value={initial} onEdit={edit} onRun={edit} />;
 }

@@ -72,6 +72,8 @@ interface SelectProps extends FieldProps<string> {
   options: Record<string, string>;
 }
 
+export const optionsOf = (values: string[]) => Object.fromEntries(values.map((value) => [value, value]));
+
 /** A stored value that is none of the options is offered too, so that it can stay. */
 export function Select({ label, value = "", options, onChange, id }: SelectProps & { id?: string }) {
   const all = Object.hasOwn(options, value) ? options : { [value]: value, ...options };

@@ -17,7 +17,7 @@ import {
 } from "./applicationQueries";
 import { dashboard, graph, guide, lines, ranking, redFrom, row, stat } from "./build";
 
-const STATUS_COLORS = { "2..": "green", "3..": "blue", "4..": "orange", "5..": "red", STATUS_CODE_ERROR: "red" };
+export const STATUS_COLORS = { "2..": "green", "3..": "blue", "4..": "orange", "5..": "red", STATUS_CODE_ERROR: "red" };
 const NO_DURATIONS = "No durations in HTTP metrics or access lines. Home shows how to send metrics.";
 /** OpenTelemetry has the exception beside the line. */
 const WITH_EXCEPTION = "{{__line__}}{{if .exception_type}} ({{.exception_type}}: {{.exception_message}}){{end}}";
@@ -71,7 +71,7 @@ export const application = dashboard(
   [
     guide(
       "The requests, errors and latency of one application in the time range. Its tile on Home says how it is now.",
-      "If errors rise, drag across the rise to see what changed. The ? of each panel explains it.",
+      "If errors rise, drag across the rise to zoom in. The ? of each panel explains it, and leads to what changed.",
     ),
     stat({
       title: "Requests",

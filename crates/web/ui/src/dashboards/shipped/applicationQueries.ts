@@ -5,22 +5,29 @@ import { FAILED_STATUS, REQUEST_KINDS, SPAN_HISTOGRAM } from "../../traces/spanM
 
 /** The second matcher keeps the selector valid while there is no application. */
 export const LINES = '{service_name="$application", service_name=~".+"}';
-export const ERROR_LINES = `${LINES} | classify | line_level="error"`;
-export const REQUEST_LINES = `${LINES} | classify | line_kind="request"`;
+export const errorLines = (lines: string) => `${lines} | classify | line_level="error"`;
+export const requestLines = (lines: string) => `${lines} | classify | line_kind="request"`;
+export const ERROR_LINES = errorLines(LINES);
+export const REQUEST_LINES = requestLines(LINES);
 const FAILED_REQUEST_LINES = `${LINES} | classify | request_status=~"5.."`;
 
 /** `job` is `service.namespace/service.name`. */
-const JOB = "job=~`(.+/)?${application:regex}`";
+export const JOB = "job=~`(.+/)?${application:regex}`";
 
 function httpConvention(metric: string, status: string, route: string, scale = "") {
   return { metric, matchers: JOB, status, failed: `${status}=~"5.."`, route, scale };
 }
 
-/** OpenTelemetry's stable and old conventions, that of Prometheus' client libraries, and spans. */
-const CONVENTIONS = [
+/** OpenTelemetry's stable and old conventions, those of Prometheus' client libraries, Spring and Traefik, and spans. */
+export const CONVENTIONS = [
   httpConvention("http_server_request_duration_seconds", "http_response_status_code", "http_route"),
   httpConvention("http_server_duration_milliseconds", "http_status_code", "http_target", " / 1000"),
   httpConvention("http_request_duration_seconds", "code", "handler"),
+  httpConvention("http_server_requests_seconds", "status", "uri"),
+  {
+    ...httpConvention("traefik_service_request_duration_seconds", "code", "service"),
+    matchers: "service=~`${application:regex}(@.+)?`",
+  },
   {
     metric: SPAN_HISTOGRAM,
     matchers: `service="$application", ${REQUEST_KINDS}`,
@@ -36,14 +43,15 @@ type Convention = (typeof CONVENTIONS)[number];
 const firstConvention = (queryOf: (convention: Convention) => string) => CONVENTIONS.map(queryOf).join("\nor on ()\n");
 
 /** The legend of a series that has one of the conventions' labels. */
-export const legendOf = (label: "status" | "route") => CONVENTIONS.map((names) => `{{${names[label]}}}`).join("");
+export const legendOf = (label: "status" | "route") =>
+  [...new Set(CONVENTIONS.map((names) => `{{${names[label]}}}`))].join("");
 
 export const countLines = (logs: string) => `sum(count_over_time(${logs} [$__range]))`;
 
 /** 0 if only `all` has lines, and no result if neither has. */
 export const countAmong = (logs: string, all: string) => `${countLines(logs)} or 0 * ${countLines(all)}`;
 
-const countRequests = ({ metric, matchers }: Convention, matcher = "") =>
+export const countRequests = ({ metric, matchers }: Convention, matcher = "") =>
   `round(sum(increase(${metric}_count{${matchers}${matcher}}[$__range])))`;
 
 const countFailures = (convention: Convention) =>
@@ -55,19 +63,19 @@ export const FAILURES = {
   measured: firstConvention(countFailures),
 };
 
-export const REQUEST_RATE = firstConvention(
-  ({ metric, matchers, status }) => `sum by (${status}) (rate(${metric}_count{${matchers}}[$__rate_interval]))`,
-);
+export const requestRate = ({ metric, matchers, status }: Convention) =>
+  `sum by (${status}) (rate(${metric}_count{${matchers}}[$__rate_interval]))`;
+export const REQUEST_RATE = firstConvention(requestRate);
 
 /** The comparison drops the NaN of a time without requests. */
-const quantile = (rank: number, { metric, matchers, scale }: Convention, window: string, by = "le") =>
+export const quantile = (rank: number, { metric, matchers, scale }: Convention, window: string, by = "le") =>
   `histogram_quantile(${rank}, sum by (${by}) (rate(${metric}_bucket{${matchers}}[${window}])))${scale} >= 0`;
 
 export const measuredLatency = (rank: number, window: string) =>
   firstConvention((convention) => quantile(rank, convention, window));
 
-export const loggedLatency = (window: string, by = "") =>
-  `quantile_over_time(0.95, ${REQUEST_LINES} | request_seconds!="" | unwrap request_seconds [${window}]) by (${by})`;
+export const loggedLatency = (window: string, by = "", lines = LINES) =>
+  `quantile_over_time(0.95, ${requestLines(lines)} | request_seconds!="" | unwrap request_seconds [${window}]) by (${by})`;
 
 /** Django names no route for `/`, and none for a path that it does not know. */
 export const ROUTE_LATENCY = firstConvention((convention) => {

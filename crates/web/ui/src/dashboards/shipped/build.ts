@@ -31,7 +31,7 @@ interface PanelSpec extends FieldConfig {
 }
 
 /** OpenTelemetry and many scrapers send a sample a minute. */
-const MIN_STEP = "1m";
+export const MIN_STEP = "1m";
 
 const MIXED_DATASOURCE = { type: "datasource", uid: "-- Mixed --" };
 
@@ -104,11 +104,7 @@ function panel(type: string, spec: PanelSpec, h: number): PanelJson {
     ...(transformations && { format: "table" }),
   }));
   const isMixed = Object.values(queries).some((query) => typeof query !== "string");
-  const overrides = Object.entries(colors).map(([pattern, fixedColor]) => ({
-    matcher: { id: "byRegexp", options: pattern },
-    properties: [{ id: "color", value: { mode: "fixed", fixedColor } }],
-  }));
-  const fieldConfig = { defaults: { unit: "short", ...defaults }, overrides };
+  const fieldConfig = { defaults: { unit: "short", ...defaults }, overrides: colorOverrides(colors) };
   return {
     type,
     title,
@@ -120,6 +116,12 @@ function panel(type: string, spec: PanelSpec, h: number): PanelJson {
     gridPos: { w: width, h },
   };
 }
+
+export const colorOverrides = (colors: Record<string, string>) =>
+  Object.entries(colors).map(([pattern, fixedColor]) => ({
+    matcher: { id: "byRegexp", options: pattern },
+    properties: [{ id: "color", value: { mode: "fixed", fixedColor } }],
+  }));
 
 function target(query: string | MixedQuery) {
   if (typeof query === "string") return { expr: query };

@@ -32,7 +32,7 @@ export const tracedService = dashboard(
   [
     guide(
       "The requests and tasks of one service, and the calls that it makes, from its spans.",
-      "If it fails or slows down, check whether its calls do too. Drag across a chart for the traces of that time.",
+      "If it fails or slows down, check whether its calls do too. Drag across a chart to zoom in; its ? leads to the traces.",
     ),
     stat({
       title: "Requests and tasks",
