@@ -4,7 +4,7 @@ import type { Locator, Page } from "playwright-core";
 import { beforeAll, expect, test } from "vitest";
 import { addPanel, click, createDashboard, draftPanel, panelOf, saveDashboard, typeQuery } from "./dashboards/page";
 import { checkAccessibility, checkFitsPhone, nowSeconds, openPage, pushLogs, pushMetrics } from "./harness";
-import { savePicture, startOuro, type TestSeries } from "./harness";
+import { drawRange, savePicture, startOuro, type TestSeries } from "./harness";
 
 const tenant = "editing";
 const now = nowSeconds();
@@ -85,7 +85,7 @@ test("a dashboard is built from nothing, with a variable and a preview", async (
   await click(dialog, "Add threshold");
   await dialog.getByRole("spinbutton", { name: "Threshold 1" }).fill("7000000");
   // The picture has the size of the page, which is still empty.
-  await page.locator("#app").evaluate((app) => (app.style.minHeight = "720px"));
+  await page.locator("#app").evaluate((app) => (app.style.minHeight = "740px"));
   await savePicture(page, "panel-editor");
   await page.emulateMedia({ colorScheme: "dark" });
   await checkAccessibility(page);
@@ -196,4 +196,47 @@ test("two people's saves are combined, and a version can be restored", async () 
   await click(page.getByRole("listitem", { name: "Version 2" }), "Restore");
   await page.getByText("Restored version 2.").waitFor();
   expect(await read("shared")).toEqual(notes("theirs", "b", "also theirs"));
+});
+
+const node = (kind: string, spec: object, group?: string) => ({ kind, group, spec });
+
+function dashboardInV2() {
+  const query = node(
+    "DataQuery",
+    { expr: 'shop_sent_bytes_total{region="$region"}', legendFormat: "to {{region}}" },
+    "prometheus",
+  );
+  const data = node("QueryGroup", { queries: [node("PanelQuery", { refId: "A", query })] });
+  const sent = node("Panel", { id: 4, title: "Sent $region", data, vizConfig: node("VizConfig", {}, "timeseries") });
+
+  const item = node("AutoGridLayoutItem", { element: { name: "sent" }, repeat: { mode: "variable", value: "region" } });
+  const values = node("DataQuery", { query: "label_values(region)" }, "prometheus");
+  const variables = [node("QueryVariable", { name: "region", query: values, includeAll: true })];
+  const tab = node("TabsLayoutTab", { title: "Regions", variables, layout: node("AutoGridLayout", { items: [item] }) });
+  return node("Dashboard", { title: "Tabs", elements: { sent }, layout: node("TabsLayout", { tabs: [tab] }) });
+}
+
+test("a dashboard in the V2 format is imported, viewed panel by panel, and edited", async () => {
+  const page = await openPage(ouro.pageUrl("dashboards", { tenant, ...hour }));
+  await click(page, "Import from Grafana");
+  await page.getByLabel("Or paste the JSON").fill(JSON.stringify(dashboardInV2()));
+  await click(page, "Import");
+  await click(panelOf(page, "Sent west"), "Full screen");
+  expect(await read("tabs")).toEqual(dashboardInV2().spec);
+
+  await page.reload();
+  await page.getByRole("button", { name: "to west" }).waitFor();
+  await drawRange(page, 0.5, 0.75);
+  const [from, to] = ["from", "to"].map((name) => Date.parse(new URL(page.url()).searchParams.get(name)!) / 1000);
+  expect([from - hour.from, to - hour.from].map((seconds) => Math.round(seconds / 60))).toEqual([30, 45]);
+  expect(await titlesOf(page)).toEqual(["Sent west"]);
+  await checkAccessibility(page);
+  await checkFitsPhone(page);
+  await page.keyboard.press("Escape");
+  await expect.poll(() => titlesOf(page)).toEqual(["Sent east", "Sent west"]);
+
+  await click(page, "Edit");
+  await addPanel(page, { title: "One", query: "vector(1)" });
+  await saveDashboard(page);
+  expect((await read("tabs")).panels).toMatchObject(["Regions", "Sent $region", "One"].map((title) => ({ title })));
 });

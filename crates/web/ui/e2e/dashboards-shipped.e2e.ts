@@ -71,6 +71,7 @@ test("the application's dashboard works with logs alone, and with both conventio
   await checkAccessibility(page);
   await savePicture(page, "dashboards");
 
+  await page.keyboard.down("Shift");
   await drawRange(panelOf(page, "Lines by level"), 0.8, 0.95);
   await page.waitForURL(/changes\?.*site/);
   await page.getByText("PAYMENT_KEY").first().waitFor();

@@ -153,7 +153,7 @@ function LazyVersionList(props: VersionsProps) {
 }
 
 function DashboardContent({ dashboard: { range, variables, sections } }: { dashboard: ResolvedDashboard }) {
-  const toggled = useParams().getAll("row");
+  const params = useParams();
   return (
     <>
       <VariableBar variables={variables} />
@@ -161,8 +161,10 @@ function DashboardContent({ dashboard: { range, variables, sections } }: { dashb
       <PanelGrid
         sections={sections}
         range={range}
-        toggled={toggled}
+        toggled={params.getAll("row")}
         onToggle={(row) => setParams({ row }, { replace: true })}
+        viewed={params.get("viewPanel")}
+        onView={(viewPanel) => setParams({ viewPanel })}
       />
     </>
   );

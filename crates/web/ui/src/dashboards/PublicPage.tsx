@@ -45,6 +45,7 @@ function publicHost(queries: PublicQuery[], end: number): PanelHost {
 export function PublicPage() {
   const state = useData(loadLink, []);
   const [toggled, setToggled] = useState<string[]>([]);
+  const [viewed, setViewed] = useState<string | null>(null);
   usePolling(state.reload, REFRESH_SECONDS);
   useLayoutEffect(() => {
     addEventListener("hashchange", state.reload);
@@ -71,7 +72,14 @@ export function PublicPage() {
                 Last {formatDuration(range.end - range.start)}, until {formatTime(range.end)} ({timeZoneName()})
               </p>
             </div>
-            <PanelGrid sections={sections} range={range} toggled={toggled} onToggle={setToggled} />
+            <PanelGrid
+              sections={sections}
+              range={range}
+              toggled={toggled}
+              onToggle={setToggled}
+              viewed={viewed}
+              onView={setViewed}
+            />
           </PanelHostContext.Provider>
         )
       }

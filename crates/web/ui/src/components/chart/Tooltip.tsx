@@ -55,6 +55,7 @@ export function Tooltip({ cursor, chart }: { cursor: ChartCursor; chart: PlotPro
       ))}
       {rows.length > MAX_ROWS && <p class="muted">and {rows.length - MAX_ROWS} more</p>}
       {chart.onSelect === undefined && <p class="muted">Drag: what changed? · Shift-drag: zoom</p>}
+      {chart.selectHint && <p class="muted">{chart.selectHint}</p>}
     </div>
   );
 }

@@ -9,13 +9,13 @@ const KEY_STEPS = 60;
 /** A shorter movement of a finger is a tap. */
 const MIN_TOUCH_PIXELS = 16;
 
-export function openSelection(plot: uPlot, { onSelect, changesQuery }: PlotProps, shouldZoom = false): void {
+export function openSelection(plot: uPlot, { onSelect, changesQuery }: PlotProps, hasShiftKey = false): void {
   const { left, width } = plot.select;
   if (width === 0 || onSelect === null) return;
   const range = { start: plot.posToVal(left, "x"), end: plot.posToVal(left + width, "x") };
   select(plot, 0, 0);
-  if (onSelect) onSelect(range);
-  else if (shouldZoom) setParams(rangeParams(range));
+  if (onSelect) onSelect(range, hasShiftKey);
+  else if (hasShiftKey) setParams(rangeParams(range));
   else navigate(pageUrl("changes", { ...rangeParams(range), query: changesQuery }));
 }
 

@@ -63,7 +63,9 @@ export interface ChartProps extends ValueAxis {
   /** The LogQL that "What changed?" gets when a range is drawn. */
   changesQuery?: string;
   /** Replaces what drawing a range does; `null` turns drawing off. */
-  onSelect?: ((range: Interval) => void) | null;
+  onSelect?: ((range: Interval, hasShiftKey: boolean) => void) | null;
+  /** Says in the tooltip what `onSelect` does. */
+  selectHint?: string;
 }
 
 export type ColoredSeries = ChartSeries & { color: string };

@@ -22,6 +22,8 @@ export interface PanelPlan {
   range: Interval;
   /** Such as "last 24h", if the range is not the dashboard's. */
   rangeLabel: string;
+  /** How long before the dashboard's range this one ends. */
+  shiftSeconds: number;
   /** The parts of the panel that have no effect. */
   ignored: string[];
 }
@@ -64,6 +66,7 @@ function planRange({ timeFrom, timeShift, scope }: PlacedPanel, { start, end }: 
   return {
     range: { start: (length ? end - length : start) - shift, end: end - shift },
     rangeLabel: [length && `last ${texts[0]}`, shift && `${texts[1]} earlier`].filter(Boolean).join(", "),
+    shiftSeconds: shift,
     ignored: texts.filter((text) => text && !parseInterval(text)).map((text) => `time override “${text}”`),
   };
 }

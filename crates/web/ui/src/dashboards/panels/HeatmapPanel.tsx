@@ -6,9 +6,11 @@ import { TimeChart } from "../../components/TimeChart";
 import { formatNumber } from "../../format/number";
 import { heatmapOf } from "../display/heatmap";
 import { PanelHostContext, type PanelProps } from "./props";
+import { useRangeSelection } from "./useRangeSelection";
 
 export function HeatmapPanel({ panel, plan, frames }: PanelProps) {
   const host = useContext(PanelHostContext);
+  const selection = useRangeSelection(plan);
   const { times, series, ...axis } = heatmapOf(frames, panel.options);
   const step = plan.queries[0].step ?? plan.range.end - plan.range.start;
   return (
@@ -25,8 +27,7 @@ export function HeatmapPanel({ panel, plan, frames }: PanelProps) {
         height="fill"
         legend={false}
         markers={host.markers}
-        changesQuery={host.changesQuery}
-        onSelect={host.isPublic || host.isPreview ? null : undefined}
+        {...selection}
       />
       <p class="dash-heat-scale muted small">
         0 <i /> {formatNumber(largestCell(series))}

@@ -7,12 +7,20 @@ import { ErrorNotice } from "../../components/Status";
 import { planPanel, type PanelPlan } from "../data/plan";
 import { DialogButton } from "../DialogButton";
 import { gridArea, type PlacedPanel } from "../model/layout";
+import { FullScreenButton, type FullScreenControl } from "./FullScreenButton";
 import { Markdown } from "./Markdown";
 import { PanelBody } from "./PanelBody";
 import { PanelLinks } from "./PanelLinks";
 import { PanelHostContext } from "./props";
+import { changesUrl } from "./useRangeSelection";
 
-export function PanelCard({ panel, range }: { panel: PlacedPanel; range: Interval }) {
+interface PanelCardProps {
+  panel: PlacedPanel;
+  range: Interval;
+  fullScreen?: FullScreenControl;
+}
+
+export function PanelCard({ panel, range, fullScreen }: PanelCardProps) {
   const { tools, isPublic, isPreview, onEdit } = useContext(PanelHostContext);
   const [error, retry] = useErrorBoundary();
   const plan = useMemo(() => planPanel(panel, range), [panel, range]);
@@ -24,7 +32,7 @@ export function PanelCard({ panel, range }: { panel: PlacedPanel; range: Interva
   return (
     <article
       ref={ref}
-      class={w < 4 ? "card dash-panel dash-narrow" : "card dash-panel"}
+      class={w < 4 && !fullScreen?.isOn ? "card dash-panel dash-narrow" : "card dash-panel"}
       aria-label={panel.title || undefined}
       data-type={panel.type}
       data-id={panel.id}
@@ -37,6 +45,7 @@ export function PanelCard({ panel, range }: { panel: PlacedPanel; range: Interva
           </h3>
         )}
         {plan.rangeLabel && <span class="badge truncate">{plan.rangeLabel}</span>}
+        {fullScreen && <FullScreenButton {...fullScreen} />}
         {tools ? tools.ofPanel(panel) : hasDetails && <Details panel={panel} plan={plan} />}
       </header>
       {error ? (
@@ -64,7 +73,8 @@ function useLastSeen<T>(value: T) {
 }
 
 function Details({ panel, plan }: { panel: PlacedPanel; plan: PanelPlan }) {
-  const { isPublic, onEdit } = useContext(PanelHostContext);
+  const host = useContext(PanelHostContext);
+  const { isPublic, onEdit } = host;
   return (
     <DialogButton
       class="quiet small"
@@ -82,6 +92,7 @@ function Details({ panel, plan }: { panel: PlacedPanel; plan: PanelPlan }) {
               </button>
             )}
             <PanelLinks panel={panel} plan={plan} />
+            {!isPublic && plan.queries.length > 0 && <a href={changesUrl(host, plan, plan.range)}>What changed?</a>}
           </div>
           {!isPublic &&
             plan.queries.map(({ query, alertQuery, language }) => (

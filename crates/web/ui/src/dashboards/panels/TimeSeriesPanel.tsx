@@ -1,21 +1,19 @@
 // A chart with a legend, which can show calculations and selects series.
 
 import { useContext, useState } from "preact/hooks";
-import type { Interval } from "../../api/types";
 import { seriesColor } from "../../components/chart/model";
 import { TimeChart } from "../../components/TimeChart";
-import { navigate, pageUrl } from "../../shell/router";
-import { rangeParams } from "../../shell/timeRange";
-import { countedSpans } from "../../traces/links";
 import { compareCells, seriesOf } from "../data/frames";
 import { reducerTitle, reduceValues } from "../data/reduce";
 import { chartOf, type PanelSeries } from "../display/chart";
 import { displayValue, fixedColor } from "../display/value";
 import type { PanelOptions } from "../model/grafana";
 import { PanelHostContext, type PanelProps } from "./props";
+import { useRangeSelection } from "./useRangeSelection";
 
 export function TimeSeriesPanel({ panel, plan, frames }: PanelProps) {
   const host = useContext(PanelHostContext);
+  const selection = useRangeSelection(plan);
   const [chosen, setChosen] = useState<string[]>([]);
   const { legend = {} } = panel.options ?? {};
   const hasRoomBeside = panel.gridPos.w >= 12 + 2 * (legend.calcs?.length ?? 0);
@@ -27,11 +25,6 @@ export function TimeSeriesPanel({ panel, plan, frames }: PanelProps) {
   }));
   const matching = all.filter(({ field }) => chosen.includes(field.title));
   const shown = matching.length ? matching : all.filter(({ field }) => !field.config.custom?.hideFrom?.viz);
-
-  const spans = countedSpans(plan.queries[0]?.query);
-  const openTraces = spans
-    ? (range: Interval) => navigate(pageUrl("traces", { ...rangeParams(range), query: spans }))
-    : undefined;
 
   function choose(title: string, keepsOthers: boolean) {
     const others = shown.map(({ field }) => field.title).filter((other) => other !== title);
@@ -48,9 +41,8 @@ export function TimeSeriesPanel({ panel, plan, frames }: PanelProps) {
         range={plan.range}
         height="fill"
         legend={false}
-        changesQuery={plan.queries.find(({ language }) => language === "logql")?.query ?? host.changesQuery}
         markers={host.markers}
-        onSelect={host.isPublic || host.isPreview ? null : openTraces}
+        {...selection}
       />
       {legend.showLegend !== false && legend.displayMode !== "hidden" && (
         <Legend all={all} shown={shown} options={legend} onChoose={choose} />
