@@ -12,6 +12,7 @@ mod multiline;
 mod outcome;
 mod pack;
 mod rate_limit;
+mod relabel;
 mod replace;
 mod template;
 mod text;
@@ -41,6 +42,8 @@ pub(crate) enum StageAction {
     Timestamp(timestamp::TimestampStage),
     Output { source: String },
     Labels(labels::LabelStage),
+    Relabel(tenancy::RelabelRules),
+    ResetExtracted,
     Pack(pack::PackStage),
     Match { selector: LineSelector, nested_stages: usize },
     DropMatching(LineSelector),
@@ -77,6 +80,8 @@ impl StageAction {
             "labelallow" => StageAction::Labels(labels::LabelStage::read_allowed(config)),
             "structured_metadata" => StageAction::Labels(labels::LabelStage::read_metadata(config)),
             "tenant" => StageAction::Labels(labels::LabelStage::read_tenant(config)?),
+            "relabel" => StageAction::Relabel(config.relabel_rules()),
+            "reset_extracted" => StageAction::ResetExtracted,
             "pack" => StageAction::Pack(pack::PackStage::read(config)),
             "drop" => StageAction::Drop(filter::DropStage::read(config)),
             "sampling" => StageAction::Sampling { rate: filter::read_sampling_rate(config)? },
@@ -105,6 +110,8 @@ impl StageAction {
             StageAction::Timestamp(stage) => stage.apply(entry, &mut state.last_times),
             StageAction::Output { source } => text::set_output(source, entry, buffers),
             StageAction::Labels(stage) => stage.apply(entry, buffers),
+            StageAction::Relabel(rules) => return drop_if(!relabel::apply_rules(rules, entry)),
+            StageAction::ResetExtracted => relabel::reset_extracted(entry),
             StageAction::Pack(stage) => stage.apply(entry),
             StageAction::Match { selector, .. } if selector.matches(entry) => {}
             StageAction::Match { nested_stages, .. } => return StageOutcome::Skip { stages: *nested_stages },
