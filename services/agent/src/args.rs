@@ -23,6 +23,15 @@ pub struct AgentArgs {
     /// Prometheus's configuration.
     #[arg(long, value_name = "FILE")]
     pub prometheus: Option<PathBuf>,
+    /// Alloy's configuration. Its positions are taken over.
+    #[arg(long, value_name = "FILE")]
+    pub alloy: Option<PathBuf>,
+    /// Alloy's --storage.path, with its positions [default: data-alloy if that exists, else /var/lib/alloy/data].
+    #[arg(long, value_name = "FOLDER", requires = "alloy")]
+    pub alloy_storage: Option<PathBuf>,
+    /// Print Alloy's configuration as a file for --config, without its secrets, and exit.
+    #[arg(long, requires = "alloy", conflicts_with_all = ["check", "dry_run"])]
+    pub print: bool,
     /// Replace ${NAME} in the files by environment variables; in Promtail's, as its -config.expand-env does.
     #[arg(long)]
     pub expand_env: bool,
@@ -80,6 +89,17 @@ fn parse_label(text: &str) -> Result<(String, String), &'static str> {
 }
 
 impl AgentArgs {
+    /// Whether the file of another program is given.
+    pub fn has_imports(&self) -> bool {
+        self.promtail.is_some() || self.prometheus.is_some() || self.alloy.is_some()
+    }
+
+    /// `--alloy-storage`, else Alloy's default, else that of its packages.
+    pub fn alloy_storage_folder(&self) -> PathBuf {
+        let folder = self.alloy_storage.as_deref().or(Some(Path::new("data-alloy")).filter(|folder| folder.is_dir()));
+        folder.and_then(|folder| std::path::absolute(folder).ok()).unwrap_or_else(|| "/var/lib/alloy/data".into())
+    }
+
     /// `--data`, else the folder of the service manager, else that of the user.
     pub fn data_folder(&self, variable: VariableLookup<'_>) -> PathBuf {
         let folder = |name| variable(name).filter(|value| value.starts_with('/'));

@@ -3,6 +3,7 @@
 //! The sources and the queue are the crates in `crates/agent`. This one puts them together:
 //!
 //! - `args` has the command line, and `plan` turns it and the files into an `AgentPlan`, without starting anything.
+//! - `alloy` translates Alloy's file for the plan.
 //! - `dry_run` shows what the plan's jobs would make of a line or a target.
 //! - `running` starts a plan, applies the changes of the next one, and stops.
 //! - `status` shows the state of the sources and the queue: as a page, as metrics, and in the logs of the tenants.
@@ -10,12 +11,14 @@
 #[macro_use]
 extern crate printing;
 
+mod alloy;
 mod args;
 mod dry_run;
 mod plan;
 mod running;
 mod status;
 
+pub use alloy::AlloyTranslation;
 pub use args::AgentArgs;
 
 use anyhow::Context;
@@ -33,6 +36,9 @@ pub fn run(args: &AgentArgs) -> ExitCode {
     let Ok(plan) = read_plan(args) else { return ExitCode::from(EXIT_BAD_SETTINGS) };
     let result = if args.check {
         println!("{}", plan.summary());
+        Ok(())
+    } else if let Some(text) = &plan.printed_translation {
+        print!("{text}");
         Ok(())
     } else if args.preview.dry_run {
         dry_run::print_preview(&plan, &args.preview)

@@ -1,10 +1,11 @@
-//! What the agent is to run, from its arguments and up to three files.
+//! What the agent is to run, from its arguments and up to four files.
 
 mod destinations;
 mod file_text;
 mod fingerprint;
 mod job_group;
 mod own_file;
+mod pipelines;
 mod prometheus_file;
 mod promtail_file;
 mod switch_notes;
@@ -13,11 +14,14 @@ pub use fingerprint::Fingerprinted;
 pub use job_group::JobGroup;
 pub use own_file::{BuiltinSources, StatusSettings};
 
+use crate::alloy::AlloyTranslation;
 use crate::args::{AgentArgs, VariableLookup};
 use agent_core::config::{ConfigFile, ConfigFinding, ConfigValue, FindingLevel};
 use agent_core::outbox::Destination;
 use destinations::MainServer;
 use discovery::KubernetesAccess;
+use log_sources::SourceJob;
+use metric_sources::scraper::ScrapeDefaults;
 use model::ByteSize;
 use std::path::{Path, PathBuf};
 use telemetry::LogSettings;
@@ -30,9 +34,12 @@ pub struct AgentPlan {
     /// The jobs of the own file. The built-in sources use its routes too.
     pub own: JobGroup,
     pub builtin: BuiltinSources,
-    /// The jobs of Promtail's and Prometheus's files.
+    /// The jobs of Promtail's and Prometheus's files, and of each pipeline.
     pub imported: Vec<JobGroup>,
-    pub promtail_positions: Option<PathBuf>,
+    /// What `--print` shows.
+    pub printed_translation: Option<String>,
+    /// The files in which Promtail and Alloy have saved their positions.
+    pub foreign_positions: Vec<PathBuf>,
     pub kubernetes: KubernetesAccess,
     pub queue_size: ByteSize,
     pub status: StatusSettings,
@@ -50,25 +57,41 @@ impl AgentPlan {
     /// Reads the files. The plan must not run if a finding is an error.
     pub fn read(args: &AgentArgs, variable: VariableLookup<'_>) -> (AgentPlan, Vec<ConfigFinding>) {
         let mut reader = PlanReader { args, variable, findings: file_text::check_flag_files(args) };
-        let has_imports = args.promtail.is_some() || args.prometheus.is_some();
         let own_file = match &args.config {
             Some(path) => reader.open(path),
-            None => ConfigFile::parse("arguments", if has_imports { "" } else { HOST_DEFAULTS }),
+            None => ConfigFile::parse("arguments", if args.has_imports() { "" } else { HOST_DEFAULTS }),
         };
         let server = MainServer::read(&own_file.root(), args, variable);
-        let mut plan = own_file::read(&own_file.root(), args, &server);
+        let global = own_file.root().get("global");
+        let defaults = ScrapeDefaults::read(&global);
+        let is_normalization_set = global.get("normalize_bounds").is_set();
+        let mut plan = own_file::read(&own_file.root(), args, &server, &defaults);
+        pipelines::read(&own_file.root().get("pipelines"), &server, &defaults, &mut plan);
         reader.findings.extend(own_file.finish());
+
         if let Some(path) = &args.promtail {
             reader.read_file(path, |_, root| promtail_file::read(root, &server, &mut plan));
         }
         if let Some(path) = &args.prometheus {
             reader.read_file(path, |reader, root| prometheus_file::read(root, &server, &mut plan, reader));
         }
+        if let Some((path, text)) = args.alloy.as_ref().and_then(|path| Some((path, reader.read_text(path)?))) {
+            let translation = AlloyTranslation::new(&text, &args.alloy_storage_folder(), variable);
+            plan.printed_translation = args.print.then(|| translation.to_yaml());
+            reader.findings.extend(translation.read(path, args.check, |root| {
+                switch_notes::describe_alloy(&root.get("pipelines"), &server, is_normalization_set);
+                pipelines::read(&root.get("pipelines"), &server, &defaults, &mut plan);
+            }));
+        }
         (plan, reader.findings)
     }
 
     pub fn groups(&self) -> impl Iterator<Item = &JobGroup> {
         std::iter::once(&self.own).chain(&self.imported)
+    }
+
+    fn source_jobs(&self) -> Vec<&SourceJob> {
+        self.groups().flat_map(|group| &group.source_jobs).map(|job| &job.source).collect()
     }
 
     /// Says what would run, and where its rows would go.
@@ -78,6 +101,7 @@ impl AgentPlan {
             format!("log jobs: {}", count(|group| group.file_jobs.len() + group.source_jobs.len())),
             format!("scrape jobs: {}", count(|group| group.scrape_jobs.len())),
         ];
+        parts.extend(self.groups().any(|group| group.host_metrics.is_some()).then(|| "host metrics".to_owned()));
         parts.extend(self.builtin.names().map(str::to_owned));
         format!("valid; {}; sends to {}", parts.join(", "), self.used_addresses().join(", "))
     }
@@ -101,15 +125,18 @@ impl PlanReader<'_> {
 
     /// A file that cannot be read is empty, after an error.
     fn open(&mut self, path: &Path) -> ConfigFile {
-        let bytes = std::fs::read(path).unwrap_or_else(|error| {
+        let text = self.read_text(path).unwrap_or_default();
+        file_text::parse(path, &text, self.args, self.variable)
+    }
+
+    fn read_text(&mut self, path: &Path) -> Option<String> {
+        let bytes = std::fs::read(path).map_err(|error| {
             let file = path.display().to_string();
             let text = format!("cannot read the file: {error}");
             self.findings.push(ConfigFinding { level: FindingLevel::Error, file, line: 1, key: String::new(), text });
-            Vec::new()
         });
         // Comments in other encodings do no harm.
-        let text = settings::decode_text(&bytes).unwrap_or_else(|error| error.lossy_text);
-        file_text::parse(path, &text, self.args, self.variable)
+        Some(settings::decode_text(&bytes.ok()?).unwrap_or_else(|error| error.lossy_text))
     }
 }
 

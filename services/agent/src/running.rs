@@ -21,6 +21,7 @@ use listeners::ListenerSet;
 use node::ProcessNode;
 use planned_source::{KubernetesInputs, SourceList};
 use source_tasks::stop_nodes;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,8 +40,8 @@ pub struct RunningAgent {
     node: ProcessNode,
     outbox: Outbox,
     status: StatusBoard,
-    /// One for each group of the plan. The arguments decide which groups there are.
-    sample_writers: Vec<SampleWriter>,
+    /// By the name of their group. That of a removed group stays, to write its staleness markers.
+    sample_writers: BTreeMap<String, SampleWriter>,
     hub: DiscoveryHub,
     cluster: KubernetesInputs,
     listeners: ListenerSet,
@@ -62,13 +63,8 @@ impl RunningAgent {
         let node = ProcessNode::new(1);
         let status = StatusBoard::default();
         let outbox = open_outbox(&plan, folder, &status)?;
-        let start_writer = |group: &JobGroup| {
-            let writer = SampleWriter::new(outbox.clone(), status.clone(), group.routes.clone().into());
-            node.spawn("samples", writer.clone().flush_until(node.stop_signal()));
-            writer
-        };
         let mut agent = RunningAgent {
-            sample_writers: plan.groups().map(start_writer).collect(),
+            sample_writers: BTreeMap::new(),
             hub: DiscoveryHub::new(&node, &status, KubernetesAccess::default()),
             cluster: KubernetesInputs::default(),
             listeners: ListenerSet::default(),
@@ -130,7 +126,7 @@ impl RunningAgent {
         // Sources tell a stop from a reload by this signal.
         self.node.stop();
         stop_nodes(self.nodes()).await;
-        for writer in &self.sample_writers {
+        for writer in self.sample_writers.values() {
             if timeout(DRAIN_TIME, writer.flush()).await.is_err() {
                 tracing::warn!("the last samples were not written to the queue");
             }
@@ -155,13 +151,14 @@ impl RunningAgent {
         };
         let view =
             StatusView { addresses: plan.used_addresses(), is_public: plan.status.is_public, ..*self.view.borrow() };
+        plan.groups().for_each(|group| self.start_sample_writer(group));
         let contexts = self.contexts_of(&plan);
 
         let mut sources = SourceList::new(hub.clone(), cluster.clone());
         sources.add_status(self.status_server(&plan), plan.status.is_sent, &contexts[0]);
         sources.add_builtin(plan.builtin, &contexts[0]);
-        for (number, group) in std::iter::once(plan.own).chain(plan.imported).enumerate() {
-            sources.add_jobs(number, group, &contexts[number]);
+        for (group, context) in std::iter::once(plan.own).chain(plan.imported).zip(&contexts) {
+            sources.add_jobs(group, context);
         }
         self.listeners.apply(sources.listeners).await?;
 
@@ -173,7 +170,7 @@ impl RunningAgent {
         self.view.send_replace(view);
         self.outbox.reconfigure(plan.queue_size, plan.destinations);
         contexts.iter().for_each(|context| context.samples.set_routes(Arc::clone(&context.routes)));
-        self.collectors.promtail_positions = plan.promtail_positions;
+        self.collectors.foreign_positions = plan.foreign_positions;
         self.collectors.apply(sources.collectors).await;
 
         // A new source must see the last positions of its predecessor.
@@ -197,19 +194,27 @@ impl RunningAgent {
         }
     }
 
+    fn start_sample_writer(&mut self, group: &JobGroup) {
+        self.sample_writers.entry(group.name.clone()).or_insert_with(|| {
+            let writer = SampleWriter::new(self.outbox.clone(), self.status.clone(), group.routes.clone().into());
+            self.node.spawn("samples", writer.clone().flush_until(self.node.stop_signal()));
+            writer
+        });
+    }
+
     /// One for each group; the first is that of the own file.
     fn contexts_of(&self, plan: &AgentPlan) -> Vec<SourceContext> {
-        let context_of = |(group, samples): (&JobGroup, &SampleWriter)| SourceContext {
+        let context_of = |group: &JobGroup| SourceContext {
             node: self.node.clone(),
             agent_stop: self.node.stop_signal(),
             outbox: self.outbox.clone(),
             status: self.status.clone(),
             routes: group.routes.clone().into(),
-            samples: samples.clone(),
+            samples: self.sample_writers[&group.name].clone(),
             external_labels: group.external_labels.clone(),
             tenants: group.tenants.clone(),
         };
-        plan.groups().zip(&self.sample_writers).map(context_of).collect()
+        plan.groups().map(context_of).collect()
     }
 }
 

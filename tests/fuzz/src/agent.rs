@@ -1,5 +1,6 @@
 //! What the agent reads from files, sockets and other programs.
 
+mod alloy_file;
 mod container_log;
 mod dns_response;
 mod exposition;
@@ -18,6 +19,7 @@ mod watch_stream;
 use crate::target::{FuzzTarget, targets};
 
 pub const TARGETS: &[FuzzTarget] = targets![
+    alloy_file,
     container_log,
     dns_response,
     exposition,

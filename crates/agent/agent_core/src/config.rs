@@ -11,12 +11,14 @@ mod envsubst;
 mod file;
 mod finding;
 mod node;
+mod positions;
 mod relabel;
 mod value;
 mod variables;
 
 pub use file::ConfigFile;
 pub use finding::{ConfigFinding, FindingLevel};
+pub use positions::read_foreign_positions;
 pub use value::ConfigValue;
 pub use variables::expand_variables;
 

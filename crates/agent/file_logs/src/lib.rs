@@ -5,15 +5,15 @@
 //! - `reader` is the one thread that follows all logs and passes their lines through the stages.
 //! - `encoding`, `line_splitter` and `unfinished_lines` turn the bytes of files into lines.
 //! - `docker` decides for each container between its file and the daemon, and reads from the daemon.
-//! - `saved_log` is what a restart needs, and `promtail_positions` takes that over from Promtail.
+//! - `saved_log` is what a restart needs, and `foreign_positions` takes that over from Promtail and Alloy.
 
 mod docker;
 mod encoding;
 mod finder;
+mod foreign_positions;
 mod job;
 mod limits;
 mod line_splitter;
-mod promtail_positions;
 mod reader;
 mod saved_log;
 mod start;

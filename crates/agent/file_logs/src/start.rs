@@ -2,9 +2,9 @@
 
 use crate::docker::DockerJob;
 use crate::finder::{ContainerFiles, FolderWatch, LogFinder, PodFinder, TargetFinder};
+use crate::foreign_positions::{ForeignPositionsError, ImportedPositions, import_positions};
 use crate::job::{FileJob, JobKind};
 use crate::limits::FileLimits;
-use crate::promtail_positions::{ImportedPositions, import_positions};
 use crate::reader::{JobLogs, ReaderInbox, ReaderThread, RunningJob, SparePositions};
 use crate::saved_log::SavedLog;
 use agent_core::context::SourceContext;
@@ -20,8 +20,8 @@ use tokio::sync::{oneshot, watch};
 
 #[derive(Debug, thiserror::Error)]
 pub enum FileLogsError {
-    #[error("cannot take over Promtail's positions from {}: {source}; repair or remove the file", path.display())]
-    PromtailPositions { path: PathBuf, source: io::Error },
+    #[error(transparent)]
+    ForeignPositions(#[from] ForeignPositionsError),
     #[error("cannot start reading files: {0}")]
     Start(#[from] io::Error),
 }
@@ -53,17 +53,14 @@ impl FileJobs {
         &mut self,
         jobs: Vec<(FileJob, SourceContext)>,
         hub: &DiscoveryHub,
-        promtail_positions: Option<PathBuf>,
+        foreign_positions: &[PathBuf],
     ) -> Result<(), FileLogsError> {
         let Some((_, context)) = jobs.first().cloned() else { return Ok(()) };
         let reader = self.reader.clone().map_or_else(|| spawn_reader(self.limits), Ok)?;
         self.reader = Some(reader.clone());
         self.stop_signals.retain(|_, stop| !stop.is_set());
 
-        let import = |path: PathBuf| {
-            import_positions(&path, &context.outbox).map_err(|source| FileLogsError::PromtailPositions { path, source })
-        };
-        let mut imported = promtail_positions.map(import).transpose()?.unwrap_or_default();
+        let mut imported = import_positions(foreign_positions, &context.outbox)?;
         let mut writer = context.log_writer(OverflowPolicy::PauseSource);
         imported.changes.drain(..).for_each(|(key, value)| writer.set_position(&key, Some(value)));
         let mut saved = SavedLog::load_all(&context.outbox);

@@ -7,7 +7,7 @@ use agent_core::config::ConfigValue;
 use agent_core::context::SourceContext;
 use log_stages::LogJob;
 use model::Labels;
-use std::path::Path;
+use std::path::PathBuf;
 
 const SOURCE_KEYS: [&str; 3] = ["journal", "syslog", "bucket"];
 
@@ -89,14 +89,14 @@ impl SourceJob {
     }
 
     /// Must be called within the runtime. A journal job without a position of its own takes its cursor from
-    /// `promtail_positions`.
+    /// `foreign_positions`.
     ///
     /// # Errors
     /// If a syslog job cannot listen. All other failures appear in the status, and are retried.
-    pub fn start(self, context: &SourceContext, promtail_positions: Option<&Path>) -> Result<(), SourceJobError> {
+    pub fn start(self, context: &SourceContext, foreign_positions: &[PathBuf]) -> Result<(), SourceJobError> {
         let SourceJob { job, source } = self;
         match source {
-            SourceConfig::Journal(config) => config.start(job, context, promtail_positions),
+            SourceConfig::Journal(config) => config.start(job, context, foreign_positions),
             SourceConfig::Bucket(config) => config.start(job, context),
             SourceConfig::Syslog(config) => {
                 config.start(&job, context).map_err(|source| SourceJobError { job: job.name().to_owned(), source })?;

@@ -25,12 +25,12 @@ use crate::source_thread::{SourceThread, spawn_source};
 use agent_core::context::SourceContext;
 use log_stages::LogJob;
 use reader::JournaldReader;
-use std::path::Path;
+use std::path::PathBuf;
 
 impl JournalConfig {
-    pub fn start(self, job: LogJob, context: &SourceContext, promtail_positions: Option<&Path>) {
+    pub fn start(self, job: LogJob, context: &SourceContext, foreign_positions: &[PathBuf]) {
         let name = format!("journal {}", job.name());
-        let reader = JournaldReader::new(self, job, context, promtail_positions);
+        let reader = JournaldReader::new(self, job, context, foreign_positions);
         let thread = SourceThread::new(context);
         spawn_source(context, name, move || reader.run(&thread));
     }

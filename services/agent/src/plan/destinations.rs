@@ -13,6 +13,8 @@ pub const MAIN_DESTINATION: &str = "main";
 const DEFAULT_ADDRESS: &str = "http://127.0.0.1:3100";
 /// A commit has a body for each destination, and must stay below `agent_core::outbox::MAX_BODY_BYTES`.
 const MAX_ENDPOINTS: usize = 3;
+/// The agent cannot use these, but needs none of them if its address replaces the endpoint.
+const CLOUD_CREDENTIALS: [&str; 3] = ["sigv4", "azuread", "google_iam"];
 
 /// The Ouro of `--address`.
 pub struct MainServer {
@@ -105,6 +107,7 @@ impl MainServer {
         let url = section.get("url");
         let destination = if self.is_given() {
             url.ignore("the agent's address replaces it");
+            CLOUD_CREDENTIALS.iter().for_each(|key| section.get(key).ignore("the agent's credentials replace it"));
             self.destination(name, tenant)
         } else {
             if self.http.authorization.is_some() && http.authorization.is_none() {

@@ -6,8 +6,7 @@ use std::path::Path;
 
 /// How the names of Alloy's components begin.
 const ALLOY_PREFIXES: [&str; 7] = ["discovery.", "import.", "local.", "loki.", "otelcol.", "prometheus.", "pyroscope."];
-const ALLOY_ADVICE: &str = "this is Alloy's syntax, which the agent does not read; write its jobs in YAML \
-                            (docs/agent/switching.md), or keep Alloy and point it at Ouro";
+const ALLOY_ADVICE: &str = "this is Alloy's syntax; give the file with --alloy";
 
 pub fn parse(path: &Path, text: &str, args: &AgentArgs, variable: VariableLookup<'_>) -> ConfigFile {
     if let Some(index) = text.lines().position(opens_alloy_block) {

@@ -1,4 +1,4 @@
-//! The jobs of one file, and where their rows go.
+//! The jobs of one file or pipeline, and where their rows go.
 
 use super::fingerprint::Fingerprinted;
 use agent_core::config::ConfigValue;
@@ -6,42 +6,51 @@ use agent_core::context::{OutputRoute, TenantPolicy};
 use discovery::{DiscoveryConfig, KubernetesAccess};
 use file_logs::FileJob;
 use log_sources::SourceJob;
+use metric_sources::host_metrics::HostMetrics;
 use metric_sources::scraper::{ScrapeDefaults, ScrapeJob};
 use model::Labels;
 
 pub struct JobGroup {
+    /// Identifies the group across reloads.
+    pub name: String,
     pub routes: Vec<OutputRoute>,
     pub external_labels: Labels,
     pub tenants: TenantPolicy,
     pub file_jobs: Vec<Fingerprinted<FileJob>>,
     pub source_jobs: Vec<Fingerprinted<SourceJob>>,
     pub scrape_jobs: Vec<Fingerprinted<ScrapeJob>>,
+    pub host_metrics: Option<Fingerprinted<HostMetrics>>,
 }
 
 impl JobGroup {
-    pub fn new(routes: Vec<OutputRoute>, external_labels: Labels, tenants: TenantPolicy) -> JobGroup {
+    pub fn new(name: &str, routes: Vec<OutputRoute>, external_labels: Labels, tenants: TenantPolicy) -> JobGroup {
         JobGroup {
+            name: name.to_owned(),
             routes,
             external_labels,
             tenants,
             file_jobs: Vec::new(),
             source_jobs: Vec::new(),
             scrape_jobs: Vec::new(),
+            host_metrics: None,
         }
     }
 
     pub fn is_empty(&self) -> bool {
-        self.file_jobs.is_empty() && self.source_jobs.is_empty() && self.scrape_jobs.is_empty()
+        self.file_jobs.is_empty()
+            && self.source_jobs.is_empty()
+            && self.scrape_jobs.is_empty()
+            && self.host_metrics.is_none()
     }
 
     /// Reads a list like Promtail's `scrape_configs`.
-    pub fn read_log_jobs(&mut self, list: &ConfigValue<'_>, of_other_files: &[Fingerprinted<SourceJob>]) {
+    pub fn read_log_jobs(&mut self, list: &ConfigValue<'_>, of_other_files: &[&SourceJob]) {
         for section in list.items() {
             let Some(job) = SourceJob::read(&section) else {
                 self.file_jobs.push(Fingerprinted::new(FileJob::read(&section), &section));
                 continue;
             };
-            let others = || of_other_files.iter().chain(&self.source_jobs).map(|other| &other.source);
+            let others = || of_other_files.iter().copied().chain(self.source_jobs.iter().map(|other| &other.source));
             let shares_position =
                 |other: &SourceJob| other.kind() == job.kind() && other.log_job().name() == job.log_job().name();
             if others().any(shares_position) {

@@ -20,7 +20,6 @@ use telemetry::{LogFormat, LogSettings};
 /// The sources that are not jobs.
 pub struct BuiltinSources {
     pub pod_metrics: Option<Fingerprinted<PodMetrics>>,
-    pub host_metrics: Option<Fingerprinted<HostMetrics>>,
     pub statsd: Option<Fingerprinted<StatsdReceiver>>,
     pub otlp: Option<Fingerprinted<OtlpReceiver>>,
 }
@@ -39,7 +38,6 @@ impl BuiltinSources {
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         let all = [
             self.pod_metrics.is_some().then_some("pod metrics"),
-            self.host_metrics.is_some().then_some("host metrics"),
             self.statsd.is_some().then_some("StatsD"),
             self.otlp.is_some().then_some("OTLP"),
         ];
@@ -47,12 +45,11 @@ impl BuiltinSources {
     }
 }
 
-pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer) -> AgentPlan {
-    let defaults = ScrapeDefaults::read(&root.get("global"));
+pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer, defaults: &ScrapeDefaults) -> AgentPlan {
     let labels = read_label_names(&root.get("labels"));
     let route = OutputRoute { stream_labels: labels.clone(), ..OutputRoute::to(MAIN_DESTINATION) };
     let external_labels = Labels::from_pairs(labels.iter().chain(&defaults.external_labels));
-    let mut own = JobGroup::new(vec![route], external_labels, TenantPolicy::read(&root.get("tenants")));
+    let mut own = JobGroup::new("own", vec![route], external_labels, TenantPolicy::read(&root.get("tenants")));
     let feature = |name| root.get(name).feature(false);
     let cluster = feature("kubernetes");
     let kubernetes = cluster.as_ref().map(KubernetesAccess::read).unwrap_or_default();
@@ -62,10 +59,10 @@ pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer) -> Ag
     own.file_jobs.extend(Fingerprinted::read(feature("docker"), FileJob::docker));
     own.source_jobs.extend(Fingerprinted::read(feature("journal"), SourceJob::journal));
     own.read_log_jobs(&root.get("logs"), &[]);
-    own.read_scrape_jobs(&root.get("metrics"), &defaults, &kubernetes);
+    own.read_scrape_jobs(&root.get("metrics"), defaults, &kubernetes);
+    own.host_metrics = Fingerprinted::read(feature("host_metrics"), HostMetrics::read);
     let builtin = BuiltinSources {
-        pod_metrics: cluster.as_ref().map(|cluster| read_pod_metrics(cluster, &defaults)),
-        host_metrics: Fingerprinted::read(feature("host_metrics"), HostMetrics::read),
+        pod_metrics: cluster.as_ref().map(|cluster| read_pod_metrics(cluster, defaults)),
         statsd: Fingerprinted::read(feature("statsd"), StatsdReceiver::read),
         otlp: Fingerprinted::read(feature("otlp"), OtlpReceiver::read),
     };
@@ -73,13 +70,14 @@ pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer) -> Ag
         .refuse("write `logs` or `metrics` here, or give this file with --promtail or --prometheus");
     // An agent that only replaces Promtail or Prometheus sends what they sent, and no more.
     let is_main_used = server.is_given() || !own.is_empty() || builtin.names().next().is_some();
-    let has_own_settings = args.config.is_some() || args.promtail.is_none() && args.prometheus.is_none();
+    let has_own_settings = args.config.is_some() || !args.has_imports();
     AgentPlan {
         destinations: vec![server.destination(MAIN_DESTINATION, None)],
         own,
         builtin,
         imported: Vec::new(),
-        promtail_positions: None,
+        printed_translation: None,
+        foreign_positions: Vec::new(),
         kubernetes,
         queue_size: read_queue_size(&root.get("queue").get("max_size")),
         status: read_status(&root.get("status"), args, is_main_used && has_own_settings),

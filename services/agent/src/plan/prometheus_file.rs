@@ -28,19 +28,12 @@ pub(super) fn read(root: &ConfigValue<'_>, server: &MainServer, plan: &mut Agent
     IGNORED_KEYS.iter().for_each(|(key, why)| root.get(key).ignore(why));
     let defaults = ScrapeDefaults::read(&root.get("global"));
     let external_labels = Labels::from_pairs(plan.own.external_labels.iter().chain(&defaults.external_labels));
-    let mut group = JobGroup::new(Vec::new(), external_labels, plan.own.tenants.clone());
+    let mut group = JobGroup::new("prometheus", Vec::new(), external_labels, plan.own.tenants.clone());
     let writes = root.get("remote_write").items();
-    for FileEndpoint { section, destination, names_tenant } in server.read_endpoints("prometheus", writes, None) {
-        IGNORED_WRITE_KEYS.iter().for_each(|(key, why)| section.get(key).ignore(why));
-        for key in ["send_exemplars", "send_native_histograms"].map(|key| section.get(key)) {
-            if key.boolean() == Some(false) {
-                key.ignore("the agent sends all that it scrapes");
-            }
-        }
-        let sample_rules = section.get("write_relabel_configs").relabel_rules();
-        group.routes.push(OutputRoute { sample_rules, ..OutputRoute::to(&destination.name) });
-        group.tenants.by_namespace &= !names_tenant;
-        plan.destinations.push(destination);
+    for endpoint in server.read_endpoints("prometheus", writes, None) {
+        group.routes.push(read_route(&endpoint));
+        group.tenants.by_namespace &= !endpoint.names_tenant;
+        plan.destinations.push(endpoint.destination);
     }
     if group.routes.is_empty() {
         group.routes.push(OutputRoute::to(MAIN_DESTINATION));
@@ -57,4 +50,16 @@ pub(super) fn read(root: &ConfigValue<'_>, server: &MainServer, plan: &mut Agent
         });
     }
     plan.imported.push(group);
+}
+
+/// Reads the rest of an item of `remote_write`.
+pub fn read_route(FileEndpoint { section, destination, .. }: &FileEndpoint<'_>) -> OutputRoute {
+    IGNORED_WRITE_KEYS.iter().for_each(|(key, why)| section.get(key).ignore(why));
+    for key in ["send_exemplars", "send_native_histograms"].map(|key| section.get(key)) {
+        if key.boolean() == Some(false) {
+            key.ignore("the agent sends all that it scrapes");
+        }
+    }
+    let sample_rules = section.get("write_relabel_configs").relabel_rules();
+    OutputRoute { sample_rules, ..OutputRoute::to(&destination.name) }
 }

@@ -31,29 +31,31 @@ pub fn read(root: &ConfigValue<'_>, server: &MainServer, plan: &mut AgentPlan) {
     read_target_config(&root.get("target_config"));
     let positions = read_positions(&root.get("positions"));
     switch_notes::describe_promtail(root, server, &positions);
-    plan.promtail_positions = Some(positions);
+    plan.foreign_positions.push(positions);
 
-    let mut group = JobGroup::new(Vec::new(), Labels::empty(), plan.own.tenants.clone());
+    let mut group = JobGroup::new("promtail", Vec::new(), Labels::empty(), plan.own.tenants.clone());
     let own_labels = &plan.own.routes[0].stream_labels;
     let mut clients = root.get("clients").items();
     clients.extend(Some(root.get("client")).filter(ConfigValue::is_set));
-    for FileEndpoint { section, destination, names_tenant } in
-        server.read_endpoints("promtail", clients, Some("tenant_id"))
-    {
-        IGNORED_CLIENT_KEYS.iter().for_each(|(key, why)| section.get(key).ignore(why));
-        let stream_labels =
-            Labels::from_pairs(own_labels.iter().chain(&read_label_names(&section.get("external_labels"))));
-        group.routes.push(OutputRoute { stream_labels, ..OutputRoute::to(&destination.name) });
-        group.tenants.by_namespace &= !names_tenant;
-        plan.destinations.push(destination);
+    for endpoint in server.read_endpoints("promtail", clients, Some("tenant_id")) {
+        group.routes.push(read_route(&endpoint, own_labels));
+        group.tenants.by_namespace &= !endpoint.names_tenant;
+        plan.destinations.push(endpoint.destination);
     }
     if group.routes.is_empty() {
         group.routes.push(OutputRoute { stream_labels: own_labels.clone(), ..OutputRoute::to(MAIN_DESTINATION) });
     }
 
     switch_notes::describe_jobs(&root.get("scrape_configs"), &group.tenants);
-    group.read_log_jobs(&root.get("scrape_configs"), &plan.own.source_jobs);
+    group.read_log_jobs(&root.get("scrape_configs"), &plan.source_jobs());
     plan.imported.push(group);
+}
+
+/// Reads the rest of an item of `clients`.
+pub fn read_route(FileEndpoint { section, destination, .. }: &FileEndpoint<'_>, own_labels: &Labels) -> OutputRoute {
+    IGNORED_CLIENT_KEYS.iter().for_each(|(key, why)| section.get(key).ignore(why));
+    let stream_labels = Labels::from_pairs(own_labels.iter().chain(&read_label_names(&section.get("external_labels"))));
+    OutputRoute { stream_labels, ..OutputRoute::to(&destination.name) }
 }
 
 fn read_target_config(section: &ConfigValue<'_>) {

@@ -1,4 +1,4 @@
-//! Tells, for `--check`, what changes when the agent takes over a valid file of Promtail or Prometheus.
+//! Tells, for `--check`, what changes when the agent takes over a valid file of Promtail, Prometheus or Alloy.
 
 use super::destinations::MainServer;
 use agent_core::config::ConfigValue;
@@ -6,7 +6,7 @@ use agent_core::context::{TENANT_LABEL, TenantPolicy};
 use std::path::Path;
 
 /// The programs that the agent replaces, with their default ports.
-const REPLACED_PROGRAMS: [(&str, &str); 2] = [("Prometheus", "9090"), ("Promtail", "9080")];
+const REPLACED_PROGRAMS: [(&str, &str); 3] = [("Alloy", "12345"), ("Prometheus", "9090"), ("Promtail", "9080")];
 const OWN_HOSTS: [&str; 4] = ["localhost", "127.0.0.1", "0.0.0.0", "[::1]"];
 
 pub fn describe_promtail(root: &ConfigValue<'_>, server: &MainServer, positions: &Path) {
@@ -14,9 +14,31 @@ pub fn describe_promtail(root: &ConfigValue<'_>, server: &MainServer, positions:
         return;
     }
     describe_destination(&root.get(if root.get("client").is_set() { "client" } else { "clients" }), server);
-    if let Err(error) = positions.metadata() {
-        let effect = "without Promtail's positions, the first start sends all files from their beginning";
-        root.get("positions").warn(format!("{} is missing on this machine: {error}; {effect}", positions.display()));
+    describe_positions(&root.get("positions"), positions, "Promtail");
+}
+
+pub fn describe_positions(key: &ConfigValue<'_>, path: &Path, program: &str) {
+    if key.is_checked()
+        && let Err(error) = path.metadata()
+    {
+        let effect = format!("without {program}'s positions, the first start sends all files from their beginning");
+        key.warn(format!("{} is missing on this machine: {error}; {effect}", path.display()));
+    }
+}
+
+pub fn describe_alloy(pipelines: &ConfigValue<'_>, server: &MainServer, is_normalization_set: bool) {
+    if !pipelines.is_checked() {
+        return;
+    }
+    let pipelines = pipelines.items();
+    let endpoints = pipelines.iter().flat_map(|pipeline| [pipeline.get("clients"), pipeline.get("remote_write")]);
+    endpoints.flat_map(|list| list.items()).for_each(|endpoint| describe_destination(&endpoint, server));
+
+    if !is_normalization_set && let Some(scrape) = pipelines.iter().find(|pipeline| pipeline.get("metrics").is_set()) {
+        scrape.warn(
+            "if this replaces Alloy 1.11 or later, set `global: {normalize_bounds: true}` in the file of --config, or \
+             le=\"1.0\" becomes le=\"1\"",
+        );
     }
 }
 

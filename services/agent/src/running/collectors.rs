@@ -15,7 +15,7 @@ type PlannedCollector = PlannedSource<CollectorWork>;
 
 #[derive(Default)]
 pub struct CollectorSet {
-    pub promtail_positions: Option<PathBuf>,
+    pub foreign_positions: Vec<PathBuf>,
     running: BTreeMap<SourceId, RunningCollector>,
     waiting: BTreeMap<SourceId, PlannedCollector>,
     files: FileJobs,
@@ -87,7 +87,7 @@ impl CollectorSet {
         }
 
         let file_nodes: Vec<_> = file_jobs.iter().map(|(_, context)| context.node.clone()).collect();
-        if let Err(error) = self.files.add(file_jobs, hub, self.promtail_positions.clone()) {
+        if let Err(error) = self.files.add(file_jobs, hub, &self.foreign_positions) {
             file_nodes.iter().for_each(ProcessNode::stop);
             self.running.retain(|_, running| !running.node.stop_signal().is_set());
             return Err(error.into());
@@ -110,7 +110,7 @@ impl CollectorSet {
             CollectorWork::Files(jobs) => {
                 file_jobs.extend(jobs.into_iter().map(|(job, own)| (job, on_node(&own, &node))))
             }
-            CollectorWork::JournalOrBucket(job) => job.start(context, self.promtail_positions.as_deref())?,
+            CollectorWork::JournalOrBucket(job) => job.start(context, &self.foreign_positions)?,
             CollectorWork::Scrape(mut job) => {
                 job.share_series_with(&self.shared_series);
                 scrape_job = Some(job.start(context, &hub));

@@ -81,8 +81,7 @@ impl SourceList {
         SourceList { listeners: BTreeMap::new(), collectors: BTreeMap::new(), hub, cluster }
     }
 
-    /// `number` tells the group from the others of the plan.
-    pub fn add_jobs(&mut self, number: usize, group: JobGroup, context: &SourceContext) {
+    pub fn add_jobs(&mut self, group: JobGroup, context: &SourceContext) {
         group.file_jobs.into_iter().for_each(|job| self.add_file_job(job, context));
 
         for Fingerprinted { source, fingerprint } in group.source_jobs {
@@ -96,9 +95,14 @@ impl SourceList {
         }
 
         for Fingerprinted { source, fingerprint } in group.scrape_jobs {
-            let id = ("scrape", format!("{number}/{}", source.name()));
+            let id = ("scrape", format!("{}/{}", group.name, source.name()));
             let inputs = self.sample_inputs(fingerprint, context);
             self.collectors.insert(id, self.plan(CollectorWork::Scrape(source.into()), inputs, context));
+        }
+        if let Some(Fingerprinted { source, fingerprint }) = group.host_metrics {
+            let inputs = self.sample_inputs(fingerprint, context);
+            let planned = self.plan(CollectorWork::HostMetrics(source.into()), inputs, context);
+            self.collectors.insert(("host_metrics", group.name), planned);
         }
     }
 
@@ -107,11 +111,6 @@ impl SourceList {
             let inputs = self.sample_inputs(fingerprint, context);
             let planned = self.plan(CollectorWork::PodMetrics(source.into()), inputs, context);
             self.collectors.insert(("pod_metrics", String::new()), planned);
-        }
-        if let Some(Fingerprinted { source, fingerprint }) = sources.host_metrics {
-            let inputs = self.sample_inputs(fingerprint, context);
-            let planned = self.plan(CollectorWork::HostMetrics(source.into()), inputs, context);
-            self.collectors.insert(("host_metrics", String::new()), planned);
         }
 
         let knows_pods = self.cluster.is_enabled;

@@ -4,6 +4,7 @@ use crate::config::envsubst::substitute;
 use crate::config::finding::{ConfigFinding, FindingLevel};
 use crate::config::node::{ConfigNode, NodeContent, NodeReading};
 use crate::config::value::{ConfigValue, child_key};
+use settings::yaml::YamlNode;
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
@@ -43,6 +44,11 @@ impl ConfigFile {
             file.add_finding(FindingLevel::Warning, warning.line, "", warning.text);
         }
         file
+    }
+
+    /// For a file that was translated from another syntax.
+    pub fn from_tree(path: &Path, root: &YamlNode) -> ConfigFile {
+        ConfigFile::with_root(path, ConfigNode::convert(root, root.position.line))
     }
 
     /// An empty file whose only finding is this error.

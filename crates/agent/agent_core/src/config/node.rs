@@ -56,7 +56,7 @@ impl ConfigNode {
         Ok(ConfigNode::convert(&root, root.position.line))
     }
 
-    fn convert(node: &YamlNode, line: u32) -> ConfigNode {
+    pub fn convert(node: &YamlNode, line: u32) -> ConfigNode {
         let convert_item = |item: &YamlNode| ConfigNode::convert(item, item.position.line);
         let convert_entry =
             |(key, value): &(YamlNode, YamlNode)| (key.text.clone(), ConfigNode::convert(value, key.position.line));

@@ -47,7 +47,7 @@ impl FileAgent {
         let url = self.api_url.clone().unwrap_or_else(|| self.fixture.server.url());
         let hub = DiscoveryHub::new(&context.node, &context.status, KubernetesAccess::at_url(&url, Some("node-1")));
         let jobs = jobs.into_iter().map(|job| (job, context.clone())).collect();
-        FileJobs::with_limits(self.limits).add(jobs, &hub, Some(self.path("positions.yaml"))).expect("starts");
+        FileJobs::with_limits(self.limits).add(jobs, &hub, &[self.path("positions.yaml")]).expect("starts");
     }
 
     pub fn path(&self, name: &str) -> PathBuf {

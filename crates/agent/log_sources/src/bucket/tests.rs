@@ -47,7 +47,7 @@ fn job_text(fixture: &AgentFixture, keys: &str) -> String {
 }
 
 fn start(fixture: &AgentFixture, keys: &str) {
-    read_job(&job_text(fixture, keys)).start(&fixture.context, None).unwrap();
+    read_job(&job_text(fixture, keys)).start(&fixture.context, &[]).unwrap();
 }
 
 fn create_poller(fixture: &AgentFixture, keys: &str) -> (BucketPoller, BucketConfig) {
@@ -237,7 +237,7 @@ async fn objects_with_any_key_are_read_or_counted() {
     let fixture = AgentFixture::start().await;
     let options = format!("endpoint: 'http://{address}', allow_http: true, access_key_id: made, secret_access_key: up");
     let job = format!("{{job_name: b, bucket: {{url: 's3://logs/www', options: {{{options}}}}}}}");
-    read_job(&job).start(&fixture.context, None).unwrap();
+    read_job(&job).start(&fixture.context, &[]).unwrap();
     wait_for("all objects", || (remembered_objects(&fixture) == readable.len() + unreadable.len()).then_some(())).await;
     wait_for_error(&fixture, "cannot be requested").await;
     fixture.stop().await;
@@ -257,7 +257,7 @@ async fn equal_lines_of_two_jobs_with_equal_labels_stay_distinct() {
     let first = read_job(&job_text(&fixture, ""));
     let second = read_job(&job_text(&fixture, "").replace("job_name: b", "job_name: c")).distinct_from([&first]);
     for job in [first, second] {
-        job.start(&fixture.context, None).unwrap();
+        job.start(&fixture.context, &[]).unwrap();
     }
     let lines = fixture.wait_for_lines(2).await;
     assert_ne!(lines[0].time, lines[1].time);

@@ -16,7 +16,7 @@ use model::clock::unix_time;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 const SCAN_INTERVAL: Duration = Duration::from_millis(500);
@@ -48,12 +48,7 @@ pub struct JournaldReader {
 }
 
 impl JournaldReader {
-    pub fn new(
-        config: JournalConfig,
-        job: LogJob,
-        context: &SourceContext,
-        positions: Option<&Path>,
-    ) -> JournaldReader {
+    pub fn new(config: JournalConfig, job: LogJob, context: &SourceContext, positions: &[PathBuf]) -> JournaldReader {
         let key_prefix =
             if config.is_built_in { "journal/host".to_owned() } else { format!("journal/{:?}", job.name()) };
         let job_key = format!("{key_prefix}/job");
@@ -178,13 +173,13 @@ impl JournaldReader {
     }
 }
 
-fn first_state(config: &JournalConfig, job: &LogJob, promtail_positions: Option<&Path>) -> FileSetState {
-    let import = |path: &Path| {
+fn first_state(config: &JournalConfig, job: &LogJob, foreign_positions: &[PathBuf]) -> FileSetState {
+    let import = |path: &PathBuf| {
         JournalCursor::import(path, job.name()).unwrap_or_else(|error| {
-            tracing::warn!(job = job.name(), file = %path.display(), %error, "cannot import Promtail's journal cursor");
+            tracing::warn!(job = job.name(), file = %path.display(), %error, "cannot import the journal cursor");
             None
         })
     };
     let min_realtime = unix_time().saturating_sub(config.max_age).as_micros() as u64;
-    FileSetState::new(JournalStart { min_realtime, cursor: promtail_positions.and_then(import) })
+    FileSetState::new(JournalStart { min_realtime, cursor: foreign_positions.iter().find_map(import) })
 }

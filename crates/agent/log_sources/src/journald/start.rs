@@ -1,7 +1,7 @@
 //! Where a job begins in files that it has never read: at `max_age` before its first start, or at Promtail's cursor.
 
 use super::format::EntryHeader;
-use agent_core::config::ConfigFile;
+use agent_core::config::read_foreign_positions;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::Path;
@@ -44,16 +44,17 @@ impl JournalCursor {
         })
     }
 
-    /// Reads a job's cursor from Promtail's positions file, if both exist.
+    /// Reads a job's cursor from the positions of Promtail or Alloy, if both exist.
     pub fn import(path: &Path, job: &str) -> io::Result<Option<JournalCursor>> {
-        let text = match std::fs::read_to_string(path) {
+        let positions = match read_foreign_positions(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             result => result?,
         };
-        let file = ConfigFile::parse(path, &text);
-        let positions = file.root().get("positions");
-        // Older versions of Promtail use the second key.
-        let cursor = ["cursor", "journal"].iter().find_map(|kind| positions.get(&format!("{kind}-{job}")).text());
-        cursor.map(|text| JournalCursor::parse(text).ok_or_else(|| io::Error::other("invalid cursor"))).transpose()
+
+        // Older versions of Promtail use the second key. Alloy uses its component, with which the job's name begins.
+        let component = job.split('>').next().unwrap_or(job);
+        let keys = [format!("cursor-{job}"), format!("journal-{job}"), format!("cursor-{component}")];
+        let cursor = keys.iter().find_map(|key| positions.iter().find(|(name, _)| name == key));
+        cursor.map(|(_, text)| JournalCursor::parse(text).ok_or_else(|| io::Error::other("invalid cursor"))).transpose()
     }
 }

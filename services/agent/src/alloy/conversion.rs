@@ -1,0 +1,181 @@
+//! Gives each component the agent's keys, by its schema.
+
+use super::parser::AlloyBlock;
+use super::report::{AlloyResult, TranslationReport, fail};
+use super::schema::{ADVICE, BlockSchema, COMPONENTS, ComponentRole, KeyTreatment, PROCESS_BLOCKS, STAGES};
+use super::value::{AlloyContent, AlloyValue};
+use std::collections::BTreeMap;
+
+const MAX_PATH_BYTES: usize = 4096;
+
+pub struct AlloyComponent {
+    pub id: String,
+    pub role: ComponentRole,
+    /// An object with the agent's keys.
+    pub settings: AlloyValue,
+    /// An object with the attributes that may refer to other components.
+    pub links: AlloyValue,
+}
+
+/// By id.
+pub type AlloyComponents = BTreeMap<String, AlloyComponent>;
+
+struct BlockConverter<'c> {
+    report: &'c TranslationReport,
+    /// The path of each `local.file`, by the reference to its content.
+    files: BTreeMap<String, &'c AlloyValue>,
+}
+
+pub fn convert_components(blocks: &[AlloyBlock], report: &TranslationReport) -> AlloyComponents {
+    let files = blocks.iter().filter_map(|block| Some((block.id() + ".content", block.attributes.get("filename")?)));
+    let converter = BlockConverter { report, files: files.collect() };
+
+    let mut components = AlloyComponents::new();
+    for block in blocks {
+        if !PROCESS_BLOCKS.contains(&block.name.as_str()) {
+            if components.insert(block.id(), converter.convert_component(block)).is_some() {
+                converter.check(fail(block.line, "another component has this name"));
+            }
+        } else if block.attributes.items_of("write_to").is_empty() {
+            report.notice(block.line, "ignored: it configures Alloy's own process");
+        } else {
+            report.warn(block.line, "ignored: the agent does not send its own log or spans");
+        }
+    }
+    components
+}
+
+impl BlockConverter<'_> {
+    fn convert_component(&self, block: &AlloyBlock) -> AlloyComponent {
+        let mut links = AlloyValue::object(block.line);
+        let Some(&(_, role, schema)) = COMPONENTS.iter().find(|(name, ..)| *name == block.name) else {
+            self.check(refuse_name(&block.name, block.line));
+            return AlloyComponent { id: block.id(), role: ComponentRole::Refused, settings: links.clone(), links };
+        };
+
+        for (name, value) in block.attributes.entries() {
+            if let Some(KeyTreatment::Link) = find_treatment(schema, name) {
+                links.set(name, value.clone());
+            }
+        }
+        AlloyComponent { id: block.id(), role, settings: self.convert_block(block, schema), links }
+    }
+
+    fn convert_block(&self, block: &AlloyBlock, schema: BlockSchema) -> AlloyValue {
+        let mut settings = AlloyValue::object(block.line);
+        for (name, value) in block.attributes.entries() {
+            self.check(self.add_attribute(&mut settings, name, value, schema));
+        }
+        for child in &block.blocks {
+            self.check(self.add_block(&mut settings, child, schema));
+        }
+        settings
+    }
+
+    fn add_attribute(
+        &self,
+        settings: &mut AlloyValue,
+        name: &str,
+        value: &AlloyValue,
+        schema: BlockSchema,
+    ) -> AlloyResult<()> {
+        use KeyTreatment::*;
+        let line = value.line;
+        let Some(treatment) = find_treatment(schema, name) else { return refuse_name(name, line) };
+
+        match (treatment, &value.content) {
+            (Link, _) | (_, AlloyContent::Null) => {}
+            (Secret(key), AlloyContent::Reference(content)) if self.files.contains_key(content) => {
+                settings.set(&format!("{key}_file"), absolute_path(self.files[content])?);
+            }
+            _ if let Some(path) = value.find_reference() => {
+                return fail(line, format!("{name} cannot refer to {path}; write the value"));
+            }
+            (NonEmpty | FilePath | CommaList | BinarySize, _) if value.is_zero() => {}
+            (Same | NonEmpty, _) => settings.set(name, value.clone()),
+            (Renamed(key) | Secret(key), _) => settings.set(key, value.clone()),
+            (Whole, _) => *settings = value.clone(),
+            (LabelMap, AlloyContent::Object(labels)) if labels.iter().all(|(_, value)| value.as_text().is_some()) => {
+                settings.set(name, value.clone());
+            }
+            (FilePath, AlloyContent::List(paths)) => {
+                settings.append(name, paths.iter().map(absolute_path).collect::<AlloyResult<Vec<_>>>()?);
+            }
+            (FilePath, _) => settings.set(name, absolute_path(value)?),
+            (CommaList, AlloyContent::Text(text)) => {
+                settings.append(name, text.split(',').map(|item| AlloyValue::new(line, item.trim())));
+            }
+            (BinarySize, AlloyContent::Text(text)) => {
+                settings.set(name, AlloyValue::new(line, &*text.replace("KB", "KiB").replace("MB", "MiB")));
+            }
+            _ => return self.leave_out(name, line, treatment, value.is_zero()),
+        }
+        Ok(())
+    }
+
+    fn add_block(&self, settings: &mut AlloyValue, block: &AlloyBlock, schema: BlockSchema) -> AlloyResult<()> {
+        let name = block.name.as_str();
+        let Some(treatment) = find_treatment(schema, name) else { return refuse_name(name, block.line) };
+
+        match treatment {
+            KeyTreatment::Section(_) if settings.get(name).is_some() => {
+                return fail(block.line, format!("{name} is set twice"));
+            }
+            KeyTreatment::Section(schema) => settings.set(name, self.convert_block(block, schema)),
+            KeyTreatment::Opaque => settings.set(name, AlloyValue::object(block.line)),
+            KeyTreatment::Inline(schema) => {
+                for (key, value) in self.convert_block(block, schema).entries() {
+                    settings.set(key, value.clone());
+                }
+            }
+            KeyTreatment::Items(key, schema) => settings.append(key, [self.convert_block(block, schema)]),
+            KeyTreatment::Stages => {
+                let Some((_, key, schema)) = STAGES.iter().find(|(stage, ..)| *stage == name) else {
+                    return refuse_name(name, block.line);
+                };
+                let stage = AlloyValue::object(block.line).with(key, self.convert_block(block, schema).content);
+                settings.append("stages", [stage]);
+            }
+            _ => {
+                let is_off = block.attributes.get("enabled").is_some_and(AlloyValue::is_zero);
+                return self.leave_out(name, block.line, treatment, is_off);
+            }
+        }
+        Ok(())
+    }
+
+    fn leave_out(&self, name: &str, line: u32, treatment: KeyTreatment, is_off: bool) -> AlloyResult<()> {
+        match treatment {
+            KeyTreatment::Tuning => self.report.notice(line, format!("{name} is ignored: the agent does not need it")),
+            KeyTreatment::Differs(_) | KeyTreatment::OnlyOff if is_off => {}
+            KeyTreatment::Differs(how) => self.report.warn(line, format!("{name} is ignored: {how}")),
+            KeyTreatment::OnlyOff => return refuse_name(name, line),
+            _ => return fail(line, format!("{name} has the wrong type")),
+        }
+        Ok(())
+    }
+
+    fn check(&self, result: AlloyResult<()>) {
+        result.unwrap_or_else(|error| self.report.refuse(error));
+    }
+}
+
+fn find_treatment(schema: BlockSchema, name: &str) -> Option<KeyTreatment> {
+    schema.iter().find_map(|&(names, treatment)| match treatment {
+        KeyTreatment::Include(schema) => find_treatment(schema, name),
+        KeyTreatment::Stages => name.starts_with("stage.").then_some(treatment),
+        _ => names.split(' ').any(|known| known == name).then_some(treatment),
+    })
+}
+
+fn refuse_name(name: &str, line: u32) -> AlloyResult<()> {
+    let advice = ADVICE.iter().find(|(prefix, _)| name.starts_with(prefix)).map_or("", |(_, advice)| advice);
+    fail(line, format!("{name} is not supported; {advice}"))
+}
+
+fn absolute_path(value: &AlloyValue) -> AlloyResult<AlloyValue> {
+    match value.as_text().filter(|path| path.len() <= MAX_PATH_BYTES).map(std::path::absolute) {
+        Some(Ok(path)) => Ok(AlloyValue::new(value.line, &*path.to_string_lossy())),
+        _ => fail(value.line, "expected a path"),
+    }
+}

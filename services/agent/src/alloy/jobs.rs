@@ -1,0 +1,207 @@
+//! Makes the jobs of a source: one for each origin of its targets, or for each listener.
+
+use super::conversion::AlloyComponent;
+use super::functions::AlloyEnvironment;
+use super::graph::{ComponentGraph, TargetOrigin, TargetPath, rules_of};
+use super::host_job::{host_labels, host_settings};
+use super::report::{AlloyResult, fail};
+use super::rules::{labels_of, replace_label, set_label};
+use super::schema::ComponentRole::*;
+use super::value::AlloyValue;
+use agent_core::context::TENANT_LABEL;
+
+const RULES: &str = "relabel_configs";
+const DOCKER_DISCOVERIES: &str = "docker_sd_configs";
+const DOCKER_STREAM_LABEL: &str = "__meta_docker_container_log_stream";
+
+#[derive(Clone)]
+pub enum TranslatedJob {
+    Logs(AlloyValue),
+    Scrape(AlloyValue),
+    Host { settings: AlloyValue, labels: AlloyValue },
+}
+
+pub struct JobBuilder<'b> {
+    pub source: &'b AlloyComponent,
+    pub graph: &'b ComponentGraph<'b>,
+    pub environment: &'b AlloyEnvironment<'b>,
+}
+
+impl JobBuilder<'_> {
+    pub fn build_jobs(&self) -> AlloyResult<Vec<TranslatedJob>> {
+        match self.source.role {
+            JournalSource => Ok(vec![self.finish_log_job(self.journal_job())?]),
+            SyslogSource => {
+                let job =
+                    |listener: &AlloyValue| AlloyValue::object(listener.line).with("syslog", listener.content.clone());
+                self.source
+                    .settings
+                    .items_of("listeners")
+                    .iter()
+                    .map(|listener| self.finish_log_job(job(listener)))
+                    .collect()
+            }
+            _ => {
+                let paths = self.graph.target_paths(self.source, 0)?;
+                paths.iter().filter_map(|path| self.job_for_targets(path).transpose()).collect()
+            }
+        }
+    }
+
+    fn job_for_targets(&self, path: &TargetPath<'_>) -> AlloyResult<Option<TranslatedJob>> {
+        let mut job = self.source.settings.clone();
+        job.append(RULES, rules_of(&path.steps));
+        self.graph.charge(job.memory_bytes(), job.line)?;
+
+        match path.origin {
+            TargetOrigin::Listed(ref targets) => {
+                job.append("static_configs", targets.iter().map(|target| static_config(target)))
+            }
+            TargetOrigin::Component(origin) => {
+                self.graph.charge(origin.settings.memory_bytes(), job.line)?;
+                match (origin.role, self.source.role) {
+                    (Discovery(key), _) => job.append(key, [origin.settings.clone()]),
+                    (HostExporter, Scrape) => return self.host_job(origin, &job),
+                    (OwnExporter, Scrape) => {
+                        self.environment
+                            .report
+                            .warn(origin.settings.line, "ignored: Alloy's own metrics end with Alloy");
+                        return Ok(None);
+                    }
+                    _ => return fail(job.line, format!("the targets of {} have no logs", origin.id)),
+                }
+            }
+        }
+
+        Ok(Some(match self.source.role {
+            FileSource => self.finish_log_job(self.file_job(job, path)?)?,
+            DockerSource => self.finish_log_job(self.docker_job(job)?)?,
+            _ => TranslatedJob::Scrape(self.scrape_job(job)),
+        }))
+    }
+
+    fn file_job(&self, mut job: AlloyValue, path: &TargetPath<'_>) -> AlloyResult<AlloyValue> {
+        if job.get(DOCKER_DISCOVERIES).is_some() {
+            return fail(job.line, "files of discovery.docker are not supported; use loki.source.docker");
+        }
+        let match_step = path.steps.iter().position(|step| step.role == FileMatch);
+        let later_rules = rules_of(&path.steps[match_step.unwrap_or(path.steps.len())..]);
+        if let Some(rule) = later_rules.iter().find(|rule| rule.mentions("__path__")) {
+            return fail(rule.line, "__path__ after local.file_match is not supported; use `filename` in loki.relabel");
+        }
+
+        let expands_patterns = job.take("file_match").is_some_and(|enabled| !enabled.is_zero()) || match_step.is_some();
+        let has_pattern = |target: &AlloyValue| {
+            labels_of(target, "labels").any(|(name, path)| name == "__path__" && path.contains(['*', '?', '[', '{']))
+        };
+        if !expands_patterns
+            && (job.get("static_configs").is_none() || job.items_of("static_configs").iter().any(has_pattern))
+        {
+            self.environment
+                .report
+                .warn(job.line, "the agent expands wildcards in __path__; Alloy needs file_match for that");
+        }
+        Ok(job)
+    }
+
+    fn docker_job(&self, mut job: AlloyValue) -> AlloyResult<AlloyValue> {
+        let line = job.line;
+        let discovery = job.items_of(DOCKER_DISCOVERIES).first();
+        if discovery.is_none_or(|discovery| discovery.text_of("host") != job.text_of("host")) {
+            return fail(line, "the targets must come from a discovery.docker with the same host");
+        }
+        if let Some(rule) = job.items_of(RULES).iter().find(|rule| rule.mentions(DOCKER_STREAM_LABEL))
+            && !self.graph.source_rules(self.source)?.iter().any(|rule| rule.mentions(DOCKER_STREAM_LABEL))
+        {
+            self.environment
+                .report
+                .warn(rule.line, "this rule now sees stdout or stderr; in Alloy, only relabel_rules do");
+        }
+
+        job.take("host");
+        job.take("labels");
+        job.append(RULES, labels_of(&self.source.settings, "labels").map(|(name, value)| set_label(line, name, value)));
+        Ok(job)
+    }
+
+    fn journal_job(&self) -> AlloyValue {
+        let mut journal = self.source.settings.clone();
+        let mut labels = journal.take("labels").unwrap_or(AlloyValue::object(journal.line));
+        match labels.get("job") {
+            Some(job) => self
+                .environment
+                .report
+                .notice(job.line, "this job label counts; some versions of Alloy replace it by the component's name"),
+            None => labels = labels.with("job", &*self.source.id),
+        }
+        journal.set("labels", labels);
+        AlloyValue::object(journal.line).with("journal", journal.content)
+    }
+
+    fn finish_log_job(&self, mut job: AlloyValue) -> AlloyResult<TranslatedJob> {
+        job.append(RULES, self.graph.source_rules(self.source)?);
+        if job.mentions(TENANT_LABEL) {
+            return fail(
+                job.line,
+                format!("Alloy drops {TENANT_LABEL} at a source, and the agent would not; use stage.tenant"),
+            );
+        }
+        Ok(TranslatedJob::Logs(job))
+    }
+
+    fn scrape_job(&self, mut job: AlloyValue) -> AlloyValue {
+        let line = job.line;
+        for (key, default) in
+            [("job_name", &*self.source.id), ("scrape_interval", "1m"), ("metric_name_validation_scheme", "legacy")]
+        {
+            if job.get(key).is_none() {
+                job = job.with(key, default);
+            }
+        }
+
+        // Alloy gives targets these labels after the rules, the agent before them.
+        let Some(rules) = job.take(RULES) else { return job };
+        let mut all = rules.items().to_vec();
+        for (label, key, default) in [
+            ("job", "job_name", ""),
+            ("__scheme__", "scheme", "http"),
+            ("__metrics_path__", "metrics_path", "/metrics"),
+        ] {
+            let value = job.text_of(key).unwrap_or(default);
+            if [label, "labelkeep", "labeldrop"].iter().any(|word| rules.mentions(word)) {
+                if !job
+                    .items_of("static_configs")
+                    .iter()
+                    .any(|target| labels_of(target, "labels").any(|own| own == (label, value)))
+                {
+                    all.insert(0, replace_label(line, label, value, ""));
+                }
+                all.push(replace_label(line, label, "", value));
+            }
+        }
+        job.with(RULES, all)
+    }
+
+    /// `None` if the rules drop the exporter's target.
+    fn host_job(&self, exporter: &AlloyComponent, scrape: &AlloyValue) -> AlloyResult<Option<TranslatedJob>> {
+        let Some(mut labels) = host_labels(exporter, scrape.items_of(RULES), self.environment)? else {
+            return Ok(None);
+        };
+        let mut settings = host_settings(exporter, self.environment.report)?
+            .with("interval", scrape.text_of("scrape_interval").unwrap_or("1m"))
+            .with("job", scrape.text_of("job_name").unwrap_or(&self.source.id));
+        for name in ["job", "instance"] {
+            if let Some(value) = labels.take(name) {
+                settings.set(name, value);
+            }
+        }
+        Ok(Some(TranslatedJob::Host { settings, labels }))
+    }
+}
+
+/// A rule may supply the address.
+fn static_config(target: &AlloyValue) -> AlloyValue {
+    let mut labels = target.clone();
+    let address = labels.take("__address__").unwrap_or(AlloyValue::new(target.line, ""));
+    AlloyValue::object(target.line).with("targets", vec![address]).with("labels", labels.content)
+}
