@@ -9,7 +9,7 @@ use crate::commands::cluster::{DrainArgs, PlanArgs, RecoverArgs, RolloutArgs};
 use crate::commands::rows::RulesSubcommand;
 use agent::AgentArgs;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use client::{ConnectionArgs, ExportArgs, ImportArgs, PushArgs};
+use client::{CompareArgs, ConnectionArgs, ExportArgs, ImportArgs, PushArgs};
 use doctor::DoctorArgs;
 use kubernetes::KubernetesSubcommand;
 use model::Role;
@@ -55,7 +55,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
             "rollout",
         ],
     ),
-    ("Stored data", &["flush", "backup", "restore", "inspect", "verify", "salvage", "catalog"]),
+    ("Stored data", &["compare", "flush", "backup", "restore", "inspect", "verify", "salvage", "catalog"]),
 ];
 
 impl OuroArgs {
@@ -115,6 +115,8 @@ pub enum OuroCommand {
     Export(ExportArgs),
     /// Import the history of Prometheus, Mimir, Thanos or Loki.
     Import(Box<ImportArgs>),
+    /// Ask Ouro and the system that it replaces the same queries, and show the differences.
+    Compare(CompareArgs),
     /// Show why lines, samples or spans of the last hours were not stored.
     Why(ShowArgs),
     /// Check, test, upload and list recording and alerting rules.

@@ -33,6 +33,7 @@ pub fn run(args: OuroArgs) -> ExitCode {
         Some(OuroCommand::Metrics(metrics)) => run_command(rows::show_metrics(metrics)),
         Some(OuroCommand::Import(import)) => run_command(client::import_rows(*import)),
         Some(OuroCommand::Export(export)) => run_command(client::export_rows(export)),
+        Some(OuroCommand::Compare(args)) => run_check(client::compare_answers(args), client::EXIT_UNPROVEN.into()),
         Some(OuroCommand::Tail(tail)) => run_command(rows::tail_lines(tail)),
         Some(OuroCommand::Push(push)) => run_command(client::push_lines(push)),
         Some(OuroCommand::Agent(agent)) => agent::run(&agent),

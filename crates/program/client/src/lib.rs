@@ -1,4 +1,5 @@
 //! The client of Ouro's HTTP API, and the commands that move many rows: `push`, `import` and `export`.
+//! `compare` checks an import by queries.
 //!
 //! Release builds optimize this crate, but not the other commands in `ouro`. An `async fn` is compiled in the crate
 //! that awaits it, so these commands return boxed futures.
@@ -6,6 +7,7 @@
 #[macro_use]
 extern crate printing;
 
+mod compare;
 mod connection;
 mod export;
 pub mod http;
@@ -13,8 +15,10 @@ mod import;
 pub mod language;
 mod push;
 mod remote_read;
+mod source_access;
 mod tls;
 
+pub use compare::{CompareArgs, EXIT_UNPROVEN, compare_answers};
 pub use connection::{ConnectionArgs, DEFAULT_ADDRESS};
 pub use export::ExportArgs;
 pub use export::range::parse_time;

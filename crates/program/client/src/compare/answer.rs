@@ -1,0 +1,208 @@
+//! An answer as sorted rows, and the first difference of two.
+
+use crate::export::range::format_time;
+use anyhow::Context;
+use model::Labels;
+use serde::Deserialize;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// Each system adds these in its own way. They count only if the query names them.
+const ADDED_LABELS: [&str; 3] = ["detected_level", "__stream_shard__", "__time_shard__"];
+const MAX_SHOWN_BYTES: usize = 300;
+
+pub struct ComparedAnswer {
+    /// By time, labels and value.
+    rows: Vec<AnswerRow>,
+    has_lines: bool,
+    /// Lines from this time on are left out.
+    cut_time: Option<i64>,
+}
+
+struct AnswerRow {
+    /// Unix nanoseconds.
+    time: i64,
+    labels: Labels,
+    /// A line, a number as text, or a native histogram.
+    value: Value,
+}
+
+#[derive(Deserialize)]
+struct ResponseBody {
+    data: ResponseData,
+}
+
+#[derive(Deserialize)]
+struct ResponseData {
+    #[serde(rename = "resultType")]
+    result_type: String,
+    result: Vec<ResponseSeries>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ResponseSeries {
+    #[serde(alias = "stream")]
+    metric: BTreeMap<String, String>,
+    values: Vec<(Value, Value)>,
+    histograms: Vec<(Value, Value)>,
+}
+
+impl ComparedAnswer {
+    pub fn parse(body: &[u8], query: &str) -> anyhow::Result<ComparedAnswer> {
+        let ResponseBody { data } =
+            serde_json::from_slice(body).context("this is no answer to a query; check the URL")?;
+        let mut answer = ComparedAnswer { rows: Vec::new(), has_lines: data.result_type == "streams", cut_time: None };
+        for series in data.result {
+            let labels =
+                Labels::from_pairs(series.metric).without(|name| ADDED_LABELS.contains(&name) && !query.contains(name));
+            for (time, value) in series.values.into_iter().chain(series.histograms) {
+                answer.rows.push(AnswerRow {
+                    time: parse_time(&time).context("invalid time")?,
+                    labels: labels.clone(),
+                    value,
+                });
+            }
+        }
+        answer.sort();
+        Ok(answer)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+
+    pub fn describe_cut(&self) -> Option<String> {
+        let time = format_time(self.cut_time?);
+        Some(format!("only the {} lines before {time} were compared (--limit)", self.rows.len()))
+    }
+
+    /// Spells the values of `le` and `quantile` in one way.
+    pub fn normalize_bounds(&mut self) {
+        for row in &mut self.rows {
+            for name in ["le", "quantile"] {
+                if let Ok(bound) = row.labels.value(name).parse::<f64>() {
+                    row.labels = row.labels.with(name, &bound.to_string());
+                }
+            }
+        }
+        self.sort();
+    }
+
+    /// Describes the earliest row in which Ouro's answer differs from this one.
+    pub fn first_difference(&self, ouro: &ComparedAnswer, tolerance: f64) -> Option<String> {
+        let is_same = |(a, b): &(&AnswerRow, &AnswerRow)| {
+            a.place() == b.place() && (a.value == b.value || !self.has_lines && is_close(&a.value, &b.value, tolerance))
+        };
+        let index = self.rows.iter().zip(&ouro.rows).take_while(is_same).count();
+
+        let rows = [self.rows.get(index), ouro.rows.get(index)];
+        let (time, labels) = rows.into_iter().flatten().map(AnswerRow::place).min()?;
+        let [old, own] = rows
+            .map(|row| row.filter(|row| row.place() == (time, labels)).map_or("nothing".into(), AnswerRow::show_value));
+        let labels = wire::loki::label_text(labels.iter());
+        Some(format!("{labels} at {}: the old system has {old}, Ouro has {own}", format_time(time)))
+    }
+
+    fn sort(&mut self) {
+        self.rows.sort_by(|a, b| (a.place(), a.value.as_str()).cmp(&(b.place(), b.value.as_str())));
+    }
+}
+
+impl AnswerRow {
+    fn place(&self) -> (i64, &Labels) {
+        (self.time, &self.labels)
+    }
+
+    fn show_value(&self) -> String {
+        let text = self.value.to_string();
+        if text.len() <= MAX_SHOWN_BYTES {
+            text
+        } else {
+            format!("{}…", &text[..text.floor_char_boundary(MAX_SHOWN_BYTES)])
+        }
+    }
+}
+
+/// If both answers end at the limit, each may have chosen other lines of the last time.
+pub fn cut_at_limit(answers: [&mut ComparedAnswer; 2], limit: usize) {
+    let last_times = answers.each_ref().map(|answer| {
+        answer.rows.last().filter(|_| answer.has_lines && answer.rows.len() >= limit).map(|row| row.time)
+    });
+    if let [Some(time), Some(other)] = last_times
+        && time == other
+    {
+        for answer in answers {
+            answer.rows.retain(|row| row.time < time);
+            answer.cut_time = Some(time);
+        }
+    }
+}
+
+/// A line has nanoseconds as text, and a point has seconds as a number.
+fn parse_time(time: &Value) -> Option<i64> {
+    match time {
+        Value::String(nanos) => nanos.parse().ok(),
+        seconds => ((seconds.as_f64()? * 1e3).round() as i64).checked_mul(1_000_000),
+    }
+}
+
+fn is_close(a: &Value, b: &Value, tolerance: f64) -> bool {
+    match (a, b) {
+        (Value::Array(a), Value::Array(b)) => {
+            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_close(a, b, tolerance))
+        }
+        (Value::Object(fields), Value::Object(others)) => {
+            fields.len() == others.len() && fields.iter().all(|(key, a)| is_close(a, &b[key], tolerance))
+        }
+        _ => match [a, b].map(|value| value.as_str()?.parse::<f64>().ok().filter(|number| number.is_finite())) {
+            [Some(a), Some(b)] => (a - b).abs() <= tolerance * a.abs().max(b.abs()),
+            _ => a == b,
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use serde_json::json;
+
+    const VALUES: [&str; 5] = ["1", "1.000001", "NaN", "+Inf", "0"];
+
+    /// A row is a time, a label's value and an index into `VALUES`.
+    fn answer(kind: &str, rows: &[(u8, u8, usize)], level: &str) -> ComparedAnswer {
+        let series = |&(time, app, value): &(u8, u8, usize)| json!({"stream": {"app": app.to_string(), "detected_level": level}, "values": [[time, VALUES[value]]]});
+        let body = json!({"data": {"resultType": kind, "result": Vec::from_iter(rows.iter().map(series))}});
+        ComparedAnswer::parse(body.to_string().as_bytes(), "").unwrap()
+    }
+
+    proptest! {
+        #[test]
+        fn the_earliest_extra_row_is_found_in_any_order(
+            shared in prop::collection::vec((0..4u8, 0..2u8, 0..5usize), 0..9),
+            extra in prop::array::uniform2(prop::option::of((0..4u8, 0..2u8, 0..5usize))),
+            kind in "streams|matrix",
+        ) {
+            let old = Vec::from_iter(shared.iter().copied().chain(extra[0]));
+            let own = Vec::from_iter(shared.iter().copied().chain(extra[1]).rev());
+            let found = answer(&kind, &old, "info").first_difference(&answer(&kind, &own, "unknown"), 1e-9);
+
+            let expected = extra.into_iter().flatten().min().filter(|_| extra[0] != extra[1]);
+            let expected = expected.map(|(time, app, _)| format!("{{app=\"{app}\"}} at 1970-01-01T00:00:0{time}Z"));
+            prop_assert_eq!(found.as_deref().and_then(|text| text.split(": ").next()), expected.as_deref());
+        }
+    }
+
+    #[test]
+    fn the_limit_hides_only_the_choice_among_the_last_lines() {
+        for (rows, differs) in
+            [(&[(0, 0, 0), (1, 1, 0)][..], false), (&[(0, 0, 1), (1, 0, 0)], true), (&[(0, 0, 0)], true)]
+        {
+            let mut old = answer("streams", &[(0, 0, 0), (1, 0, 0)], "");
+            let mut own = answer("streams", rows, "");
+            cut_at_limit([&mut old, &mut own], 2);
+            assert_eq!(old.first_difference(&own, 0.1).is_some(), differs, "{rows:?}");
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! The requests to the old system and to Ouro.
+
+use super::answer::{ComparedAnswer, cut_at_limit};
+use super::args::CompareArgs;
+use crate::export::range::format_time;
+use crate::http::{ApiClient, normalize_address};
+use anyhow::{Context, ensure};
+use model::RuleLanguage;
+use std::fmt;
+use std::time::Duration;
+
+const SECOND_NANOS: i64 = 1_000_000_000;
+/// Newer rows may have reached only one of the systems.
+const SETTLING_SECONDS: i64 = 120;
+const DEFAULT_POINTS: i64 = 240;
+/// Grafana's default for the scrape interval.
+pub const SCRAPE_SECONDS: i64 = 15;
+const MAX_ANSWER_BYTES: usize = 64 << 20;
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// In Unix seconds. Both ends are multiples of the step, so a frontend that aligns them changes nothing.
+#[derive(Clone, Copy)]
+pub struct ComparedRange {
+    pub start: i64,
+    pub end: i64,
+    pub step: i64,
+}
+
+pub struct ComparedSystems {
+    old_metrics: Option<ApiClient>,
+    old_logs: Option<ApiClient>,
+    ouro: ApiClient,
+    pub range: ComparedRange,
+    pub line_limit: usize,
+    pub tolerance: f64,
+}
+
+impl ComparedRange {
+    fn new(args: &CompareArgs) -> anyhow::Result<ComparedRange> {
+        let end = args.to.map_or(model::clock::unix_seconds() as i64 - SETTLING_SECONDS, |to| to / SECOND_NANOS);
+        let start = args.from.map_or(end - args.since.as_secs() as i64, |from| from / SECOND_NANOS).max(0);
+        let default_step = ((end - start) / DEFAULT_POINTS / SCRAPE_SECONDS).max(1) * SCRAPE_SECONDS;
+        let step = args.step.map_or(default_step, |step| step.as_secs().max(1) as i64);
+
+        let range = ComparedRange { start: (start + step - 1) / step * step, end: end / step * step, step };
+        ensure!(range.start < range.end, "the range has no whole step of {step}s; check --from, --to and --step");
+        Ok(range)
+    }
+
+    fn to_params(self, shift_nanos: i64) -> Vec<(&'static str, String)> {
+        let time = |seconds| format_time(seconds * SECOND_NANOS + shift_nanos);
+        vec![("start", time(self.start)), ("end", time(self.end))]
+    }
+}
+
+impl fmt::Display for ComparedRange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [start, end] = [self.start, self.end].map(|seconds| format_time(seconds * SECOND_NANOS));
+        write!(f, "{start} to {end}, in steps of {}", settings::duration::format(Duration::from_secs(self.step as u64)))
+    }
+}
+
+impl ComparedSystems {
+    pub fn new(args: &CompareArgs) -> anyhow::Result<ComparedSystems> {
+        let tenant = args.old_tenant.as_deref().or(args.server.tenant.as_deref());
+        let own_address = normalize_address(&args.server.address)?;
+        let connect = |url: &String| {
+            let is_ouro = url.trim_end_matches('/').trim_end_matches("/prometheus") == own_address
+                && tenant == args.server.tenant.as_deref();
+            ensure!(!is_ouro, "{url} is also the --address of Ouro, so the answers would prove nothing");
+            args.access.connect(url, tenant.unwrap_or_default())
+        };
+        Ok(ComparedSystems {
+            old_metrics: args.old_metrics_url.as_ref().map(connect).transpose()?,
+            old_logs: args.old_logs_url.as_ref().map(connect).transpose()?,
+            ouro: ApiClient::new(&args.server)?,
+            range: ComparedRange::new(args)?,
+            line_limit: args.limit,
+            tolerance: args.tolerance,
+        })
+    }
+
+    /// Returns the answers of the old system and of Ouro. All points are `shift_nanos` later than those of the range.
+    pub async fn ask_both(
+        &self,
+        query: &str,
+        language: RuleLanguage,
+        shift_nanos: i64,
+    ) -> [anyhow::Result<ComparedAnswer>; 2] {
+        let mut params = self.range.to_params(shift_nanos);
+        params.extend([
+            ("query", query.into()),
+            ("step", self.range.step.to_string()),
+            ("partial_response", "false".into()),
+        ]);
+        let mut own_path = "/prometheus/api/v1/query_range";
+        if language == RuleLanguage::LogQl {
+            own_path = "/loki/api/v1/query_range";
+            params.extend([("limit", self.line_limit.to_string()), ("direction", "forward".into())]);
+        }
+
+        let old = async {
+            let (client, prefix) = self.old_system(language)?;
+            fetch(client, &format!("{prefix}/query_range"), &params).await
+        };
+        let (old, own) = tokio::join!(old, fetch(&self.ouro, own_path, &params));
+        let mut answers = [old, own].map(|body| ComparedAnswer::parse(&body?, query));
+        if let [Ok(old), Ok(own)] = &mut answers {
+            cut_at_limit([old, own], self.line_limit);
+        }
+        answers
+    }
+
+    /// Asks the old system, so that a value which Ouro lacks is not overlooked.
+    pub async fn label_values(
+        &self,
+        label: &str,
+        selector: &str,
+        language: RuleLanguage,
+    ) -> anyhow::Result<Vec<String>> {
+        let mut params = self.range.to_params(0);
+        if !selector.is_empty() {
+            params.push((if language == RuleLanguage::LogQl { "query" } else { "match[]" }, selector.into()));
+        }
+        let (client, prefix) = self.old_system(language)?;
+        let body = fetch(client, &format!("{prefix}/label/{}/values", model::percent::encode(label)), &params).await?;
+        let json: serde_json::Value = serde_json::from_slice(&body)?;
+        Ok(json["data"].as_array().into_iter().flatten().filter_map(|value| Some(value.as_str()?.into())).collect())
+    }
+
+    fn old_system(&self, language: RuleLanguage) -> anyhow::Result<(&ApiClient, &'static str)> {
+        Ok(match language {
+            RuleLanguage::PromQl => (self.old_metrics.as_ref().context("PromQL needs --old-metrics-url")?, "/api/v1"),
+            RuleLanguage::LogQl => (self.old_logs.as_ref().context("LogQL needs --old-logs-url")?, "/loki/api/v1"),
+        })
+    }
+}
+
+async fn fetch(client: &ApiClient, path: &str, params: &[(&str, String)]) -> anyhow::Result<Vec<u8>> {
+    let read = async {
+        let mut response = client.open_stream(path, params, "application/json").await.map_err(|error| error.source)?;
+        let mut body = Vec::new();
+        while let Some(chunk) = response.chunk().await? {
+            body.extend_from_slice(&chunk);
+            ensure!(body.len() <= MAX_ANSWER_BYTES, "the answer is above {} MiB; raise --step", MAX_ANSWER_BYTES >> 20);
+        }
+        Ok(body)
+    };
+    tokio::time::timeout(ANSWER_TIMEOUT, read).await.context("the answer takes too long")?
+}
