@@ -5,7 +5,7 @@ use crate::args::{
     InspectArgs, LabelsArgs, LoginArgs, MetricsArgs, PeopleSubcommand, QueryArgs, RestoreArgs, RunArgs, SalvageArgs,
     ServeArgs, SessionsSubcommand, ShowArgs, TailArgs, TokensSubcommand, VerifyArgs,
 };
-use crate::commands::cluster::{DrainArgs, PlanArgs, RecoverArgs, RolloutArgs};
+use crate::commands::cluster::{ConvertArgs, DrainArgs, PlanArgs, RecoverArgs, RolloutArgs};
 use crate::commands::rows::RulesSubcommand;
 use agent::AgentArgs;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -42,6 +42,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
         "Clusters",
         &[
             "plan",
+            "convert",
             "dev",
             "run",
             "certs",
@@ -153,6 +154,8 @@ pub enum OuroCommand {
     Rollout(RolloutArgs),
     /// Estimate the replicas, resources and monthly cost of a cluster.
     Plan(PlanArgs),
+    /// Print the limits and retentions of Loki and Mimir as settings.
+    Convert(ConvertArgs),
     /// Show the work of the compactor, or delete a tenant.
     #[command(subcommand)]
     Compactor(CompactorSubcommand),

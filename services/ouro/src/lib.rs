@@ -63,6 +63,7 @@ pub fn run(args: OuroArgs) -> ExitCode {
             run_command(stored::rebuild_catalog(rebuild))
         }
         Some(OuroCommand::Plan(args)) => run_command(async move { cluster::print_plan(&args) }),
+        Some(OuroCommand::Convert(args)) => run_command(async move { cluster::print_converted_limits(&args) }),
         Some(OuroCommand::Rollout(args)) => run_command(cluster::roll_out(args)),
         Some(OuroCommand::Dev(dev)) => run_command(cluster::run_cluster(dev)),
         Some(OuroCommand::Certs(command)) => run_command(async move { cluster::run_certs_command(&command) }),

@@ -2,6 +2,7 @@
 
 mod certs;
 mod compactor;
+mod convert;
 mod dev;
 mod drain;
 mod plan;
@@ -10,6 +11,7 @@ mod ring;
 
 pub use self::compactor::run_compactor_command;
 pub use certs::run_certs_command;
+pub use convert::{ConvertArgs, print_converted_limits};
 pub use dev::run_cluster;
 pub use drain::{DrainArgs, drain_members};
 pub use kubernetes::{RolloutArgs, roll_out};
