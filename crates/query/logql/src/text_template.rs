@@ -8,7 +8,7 @@ mod time_functions;
 
 use crate::error::LogqlParseError;
 use arguments::BYTES_PER_STEP;
-use functions::{CallContext, FUNCTIONS};
+use functions::{CallContext, FUNCTIONS, MAP_FUNCTIONS};
 use go_template::{
     FailedPart, GoTemplate, MAX_TEXT_BYTES, PlainPart, Strictness, TemplateDialect, TemplateRunError, TemplateSyntax,
     TemplateValue, ValueError,
@@ -50,7 +50,20 @@ pub struct TemplateScope<'a> {
 impl TextTemplate {
     /// Parses a template. The text of the error is Go's message.
     pub fn parse(name: &str, text: &str) -> Result<TextTemplate, LogqlParseError> {
-        let parsed = GoTemplate::parse(text, SYNTAX).map_err(|error| {
+        TextTemplate::parse_with_syntax(name, text, SYNTAX)
+    }
+
+    /// Like `parse`, with the functions for maps that the stages of Promtail and Alloy have.
+    pub fn parse_for_stage(text: &str) -> Result<TextTemplate, LogqlParseError> {
+        TextTemplate::parse_with_syntax(
+            "stage",
+            text,
+            TemplateSyntax { functions: &[FUNCTIONS, MAP_FUNCTIONS], ..SYNTAX },
+        )
+    }
+
+    fn parse_with_syntax(name: &str, text: &str, syntax: TemplateSyntax) -> Result<TextTemplate, LogqlParseError> {
+        let parsed = GoTemplate::parse(text, syntax).map_err(|error| {
             let reason = error.go_reason.unwrap_or(&error.reason);
             LogqlParseError::without_position(format!("template: {name}:{}: {reason}", error.position.line))
         })?;

@@ -16,7 +16,7 @@ pub(super) enum EntryTemplate {
 impl EntryTemplate {
     pub(crate) fn parse(text: &str) -> Result<EntryTemplate, String> {
         match text.contains("{{") {
-            true => Ok(EntryTemplate::Parsed(Box::new(TextTemplate::parse("stage", text).map_err(|e| e.text)?))),
+            true => Ok(EntryTemplate::Parsed(Box::new(TextTemplate::parse_for_stage(text).map_err(|e| e.text)?))),
             false => Ok(EntryTemplate::Literal(text.to_owned())),
         }
     }

@@ -109,6 +109,7 @@ fn replace_changes_only_groups() {
 #[test]
 fn templates_see_the_value_the_line_and_all_fields() {
     for (template, expected) in [
+        (r#"{{ $teams := dict "web" "shop" }}{{ get $teams .Value }}{{ get $teams "db" }}"#, "shop"),
         ("{{ .Value }}_{{ .Entry }}", "web_line"),
         (r#"{{ Replace (ToUpper .app) "E" "3" -1 | printf "%s!" }}"#, "W3B!"),
         (r#"{{ regexReplaceAll "(w)e" .Value "${1}a" }}"#, "wab"),
