@@ -1,13 +1,15 @@
 //! The labels of LogQL's stage `classify`.
 
-use crate::line_fields::{KnownField, LineFields};
-use crate::line_pattern::{LinePattern, PatternKind, StatedFields};
+use crate::field_role::KnownField;
+use crate::line_fields::LineFields;
+use crate::line_pattern::{LinePattern, PatternKind};
+use crate::line_reader::{LineReader, StatedFields};
 use crate::masking::WILDCARD;
 use crate::severity::LineSeverity;
 use model::Labels;
 
 /// All labels that a line can get.
-pub const CLASSIFIED_LABELS: [&str; 12] = [
+pub const CLASSIFIED_LABELS: [&str; 13] = [
     "line_level",
     "line_kind",
     "line_pattern",
@@ -15,6 +17,7 @@ pub const CLASSIFIED_LABELS: [&str; 12] = [
     "request_route",
     "request_status",
     "request_path",
+    "request_site",
     "request_seconds",
     "request_client",
     "request_bytes",
@@ -27,7 +30,7 @@ pub const STORED_LABELS: [&str; 3] = ["line_level", "line_kind", "request_status
 
 /// Stored labels of other versions are ignored. Raise it when a row gets other [`STORED_LABELS`], or another level from
 /// [`wire::discover::LevelDetector`].
-pub const CLASS_VERSION: u8 = 1;
+pub const CLASS_VERSION: u8 = 2;
 
 /// Returns the values of [`STORED_LABELS`] for the lines of a pattern. That of an absent label is empty.
 pub fn stored_values(pattern: &LinePattern) -> [&str; 3] {
@@ -37,7 +40,7 @@ pub fn stored_values(pattern: &LinePattern) -> [&str; 3] {
 /// Keeps a buffer from one line to the next.
 #[derive(Debug, Default)]
 pub struct LineClassifier {
-    pattern: LinePattern,
+    reader: LineReader,
 }
 
 impl LineClassifier {
@@ -55,14 +58,17 @@ impl LineClassifier {
             }
         };
         let stated = StatedFields::of_labels(metadata, LineSeverity::of_labels(stream));
-        let seconds = self.pattern.read_line_with(line, None, &stated, |fields| add_request(fields, &mut add));
-        add("line_level", self.pattern.severity.name());
-        add("line_kind", kind_name(self.pattern.kind));
-        add("line_pattern", &self.pattern.title);
-        if let Some([method, route, status]) = self.pattern.request() {
+        self.reader.read_line_with(line, None, &stated, |fields| add_request(fields, &mut add));
+
+        let LineReader { pattern, seconds, .. } = &self.reader;
+        add("line_level", pattern.severity.name());
+        add("line_kind", kind_name(pattern.kind));
+        add("line_pattern", &pattern.title);
+        if let Some([method, route, status]) = pattern.request() {
             add("request_method", method);
             add("request_route", route);
             add("request_status", status);
+            add("request_site", pattern.endpoint.split('/').next().unwrap_or_default());
         }
         if let Some(seconds) = seconds {
             // Rounded to nanoseconds, so that 9 ms are not 0.009000000000000001 s.
@@ -121,7 +127,9 @@ mod tests {
             ("GET /a/b 200 9ms", format!("request_path=/a/b {request} request_seconds=0.009")),
             (
                 r#"site:80 ::1 - ann [01/Mar/2026:10:00:00 +0000] "GET /a/b?c=d HTTP/1.1" 200 5 "-" "A \"b\" c""#,
-                format!(r#"request_path=/a/b request_client=::1 request_bytes=5 request_agent=A \"b\" c {request}"#),
+                format!(
+                    r#"request_path=/a/b request_client=::1 request_bytes=5 request_agent=A \"b\" c {request} request_site=site"#
+                ),
             ),
             (
                 r#"10.0.0.1 - - [01/Mar/2026:10:00:00 +0000] "GET /a/b HTTP/1.0" 200 -"#,

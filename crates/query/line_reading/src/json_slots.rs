@@ -2,7 +2,8 @@
 //!
 //! Parsers differ in what they make of invalid JSON, so only lines that are surely valid are read in this way.
 
-use crate::line_fields::{FieldRole, LineFields, depth_change, strip_runtime_prefix};
+use crate::field_role::FieldRole;
+use crate::line_fields::{LineFields, depth_change, role_of_name, strip_runtime_prefix};
 use serde::de::IgnoredAny;
 
 /// How many objects may be around a field that gives `detected_level`.
@@ -82,7 +83,7 @@ impl SlotPlan {
                 return None;
             }
 
-            plan.known.extend(FieldRole::of_name(name, depth).map(|role| KnownSlot { slot, is_quoted, role }));
+            plan.known.extend(role_of_name(name, depth).map(|role| KnownSlot { slot, is_quoted, role }));
             if !is_quoted {
                 plan.unquoted.push(slot);
             } else if is_level {

@@ -1,30 +1,46 @@
 //! The one definition of a line's level, of an error, a request and a pattern. The home page counts by it, and LogQL's
 //! stage `classify` offers it to queries, dashboards and rules, so that all of them agree.
 //!
-//! - `line_fields` finds level, message and request in JSON, logfmt and text. `stack_trace` knows exceptions.
-//! - `line_pattern` gives each line a pattern: its `severity`, and a title without variable words (`masking`). That
-//!   depends on the line alone, so counts of different row groups can be added.
-//! - `known_messages` has the words by which common servers report a start, or a bad request of a client.
+//! - `format_table` compiles `formats.txt`: the names of fields (`field_role`) and levels, the `layout` of access lines,
+//!   and phrases, each with samples of its program.
+//! - `line_fields` finds level, message and request in JSON, logfmt and text. `access_line`, `duration`, `stated_level`
+//!   and `stack_trace` have the rules that hold for any program.
+//! - `line_reader` gives each line a `line_pattern`: its `severity`, and a title without variable words (`masking`,
+//!   `masked_values`). That depends on the line alone, so counts of different row groups can be added.
+//! - `event` joins an exception and its frames.
 //! - `classifier` turns all this into labels.
 //! - `row_reader` gives the same results while rows are encoded. It takes the fields of JSON from the slots of a template
 //!   (`json_slots`), and also finds `detected_level` (`detected_level`).
 
+mod access_line;
 mod classifier;
 mod detected_level;
+mod duration;
+mod event;
+mod field_role;
+mod format_table;
 mod json_slots;
-mod known_messages;
+mod layout;
 mod line_fields;
 mod line_pattern;
+mod line_reader;
+mod masked_values;
 mod masking;
 mod row_reader;
 mod severity;
 mod stack_trace;
+mod stated_level;
 mod text_search;
+mod word_map;
 
 pub use classifier::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS, stored_values};
+pub use event::fold_event;
+pub use format_table::{TitleMeaning, is_client_fault, is_host_refusal};
 pub use json_slots::JsonSlots;
-pub use known_messages::{is_client_fault, is_failed_start, is_host_refusal, is_server_start};
-pub use line_pattern::{LinePattern, PatternKind, fold_event};
+pub use line_pattern::{LinePattern, PatternKind};
+pub use line_reader::LineReader;
+pub use masked_values::MaskedValues;
 pub use masking::WILDCARD;
 pub use row_reader::{RowReader, RowReading};
 pub use severity::LineSeverity;
+pub use stack_trace::exception_name;

@@ -1,86 +1,18 @@
 //! Finds the well-known fields of a line in JSON, logfmt or an access log format, without copying.
 
-use crate::text_search::{first_word, split_at_byte};
+use crate::access_line::read_access_line;
+use crate::duration::read_duration;
+use crate::field_role::KnownField::{Duration, Error, Level, Message, Method, Path, Status};
+use crate::field_role::{FIELD_COUNT, FieldRole, KnownField, is_status};
+use crate::format_table::FORMATS;
+use crate::severity::LineSeverity;
+use crate::text_search::{first_line, first_word, has_byte, split_at_byte};
+use std::borrow::Cow;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum KnownField {
-    Level,
-    Message,
-    Error,
-    StackTrace,
-    Status,
-    Method,
-    Path,
-    Duration,
-}
-
-use KnownField::{Duration, Error, Level, Message, Method, Path, StackTrace, Status};
-
-const ALL_FIELDS: [KnownField; 8] = [Level, Message, Error, StackTrace, Status, Method, Path, Duration];
-const METHODS: [&str; 7] = ["GET", "POST", "PUT", "HEAD", "DELETE", "PATCH", "OPTIONS"];
-
-/// Returns the field of a name, and whether the name is so general that another one for the field should win.
-fn field_named(name: &str) -> Option<(KnownField, bool)> {
-    Some(match name {
-        "level" => (Level, true),
-        "lvl" | "severity" | "levelname" | "level_name" | "log.level" | "Level" => (Level, false),
-        "msg" | "message" | "Message" | "MESSAGE" => (Message, false),
-        "event" | "log" | "body" => (Message, true),
-        "error" | "err" | "error.message" => (Error, false),
-        "exception" | "exc_info" | "stack" | "stacktrace" | "stack_trace" | "traceback" => (StackTrace, false),
-        "status_code" | "statusCode" | "response_status" | "response_code" | "DownstreamStatus" => (Status, false),
-        "status" => (Status, true),
-        "method" | "request_method" | "RequestMethod" => (Method, false),
-        "path" | "request_uri" | "request_path" | "RequestPath" => (Path, false),
-        "url" | "uri" => (Path, true),
-        "duration" | "latency" | "elapsed" | "took" => (Duration, true),
-        _ => (duration_unit(name).map(|_| Duration)?, false),
-    })
-}
-
-/// Seconds in one unit of a duration field whose name tells the unit.
-fn duration_unit(name: &str) -> Option<f64> {
-    match name {
-        "request_time" | "rt" | "duration_seconds" | "duration_s" => Some(1.0),
-        "duration_ms" | "latency_ms" | "elapsed_ms" | "response_time_ms" | "responseTime" => Some(1e-3),
-        "duration_us" | "elapsed_us" | "time_elapsed" => Some(1e-6),
-        // Traefik's access log has `Duration`.
-        "duration_ns" | "Duration" => Some(1e-9),
-        _ => None,
-    }
-}
-
-/// Parses `12ms`, or a number in a known `unit`, as seconds.
-pub fn parse_duration(text: &str, unit: Option<f64>) -> Option<f64> {
-    let (number, suffix) =
-        text.split_at(text.bytes().take_while(|byte| byte.is_ascii_digit() || *byte == b'.').count());
-    let unit = match suffix {
-        "" => unit?,
-        "s" => 1.0,
-        "ms" => 1e-3,
-        "us" | "µs" => 1e-6,
-        "ns" => 1e-9,
-        _ => return None,
-    };
-    Some(number.parse::<f64>().ok()? * unit)
-}
-
-/// What the name of a known field says about its value.
-#[derive(Clone, Copy)]
-pub struct FieldRole {
-    field: KnownField,
-    rank: (i32, bool),
-    duration_unit: Option<f64>,
-}
-
-impl FieldRole {
-    /// `depth` is the number of JSON objects around the name.
-    #[inline]
-    pub fn of_name(name: &str, depth: i32) -> Option<FieldRole> {
-        let (field, is_general) = field_named(name)?;
-        let duration_unit = if field == Duration { duration_unit(name) } else { None };
-        Some(FieldRole { field, rank: (depth, is_general), duration_unit })
-    }
+/// `depth` is the number of JSON objects around the name.
+#[inline]
+pub fn role_of_name(name: &str, depth: i32) -> Option<FieldRole> {
+    FORMATS.fields.get(name).map(|role| FieldRole { depth, ..role })
 }
 
 /// Parts of one line. Quoted values keep their escapes.
@@ -88,9 +20,8 @@ impl FieldRole {
 pub struct LineFields<'l> {
     /// The line without the prefix of a container runtime.
     pub text: &'l str,
-    pub duration_unit: Option<f64>,
-    /// By [`KnownField`], with a rank: nested members and general names come later.
-    values: [Option<(&'l str, (i32, bool))>; ALL_FIELDS.len()],
+    /// By [`KnownField`].
+    values: [Option<(&'l str, FieldRole)>; FIELD_COUNT],
     /// How many JSON objects are open.
     depth: i32,
 }
@@ -107,9 +38,9 @@ impl<'l> LineFields<'l> {
         if is_json {
             fields.read_json();
         } else {
-            let first_line = memchr::memchr(b'\n', text.as_bytes()).map_or(text, |end| &text[..end]);
-            fields.read_access_line(first_line).or_else(|| fields.read_gin_line(first_line));
-            fields.read_pairs(first_line);
+            let line = first_line(text);
+            read_access_line(line, |role, value| fields.add_value(role, value));
+            fields.read_pairs(line);
         }
         fields
     }
@@ -118,18 +49,45 @@ impl<'l> LineFields<'l> {
         self.values[field as usize].map(|(value, _)| value)
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (KnownField, &'l str)> {
-        ALL_FIELDS.into_iter().filter_map(|field| Some((field, self.get(field)?)))
+    pub fn values(&self) -> impl Iterator<Item = &'l str> {
+        self.values.iter().flatten().map(|(value, _)| *value)
     }
 
-    /// The status, if the line reports a request.
+    /// In a sentence, a level at its start wins over a pair such as `level=error`.
+    pub fn level(&self) -> Option<LineSeverity> {
+        let level = LineSeverity::parse(self.get(Level)?)?;
+        self.header_level().or(Some(level))
+    }
+
+    /// The level before the first pair, quote or path of a sentence. What follows these may be a client's choice.
+    pub fn header_level(&self) -> Option<LineSeverity> {
+        if self.get(Message).is_some() {
+            return None;
+        }
+        let bytes = self.text.as_bytes();
+        // ` - ` comes before the user in the common log format.
+        let end = (0..bytes.len())
+            .find(|at| matches!(bytes[*at..], [b'=' | b'"', ..] | [b' ', b'/', ..] | [b' ', b'-', b' ', ..]))?;
+        LineSeverity::of_header(&self.text[..end])
+    }
+
+    pub fn seconds(&self) -> Option<f64> {
+        let (value, role) = self.values[Duration as usize]?;
+        read_duration(value, role.unit, self.text)
+    }
+
+    /// The status, if the line reports a request. Some servers write method and path in an earlier line.
     pub fn request_status(&self) -> Option<&'l str> {
-        self.get(Status).filter(|status| is_status(status) && self.get(Method).or(self.get(Path)).is_some())
+        let (status, role) = self.values[Status as usize]?;
+        let is_request =
+            self.get(Method).or(self.get(Path)).is_some() || (!role.is_general && self.get(Duration).is_some());
+        let is_cause = || status.starts_with(['4', '5']) && FORMATS.causes.iter().any(|cause| cause.matches(self.text));
+        (is_request && !is_cause()).then_some(status)
     }
 
     #[inline]
     fn add(&mut self, name: &str, value: &'l str) {
-        if let Some(role) = FieldRole::of_name(name, self.depth) {
+        if let Some(role) = role_of_name(name, self.depth) {
             self.add_value(role, value);
         }
     }
@@ -138,11 +96,9 @@ impl<'l> LineFields<'l> {
     #[inline]
     pub fn add_value(&mut self, role: FieldRole, value: &'l str) {
         let best = &mut self.values[role.field as usize];
-        if best.is_none_or(|(_, known)| role.rank < known) {
-            *best = Some((value, role.rank));
-            if role.field == Duration {
-                self.duration_unit = role.duration_unit;
-            }
+        let is_better = best.is_none_or(|(_, known)| (role.depth, role.is_general) < (known.depth, known.is_general));
+        if is_better && (role.field != Status || is_status(value)) {
+            *best = Some((value, role));
         }
     }
 
@@ -166,7 +122,7 @@ impl<'l> LineFields<'l> {
     fn read_pairs(&mut self, line: &'l str) {
         let mut rest = line;
         while let Some(equals) = memchr::memchr(b'=', rest.as_bytes()) {
-            let space = rest.as_bytes()[..equals].iter().rposition(|byte| *byte == b' ');
+            let space = rest.as_bytes()[..equals].iter().rposition(|byte| matches!(byte, b' ' | b'{'));
             let name = &rest[space.map_or(0, |space| space + 1)..equals];
             let value = &rest[equals + 1..];
             let (value, after) = split_value(value, |byte| byte == b' ');
@@ -174,53 +130,9 @@ impl<'l> LineFields<'l> {
             rest = after;
         }
         if self.get(Message).is_none() || (self.get(Level).is_none() && !first_word(line).contains('=')) {
-            (self.values[Message as usize], self.values[Error as usize]) = (None, None);
+            self.values[Message as usize] = None;
+            self.values[Error as usize] = None;
         }
-    }
-
-    /// Reads `"GET /path HTTP/1.1" 200 …`, `GET /path 200 12 ms`, uWSGI's `GET /path => … (HTTP/1.1 200)`, and
-    /// OpenStack's `"GET /path HTTP/1.1" status: 200 len: 5 time: 0.2`.
-    fn read_access_line(&mut self, line: &'l str) -> Option<()> {
-        let (method, rest) = find_method(line)?;
-        let (path, rest) = split_at_byte(rest, b' ')?;
-        let from_status = if rest.starts_with("=> ") { rest.split_once("(HTTP/")?.1 } else { rest };
-        let status = from_status
-            .split([' ', ')', '\r'])
-            .filter(|word| *word != "status:")
-            .take(2)
-            .find(|word| is_status(word))?;
-        self.add_request(method, path, status);
-        if !may_have_duration(rest.as_bytes()) {
-            return Some(());
-        }
-
-        let mut previous = "";
-        for word in rest.split_ascii_whitespace() {
-            match word {
-                "ms" | "msecs" => self.add("duration_ms", previous),
-                _ if previous == "time:" => self.add("request_time", word),
-                _ if word.ends_with('s') && parse_duration(word, None).is_some() => self.add("duration", word),
-                _ => previous = word,
-            }
-        }
-        Some(())
-    }
-
-    /// Reads `[GIN] time | 200 | 1.2ms | client | GET "/path"`.
-    fn read_gin_line(&mut self, line: &'l str) -> Option<()> {
-        let mut columns = line.strip_prefix("[GIN]")?.split('|').map(str::trim_ascii);
-        let status = columns.nth(1)?;
-        let duration = columns.next()?;
-        let (method, path) = columns.nth(1)?.split_once(' ')?;
-        self.add_request(method, path.trim_matches([' ', '"']), status);
-        self.add("duration", duration);
-        Some(())
-    }
-
-    fn add_request(&mut self, method: &'l str, path: &'l str, status: &'l str) {
-        self.add("method", method);
-        self.add("path", path);
-        self.add("status_code", status);
     }
 }
 
@@ -229,28 +141,10 @@ pub fn depth_change(text: &str) -> i32 {
     text.bytes().map(|byte| i32::from(byte == b'{') - i32::from(byte == b'}')).sum()
 }
 
-/// Whether a word ends like `time:`, `msecs` or a duration with its unit. 0xb5 is the last byte of `µ`.
-fn may_have_duration(text: &[u8]) -> bool {
-    memchr::memchr2_iter(b's', b':', text).any(|at| {
-        text.get(at + 1).is_none_or(u8::is_ascii_whitespace)
-            && matches!(
-                text[..=at],
-                [.., b'e', b':'] | [.., b'0'..=b'9' | b'.' | b'c' | b'm' | b'n' | b'u' | 0xb5, b's']
-            )
-    })
-}
-
-/// Returns the first method that a path follows, and the text from that path on.
-fn find_method(line: &str) -> Option<(&str, &str)> {
-    memchr::memchr_iter(b'/', line.as_bytes()).find_map(|slash| {
-        let before = line[..slash].strip_suffix(' ')?;
-        let method = METHODS.iter().find(|method| before.ends_with(*method))?;
-        Some((&before[before.len() - method.len()..], &line[slash..]))
-    })
-}
-
-fn is_status(text: &str) -> bool {
-    matches!(text.as_bytes(), [b'1'..=b'5', b'0'..=b'9', b'0'..=b'9'])
+pub fn unescape(value: &str) -> Cow<'_, str> {
+    let decoded =
+        has_byte(value, b'\\').then(|| serde_json::from_str::<String>(&format!("\"{value}\"")).ok()).flatten();
+    decoded.map_or(Cow::Borrowed(value), Cow::Owned)
 }
 
 /// Removes the `2026-03-01T10:00:00.123Z stdout F ` of Kubernetes' log files.

@@ -5,7 +5,9 @@ use crate::stack_trace::is_exception_name;
 pub const WILDCARD: &str = "<_>";
 /// The rest of a longer text becomes one wildcard.
 const MAX_MASKED_BYTES: usize = 300;
-const MAX_ROUTE_BYTES: usize = 48;
+const MAX_SEGMENT_BYTES: usize = 32;
+const MAX_SEGMENTS: usize = 6;
+const MAX_SITE_BYTES: usize = 128;
 /// English has shorter words that consist of hexadecimal digits.
 const MIN_HEX_ID_BYTES: usize = 7;
 
@@ -40,28 +42,32 @@ fn is_delimiter(byte: u8) -> bool {
 }
 
 /// Appends `text` with its variable words masked. Neighbouring ones, such as the parts of a time, share a wildcard.
-pub fn mask_into(text: &str, out: &mut String) {
+/// `values` gets a line for each wildcard.
+pub fn mask_into(text: &str, out: &mut String, values: &mut String) {
     // The text between these offsets stays as it is, and is appended in one piece.
     let mut copied = 0;
     let mut at = 0usize;
     while at < text.len() {
         let start = at + text.as_bytes()[at..].iter().take_while(|byte| is_delimiter(**byte)).count();
         let (word, flags) = leading_word(&text[start..]);
-        let mask = is_variable_with(word, flags).then(|| mask_of(word));
+        let mask = is_variable(word, flags).then(|| mask_of(word));
         if out.len() + (start - copied) + mask.unwrap_or(word).len() > MAX_MASKED_BYTES {
+            values.push('\n');
             return out.extend([&text[copied..at], " ", WILDCARD]);
         }
 
         at = start + word.len();
         if let Some(mask) = mask {
             let gap = &text[copied..start];
-            if !(mask == WILDCARD
-                && gap.bytes().all(|byte| matches!(byte, b' ' | b':' | b','))
-                && out.ends_with(WILDCARD))
-            {
+            if mask == WILDCARD && copied > 0 && gap.bytes().all(|byte| matches!(byte, b' ' | b':' | b',')) {
+                values.pop();
+                values.push_str(&text[copied..at]);
+            } else {
                 out.push_str(gap);
                 out.push_str(mask);
+                values.push_str(&word[mask.len() - WILDCARD.len()..]);
             }
+            values.push('\n');
             copied = at;
         }
     }
@@ -92,12 +98,8 @@ fn mask_of(word: &str) -> &'static str {
     masks.into_iter().find(|mask| word.starts_with(&mask[..mask.len() - WILDCARD.len()])).unwrap_or(WILDCARD)
 }
 
-fn is_variable(word: &str) -> bool {
-    is_variable_with(word, word.bytes().fold(0, |flags, byte| flags | BYTE_FLAGS[usize::from(byte)]))
-}
-
 #[inline]
-fn is_variable_with(word: &str, flags: u8) -> bool {
+fn is_variable(word: &str, flags: u8) -> bool {
     if flags & VARIABLE != 0 {
         return !(is_exception_name(word) || (is_variable_name(word) && word.contains('_')));
     }
@@ -117,33 +119,68 @@ fn is_variable_name(word: &str) -> bool {
         && word.bytes().filter(u8::is_ascii_digit).count() <= 2
 }
 
-/// Appends the route of a path or URL: its first segment after `/api` and a version, as in `/api/v2/orders/<_>`.
-pub fn route_into(target: &str, out: &mut String) {
-    let mut segments = path_segments(target).skip(if target.starts_with("http") { 3 } else { 1 });
-    let limit = out.len() + MAX_ROUTE_BYTES;
-    while let Some(segment) = segments.next() {
-        let is_prefix = matches!(segment.as_bytes(), b"api" | [b'v', b'0'..=b'9']);
-        if out.len() + segment.len() > limit || (!is_prefix && is_variable(segment)) {
-            return out.extend(["/", WILDCARD]);
-        }
-        out.push('/');
-        out.push_str(segment);
-        if !is_prefix {
-            return out.extend(segments.next().filter(|next| !next.is_empty()).map(|_| "/<_>"));
-        }
+/// Appends the site and the masked path of a request, and returns that path. `target` is a path or a URL.
+pub fn endpoint_into<'o>(site: Option<&str>, target: &str, out: &'o mut String) -> &'o str {
+    let url = target.strip_prefix("http://").or(target.strip_prefix("https://")).unwrap_or(target);
+    let (host, mut path) = url.split_at(url.bytes().position(|byte| byte == b'/').unwrap_or(url.len()));
+    if let Some(site) = site.or((url.len() < target.len()).then_some(host)).and_then(site_name) {
+        out.push_str(site);
     }
+
+    let start = out.len();
+    for position in 0..MAX_SEGMENTS {
+        let Some(rest) = path.strip_prefix('/') else { break };
+        let (segment, flags) = leading_segment(rest);
+        if segment.is_empty() && position > 0 {
+            break;
+        }
+        let is_masked = segment.len() > MAX_SEGMENT_BYTES || (!is_api_prefix(segment) && is_variable(segment, flags));
+        out.push('/');
+        out.push_str(if is_masked { WILDCARD } else { segment });
+        path = &rest[segment.len()..];
+    }
+    &out[start..]
 }
 
-/// Splits at slashes, up to the query or a delimiter. Scans only the segments that are asked for.
-fn path_segments(target: &str) -> impl Iterator<Item = &str> {
-    let ends_segment = |byte: u8| matches!(byte, b'/' | b'?') || (is_delimiter(byte) && byte != b':');
-    let mut remaining = Some(target);
-    std::iter::from_fn(move || {
-        let text = remaining?;
-        let (segment, rest) = text.split_at(text.bytes().position(ends_segment).unwrap_or(text.len()));
-        remaining = rest.strip_prefix('/');
-        Some(segment)
-    })
+/// Removes the port. An address names no site, and is often that of the client.
+fn site_name(site: &str) -> Option<&str> {
+    let (name, rest) = site.split_at(site.bytes().take_while(|byte| !is_delimiter(*byte) && *byte != b'/').count());
+    let is_whole = rest.strip_prefix(':').unwrap_or(rest).bytes().all(|byte| byte.is_ascii_digit());
+    (is_whole && name.len() <= MAX_SITE_BYTES && name.bytes().any(|byte| byte.is_ascii_alphabetic())).then_some(name)
+}
+
+/// Returns the text up to a slash, the query or a delimiter, and the flags of its bytes.
+#[inline]
+fn leading_segment(path: &str) -> (&str, u8) {
+    let mut flags = 0;
+    for (at, byte) in path.bytes().enumerate() {
+        let own = BYTE_FLAGS[usize::from(byte)];
+        if byte == b'/' || (own & (DELIMITER | QUESTION_MARK) != 0 && byte != b':') {
+            return (&path[..at], flags);
+        }
+        flags |= own;
+    }
+    (path, flags)
+}
+
+fn is_api_prefix(segment: &str) -> bool {
+    matches!(segment.as_bytes(), b"api" | [b'v', b'0'..=b'9'])
+}
+
+/// Appends the route of a masked path: its first segment after `/api` and a version, as in `/api/v2/orders/<_>`.
+pub fn route_into(path: &str, out: &mut String) {
+    let mut end = 0;
+    while end < path.len() {
+        let start = end + 1;
+        end = start + path[start..].bytes().take_while(|byte| *byte != b'/').count();
+        if !is_api_prefix(&path[start..end]) {
+            break;
+        }
+    }
+    out.push_str(&path[..end]);
+    if end < path.len() && !out.ends_with(WILDCARD) {
+        out.push_str("/<_>");
+    }
 }
 
 #[cfg(test)]
@@ -161,7 +198,7 @@ mod tests {
     #[test]
     fn variable_words_are_masked() {
         check(
-            mask_into,
+            |text, out| mask_into(text, out, &mut String::new()),
             &[
                 ("Dec  5 10:11:12,345 job 17 of a@b.org took 3ms", "<_> job <_> of <_> took <_>"),
                 ("KeyError: 'S3_BUCKET' ORDER_20391", "KeyError: 'S3_BUCKET' <_>"),
@@ -176,7 +213,7 @@ mod tests {
     #[test]
     fn routes_are_the_first_segment() {
         check(
-            route_into,
+            |target, out| route_into(endpoint_into(None, target, &mut String::new()), out),
             &[
                 ("/", "/"),
                 ("/cart/?next=/a", "/cart"),

@@ -2,7 +2,7 @@
 
 use crate::detected_level::{is_decided, level_in_line, level_in_words, level_of_value};
 use crate::json_slots::{JsonSlots, SlotPlan};
-use crate::line_pattern::{LinePattern, StatedFields};
+use crate::line_reader::{LineReader, StatedFields};
 use crate::severity::LineSeverity;
 use model::Labels;
 use wire::discover::{DETECTED_LEVEL, LevelDetector};
@@ -10,7 +10,7 @@ use wire::discover::{DETECTED_LEVEL, LevelDetector};
 /// A template is planned at this row, because a plan costs as much as parsing a few lines.
 const PLANNED_AT_ROW: u32 = 3;
 
-/// Gives the results of [`LinePattern::read_line`] and of [`LevelDetector`].
+/// Gives the results of [`LineReader::read_line`] and of [`LevelDetector`].
 pub struct RowReader<'f> {
     level_fields: &'f [String],
     /// The [`name_bit`] of each name that the detector looks at.
@@ -21,7 +21,7 @@ pub struct RowReader<'f> {
     stream_detector: LevelDetector<'f>,
     is_decided_by_stream: bool,
     row_detector: LevelDetector<'f>,
-    pattern: LinePattern,
+    line: LineReader,
 }
 
 #[derive(Default)]
@@ -31,9 +31,7 @@ struct SeenTemplate {
 }
 
 pub struct RowReading<'r> {
-    pub pattern: &'r LinePattern,
-    /// The duration of a request.
-    pub seconds: Option<f64>,
+    pub line: &'r LineReader,
     /// `None` if the row has that label already.
     pub detected_level: Option<&'r str>,
 }
@@ -54,7 +52,7 @@ impl<'f> RowReader<'f> {
             stream_detector: LevelDetector::new(level_fields),
             is_decided_by_stream: false,
             row_detector: LevelDetector::new(level_fields),
-            pattern: LinePattern::default(),
+            line: LineReader::default(),
         }
     }
 
@@ -74,7 +72,7 @@ impl<'f> RowReader<'f> {
         let planned = slots.and_then(|slots| Some((self.templates[slots.template as usize].plan.as_ref()?, slots)));
         let fields = planned.and_then(|(plan, slots)| plan.read_fields(line, slots));
         let stated = StatedFields::new(metadata.iter().copied(), self.stream_level);
-        let seconds = self.pattern.read_line_with(line, fields.as_ref(), &stated, |_| {});
+        self.line.read_line_with(line, fields.as_ref(), &stated, |_| {});
 
         let detected_level = match planned {
             _ if is_level_stated => self.row_detector.detect(""),
@@ -85,7 +83,7 @@ impl<'f> RowReader<'f> {
             }
             _ => Some(level_in_line(line, self.level_fields)),
         };
-        RowReading { pattern: &self.pattern, seconds, detected_level }
+        RowReading { line: &self.line, detected_level }
     }
 
     /// Prepares the detector of a row. Returns whether it does not need the line.

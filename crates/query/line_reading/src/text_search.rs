@@ -24,3 +24,8 @@ pub fn has_byte(text: &str, byte: u8) -> bool {
 pub fn first_word(text: &str) -> &str {
     split_at_space(text).map_or(text, |(word, _)| word)
 }
+
+#[inline]
+pub fn first_line(text: &str) -> &str {
+    split_at_byte(text, b'\n').map_or(text, |(line, _)| line.strip_suffix('\r').unwrap_or(line))
+}

@@ -51,7 +51,7 @@ impl RowAnnotator for LineAnnotator {
     fn add_row(&mut self, row: &SplitRow<'_>) -> u32 {
         let slots = json_slots(row);
         let reading = self.reader.read_row(row.line, row.metadata, slots.as_ref());
-        let pattern = self.summary.add_line(row.time, reading.pattern, reading.seconds, row.metadata.iter().copied());
+        let pattern = self.summary.add_line(row.time, reading.line, row.metadata.iter().copied());
         self.rows += 1;
         match pattern {
             Some(pattern) => self.classes.find_by_pattern(pattern as usize, &reading),
@@ -106,7 +106,7 @@ impl ClassNumbers {
     }
 
     fn find_or_add(&mut self, reading: &RowReading<'_>) -> u32 {
-        let values = stored_values(reading.pattern);
+        let values = stored_values(&reading.line.pattern);
         let level = reading.detected_level.unwrap_or_default();
         self.key.clear();
         self.key.extend(values);

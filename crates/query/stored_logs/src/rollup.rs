@@ -27,9 +27,9 @@ pub use sums::{SumInterval, decode_sums, has_levels_for, select_sums};
 pub use writer::RollupWriter;
 
 /// The name of this kind of derived objects.
-pub const ROLLUP_KIND: &str = "rollup";
+pub const ROLLUP_KIND: &str = "rollup2";
 
 const _: () = assert!(
-    line_reading::CLASS_VERSION == 1 && insights::SUMMARY_VERSION == 3,
+    line_reading::CLASS_VERSION == 2 && insights::SUMMARY_VERSION == 3,
     "rollups with other classes or summaries need another ROLLUP_KIND"
 );

@@ -6,7 +6,7 @@ use crate::storage::RuleStorage;
 use crate::storage::line_query::{FoundLine, LineQuery};
 use alerting::templates::AlertEvent;
 use eval::source::LogDirection;
-use line_reading::{LinePattern, fold_event};
+use line_reading::{LineReader, fold_event};
 use logql::ast::LogExpr;
 use model::{Labels, LogPage};
 use wire::discover::DETECTED_LEVEL;
@@ -51,9 +51,11 @@ pub async fn fetch_event(
 
 /// Returns a line and its title. Errors come first, then exceptions, messages, the most frequent, and the newest.
 fn choose_line(lines: &[FoundLine]) -> Option<(&FoundLine, String)> {
-    let mut patterns = vec![LinePattern::default(); lines.len()];
-    for (line, pattern) in lines.iter().zip(&mut patterns) {
-        pattern.read_line(&line.text, Some(&line.labels), None);
+    let mut reader = LineReader::default();
+    let mut patterns = Vec::with_capacity(lines.len());
+    for line in lines {
+        reader.read_line(&line.text, Some(&line.labels), None);
+        patterns.push(reader.pattern.clone());
     }
 
     let (line, pattern) = lines.iter().zip(&patterns).max_by_key(|(_, pattern)| {

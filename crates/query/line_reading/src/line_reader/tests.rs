@@ -1,11 +1,15 @@
 //! Lines as applications write them, and lines that nobody should.
 
 use super::*;
+use crate::fold_event;
+use model::LogPage;
 use proptest::prelude::*;
 
 fn describe(line: &str, metadata: Option<&Labels>) -> String {
-    let mut pattern = LinePattern::default();
-    let took = pattern.read_line(line, metadata, None).map(|seconds| format!(" in {seconds:.3}")).unwrap_or_default();
+    let mut reader = LineReader::default();
+    reader.read_line(line, metadata, None);
+    let LineReader { pattern, seconds, .. } = reader;
+    let took = seconds.map(|seconds| format!(" in {seconds:.3}")).unwrap_or_default();
     format!("{:?} {:?} {}{took}", pattern.severity, pattern.kind, pattern.title)
 }
 
@@ -70,7 +74,21 @@ fn lines_get_their_patterns() {
             "a.exceptions.DisallowedHost: Invalid HTTP_HOST header: 'a'",
             "Warning Exception a.exceptions.DisallowedHost: Invalid HTTP_HOST header: 'a'",
         ),
-        ("path=/a status=200 duration=17", "Info Request <_> /a 200"),
+        ("path=/a status=200 duration=17", "Info Request <_> /a 200 in 0.017"),
+        ("path=/a status=200 duration=NaN", "Info Request <_> /a 200"),
+        ("INFO set level=error", "Info Message INFO set level=error"),
+        ("[warn] got ERROR: connection refused", "Warning Message [warn] got ERROR: connection refused"),
+        ("WARN slow GET /a 200", "Warning Request GET /a 200"),
+        ("GET /a-ERROR 200", "Info Request GET /a-ERROR 200"),
+        ("ERROR stopping\npanic: nil map\n\ngoroutine 1 [running]:", "Error Exception panic: nil map"),
+        ("GET /a by user 512", "Info Message GET <_> by user <_>"),
+        ("GET /a 512 ms", "Info Message GET <_> ms"),
+        ("[512] GET /a 3ms", "Info Message GET <_>"),
+        ("called GET https://pay.example/a 503", "Info Message called GET https:<_>"),
+        (r#""GET /a HTTP/1.1" 200 5 "-" "a [500]: GET / status=500""#, "Info Request GET /a 200"),
+        (r#""GET /a HTTP/9.9" 505 5"#, "Warning Request GET /a 505"),
+        ("level=error method=GET path=/a status=403", "Warning Request GET /a 403"),
+        ("thread 'a' panicked at a.rs:1:2:\nno pool", "Error Exception thread 'a' panicked at a.rs:<_>: no pool"),
     ] {
         assert_eq!(describe(line, None), want, "{line}");
     }
@@ -83,9 +101,47 @@ fn opentelemetry_attributes_name_the_exception() {
     assert_eq!(describe("request failed", Some(&metadata)), "Warning AttachedException KeyError: 'A'");
 }
 
+#[test]
+fn exceptions_have_names() {
+    for (title, want) in [
+        ("http: panic serving <_>: nil map", Some("panic")),
+        ("Exception in thread \"main\" java.io.IOException: a", Some("java.io.IOException")),
+        ("app.rb:<_>:in `read': no file (Errno::ENOENT)", Some("Errno::ENOENT")),
+        ("shop.OutOfStock: a", Some("shop.OutOfStock")),
+        ("FATAL ERROR: out of memory", None),
+    ] {
+        assert_eq!(crate::exception_name(title), want, "{title}");
+    }
+}
+
 proptest! {
     #[test]
-    fn titles_of_any_line_are_short(line in r#"(\{"|msg|path|status|level|500|GET /|2 stdout F|AError| \[|\] "|[ =":,\\\n\x1b/é}]){0,400}"#) {
+    fn requests_are_read_in_formats_that_no_program_has(
+        lead in r"(2026-03-01 10:00:00,503 )?(INFO |\[info\] )?(\[417\] )?(shop\.http: )?",
+        gap in r" | - | \| |\t",
+        request in r#"POST /cart/17|"POST /cart/17 HTTP/1\.1"|POST +"/cart/17"|\[POST\] /cart/17\?a=404"#,
+        took in r"250ms|0\.25s|250000µs|\(250\.0ms\)",
+        status in "200|302|500|503",
+        order in Just(vec![0, 1, 2, 3]).prop_shuffle(),
+    ) {
+        let parts = [request.as_str(), &status, &took, "192.0.2.7"];
+        let line = lead + &order.iter().map(|part| parts[*part]).collect::<Vec<_>>().join(&gap);
+        let severity = if status.starts_with('5') { "Error" } else { "Info" };
+        prop_assert_eq!(describe(&line, None), format!("{severity} Request POST /cart/<_> {status} in 0.250"), "{}", line);
+    }
+
+    #[test]
+    fn a_stated_level_wins_over_the_message(
+        lead in r"(2026-03-01T10:00:00Z |Mar  1 10:00:00 web shop\[7\]: )?(\[main\] )?",
+        level in r"WARN|WRN|\[(W|warn|Warning +|http:warn)\]|<warning>|\| warn \||app\.WARNING:",
+        message in "( ERROR| error:| INFO| connection refused| panic:| KeyError:| ok){1,4}",
+    ) {
+        let line = lead + &level + &message;
+        prop_assert!(describe(&line, None).starts_with("Warning Message"), "{}", line);
+    }
+
+    #[test]
+    fn titles_of_any_line_are_short(line in r#"(\{"|msg|path|status|level|500|GET /|2 stdout F|AError|12|ms|µs|http:/|host|Completed |<_>| \[|\] "|[ =":,\\\n\x1b/é}]){0,400}"#) {
         prop_assert!(describe(&line, None).len() < 400);
         crate::LineClassifier::default().classify(&line, None, &Labels::empty(), |_, value| assert!(!value.is_empty()));
         let mut page = LogPage::new(Labels::empty());

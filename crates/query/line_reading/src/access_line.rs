@@ -1,0 +1,119 @@
+//! Finds a request in a line of text: by a layout of the table, or else by the words around a method and a path.
+
+use crate::duration::parse_with_units;
+use crate::field_role::{FieldRole, KnownField, TimeUnit, is_status};
+use crate::format_table::FORMATS;
+
+const METHODS: [&str; 7] = ["GET", "POST", "PUT", "HEAD", "DELETE", "PATCH", "OPTIONS"];
+/// A status is at most so many words from the method or the path.
+const MAX_STATUS_DISTANCE: usize = 5;
+
+/// A line, split at its method and path.
+struct RequestWords<'l> {
+    before: &'l str,
+    method: &'l str,
+    path: &'l str,
+    after: &'l str,
+}
+
+/// Passes the fields of the line's request to `add`, if it has one. The first value of a field is the best.
+pub fn read_access_line<'l>(line: &'l str, mut add: impl FnMut(FieldRole, &'l str)) -> Option<()> {
+    let Some(request) = RequestWords::find(line) else {
+        return FORMATS.responses.iter().find(|layout| layout.matches(line))?.read(line, add);
+    };
+
+    // The server writes the status right after the request. A layout could match in what the client has sent.
+    let status = request.status_after();
+    let status = status.or_else(|| request.status_before().filter(|_| find_duration(line).is_some()));
+    if let Some(status) = status {
+        add(FieldRole::new(KnownField::Status), status);
+    }
+    let layout = FORMATS.requests.iter().find(|layout| layout.matches(line));
+    if layout.and_then(|layout| layout.read(line, &mut add)).is_none() && status.is_none() {
+        return None;
+    }
+
+    add(FieldRole::new(KnownField::Method), request.method);
+    add(FieldRole::new(KnownField::Path), request.path);
+    let duration = find_duration(line).or_else(|| trailing_seconds(request.after))?;
+    add(FieldRole { is_general: true, ..FieldRole::duration_in(TimeUnit::Seconds) }, duration);
+    Some(())
+}
+
+impl<'l> RequestWords<'l> {
+    /// Finds the first method that a path or a URL follows.
+    fn find(line: &'l str) -> Option<RequestWords<'l>> {
+        memchr::memchr_iter(b'/', line.as_bytes()).find_map(|slash| {
+            let lead = match line.as_bytes()[..slash].last()? {
+                b' ' | b'"' | b'\t' => &line[..slash],
+                b':' => line[..slash].strip_suffix("http:").or(line[..slash].strip_suffix("https:"))?,
+                _ => return None,
+            };
+            let gap = lead.bytes().rev().take_while(|byte| matches!(byte, b' ' | b'\t' | b'"' | b'|' | b']')).count();
+            let words = &lead[..lead.len() - gap];
+            let (before, method) = METHODS.iter().find_map(|method| Some((words.strip_suffix(method)?, *method)))?;
+
+            let target = &line[lead.len()..];
+            let (path, after) =
+                target.split_at(memchr::memchr2(b' ', b'\t', target.as_bytes()).unwrap_or(target.len()));
+            Some(RequestWords { before, method, path: path.trim_end_matches(['"', ',']), after })
+        })
+    }
+
+    /// Clients log whole URLs too. Their requests are not those of the application.
+    fn is_served(&self) -> bool {
+        self.path.starts_with('/') || self.after.starts_with(" HTTP/")
+    }
+
+    fn status_after(&self) -> Option<&'l str> {
+        let mut words = self.after.split_ascii_whitespace().filter_map(trim_punctuation).take(MAX_STATUS_DISTANCE);
+        let status = words.find(|word| is_status(word) || !may_precede_status(word))?;
+        (is_status(status) && self.is_served() && words.next().and_then(TimeUnit::parse).is_none()).then_some(status)
+    }
+
+    /// A number in brackets would be that of a process.
+    fn status_before(&self) -> Option<&'l str> {
+        let words = self.before.rsplit([' ', '\t', '|']).filter(|word| word.len() > 1).take(MAX_STATUS_DISTANCE);
+        let mut values = words.take_while(|word| !word.bytes().all(|byte| byte.is_ascii_alphabetic()));
+        values.find(|word| is_status(word)).filter(|_| self.is_served())
+    }
+}
+
+fn trim_punctuation(word: &str) -> Option<&str> {
+    let start = word.bytes().position(|byte| byte.is_ascii_alphanumeric())?;
+    let end = word.bytes().rposition(|byte| byte.is_ascii_alphanumeric())?;
+    Some(&word[start..=end])
+}
+
+/// Matches the protocol, addresses, durations and a few verbs. After any other word, a number means something else.
+fn may_precede_status(word: &str) -> bool {
+    word.starts_with("HTTP")
+        || (word.starts_with(|c: char| c.is_ascii_digit()) && !word.bytes().all(|byte| byte.is_ascii_digit()))
+        || matches!(word, "status" | "code" | "responded" | "returned" | "completed" | "failed" | "with" | "for")
+}
+
+/// Finds the first `12ms` or `12 ms` that is a word of its own.
+fn find_duration(line: &str) -> Option<&str> {
+    let bytes = line.as_bytes();
+    memchr::memchr_iter(b's', bytes).find_map(|last| {
+        if !matches!(bytes.get(last + 1), None | Some(b' ' | b'\t' | b'\r' | b')' | b']' | b',' | b'|')) {
+            return None;
+        }
+        let word_start = |end: usize| {
+            let gap = bytes[..end].iter().rposition(|byte| b" \t()[],|+".contains(byte));
+            gap.map_or(0, |gap| gap + 1)
+        };
+        let mut start = word_start(last);
+        if TimeUnit::parse(&line[start..=last]).is_some() {
+            start = word_start(start.checked_sub(1)?);
+        }
+        Some(&line[start..=last]).filter(|text| bytes[start].is_ascii_digit() && parse_with_units(text).is_some())
+    })
+}
+
+/// Finds the `0.071` that many servers append to the common log format.
+fn trailing_seconds(text: &str) -> Option<&str> {
+    let whole = text.trim_end_matches(|c: char| c.is_ascii_digit()).strip_suffix('.')?;
+    let before = whole.trim_end_matches(|c: char| c.is_ascii_digit());
+    (before.ends_with(' ') && text.len() - whole.len() > 2).then(|| &text[before.len()..])
+}

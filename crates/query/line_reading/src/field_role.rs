@@ -1,0 +1,86 @@
+//! The fields that Ouro looks for in a line.
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum KnownField {
+    Level,
+    Message,
+    Error,
+    StackTrace,
+    Status,
+    Method,
+    Path,
+    Duration,
+    /// What a proxy has passed a request to, or the host that was asked for.
+    Site,
+}
+
+pub const FIELD_COUNT: usize = KnownField::Site as usize + 1;
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum TimeUnit {
+    Hours,
+    Minutes,
+    Seconds,
+    Millis,
+    Micros,
+    Nanos,
+}
+
+impl TimeUnit {
+    pub fn parse(name: &str) -> Option<TimeUnit> {
+        Some(match name {
+            "h" => TimeUnit::Hours,
+            "m" => TimeUnit::Minutes,
+            "s" | "secs" | "seconds" => TimeUnit::Seconds,
+            "ms" | "msecs" | "millis" | "milliseconds" => TimeUnit::Millis,
+            "us" | "µs" | "μs" | "micros" => TimeUnit::Micros,
+            "ns" => TimeUnit::Nanos,
+            _ => return None,
+        })
+    }
+
+    pub fn seconds(self) -> f64 {
+        [3600.0, 60.0, 1.0, 1e-3, 1e-6, 1e-9][self as usize]
+    }
+}
+
+/// What the name or the place of a value says about it.
+#[derive(Clone, Copy)]
+pub struct FieldRole {
+    pub field: KnownField,
+    /// The number of JSON objects around the value. The outermost value of a field wins.
+    pub depth: i32,
+    /// Whether the name has other uses too, so that another name of the field wins.
+    pub is_general: bool,
+    pub unit: Option<TimeUnit>,
+}
+
+impl FieldRole {
+    pub fn new(field: KnownField) -> FieldRole {
+        FieldRole { field, depth: 0, is_general: false, unit: None }
+    }
+
+    pub fn duration_in(unit: TimeUnit) -> FieldRole {
+        FieldRole { unit: Some(unit), ..FieldRole::new(KnownField::Duration) }
+    }
+
+    /// Parses a role as the table of formats writes it.
+    pub fn parse(name: &str) -> Option<FieldRole> {
+        Some(FieldRole::new(match name {
+            "level" => KnownField::Level,
+            "message" => KnownField::Message,
+            "error" => KnownField::Error,
+            "stack" => KnownField::StackTrace,
+            "status" => KnownField::Status,
+            "method" => KnownField::Method,
+            "path" => KnownField::Path,
+            "duration" => KnownField::Duration,
+            "site" => KnownField::Site,
+            _ => return TimeUnit::parse(name).map(FieldRole::duration_in),
+        }))
+    }
+}
+
+pub fn is_status(text: &str) -> bool {
+    matches!(text.as_bytes(), [b'1'..=b'5', b'0'..=b'9', b'0'..=b'9'])
+}

@@ -1,0 +1,247 @@
+//! Gives a line its pattern.
+
+use crate::detected_level::level_in_words;
+use crate::field_role::KnownField;
+use crate::format_table::{FORMATS, TitleMeaning, is_client_fault};
+use crate::line_fields::{LineFields, unescape};
+use crate::line_pattern::{LinePattern, PatternKind};
+use crate::masking::{WILDCARD, endpoint_into, mask_into, route_into};
+use crate::severity::LineSeverity;
+use crate::stack_trace::{find_exception, is_indented};
+use crate::text_search::first_line;
+use model::Labels;
+use std::borrow::Cow;
+
+/// How a title begins if its line begins with a time, and the number of wildcards in that.
+const MASKED_TIMES: [(&str, usize); 5] = [("<_> - ", 1), ("<_> ", 1), ("<_>\t", 1), ("[<_>] [<_>] ", 2), ("[<_>] ", 1)];
+const MAX_VALUES_BYTES: usize = 300;
+
+/// What the stream and the structured metadata of a line say about it.
+#[derive(Default)]
+pub(crate) struct StatedFields<'m> {
+    level: Option<LineSeverity>,
+    exception_type: Option<&'m str>,
+    exception_message: &'m str,
+}
+
+impl<'m> StatedFields<'m> {
+    pub fn new(metadata: impl Iterator<Item = (&'m str, &'m str)>, stream_level: Option<LineSeverity>) -> Self {
+        let mut stated = StatedFields::default();
+        for (name, value) in metadata {
+            match name {
+                "exception_type" => stated.exception_type = Some(value),
+                "exception_message" => stated.exception_message = value,
+                _ => stated.level = stated.level.or_else(|| LineSeverity::of_label(name, value)),
+            }
+        }
+        StatedFields { level: stated.level.or(stream_level), ..stated }
+    }
+
+    pub fn of_labels(metadata: Option<&'m Labels>, stream_level: Option<LineSeverity>) -> Self {
+        StatedFields::new(metadata.into_iter().flat_map(Labels::iter), stream_level)
+    }
+}
+
+/// Has the reading of the last line, and keeps its buffers for the next.
+#[derive(Debug, Default)]
+pub struct LineReader {
+    pub pattern: LinePattern,
+    /// The duration of a request.
+    pub seconds: Option<f64>,
+    /// As in [`MaskedValues`](crate::MaskedValues). Only errors have them.
+    pub values: String,
+}
+
+impl LineReader {
+    /// Reads a line whose stream has the level `level`.
+    pub fn read_line(&mut self, line: &str, metadata: Option<&Labels>, level: Option<LineSeverity>) {
+        self.read_line_with(line, None, &StatedFields::of_labels(metadata, level), |_| {});
+    }
+
+    /// Also passes the fields of a request to `on_request`. The line is parsed unless its `fields` are given.
+    pub(crate) fn read_line_with(
+        &mut self,
+        line: &str,
+        fields: Option<&LineFields<'_>>,
+        stated: &StatedFields<'_>,
+        on_request: impl FnOnce(&LineFields<'_>),
+    ) {
+        self.pattern.title.clear();
+        self.pattern.endpoint.clear();
+        self.values.clear();
+        self.seconds = None;
+
+        if let Some(name) = stated.exception_type {
+            self.set_class(PatternKind::AttachedException, stated.level, LineSeverity::Error);
+            self.add_to_title(name);
+            self.add_to_title(stated.exception_message);
+        } else if let Some(fields) = fields {
+            self.read_fields(fields, stated.level, on_request);
+        } else {
+            self.read_fields(&LineFields::parse(&strip_colors(line)), stated.level, on_request);
+        }
+
+        let pattern = &mut self.pattern;
+        if pattern.is_error() && pattern.kind != PatternKind::Request && is_client_fault(&pattern.title) {
+            pattern.severity = LineSeverity::Warning;
+        }
+        if !pattern.is_error() || self.values.len() > MAX_VALUES_BYTES || self.values.trim_ascii().is_empty() {
+            self.values.clear();
+        }
+    }
+
+    fn read_fields(
+        &mut self,
+        fields: &LineFields<'_>,
+        level: Option<LineSeverity>,
+        on_request: impl FnOnce(&LineFields<'_>),
+    ) {
+        let level = level.or_else(|| fields.level());
+        let message = fields.get(KnownField::Message).map(unescape);
+        let error = fields.get(KnownField::Error).map(unescape);
+        let trace = fields.get(KnownField::StackTrace).map(unescape);
+        let text = message.as_deref().unwrap_or(fields.text);
+        let error = error.as_deref().filter(|error| !matches!(*error, "null" | "nil" | "<nil>" | "None" | "false"));
+        let exception = [trace.as_deref(), error, Some(text)].into_iter().flatten().find_map(find_exception);
+
+        // A line that only explains a failed request has no duration. The access line follows.
+        if let Some(status) = fields.request_status()
+            && (exception.is_none() || fields.get(KnownField::Duration).is_some())
+        {
+            on_request(fields);
+            self.read_request(fields, status, level);
+            self.add_cause(exception.or(error).filter(|cause| !cause.ends_with(status)));
+        } else if let Some(exception) = exception {
+            let introduction = Some(first_line(text)).filter(|first| !first.ends_with(exception));
+            let level =
+                level.or_else(|| LineSeverity::of_klog(text)).or_else(|| LineSeverity::of_header(introduction?));
+            self.set_class(PatternKind::Exception, level, LineSeverity::Error);
+            self.add_to_title(exception);
+        } else if let Some(inner) = message.as_deref().map(LineFields::parse)
+            && let Some(status) = inner.request_status()
+        {
+            on_request(&inner);
+            self.read_request(&inner, status, level);
+            self.seconds = self.seconds.or_else(|| fields.seconds());
+        } else {
+            self.read_message(text, error.filter(|_| message.is_some()).unwrap_or_default(), level);
+        }
+    }
+
+    fn read_request(&mut self, fields: &LineFields<'_>, status: &str, level: Option<LineSeverity>) {
+        self.set_class(PatternKind::Request, level.or_else(|| fields.header_level()), LineSeverity::Info);
+        self.seconds = fields.seconds();
+        let LinePattern { title, endpoint, severity, .. } = &mut self.pattern;
+        match status.as_bytes() {
+            // Any client can send an unknown method or protocol.
+            b"501" | b"505" => *severity = LineSeverity::Warning,
+            [b'5', ..] => *severity = LineSeverity::Error,
+            [b'4', ..] => *severity = LineSeverity::Warning.max(*severity),
+            _ => {}
+        }
+
+        let is_method =
+            |method: &&str| (3..=10).contains(&method.len()) && method.bytes().all(|byte| byte.is_ascii_alphabetic());
+        title.push_str(fields.get(KnownField::Method).filter(is_method).unwrap_or(WILDCARD));
+        title.push(' ');
+
+        // Scanners try any number of paths.
+        if status != "404" {
+            let target = unescape(fields.get(KnownField::Path).unwrap_or_default());
+            let path = endpoint_into(fields.get(KnownField::Site), &target, endpoint);
+            route_into(path, title);
+        }
+        if title.ends_with(' ') {
+            title.push_str(WILDCARD);
+        }
+        title.push(' ');
+        title.push_str(status);
+    }
+
+    fn add_cause(&mut self, cause: Option<&str>) {
+        if let Some(cause) = cause.filter(|_| self.pattern.is_error()) {
+            self.values.extend(self.pattern.title.matches(WILDCARD).map(|_| '\n'));
+            self.add_to_title(cause);
+        }
+    }
+
+    fn read_message(&mut self, text: &str, error: &str, level: Option<LineSeverity>) {
+        if is_indented(text) && error.is_empty() {
+            return self.set_frame();
+        }
+        self.add_to_title(strip_client_context(text));
+        self.add_to_title(error);
+        self.remove_time();
+
+        let title = &self.pattern.title;
+        let level = level.or_else(|| LineSeverity::of_klog(text)).or_else(|| LineSeverity::of_header(title));
+        let is_notable =
+            matches!(level, None | Some(LineSeverity::Error)) && FORMATS.notable.is_match(title.as_bytes());
+        let means = |meaning: TitleMeaning| is_notable && meaning.is_in(title);
+
+        if means(TitleMeaning::Frame) {
+            self.set_frame();
+        } else if means(TitleMeaning::Crash) {
+            self.set_class(PatternKind::Exception, level, LineSeverity::Error);
+            // Rust writes the message of a panic below its place.
+            if let Some(next) = text.lines().nth(1).filter(|_| self.pattern.title.ends_with(':')) {
+                self.pattern.title.pop();
+                self.add_to_title(next);
+            }
+        } else {
+            let level = level
+                .or_else(|| means(TitleMeaning::Info).then_some(LineSeverity::Info))
+                .or_else(|| means(TitleMeaning::Warning).then_some(LineSeverity::Warning));
+            let is_fault = || means(TitleMeaning::Error) || means(TitleMeaning::SystemFault);
+            let inferred = level
+                .or_else(|| FORMATS.levels.get(level_in_words(title)))
+                .or_else(|| is_fault().then_some(LineSeverity::Error));
+            self.set_class(PatternKind::Message, level, inferred.unwrap_or_default());
+        }
+    }
+
+    fn set_class(&mut self, kind: PatternKind, stated: Option<LineSeverity>, inferred: LineSeverity) {
+        self.pattern.kind = kind;
+        self.pattern.severity = stated.unwrap_or(inferred);
+        self.pattern.has_level = stated.is_some();
+    }
+
+    fn set_frame(&mut self) {
+        self.set_class(PatternKind::Untitled, None, LineSeverity::Info);
+        self.pattern.title.clear();
+    }
+
+    fn add_to_title(&mut self, text: &str) {
+        let text = text.trim_ascii();
+        if text.is_empty() {
+            return;
+        }
+        if !self.pattern.title.is_empty() {
+            self.pattern.title.push_str(": ");
+        }
+        mask_into(first_line(text), &mut self.pattern.title, &mut self.values);
+    }
+
+    fn remove_time(&mut self) {
+        if let Some((time, wildcards)) = MASKED_TIMES.iter().find(|(time, _)| self.pattern.title.starts_with(time)) {
+            let last_break = memchr::memchr_iter(b'\n', self.values.as_bytes()).nth(wildcards - 1);
+            self.pattern.title.drain(..time.len());
+            self.values.drain(..last_break.map_or(0, |at| at + 1));
+        }
+    }
+}
+
+/// Web servers append the request to a message, with a host and a referrer of the client's choice.
+fn strip_client_context(text: &str) -> &str {
+    let is_context = |at: &usize| text[*at..].starts_with(", client: ") || text[*at..].starts_with(", referer: ");
+    memchr::memchr_iter(b',', text.as_bytes()).find(is_context).map_or(text, |at| &text[..at])
+}
+
+fn strip_colors(line: &str) -> Cow<'_, str> {
+    let Some(first) = memchr::memchr(0x1b, line.as_bytes()) else { return line.into() };
+    let after_codes = line[first..].split('\x1b').filter_map(|part| part.split_once(|c: char| c.is_ascii_alphabetic()));
+    std::iter::once(&line[..first]).chain(after_codes.map(|(_, text)| text)).collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,68 @@
+//! Finds the level that a program states, in a value or at the start of a text.
+
+use crate::format_table::FORMATS;
+use crate::severity::LineSeverity;
+use model::Labels;
+
+/// A time, a host, a thread and the name of a logger can come before the level.
+const MAX_HEADER_WORDS: usize = 12;
+
+impl LineSeverity {
+    /// The level that stream labels or structured metadata state. `detected_level` is only a guess.
+    pub fn of_labels(labels: &Labels) -> Option<LineSeverity> {
+        labels.iter().find_map(|(name, value)| LineSeverity::of_label(name, value))
+    }
+
+    #[inline]
+    pub(crate) fn of_label(name: &str, value: &str) -> Option<LineSeverity> {
+        if matches!(name, "level" | "severity" | "severity_text") { LineSeverity::parse(value) } else { None }
+    }
+
+    /// Also reads the finer steps of a level, such as `ERROR+2` and `DEBUG3`.
+    pub(crate) fn parse(level: &str) -> Option<LineSeverity> {
+        let name = || &level[..level.bytes().take_while(u8::is_ascii_alphabetic).count()];
+        FORMATS.levels.get(level).or_else(|| FORMATS.levels.get(name()))
+    }
+
+    /// The level in the `E0301 ` with which Kubernetes' programs begin a line.
+    pub(crate) fn of_klog(text: &str) -> Option<LineSeverity> {
+        let [_, b'0' | b'1', b'0'..=b'9', b'0'..=b'3', b'0'..=b'9', b' ', ..] = text.as_bytes() else { return None };
+        FORMATS.levels.get(&text[..1])
+    }
+
+    /// The first of the leading words that names a level, and is not part of a sentence.
+    pub(crate) fn of_header(text: &str) -> Option<LineSeverity> {
+        let bytes = text.as_bytes();
+        let mut end = 0;
+        for position in 0..MAX_HEADER_WORDS {
+            let start = end + bytes[end..].iter().position(u8::is_ascii_alphabetic)?;
+            end = start + bytes[start..].iter().take_while(|byte| byte.is_ascii_alphabetic()).count();
+            if let Some(level) = FORMATS.levels.get(&text[start..end])
+                && is_set_apart(&bytes[..start], &bytes[start..end], &bytes[end..], position == 0)
+            {
+                return Some(level);
+            }
+        }
+        None
+    }
+}
+
+fn is_set_apart(before: &[u8], word: &[u8], after: &[u8], is_first: bool) -> bool {
+    match (before, word, after) {
+        // `[E]`, `[E 261229 …]`, `E!`
+        ([.., b'['], [_], [b']', ..]) => true,
+        ([.., b'['], [_], [b' ', ..]) | (_, [_], [b'!', ..]) => is_first,
+        (_, [_], _) => false,
+        // A part of a name or a path, a value, or the name of a value
+        ([.., b'_' | b'/' | b'=' | b'"' | b'\''], _, _) | (_, _, [b'_' | b'=' | b'.', ..]) => false,
+        _ if word.iter().all(u8::is_ascii_uppercase) => true,
+        // `warn:`, also behind the header of syslog
+        (_, _, [b':', ..]) => is_first || before.ends_with(b"]: "),
+        ([.., b'\t'], _, [b'\t', ..]) => true,
+        // `[warn ]`, `[core:warn]`, `| warn |`
+        _ => matches!(
+            (before.trim_ascii_end(), after.trim_ascii_start()),
+            ([.., b'[' | b':' | b'<' | b'|'], [b']' | b'>' | b'|', ..])
+        ),
+    }
+}
