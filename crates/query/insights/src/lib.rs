@@ -11,6 +11,7 @@
 
 mod application;
 mod changes;
+mod companions;
 mod endpoints;
 mod explanation;
 mod health;

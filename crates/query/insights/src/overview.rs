@@ -1,5 +1,6 @@
 //! How each application is doing, and its errors.
 
+use crate::companions::{ErrorRow, join_companions};
 use crate::health::{
     ApplicationHealth, HealthEvidence, HealthFinding, HealthVerdict, MeasuredApplication, MeasuredRequests,
     RequestFigures, TroubleKind,
@@ -209,8 +210,14 @@ pub fn list_errors(input: &InsightInput<'_>, interval: SecondsInterval, limit: u
     let tally = input.tally(interval, MAX_STEPS);
     let steps = tally.steps;
     let all = 0..tally.steps.count();
-    let mut found = largest_patterns(&tally, all.clone()).into_iter().filter(|found| found.pattern.is_error());
-    let shown = found.by_ref().take(limit).take_while(|_| (input.reserve)(0));
-    let errors = shown.map(|found| input.describe(found, steps, all.clone())).collect();
+    let mut patterns = largest_patterns(&tally, all.clone());
+    patterns.retain(|found| found.pattern.is_error());
+
+    let describe = |row: ErrorRow<'_>| PatternReport {
+        companions: row.companions.iter().map(CountedPattern::text).collect(),
+        ..input.describe(row.error, steps, all.clone())
+    };
+    let mut found = join_companions(input, &patterns).into_iter();
+    let errors = found.by_ref().take(limit).take_while(|_| (input.reserve)(0)).map(describe).collect();
     ErrorReport { steps, errors, omitted: found.count(), warnings: tally.warnings() }
 }

@@ -34,6 +34,12 @@ pub struct PatternReport {
     pub application: String,
     pub severity: LineSeverity,
     pub title: String,
+    /// The title to show. In that of an error, words that were the same in all lines are not masked.
+    #[serde(default)]
+    pub text: String,
+    /// In the list of errors: the texts of those that were always written together with this one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub companions: Vec<String>,
     pub explanation: Option<String>,
     pub count: u64,
     pub counts: Vec<u64>,
@@ -66,6 +72,12 @@ pub(crate) struct CountedPattern<'t> {
     pub application: &'t ApplicationTally<'t>,
     pub pattern: &'t LinePattern,
     pub tally: &'t PatternTally<'t>,
+}
+
+impl CountedPattern<'_> {
+    pub fn text(&self) -> String {
+        if self.tally.is_merged { self.pattern.title.clone() } else { self.tally.values.fill(&self.pattern.title) }
+    }
 }
 
 pub(crate) fn patterns_of<'t>(application: &'t ApplicationTally<'t>) -> impl Iterator<Item = CountedPattern<'t>> {
@@ -132,6 +144,8 @@ impl InsightInput<'_> {
             application: application.name.to_owned(),
             severity: pattern.severity,
             title: pattern.title.clone(),
+            text: found.text(),
+            companions: Vec::new(),
             explanation: explain_error(&pattern.title, || (self.read_event)(stream, time_ns, &pattern.title)),
             count: sum_of(&tally.counts, counted),
             counts: tally.counts.clone(),
@@ -143,7 +157,7 @@ impl InsightInput<'_> {
         };
 
         // Each report repeats the labels of its stream and the selector of the request.
-        let texts = [&report.application, &report.title, &report.query, &report.example.stream];
+        let texts = [&report.application, &report.title, &report.text, &report.query, &report.example.stream];
         (self.reserve)(texts.into_iter().map(String::capacity).sum());
         report
     }

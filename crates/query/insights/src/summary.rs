@@ -18,7 +18,7 @@ use crate::steps::to_seconds;
 use eval::source::{RowBatch, SourceError};
 use folded_stream::FoldedStream;
 use hashbrown::HashMap;
-use line_reading::{LinePattern, LineSeverity, PatternKind};
+use line_reading::{LinePattern, LineReader, LineSeverity, MaskedValues, PatternKind};
 use model::{Labels, LogPage, TimeRange};
 use stream_totals::PatternWeight;
 
@@ -67,6 +67,7 @@ pub(crate) struct CountSeries {
     pub counts: Vec<(u32, u32)>,
     /// Only requests have them. Neither sorted nor unique.
     pub durations: Vec<DurationCount>,
+    pub values: MaskedValues,
 }
 
 impl LogSummary {
@@ -106,7 +107,10 @@ impl LogSummary {
 
     fn measure_memory(&self) -> usize {
         let of_series = |series: &CountSeries| {
-            size_of::<CountSeries>() + size_of_val(&*series.counts) + size_of_val(&*series.durations)
+            size_of::<CountSeries>()
+                + size_of_val(&*series.counts)
+                + size_of_val(&*series.durations)
+                + series.values.0.len()
         };
         let of_stream = |stream: &StreamSummary| {
             size_of::<StreamSummary>()
@@ -177,21 +181,19 @@ impl SummaryBuilder {
         });
     }
 
-    /// Counts a line whose pattern is known. `seconds` is the duration of a request. Returns a small number for the
-    /// pattern, unless there are too many to tell them apart.
+    /// Counts a line that was read. Returns a small number for its pattern, unless there are too many to tell apart.
     ///
     /// # Panics
     /// No stream has begun.
     pub fn add_line<'m>(
         &mut self,
         time_ns: i64,
-        pattern: &LinePattern,
-        seconds: Option<f64>,
+        line: &LineReader,
         metadata: impl Iterator<Item = (&'m str, &'m str)>,
     ) -> Option<u32> {
-        let severity = pattern.severity;
-        let pattern = self.pattern_id(pattern);
-        self.count_line(pattern, seconds.map(duration_bucket), time_ns);
+        let severity = line.pattern.severity;
+        let pattern = self.pattern_id(&line.pattern);
+        self.count_line(pattern, line, time_ns);
 
         // In metadata, `version` and `image` are more often about the request than about the application.
         let rank = |name: &str| RELEASE_LABELS[..3].iter().position(|label| *label == name);
@@ -204,10 +206,10 @@ impl SummaryBuilder {
     fn add_page(&mut self, page: &LogPage, resolution_seconds: i64) {
         self.begin_stream(&page.labels, resolution_seconds);
         let level = LineSeverity::of_labels(&page.labels);
-        let mut pattern = LinePattern::default();
+        let mut line = LineReader::default();
         for (row, time) in page.times.iter().enumerate() {
-            let seconds = pattern.read_line(page.line(row), page.metadata(row), level);
-            self.add_line(*time, &pattern, seconds, page.metadata(row).into_iter().flat_map(Labels::iter));
+            line.read_line(page.line(row), page.metadata(row), level);
+            self.add_line(*time, &line, page.metadata(row).into_iter().flat_map(Labels::iter));
         }
     }
 
@@ -242,20 +244,29 @@ impl SummaryBuilder {
         })
     }
 
-    fn count_line(&mut self, pattern: u32, duration: Option<u8>, time_ns: i64) {
+    fn count_line(&mut self, pattern: u32, line: &LineReader, time_ns: i64) {
         let Ok(second) = u32::try_from(to_seconds(time_ns)) else { return };
         let time = second - second % self.resolution_seconds;
         let series = &mut self.streams[self.stream].series;
         let id = *self.series_ids.entry((self.stream, pattern)).or_insert_with(|| {
-            series.push(CountSeries { pattern, times: TimeRange::EMPTY, counts: Vec::new(), durations: Vec::new() });
+            let values = MaskedValues(line.values.as_str().into());
+            series.push(CountSeries {
+                pattern,
+                values,
+                times: TimeRange::EMPTY,
+                counts: Vec::new(),
+                durations: Vec::new(),
+            });
             series.len() - 1
         });
+
+        series[id].values.merge(&line.values);
         series[id].times.include(time_ns);
         match series[id].counts.last_mut() {
             Some((last, count)) if *last == time => *count += 1,
             _ => series[id].counts.push((time, 1)),
         }
-        let Some(bucket) = duration else { return };
+        let Some(bucket) = line.seconds.map(duration_bucket) else { return };
         let durations = &mut series[id].durations;
         let mut same_time = durations.iter_mut().rev().take_while(|known| known.time == time);
         match same_time.find(|known| known.bucket == bucket && known.count < u16::MAX) {

@@ -7,7 +7,7 @@ use crate::steps::{CountSteps, SecondsInterval, add_counts, to_seconds};
 use crate::summary::{CountSeries, LogSummary, RELEASE_LABELS, StreamSummary};
 use crate::variants::generalize_titles;
 use hashbrown::HashMap;
-use line_reading::{LinePattern, LineSeverity, PatternKind, is_host_refusal};
+use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind, is_host_refusal};
 use model::{Labels, Matcher, TimeRange};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -124,6 +124,7 @@ pub struct PatternTally<'s> {
     pub example: (i64, &'s Labels),
     /// Whether it stands for several patterns that differ in the words at its wildcards.
     pub is_merged: bool,
+    pub values: MaskedValues,
 }
 
 impl<'s> PatternSums for PatternTally<'s> {
@@ -135,6 +136,7 @@ impl<'s> PatternSums for PatternTally<'s> {
         add_counts(&mut self.counts, &other.counts);
         self.bursts.merge(other.bursts);
         self.is_merged |= other.is_merged;
+        self.values.merge(&other.values.0);
         self.first_ns = self.first_ns.min(other.first_ns);
         if other.example.0 > self.example.0 {
             self.example = other.example;
@@ -214,6 +216,7 @@ impl<'s> LogTally<'s> {
                 bursts: BurstHistory::default(),
                 example,
                 is_merged: false,
+                values: series.values.clone(),
             };
 
             self.room.shorten_tail(application);
@@ -221,8 +224,8 @@ impl<'s> LogTally<'s> {
             let tally = match application.patterns.get_mut(&*pattern) {
                 Some(known) => known,
                 None => application.patterns.entry(self.room.admit(&pattern)).or_insert_with_key(|pattern| {
-                    added_bytes += self.room.occupy(pattern, steps);
-                    PatternTally { counts: Vec::new(), ..seen }
+                    added_bytes += self.room.occupy(pattern, steps) + seen.values.0.len();
+                    PatternTally { counts: Vec::new(), values: seen.values.clone(), ..seen }
                 }),
             };
             tally.merge(&seen);

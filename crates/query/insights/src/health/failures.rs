@@ -113,9 +113,7 @@ fn find_new_exception(activity: &ApplicationActivity<'_>) -> Option<HealthFindin
     let new = activity.exceptions.iter().filter_map(|(title, series)| Some((first_of_new(activity, series)?, *title)));
     let (since, title) = new.filter(|(_, title)| !has_names(title)).min()?;
 
-    let name = type_of(title);
-    let is_name = name.chars().all(|letter| letter.is_alphanumeric() || "._$\\".contains(letter));
-    let text = format!("it raises a new {}", if is_name && !name.is_empty() { &name } else { "exception" });
+    let text = format!("it raises a new {}", line_reading::exception_name(title).unwrap_or("error"));
     Some(HealthFinding::new(TroubleKind::Errors, since, text))
 }
 

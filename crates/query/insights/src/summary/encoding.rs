@@ -8,7 +8,7 @@ use crate::steps::{SECOND_NS, to_seconds};
 use encoding::cursor::ByteCursor;
 use encoding::protobuf::read_varint;
 use encoding::varint::put_varint;
-use line_reading::{LinePattern, LineSeverity, PatternKind};
+use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind};
 use model::{Labels, TimeRange};
 
 /// Stored summaries of other versions are ignored. Raise it when the encoding changes, or when a line gets another
@@ -138,6 +138,7 @@ impl SummaryEncoder {
             put_varint(&mut self.out.counts, count.into());
         }
         self.add_durations(&series.durations);
+        self.add_text(&series.values.0);
     }
 
     fn add_durations(&mut self, durations: &[DurationCount]) {
@@ -216,7 +217,8 @@ impl SummaryDecoder<'_> {
             Some((time, read_number(&mut decoder.input.counts)?))
         })?;
         let durations = self.read_durations()?;
-        (time <= last_second).then_some(CountSeries { pattern, times, counts, durations })
+        let values = MaskedValues(self.read_text()?.into());
+        (time <= last_second).then_some(CountSeries { pattern, times, counts, durations, values })
     }
 
     fn read_durations(&mut self) -> Option<Vec<DurationCount>> {

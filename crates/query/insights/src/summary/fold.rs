@@ -10,7 +10,7 @@ use crate::application::application_of;
 use crate::long_tail::{PatternSums, TailLimit, without_title};
 use crate::steps::to_seconds;
 use hashbrown::HashMap;
-use line_reading::LinePattern;
+use line_reading::{LinePattern, MaskedValues};
 use model::{Labels, TimeRange};
 use std::collections::BTreeMap;
 
@@ -64,6 +64,7 @@ struct SeriesSums {
     counts: BTreeMap<u32, (u32, u64)>,
     /// By time and bucket.
     durations: BTreeMap<(u32, u8), u64>,
+    values: MaskedValues,
 }
 
 impl SummaryFold {
@@ -107,10 +108,18 @@ impl SummaryFold {
                 let owned = self.series.entry(owner).or_default();
                 let sums = owned.sums.entry(pattern.clone()).or_insert_with(|| {
                     self.memory_bytes += ITEM_BYTES + pattern.endpoint.len() + pattern.title.len();
-                    SeriesSums { first, last, counts: BTreeMap::new(), durations: BTreeMap::new() }
+                    self.memory_bytes += series.values.0.len();
+                    SeriesSums {
+                        first,
+                        last,
+                        values: series.values.clone(),
+                        counts: BTreeMap::new(),
+                        durations: BTreeMap::new(),
+                    }
                 });
                 sums.first = sums.first.min(first);
                 sums.last = sums.last.max(last);
+                sums.values.merge(&series.values.0);
                 self.memory_bytes += sums.add_counts(series, origin, self.detail);
 
                 if owned.tail.is_reached(owned.sums.len()) {
@@ -229,6 +238,7 @@ impl PatternSums for SeriesSums {
     fn merge(&mut self, other: &SeriesSums) {
         self.first = self.first.min(other.first);
         self.last = self.last.max(other.last);
+        self.values.merge(&other.values.0);
         for (&time, &(count, squares)) in &other.counts {
             self.add_count(time, count, squares);
         }
@@ -240,7 +250,7 @@ impl PatternSums for SeriesSums {
 
 impl SeriesSums {
     fn count_bytes(&self) -> usize {
-        COUNT_BYTES * (self.counts.len() + self.durations.len())
+        COUNT_BYTES * (self.counts.len() + self.durations.len()) + self.values.0.len()
     }
 
     fn add_count(&mut self, time: u32, count: u32, squares: u64) {
@@ -278,6 +288,6 @@ impl SeriesSums {
             }
         }
         let counts = self.counts.into_iter().map(|(time, (count, _))| (round(time), count)).collect();
-        CountSeries { pattern, times, counts, durations }
+        CountSeries { pattern, times, counts, durations, values: self.values }
     }
 }

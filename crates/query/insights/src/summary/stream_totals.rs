@@ -3,7 +3,7 @@
 
 use super::CountSeries;
 use hashbrown::HashMap;
-use line_reading::{LinePattern, LineSeverity, PatternKind, is_failed_start, is_host_refusal, is_server_start};
+use line_reading::{LinePattern, LineSeverity, PatternKind, TitleMeaning, is_host_refusal};
 use model::TimeRange;
 
 #[derive(Debug, PartialEq)]
@@ -85,8 +85,8 @@ pub(crate) fn find_role(pattern: &LinePattern) -> Option<PatternRole> {
         _ if pattern.severity == LineSeverity::Warning && is_host_refusal(&pattern.title) => {
             Some(PatternRole::HostRefusal { is_exception: pattern.is_exception() })
         }
-        PatternKind::Message if is_server_start(&pattern.title) => Some(PatternRole::Start),
-        PatternKind::Message if is_failed_start(&pattern.title) => Some(PatternRole::FailedStart),
+        PatternKind::Message if TitleMeaning::Start.is_in(&pattern.title) => Some(PatternRole::Start),
+        PatternKind::Message if TitleMeaning::FailedStart.is_in(&pattern.title) => Some(PatternRole::FailedStart),
         _ => (pattern.is_error() && pattern.is_exception()).then_some(PatternRole::Exception),
     }
 }

@@ -1,6 +1,7 @@
 //! What people see for the logs of applications that work, and that break.
 
 mod any_program;
+mod error_rows;
 mod health;
 mod healthy_community;
 mod healthy_days;

@@ -36,6 +36,8 @@ export interface LogPattern {
   severity: Severity;
   /** Such as `KeyError: 'DATABASE_URL'`, `GET /cart 500` or `user <_> signed in`. */
   title: string;
+  /** The title with the words that never varied. An older querier lacks it. */
+  text?: string;
   /** Such as "environment variable DATABASE_URL is missing". */
   explanation: string | null;
   count: number;

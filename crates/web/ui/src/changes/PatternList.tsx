@@ -82,7 +82,7 @@ function PatternRow({ pattern, changes, markNote }: PatternProps & { markNote: s
           {change} {(severity !== "info" || !change) && severity}
         </span>
         <code>
-          <LogText text={title} />
+          <LogText text={pattern.text ?? title} />
         </code>
         <span class="muted truncate">{application}</span>
         <Sparkline values={pattern.counts} color={SEVERITY_COLORS[severity]} height={20} />

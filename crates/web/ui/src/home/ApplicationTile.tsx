@@ -66,7 +66,7 @@ export function ApplicationTile(props: TileProps) {
       {newest_error && (
         <div>
           <p class="row">
-            <code class="grow tile-error">{newest_error.title}</code>
+            <code class="grow tile-error">{newest_error.text ?? newest_error.title}</code>
             <span class="muted small">{formatAgo(newest_error.last_seen, now)}</span>
           </p>
           {newest_error.explanation && health === "failing" && (

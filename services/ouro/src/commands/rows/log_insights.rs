@@ -139,7 +139,11 @@ fn field_row(FieldChange { name, value, share, baseline_share, .. }: &FieldChang
     vec![format!("{name}={value}"), format!("{:.1}%", 100.0 * share), format!("{:.1}%", 100.0 * baseline_share)]
 }
 
-fn format_message(PatternReport { title, explanation, .. }: &PatternReport) -> String {
+fn format_message(PatternReport { title, text, companions, explanation, .. }: &PatternReport) -> String {
+    // An older server sends no text.
+    let mut title = if text.is_empty() { title } else { text }.clone();
+    title.extend(companions.iter().flat_map(|companion| [" + ", companion]));
+
     let shortened =
         title.char_indices().nth(MAX_MESSAGE_CHARS).map_or(title.clone(), |(end, _)| format!("{}…", &title[..end]));
     shortened + &explanation.as_ref().map(|text| format!(" ({text})")).unwrap_or_default()

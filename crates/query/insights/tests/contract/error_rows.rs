@@ -1,0 +1,53 @@
+//! What the list of errors shows of a crash, and of the values in a title.
+
+use crate::{input, summarize};
+use model::Labels;
+use ouro_insights::{InsightInput, LogSummary, SecondsInterval, SummaryDetail, SummaryFold, list_errors};
+use std::sync::Arc;
+
+const STREAM: [(&str, &str); 1] = [("service_name", "shop")];
+
+fn list_rows(input: &InsightInput<'_>) -> Vec<(String, usize)> {
+    let report = list_errors(input, SecondsInterval { start: 0, end: 3600 }, 20);
+    report.errors.into_iter().map(|error| (error.text, error.companions.len())).collect()
+}
+
+#[test]
+fn a_value_is_shown_exactly_if_all_lines_have_it() {
+    let format_error = |[a, b]: [&str; 2]| format!("ERROR job {a} cannot reach {b}");
+    // Each bit chooses one value of one of four lines.
+    for choice in 0..256 {
+        let value = |line: usize, place: usize| ["10.0.0.1:80", "7"][(choice >> (2 * line + place)) & 1];
+        let line = |line| (60, format!("10:00:0{line} {}", format_error([value(line, 0), value(line, 1)])));
+        let shown =
+            |place| if (1..4).all(|line| value(line, place) == value(0, place)) { value(0, place) } else { "<_>" };
+        let want = [(format_error([shown(0), shown(1)]), 0)];
+
+        let summaries = [0..2, 2..4].map(|lines| summarize(&STREAM, lines.map(line).collect(), 60));
+        assert_eq!(list_rows(&input(&summaries)), want);
+
+        let mut fold = SummaryFold::new(SummaryDetail::Full);
+        summaries.iter().for_each(|summary| fold.add(summary));
+        let stored = LogSummary::decode(&fold.finish().encode(), vec![Labels::from_pairs(STREAM)]).expect("decodes");
+        assert_eq!(list_rows(&input(&[Arc::new(stored)])), want);
+    }
+}
+
+#[test]
+fn a_crash_is_one_row_and_other_errors_stay_apart() {
+    let events = [
+        (0, "[ERROR] Exception in worker process\nKeyError: 'a'"),
+        (1, "RuntimeError: no settings\n[ERROR] Shutting down"),
+        (0, "ValueError: of another thread"),
+        (20, "[ERROR] mail is late"),
+    ];
+    let lines = (1..=5).flat_map(|minute| events.map(|(second, text)| (60 * minute + second, text.to_owned())));
+    let summaries = [summarize(&STREAM, lines.collect(), 60)];
+    let read_event = &|_: &Labels, _, _: &str| Some("KeyError: 'a'\nRuntimeError: no settings".to_owned());
+
+    let want = [("RuntimeError: no settings", 3), ("ValueError: of another thread", 0), ("[ERROR] mail is late", 0)];
+    assert_eq!(
+        list_rows(&InsightInput { read_event, ..input(&summaries) }),
+        want.map(|(text, n)| (text.to_owned(), n))
+    );
+}
