@@ -6,7 +6,7 @@ use crate::storage::RuleStorage;
 use crate::storage::line_query::{FoundLine, LineQuery};
 use alerting::templates::AlertEvent;
 use eval::source::LogDirection;
-use line_reading::{LineReader, fold_event};
+use line_reading::{LineReader, MaskedValues, fold_event};
 use logql::ast::LogExpr;
 use model::{Labels, LogPage};
 use wire::discover::DETECTED_LEVEL;
@@ -24,7 +24,9 @@ pub async fn fetch_event(
     query: &LineQuery,
 ) -> Result<AlertEvent, RulerError> {
     let lines = storage.query_lines(group.into(), query).await?;
-    let Some((chosen, title)) = choose_line(&lines) else { return Ok(AlertEvent::default()) };
+    let Some((chosen, LineReader { pattern, values, .. })) = choose_line(&lines) else {
+        return Ok(AlertEvent::default());
+    };
 
     // The filters of the query drop the frames that are lines of their own.
     let time_ns = chosen.time_ns;
@@ -43,26 +45,28 @@ pub async fn fetch_event(
 
     // A query that rewrites its lines may do so to keep their secrets out of messages.
     let is_unchanged = (0..page.len()).any(|row| page.times[row] == time_ns && page.line(row) == chosen.text);
-    let folded = fold_event(&page, time_ns, &title).filter(|_| is_unchanged);
+    let folded = fold_event(&page, time_ns, &pattern.title).filter(|_| is_unchanged);
     let text = folded.as_deref().unwrap_or(&chosen.text).trim_end();
+    let title = MaskedValues(values.into()).fill(&pattern.title);
     let title = if title.is_empty() { text.lines().next().unwrap_or_default() } else { &title };
     Ok(AlertEvent { title: shorten(title, MAX_TITLE_CHARS), text: shorten(text, MAX_TEXT_CHARS) })
 }
 
-/// Returns a line and its title. Errors come first, then exceptions, messages, the most frequent, and the newest.
-fn choose_line(lines: &[FoundLine]) -> Option<(&FoundLine, String)> {
-    let mut reader = LineReader::default();
-    let mut patterns = Vec::with_capacity(lines.len());
-    for line in lines {
+/// Returns a line and its reading. Errors come first, then exceptions, messages, the most frequent, and the newest.
+fn choose_line(lines: &[FoundLine]) -> Option<(&FoundLine, LineReader)> {
+    let read = |line: &FoundLine| {
+        let mut reader = LineReader::default();
         reader.read_line(&line.text, Some(&line.labels), None);
-        patterns.push(reader.pattern.clone());
-    }
+        reader
+    };
+    let mut readings: Vec<_> = lines.iter().map(read).collect();
 
-    let (line, pattern) = lines.iter().zip(&patterns).max_by_key(|(_, pattern)| {
-        let count = patterns.iter().filter(|other| other.title == pattern.title).count();
+    let best = (0..lines.len()).max_by_key(|at| {
+        let pattern = &readings[*at].pattern;
+        let count = readings.iter().filter(|other| other.pattern.title == pattern.title).count();
         (!pattern.title.is_empty(), pattern.is_error(), pattern.is_exception(), pattern.request().is_none(), count)
     })?;
-    Some((line, pattern.title.clone()))
+    Some((&lines[best], readings.swap_remove(best)))
 }
 
 /// The stages of its query may have added labels to `chosen`.
