@@ -62,7 +62,7 @@ export function PatternList({
   );
 }
 
-function patternId({ application, severity, title }: LogPattern): string {
+export function patternId({ application, severity, title }: LogPattern): string {
   return `${application} ${severity} ${title}`;
 }
 
@@ -99,12 +99,12 @@ function PatternRow({ pattern, changes, markNote }: PatternProps & { markNote: s
           )}
         </p>
       )}
-      {isOpen && <EventDetail pattern={pattern} changes={changes} />}
+      {isOpen && <EventDetail pattern={pattern} changes={changes} isMarked={Boolean(markNote)} />}
     </li>
   );
 }
 
-function EventDetail({ pattern, changes }: PatternProps) {
+function EventDetail({ pattern, changes, isMarked }: PatternProps & { isMarked: boolean }) {
   const { example, title, query, settings_url, explanation } = pattern;
   const state = useData((signal) => getOuro("event", { params: { ...example, title }, signal }), []);
   const isGone = "change" in pattern && pattern.change === "gone";
@@ -149,7 +149,7 @@ function EventDetail({ pattern, changes }: PatternProps) {
         {pattern.severity === "error" && <MarkButtons errors={[pattern]} />}
         <span class="muted">
           Seen from {formatTime(pattern.first_seen)} to {formatTime(pattern.last_seen)}.{" "}
-          {describeHistory({ pattern, changes })}
+          {!isMarked && describeHistory({ pattern, changes })}
         </span>
       </div>
     </div>
