@@ -64,6 +64,19 @@ test("a new tenant gets from a tile to a delivered message, and edits the alert 
   expect(groups[0].rules[0].labels).toEqual({ severity: "critical", service_name: "checkout", notify: "Web team" });
 });
 
+test("a site that only Traefik measures offers an alert on its failed requests", async () => {
+  const now = nowSeconds();
+  const samples = Array.from({ length: 60 }, (_, index): TestSeries["samples"][0] => [
+    now - 60 * (59 - index),
+    9 * index,
+  ]);
+  const labels = { service: "wiki@file", code: "502" };
+  await pushMetrics(ouro, "proxied", [{ name: "traefik_service_request_duration_seconds_count", labels, samples }]);
+  const page = await open("", "proxied");
+  await button(page.getByRole("article", { name: "wiki" }), "Alert on this").click();
+  await expectPreview(page).toContain("It would be firing now");
+});
+
 test("an alert starts from a query over metrics, and never replaces another's", async () => {
   const now = nowSeconds();
   const samples = Array.from({ length: 60 }, (_, index): TestSeries["samples"][0] => [now - 60 * (59 - index), index]);

@@ -41,6 +41,11 @@ const HTTP_METRICS = [
     counter: "django_http_responses_total_by_status_total",
     histogram: "django_http_requests_latency_including_middlewares_seconds",
   },
+  { counter: "http_server_requests_seconds_count", histogram: "http_server_requests_seconds" },
+];
+const TRAEFIK_METRICS = [
+  { counter: "traefik_service_requests_total", histogram: "traefik_service_request_duration_seconds" },
+  { counter: "traefik_service_request_duration_seconds_count", histogram: "traefik_service_request_duration_seconds" },
 ];
 const STATUS_LABELS = ["http_response_status_code", "http_status_code", "status_code", "code", "status"];
 /** A share or a percentile of fewer requests than this, in the window, says nothing. */
@@ -84,27 +89,41 @@ async function probeLines(selector: string, range: string, signal: AbortSignal) 
   return { ...source, hasLines: counts.length > 0 };
 }
 
-async function probeMetrics(name: string, range: string, signal: AbortSignal): Promise<RequestSource | null> {
-  // OpenTelemetry's `job` is `service.namespace/service.name`.
+async function probeMeasured(name: string, range: string, signal: AbortSignal): Promise<RequestSource | null> {
+  // OpenTelemetry's `job` is `service.namespace/service.name`, and Traefik's `service` is `name@provider`.
   const job = `job=~${quote(`(.+/)?${escapeRegex(name)}`)}`;
-  const names = HTTP_METRICS.flatMap(({ counter, histogram }) => [counter, `${histogram}_count`]).join("|");
-  const series = `last_over_time({__name__=~"${names}", ${job}}[${range}])`;
+  const service = `service=~${quote(`${escapeRegex(name)}(@.+)?`)}`;
+  return (
+    (await probeMetrics(HTTP_METRICS, job, range, signal)) ??
+    (await probeMetrics(TRAEFIK_METRICS, service, range, signal)) ??
+    probeSpans(name, range, signal)
+  );
+}
+
+async function probeMetrics(
+  known: typeof HTTP_METRICS,
+  matcher: string,
+  range: string,
+  signal: AbortSignal,
+): Promise<RequestSource | null> {
+  const names = known.flatMap(({ counter, histogram }) => [counter, `${histogram}_bucket`]).join("|");
+  const series = `last_over_time({__name__=~"${names}", ${matcher}}[${range}])`;
   const found = await countBy(prometheus, `count by (__name__, ${STATUS_LABELS.join(", ")}) (${series})`, signal);
   const labelsOf = (metric: string) => found.find(({ labels }) => labels["__name__"] === metric)?.labels;
   const statusOf = (metric: string) => STATUS_LABELS.find((label) => labelsOf(metric)?.[label]);
-  const metrics = HTTP_METRICS.find(({ counter }) => statusOf(counter));
+  const metrics = known.find(({ counter }) => statusOf(counter));
   if (!metrics) return null;
 
   const { counter, histogram } = metrics;
-  const [total] = await countBy(prometheus, `sum(increase(${counter}{${job}}[${range}]))`, signal);
-  const p95 = `histogram_quantile(0.95, sum by (le) (rate(${histogram}_bucket{${job}}[${WINDOW}])))`;
+  const [total] = await countBy(prometheus, `sum(increase(${counter}{${matcher}}[${range}]))`, signal);
+  const p95 = `histogram_quantile(0.95, sum by (le) (rate(${histogram}_bucket{${matcher}}[${WINDOW}])))`;
   const scale = histogram.endsWith("_milliseconds") ? " / 1000" : "";
   return {
     language: "promql",
     requests: total?.count ?? 0,
     count: (status) =>
-      `sum(increase(${counter}{${job}${status ? `, ${statusOf(counter)}=~"${status}"` : ""}}[${WINDOW}]))`,
-    p95Seconds: labelsOf(`${histogram}_count`) ? p95 + scale : null,
+      `sum(increase(${counter}{${matcher}${status ? `, ${statusOf(counter)}=~"${status}"` : ""}}[${WINDOW}]))`,
+    p95Seconds: labelsOf(`${histogram}_bucket`) ? p95 + scale : null,
   };
 }
 
@@ -127,9 +146,7 @@ export async function loadOffers(application: AlertedApplication, signal: AbortS
   for (const range of PROBED_RANGES) {
     const [lines, metrics] = await Promise.all([
       probeLines(application.selector, range, signal),
-      probeMetrics(application.name, range, signal).then(
-        (found) => found ?? probeSpans(application.name, range, signal),
-      ),
+      probeMeasured(application.name, range, signal),
     ]);
     if (lines.hasLines || metrics) return listOffers(application, lines, metrics);
   }
