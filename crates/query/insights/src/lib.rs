@@ -38,7 +38,7 @@ pub use health::{
     judge_applications,
 };
 pub use line_reading::{LineSeverity, fold_event};
-pub use marks::{ActiveMarks, ErrorMark};
+pub use marks::{ActiveMarks, ErrorMark, MutedFailures};
 pub use overview::{ErrorReport, OverviewReport, build_overview, list_errors, overview_steps};
 pub use report::{InsightInput, PatternReport};
 pub use steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval};

@@ -1,10 +1,15 @@
 //! Errors that a tenant has marked as resolved or ignored. Their lines are muted in the summaries, before anything is
 //! judged or listed.
 
+mod muted_failures;
+
+pub use muted_failures::MutedFailures;
+
 use crate::application::application_of;
 use crate::summary::LogSummary;
 use crate::variants::is_variant_of;
 use hashbrown::HashMap;
+use model::Labels;
 use serde::{Deserialize, Serialize};
 
 /// A range counts as the present if it ended this long before a mark: pages stay open, and clocks differ.
@@ -37,14 +42,17 @@ impl<'m> ActiveMarks<'m> {
     }
 
     /// Returns a copy in which the marked lines are no errors, or `None` if the summary has no such lines.
-    pub fn apply(&self, summary: &LogSummary) -> Option<LogSummary> {
+    pub fn apply(&self, summary: &LogSummary, failures: &mut MutedFailures) -> Option<LogSummary> {
         if self.by_application.is_empty() {
             return None;
         }
-        summary.mute_errors(|stream, title| {
+        let muted_until = |stream: &Labels, title: &str| {
             let marks = self.by_application.get(application_of(stream)?.1)?;
             let matching = marks.iter().filter(|mark| is_variant_of(title, &mark.title));
             matching.map(|mark| mark.until.unwrap_or(i64::MAX)).max()
+        };
+        summary.mute_errors(muted_until, |stream, pattern, counts| {
+            failures.add(application_of(stream).unwrap_or_default().1, pattern, counts);
         })
     }
 }

@@ -21,7 +21,7 @@ use axum::{Extension, Router};
 use eval::source::LogDirection;
 use insights::{
     ActiveMarks, ApplicationFinding, ErrorMark, HABIT_SECONDS, HealthInput, HealthVerdict, InsightInput, LogSummary,
-    SecondsInterval,
+    MutedFailures, SecondsInterval,
 };
 use logql::ast::{LogExpr, LogqlExpr};
 use model::{Labels, LogPage, Matcher, Reason, TimeRange};
@@ -58,6 +58,7 @@ pub struct MarkedErrors {
 struct SummarizedLogs {
     summaries: Vec<Arc<LogSummary>>,
     complete_since: i64,
+    muted: MutedFailures,
 }
 
 type InsightHandler = fn(&InsightRequest, &QueryContext) -> Result<Value, QueryError>;
@@ -198,7 +199,11 @@ impl InsightRequest {
     }
 
     fn summarize(&self, context: &QueryContext, request: &SummaryRequest) -> Result<SummarizedLogs, QueryError> {
-        let mut logs = SummarizedLogs { summaries: Vec::new(), complete_since: request.history_start };
+        let mut logs = SummarizedLogs {
+            summaries: Vec::new(),
+            complete_since: request.history_start,
+            muted: MutedFailures::default(),
+        };
         for reader in context.logs.tenants() {
             let (summaries, since) = summarize_logs(reader, request, &*context.spare_threads)?;
             logs.summaries.extend(summaries);
@@ -208,7 +213,7 @@ impl InsightRequest {
         let marks = ActiveMarks::new(&self.marked.marks, self.interval(context)?.end);
         for summary in &mut logs.summaries {
             context.budget.check()?;
-            if let Some(marked) = marks.apply(summary) {
+            if let Some(marked) = marks.apply(summary, &mut logs.muted) {
                 context.budget.hold(marked.memory_bytes().saturating_sub(summary.memory_bytes()))?;
                 *summary = Arc::new(marked);
             }
@@ -280,6 +285,7 @@ fn judge(
     if let Err(error) = measure_history(context, now, measured) {
         warnings.push(format!("health is judged without metrics: {error}"));
     }
+    logs.muted.excuse(measured);
     let processes = &measure_processes(context, now).unwrap_or_else(|error| {
         warnings.push(format!("health is judged without targets and containers: {error}"));
         Vec::new()

@@ -10,8 +10,12 @@ const SECOND_NS: i64 = 1_000_000_000;
 
 impl LogSummary {
     /// `muted_until` takes a stream and a title, and returns the last Unix second whose lines are muted. Returns `None`
-    /// if no line is.
-    pub(crate) fn mute_errors(&self, muted_until: impl Fn(&Labels, &str) -> Option<i64>) -> Option<LogSummary> {
+    /// if no line is. `on_muted` gets the times and counts of the muted lines.
+    pub(crate) fn mute_errors(
+        &self,
+        muted_until: impl Fn(&Labels, &str) -> Option<i64>,
+        mut on_muted: impl FnMut(&Labels, &LinePattern, &[(u32, u32)]),
+    ) -> Option<LogSummary> {
         let mut muted = Vec::new();
         for (number, stream) in self.streams.iter().enumerate() {
             for (position, series) in stream.series.iter().enumerate() {
@@ -33,6 +37,9 @@ impl LogSummary {
         for (number, position, until) in muted {
             let all_series = &mut streams[number].series;
             let later = split_after(&mut all_series[position], until);
+            let CountSeries { pattern, counts, .. } = &all_series[position];
+            on_muted(&self.streams[number].labels, &self.patterns[*pattern as usize], counts);
+
             all_series[position].pattern = self.patterns.len() as u32;
             if let Some(stream) = folded.get_mut(number) {
                 stream.series[position] = origin_of(&all_series[position], number);

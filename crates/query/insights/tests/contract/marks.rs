@@ -2,7 +2,8 @@
 
 use crate::{TimedLines, input, judge, summarize};
 use ouro_insights::{
-    ActiveMarks, ApplicationHealth, ErrorMark, LogSummary, SecondsInterval, SummaryDetail, SummaryFold, list_errors,
+    ActiveMarks, ApplicationHealth, ErrorMark, LogSummary, MeasuredApplication, MeasuredRequests, MutedFailures,
+    SecondsInterval, SummaryDetail, SummaryFold, list_errors,
 };
 use rand::prelude::*;
 use std::collections::BTreeMap;
@@ -21,7 +22,11 @@ fn summarize_marked(mut lines: TimedLines, resolution: i64, mark: &ErrorMark) ->
     let mut fold = SummaryFold::new(SummaryDetail::Full);
     fold.add(&summarize(&[("service_name", "site")], lines, resolution));
     let summary = fold.finish();
-    [Arc::new(ActiveMarks::new(std::slice::from_ref(mark), NOW).apply(&summary).unwrap_or(summary))]
+    [Arc::new(
+        ActiveMarks::new(std::slice::from_ref(mark), NOW)
+            .apply(&summary, &mut MutedFailures::default())
+            .unwrap_or(summary),
+    )]
 }
 
 fn count_errors(summaries: &[Arc<LogSummary>]) -> BTreeMap<String, u64> {
@@ -64,5 +69,27 @@ fn a_tile_is_red_only_for_errors_that_count() {
     ] {
         let summaries = summarize_marked(lines.clone(), 60, &mark);
         assert_eq!(judge(&summaries, &BTreeMap::new(), NOW)[0].health, want, "{mark:?}");
+    }
+}
+
+#[test]
+fn each_ignored_exception_accounts_for_one_failed_request_in_metrics() {
+    let twelve_a_minute = (NOW - 1200..NOW).step_by(5).map(|second| (second, ERRORS[0].to_owned()));
+    let summary = summarize(&[("service_name", "site")], twelve_a_minute.collect(), 60);
+    let mut failures = MutedFailures::default();
+    let marked = ActiveMarks::new(&[mark(ERRORS[0], None)], NOW).apply(&summary, &mut failures);
+    let summaries = [Arc::new(marked.expect("muted lines"))];
+
+    for (failed, want) in [(12.4, ApplicationHealth::Ok), (24.0, ApplicationHealth::Failing)] {
+        let heartbeats: Vec<i64> = (NOW - 1140..=NOW).step_by(60).collect();
+        let of_minute =
+            |&time: &i64| [(200, 30.0), (500, failed)].map(|(status, count)| MeasuredRequests { time, status, count });
+        let requests = heartbeats.iter().flat_map(of_minute).collect();
+        let mut measured =
+            BTreeMap::from([("site".into(), MeasuredApplication { requests, heartbeats, ..Default::default() })]);
+        assert_eq!(judge(&summaries, &measured, NOW)[0].health, ApplicationHealth::Failing);
+
+        failures.excuse(&mut measured);
+        assert_eq!(judge(&summaries, &measured, NOW)[0].health, want, "{failed} failures a minute");
     }
 }
