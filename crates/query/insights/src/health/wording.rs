@@ -14,9 +14,11 @@ pub enum MessageTone {
 pub fn tone_of(pattern: &LinePattern) -> MessageTone {
     let means = |meaning: TitleMeaning| meaning.is_in(&pattern.title);
     let is_handled = pattern.is_exception() && !pattern.is_error() && !means(TitleMeaning::SystemFault);
+    let is_fatal = pattern.is_error() && pattern.title.contains("FATAL");
+
     if pattern.severity == LineSeverity::Debug || is_handled || is_client_fault(&pattern.title) {
         MessageTone::Neutral
-    } else if means(TitleMeaning::SystemFault) {
+    } else if is_fatal || means(TitleMeaning::SystemFault) {
         MessageTone::SystemFault
     } else if pattern.severity <= LineSeverity::Warning || means(TitleMeaning::Complaint) {
         MessageTone::Complaint
