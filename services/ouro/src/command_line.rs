@@ -33,8 +33,8 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
     (
         "Commands",
         &[
-            "agent", "push", "errors", "changed", "query", "tail", "labels", "metrics", "export", "import", "why",
-            "rules",
+            "agent", "push", "health", "errors", "changed", "query", "tail", "labels", "metrics", "export", "import",
+            "why", "rules",
         ],
     ),
     ("Access", &["login", "tokens", "people", "groups", "sessions"]),
