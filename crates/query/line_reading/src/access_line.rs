@@ -1,6 +1,5 @@
 //! Finds a request in a line of text: by a layout of the table, or else by the words around a method and a path.
 
-use crate::duration::parse_with_units;
 use crate::field_role::{FieldRole, KnownField, TimeUnit, is_status};
 use crate::format_table::FORMATS;
 
@@ -99,15 +98,23 @@ fn find_duration(line: &str) -> Option<&str> {
         if !matches!(bytes.get(last + 1), None | Some(b' ' | b'\t' | b'\r' | b')' | b']' | b',' | b'|')) {
             return None;
         }
+        // 0xb5 and 0xbc end the two forms of `µ`.
+        if !matches!(bytes[..last], [.., b'0'..=b'9' | b' ' | b'c' | b'd' | b'm' | b'n' | b'u' | 0xb5 | 0xbc]) {
+            return None;
+        }
+
         let word_start = |end: usize| {
-            let gap = bytes[..end].iter().rposition(|byte| b" \t()[],|+".contains(byte));
+            let gap =
+                bytes[..end].iter().rposition(|byte| matches!(byte, b' ' | b'\t' | b'(' | b'[' | b',' | b'|' | b'+'));
             gap.map_or(0, |gap| gap + 1)
         };
         let mut start = word_start(last);
         if TimeUnit::parse(&line[start..=last]).is_some() {
             start = word_start(start.checked_sub(1)?);
         }
-        Some(&line[start..=last]).filter(|text| bytes[start].is_ascii_digit() && parse_with_units(text).is_some())
+        let text = Some(&line[start..=last]).filter(|_| bytes[start].is_ascii_digit())?;
+        let unit = &text[text.bytes().rposition(|byte| byte.is_ascii_digit())? + 1..];
+        TimeUnit::parse(unit.trim_ascii()).map(|_| text)
     })
 }
 

@@ -6,27 +6,9 @@ const UNKNOWN: &str = "unknown";
 /// The detector takes lines that start like this for errors, if no word has a level.
 const TRACE_STARTS: [&str; 4] = ["Traceback ", "Exception ", "panic: ", "thread '"];
 
-/// How the words that name a level start. A space stands for any ASCII byte that is not part of a word or path.
-const WORD_STARTS: [&[u8; 4]; 7] = [b" inf", b" err", b" war", b" deb", b" tra", b" cri", b" fat"];
-
-/// For a shift-or search: bit `8 * position + word` is clear if a byte fits that position of one of [`WORD_STARTS`].
-const MISMATCHES: [u32; 256] = {
-    let mut table = [u32::MAX; 256];
-    let mut byte = 0u8;
-    while byte < 128 {
-        let is_in_word = byte.is_ascii_alphanumeric() || matches!(byte, b'/' | b'-' | b'_' | b'.');
-        let folded = if is_in_word { byte.to_ascii_lowercase() } else { b' ' };
-        let mut bit = 0;
-        while bit < 32 {
-            if bit % 8 < WORD_STARTS.len() && WORD_STARTS[bit % 8][bit / 8] == folded {
-                table[byte as usize] &= !(1 << bit);
-            }
-            bit += 1;
-        }
-        byte += 1;
-    }
-    table
-};
+/// How the words that name a level start.
+const WORD_STARTS: [[u8; 3]; 7] = [*b"inf", *b"err", *b"war", *b"deb", *b"tra", *b"cri", *b"fat"];
+const BLOCK_BYTES: usize = 32;
 
 fn known_level(level: &str) -> Option<&'static str> {
     ["info", "debug", "warn", "error", "trace", "critical", "fatal"].into_iter().find(|known| *known == level)
@@ -69,15 +51,44 @@ pub fn level_in_words(line: &str) -> &'static str {
         return run_detector(line, &[]);
     }
 
-    let mut state = MISMATCHES[usize::from(b' ')];
-    for (at, byte) in line.bytes().enumerate() {
-        state = (state << 8) | MISMATCHES[usize::from(byte)];
-        if state < 0xff00_0000 && starts_with_level(&line.as_bytes()[at - 2..]) {
-            // The detector looks at one byte before a word.
-            return run_detector(&line[at.saturating_sub(3)..], &[]);
+    let bytes = line.as_bytes();
+    let is_gap =
+        |byte: u8| byte.is_ascii() && !byte.is_ascii_alphanumeric() && !matches!(byte, b'/' | b'-' | b'_' | b'.');
+    for start in (0..bytes.len()).step_by(BLOCK_BYTES) {
+        let marks = mark_word_starts(&bytes[start..]);
+        if marks == [0; BLOCK_BYTES] {
+            continue;
+        }
+        for at in memchr::memchr_iter(1, &marks).map(|offset| start + offset) {
+            if (at == 0 || is_gap(bytes[at - 1])) && starts_with_level(&bytes[at..]) {
+                // The detector looks at one byte before a word.
+                return run_detector(&line[at.saturating_sub(1)..], &[]);
+            }
         }
     }
     UNKNOWN
+}
+
+/// Has a 1 wherever one of [`WORD_STARTS`] is in the first block of a text. Compiles to vector instructions.
+#[inline(never)]
+fn mark_word_starts(text: &[u8]) -> [u8; BLOCK_BYTES] {
+    let mut padded = [0; BLOCK_BYTES + 2];
+    let block: &[u8; BLOCK_BYTES + 2] = match text.first_chunk() {
+        Some(block) => block,
+        None => {
+            padded[..text.len()].copy_from_slice(text);
+            &padded
+        }
+    };
+
+    let mut marks = [0; BLOCK_BYTES];
+    for (at, mark) in marks.iter_mut().enumerate() {
+        let has = |offset: usize, letter: u8| u8::from((block[at + offset] | 0x20) == letter);
+        for [a, b, c] in &WORD_STARTS {
+            *mark |= has(0, *a) & has(1, *b) & has(2, *c);
+        }
+    }
+    marks
 }
 
 fn starts_with_level(text: &[u8]) -> bool {

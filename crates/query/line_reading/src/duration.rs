@@ -17,7 +17,7 @@ pub fn read_duration(value: &str, unit: Option<TimeUnit>, line: &str) -> Option<
 }
 
 /// Parses `12ms`, `12 ms` and `1m2.5s` as seconds.
-pub fn parse_with_units(mut text: &str) -> Option<f64> {
+fn parse_with_units(mut text: &str) -> Option<f64> {
     let is_numeric = |byte: u8| byte.is_ascii_digit() || byte == b'.';
     let mut seconds = 0.0;
     while !text.is_empty() {

@@ -35,10 +35,11 @@ impl LineLayout {
         Some(layout)
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn matches(&self, line: &str) -> bool {
         let has_suffix = self.suffix.bytes().rev().zip(line.bytes().rev()).all(|(a, b)| a == b);
-        has_suffix && self.read(line, |_, _| {}).is_some()
+        let ends_with_word = matches!(self.steps.last(), Some(LayoutStep::Word(_, "")));
+        has_suffix && !(ends_with_word && line.ends_with('"')) && self.read(line, |_, _| {}).is_some()
     }
 
     /// Passes the values of a line to `add`, as far as it matches.
