@@ -28,6 +28,8 @@ pub use writer::RollupWriter;
 
 /// The name of this kind of derived objects.
 pub const ROLLUP_KIND: &str = "rollup2";
+/// Its streams and summaries serve the sources that have no newer rollup yet. Its sums have other classes.
+pub const PREVIOUS_ROLLUP_KIND: &str = "rollup";
 
 const _: () = assert!(
     line_reading::CLASS_VERSION == 2 && insights::SUMMARY_VERSION == 3,

@@ -1,6 +1,6 @@
 //! Reads the summaries that are stored with row groups.
 //!
-//! A stored summary only saves time. Where it is missing, damaged or of another version, queriers compute it.
+//! A stored summary only saves time. Where it is missing, damaged or of an unknown version, queriers compute it.
 
 use crate::row_batches::produce_rows;
 use insights::{COARSE_RESOLUTION_SECONDS, LogSummary, SUMMARY_VERSION, SummaryBuilder};
@@ -9,12 +9,19 @@ use std::ops::ControlFlow;
 
 pub use logs::MAX_UNSUMMARIZED_ROWS;
 
-/// Returns the stored summary of a row group, by the minute. `None` if it has none of this program's version.
+/// Returns the stored summary of a row group, by the minute. `None` if it has none of this or the previous version.
 ///
 /// # Errors
 /// The summary cannot be read, or is damaged.
 pub fn read_summary(reader: &LogPartReader, group: usize) -> Result<Option<LogSummary>, LogStoreError> {
-    let Some(columns) = reader.summary_columns(group, SUMMARY_VERSION)? else { return Ok(None) };
+    match read_version(reader, group, SUMMARY_VERSION)? {
+        None => read_version(reader, group, SUMMARY_VERSION - 1),
+        current => Ok(current),
+    }
+}
+
+fn read_version(reader: &LogPartReader, group: usize, version: u8) -> Result<Option<LogSummary>, LogStoreError> {
+    let Some(columns) = reader.summary_columns(group, version)? else { return Ok(None) };
     let summary = LogSummary::decode(&columns, reader.group_streams(group)?);
     summary.map(Some).ok_or(LogStoreError::Corrupt { why: "the summary of a row group is malformed" })
 }
@@ -24,11 +31,11 @@ pub fn usual_resolution(reader: &LogPartReader) -> i64 {
     if reader.rows() <= MAX_UNSUMMARIZED_ROWS { 1 } else { COARSE_RESOLUTION_SECONDS }
 }
 
-/// Returns the summary of a row group in the [`usual_resolution`]: the stored one if possible.
+/// Returns the summary of a row group in the [`usual_resolution`]: the stored one if it is of this version.
 pub(crate) fn read_or_compute_summary(reader: &LogPartReader, group: usize) -> Result<LogSummary, LogStoreError> {
     let resolution = usual_resolution(reader);
     if resolution == COARSE_RESOLUTION_SECONDS
-        && let Ok(Some(summary)) = read_summary(reader, group)
+        && let Ok(Some(summary)) = read_version(reader, group, SUMMARY_VERSION)
     {
         return Ok(summary);
     }

@@ -135,7 +135,7 @@ impl StoredRows for RowPart<'_, '_> {
         let fields = self.level_fields.unwrap_or_default();
         let start = self.rows.start;
         if let Some((classes, of_rows)) = self.read(PageLines::classes)?
-            && classes.table.version == version
+            && classes.table.version <= version
             && classes.table.level_fields == fields
         {
             let codes = rows.iter().map(|row| of_rows[start + *row as usize]).collect();

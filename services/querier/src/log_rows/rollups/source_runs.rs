@@ -9,7 +9,7 @@ use hashbrown::HashSet;
 use logs::LogStoreError;
 use std::ops::Range;
 use std::sync::Arc;
-use stored_logs::rollup::{ROLLUP_KIND, RollupDirectory, RollupSection, RollupSpan, StreamList};
+use stored_logs::rollup::{PREVIOUS_ROLLUP_KIND, ROLLUP_KIND, RollupDirectory, RollupSection, RollupSpan, StreamList};
 
 /// Frames are read together if they are this close, up to a size that the cache of subranges takes.
 const MAX_GAP_BYTES: u64 = 256 << 10;
@@ -27,7 +27,22 @@ pub struct SourceRun {
 impl SourceRun {
     /// Returns the longest runs of `objects`. Blocks.
     pub fn find(rows: &TenantRows, catalog: &Catalog, objects: &[String]) -> Result<Vec<SourceRun>, QueryError> {
-        let mut rollups: Vec<_> = catalog.derived_objects(&rows.tenant, rows.signal, ROLLUP_KIND).cloned().collect();
+        let mut runs = SourceRun::find_of_kind(rows, catalog, objects, ROLLUP_KIND)?;
+        if catalog.derived_objects(&rows.tenant, rows.signal, PREVIOUS_ROLLUP_KIND).next().is_some() {
+            let mut left = objects.to_vec();
+            remove_sources(&mut left, &runs);
+            runs.extend(SourceRun::find_of_kind(rows, catalog, &left, PREVIOUS_ROLLUP_KIND)?);
+        }
+        Ok(runs)
+    }
+
+    pub fn find_of_kind(
+        rows: &TenantRows,
+        catalog: &Catalog,
+        objects: &[String],
+        kind: &str,
+    ) -> Result<Vec<SourceRun>, QueryError> {
+        let mut rollups: Vec<_> = catalog.derived_objects(&rows.tenant, rows.signal, kind).cloned().collect();
         if rollups.is_empty() {
             return Ok(Vec::new());
         }

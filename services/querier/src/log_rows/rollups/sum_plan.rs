@@ -15,7 +15,7 @@ use eval::source::{RowBatch, RowProducer, chain_producers, produce_pages};
 use logs::stream_key;
 use model::{Labels, Matcher};
 use stored_logs::rollup::{
-    RollupSection, StreamExtent, StreamList, SumInterval, decode_sums, has_levels_for, select_sums,
+    ROLLUP_KIND, RollupSection, StreamExtent, StreamList, SumInterval, decode_sums, has_levels_for, select_sums,
 };
 
 /// If more extents of a stream overlap, they are taken to share rows. That keeps the comparison linear.
@@ -47,7 +47,7 @@ impl SumPlan {
             return Ok((plan, streams));
         }
 
-        let runs = SourceRun::find(rows, &snapshot.catalog, &snapshot.objects)?;
+        let runs = SourceRun::find_of_kind(rows, &snapshot.catalog, &snapshot.objects, ROLLUP_KIND)?;
         let mut summed = Vec::new();
         for ComparedRows { run, extents, .. } in find_exact_runs(rows, runs, &snapshot.objects, view)? {
             let Some(run) = run else { continue };

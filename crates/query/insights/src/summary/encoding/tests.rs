@@ -72,7 +72,7 @@ fn the_version_changes_with_the_encoding_and_the_patterns() {
     let bytes = summarize(&spaced_times(100, 7_000_000_001), 60).encode().concat();
     assert_eq!(
         (SUMMARY_VERSION, xxhash_rust::xxh3::xxh3_64(&bytes)),
-        (2, 2233389379666489311),
+        (3, 18040641916298817969),
         "change both or neither"
     );
 }
@@ -118,4 +118,12 @@ fn changed_bytes_are_refused_or_can_be_reported() {
             find_changes(&input, interval);
         }
     }
+}
+
+#[test]
+fn version_2_is_still_decoded() {
+    let columns = [b"KeyError".to_vec(), vec![60, 1, 0, 0, 8, 1, 0, 1, 0, 0], vec![120, 0, 0], vec![0], vec![7]];
+    let summary = LogSummary::decode(&columns, vec![Labels::empty()]).expect("decodes");
+    assert_eq!(summary.patterns[0].title, "KeyError");
+    assert_eq!(summary.streams[0].series[0].counts, [(120, 7)]);
 }
