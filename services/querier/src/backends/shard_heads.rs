@@ -30,6 +30,11 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(8);
 const TAIL_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The same for a shard that is asked after another one has used up the time.
 const MIN_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+/// A leader that has accepted a query and sends nothing for this long is encoding its newest rows. Until then, a failure
+/// makes the query go to another replica.
+const BUSY_LEADER_DELAY: Duration = Duration::from_secs(1);
+/// How long that may take.
+const BUSY_LEADER_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_REMEMBERED_TENANTS: usize = 10_000;
 
 pub struct ShardHeads {
@@ -286,14 +291,19 @@ impl ShardHeads {
             let request = request.clone();
             async move {
                 let mut messages = client.select(request).await?.into_inner();
-                let first = messages.message().await?.and_then(|message| message.reply);
+                let first = tokio::time::timeout(BUSY_LEADER_DELAY, messages.message()).await.ok().transpose()?;
                 Ok((first, messages))
             }
         };
         let span = telemetry::child_span!("read head", %shard);
-        let (first, messages) =
+        let (first, mut messages) =
             self.directory.call_leader(shard, Instant::now() + timeout, call).instrument(span).await?;
-        let Some(Reply::Position(position)) = first else {
+        let first = match first {
+            Some(message) => message,
+            None => wait_for_busy_leader(shard, &mut messages).await?,
+        };
+
+        let Some(Reply::Position(position)) = first.and_then(|message| message.reply) else {
             return Err(QueryError::new(
                 Reason::Internal,
                 format!("shard {shard} answered without the start of its head"),
@@ -315,6 +325,17 @@ impl ShardHeads {
             arrived: None,
         })
     }
+}
+
+async fn wait_for_busy_leader(
+    shard: ShardId,
+    messages: &mut Streaming<SelectReply>,
+) -> Result<Option<SelectReply>, QueryError> {
+    let Ok(message) = tokio::time::timeout(BUSY_LEADER_TIMEOUT, messages.message()).await else {
+        let text = format!("the leader of shard {shard} is overloaded: it sent nothing for {BUSY_LEADER_TIMEOUT:?}");
+        return Err(QueryError::new(Reason::Unavailable, text));
+    };
+    Ok(message?)
 }
 
 /// The ordinal of the first head. Heads come after all objects, because these have older rows of each shard.

@@ -1,6 +1,7 @@
 //! Series of spans are the same from stored counts, from counted rows, and from rows.
 
 use super::*;
+use crate::backends::shard_heads::HeadQuery;
 use crate::metric_rows::series_reader::SeriesReader;
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::TenantScope;
@@ -115,6 +116,21 @@ fn only_queries_that_can_select_span_metrics_need_a_leader_of_traces() {
     // Only the head knows whether a tenant without flushed spans has any.
     check(TestWorld::new(Signal::Traces, 1), Err(Reason::Unavailable));
     check(world_with_calls(), Err(Reason::Unavailable));
+}
+
+#[test]
+fn a_busy_leader_may_take_longer_than_an_election() {
+    let world = world_with_calls();
+    let reader = reader_at(&world, 60_000);
+    let rows = reader.rows();
+    let query = HeadQuery::new(&rows.tenant, Signal::Traces, transport::v1::SelectKind::Rows);
+    let clock = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().expect("starts");
+
+    for (seconds, want) in [(30, Ok(())), (300, Err(Reason::Unavailable))] {
+        world.delay_answers(std::time::Duration::from_secs(seconds));
+        let heads = clock.block_on(rows.backends.heads.query_all(&query, &rows.partial));
+        assert_eq!(heads.map(drop).map_err(|error| error.reason), want);
+    }
 }
 
 #[test]

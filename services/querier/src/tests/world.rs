@@ -65,6 +65,7 @@ struct IngesterState {
     pool: Arc<HeadPartPool>,
     /// The signal whose shards do not answer.
     leaderless: Option<Signal>,
+    answer_delay: Option<std::time::Duration>,
     names_shards: bool,
     now_ms: i64,
     /// Set while merges sample.
@@ -132,6 +133,7 @@ impl TestWorld {
             blocks: 0,
             pool,
             leaderless: None,
+            answer_delay: None,
             names_shards: false,
             now_ms: 0,
             sampling: None,
@@ -279,6 +281,11 @@ impl TestWorld {
 
     pub fn remove_leaders(&self, signal: Signal) {
         self.ingesters.lock().leaderless = Some(signal);
+    }
+
+    /// Leaders accept a query at once, and send its first message this much later.
+    pub fn delay_answers(&self, delay: std::time::Duration) {
+        self.ingesters.lock().answer_delay = Some(delay);
     }
 
     /// Ends the leases of all parts.

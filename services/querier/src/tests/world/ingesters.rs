@@ -1,7 +1,7 @@
 //! Answers a querier's calls as ingesters would.
 
 use super::*;
-use futures::stream;
+use futures::{StreamExt, stream};
 use tonic::{Request, Response, Status};
 use transport::v1::control_server::{Control, ControlServer};
 use transport::v1::read_server::{Read, ReadServer};
@@ -30,7 +30,7 @@ impl FakeIngesters {
 
 #[tonic::async_trait]
 impl Read for FakeIngesters {
-    type SelectStream = stream::Iter<std::vec::IntoIter<Result<v1::SelectReply, Status>>>;
+    type SelectStream = stream::BoxStream<'static, Result<v1::SelectReply, Status>>;
 
     async fn select(&self, request: Request<v1::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
         let request = request.into_inner();
@@ -51,6 +51,7 @@ impl Read for FakeIngesters {
         {
             name_tenant_shards(&state.shards, shard, position);
         }
+        let delay = state.answer_delay;
         drop(state);
         if together {
             let batch = replies.drain(1..).map(|reply| v1::SelectReply { reply: Some(reply) }).collect();
@@ -58,7 +59,13 @@ impl Read for FakeIngesters {
         }
         let replies = replies.into_iter().map(|reply| Ok(v1::SelectReply { reply: Some(reply) }));
         let replies: Vec<_> = replies.chain(end.err().map(Err)).collect();
-        Ok(Response::new(stream::iter(replies)))
+        let delayed = async move {
+            if let Some(delay) = delay {
+                tokio::time::sleep(delay).await;
+            }
+            stream::iter(replies)
+        };
+        Ok(Response::new(stream::once(delayed).flatten().boxed()))
     }
 
     async fn read_part(&self, request: Request<v1::ReadPartRequest>) -> Result<Response<v1::ReadPartReply>, Status> {
