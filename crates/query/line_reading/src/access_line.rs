@@ -4,6 +4,9 @@ use crate::field_role::{FieldRole, KnownField, TimeUnit, is_status};
 use crate::format_table::FORMATS;
 
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "HEAD", "DELETE", "PATCH", "OPTIONS"];
+const STATUS_PHRASES: &str = "OK,Created,Accepted,No Content,Partial Content,Moved Permanently,Found,See Other,\
+    Not Modified,Temporary Redirect,Permanent Redirect,Bad Request,Unauthorized,Forbidden,Not Found,Method Not Allowed,\
+    Conflict,Too Many Requests,Internal Server Error,Bad Gateway,Service Unavailable,Gateway Timeout";
 /// A status is at most so many words from the method or the path.
 const MAX_STATUS_DISTANCE: usize = 5;
 
@@ -18,7 +21,10 @@ struct RequestWords<'l> {
 /// Passes the fields of the line's request to `add`, if it has one. The first value of a field is the best.
 pub fn read_access_line<'l>(line: &'l str, mut add: impl FnMut(FieldRole, &'l str)) -> Option<()> {
     let Some(request) = RequestWords::find(line) else {
-        return FORMATS.responses.iter().find(|layout| layout.matches(line))?.read(line, add);
+        return match FORMATS.responses.iter().find(|layout| layout.matches(line)) {
+            Some(layout) => layout.read(line, add),
+            None => read_status_line(line, add),
+        };
     };
 
     // The server writes the status right after the request. A layout could match in what the client has sent.
@@ -36,6 +42,19 @@ pub fn read_access_line<'l>(line: &'l str, mut add: impl FnMut(FieldRole, &'l st
     add(FieldRole::new(KnownField::Path), request.path);
     let duration = find_duration(line).or_else(|| trailing_seconds(request.after))?;
     add(FieldRole { is_general: true, ..FieldRole::duration_in(TimeUnit::Seconds) }, duration);
+    Some(())
+}
+
+/// Reads a message such as `404 Not Found (3ms)`. After other words, it could be the answer of another server.
+fn read_status_line<'l>(line: &'l str, mut add: impl FnMut(FieldRole, &'l str)) -> Option<()> {
+    let (head, details) = line.strip_suffix(')')?.rsplit_once('(')?;
+    let (status, phrase) = head.rsplit(']').next()?.trim_ascii().split_once(' ')?;
+    if !is_status(status) || !STATUS_PHRASES.split(',').any(|known| known == phrase) {
+        return None;
+    }
+
+    add(FieldRole::duration_in(TimeUnit::Seconds), find_duration(details)?);
+    add(FieldRole::new(KnownField::Status), status);
     Some(())
 }
 
@@ -88,7 +107,10 @@ fn trim_punctuation(word: &str) -> Option<&str> {
 fn may_precede_status(word: &str) -> bool {
     word.starts_with("HTTP")
         || (word.starts_with(|c: char| c.is_ascii_digit()) && !word.bytes().all(|byte| byte.is_ascii_digit()))
-        || matches!(word, "status" | "code" | "responded" | "returned" | "completed" | "failed" | "with" | "for")
+        || matches!(
+            word,
+            "status" | "code" | "responded" | "returned" | "completed" | "failed" | "Error" | "with" | "for"
+        )
 }
 
 /// Finds the first `12ms` or `12 ms` that is a word of its own.

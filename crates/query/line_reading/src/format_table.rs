@@ -37,10 +37,14 @@ pub enum TitleMeaning {
     /// Words that only suggest a start or a failure.
     LikelyStart,
     Complaint,
+    /// The program does not accept something, such as its configuration.
+    Objection,
+    /// The message is about a client or its request.
+    Visitor,
 }
 
 /// The keys of the rules, by [`TitleMeaning`].
-const MEANING_KEYS: [&str; 13] = [
+const MEANING_KEYS: [&str; 15] = [
     "frame",
     "crash",
     "info",
@@ -54,6 +58,8 @@ const MEANING_KEYS: [&str; 13] = [
     "failed_start",
     "likely_start",
     "complaint",
+    "objection",
+    "visitor",
 ];
 
 impl TitleMeaning {

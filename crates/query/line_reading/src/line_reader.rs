@@ -112,7 +112,9 @@ impl LineReader {
             self.read_request(fields, status, level);
             self.add_cause(exception.or(error).filter(|cause| !cause.ends_with(status)));
         } else if let Some(exception) = exception {
-            let introduction = Some(first_line(text)).filter(|first| !first.ends_with(exception));
+            // A list of tags that ends with "error" outweighs the word before it.
+            let introduction = Some(first_line(text))
+                .filter(|first| !first.ends_with(exception) && !first.trim_ascii_end().ends_with(", error"));
             let level =
                 level.or_else(|| LineSeverity::of_klog(text)).or_else(|| LineSeverity::of_header(introduction?));
             self.set_class(PatternKind::Exception, level, LineSeverity::Error);

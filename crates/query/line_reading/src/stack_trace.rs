@@ -14,6 +14,10 @@ fn is_name_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'$' | b'\\')
 }
 
+fn split_name(line: &str) -> (&str, &str) {
+    line.split_at(line.bytes().take_while(|byte| is_name_byte(*byte)).count())
+}
+
 /// Matches `KeyError`, `java.io.IOException` and `django.core.exceptions.ImproperlyConfigured`.
 pub fn is_exception_name(word: &str) -> bool {
     if !word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_') || !word.bytes().all(is_name_byte) {
@@ -39,9 +43,15 @@ pub fn exception_name(title: &str) -> Option<&str> {
 
 /// Whether a line begins with the class of an exception. The table of formats has the other forms.
 fn is_exception(line: &str) -> bool {
-    // Some frameworks indent a whole trace. Lines of source code are indented further.
+    // Some frameworks indent a whole trace. Source code and dumps of objects have four spaces too, but no sentence.
+    if let Some(inner) = line.strip_prefix("    ") {
+        let (name, rest) = split_name(inner);
+        let is_sentence = |text: &str| text.contains(' ') && !text.ends_with([',', '{', '[']);
+        return rest.strip_prefix(": ").is_some_and(is_sentence) && is_exception_name(name);
+    }
+
     let line = line.strip_prefix("  ").unwrap_or(line);
-    let (name, rest) = line.split_at(line.bytes().take_while(|byte| is_name_byte(*byte)).count());
+    let (name, rest) = split_name(line);
     matches!(rest.trim_ascii_start().as_bytes(), [] | [b':' | b'[' | b'(', ..]) && is_exception_name(name)
 }
 
