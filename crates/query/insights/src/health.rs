@@ -1,8 +1,8 @@
 //! How an application is doing now, judged by its own habits.
 //!
 //! `activity` counts what it did in each minute of its history, and `owners` finds its targets and containers.
-//! `processes`, `restarts`, `recurring`, `failures`, `failing_routes`, `silence` and `slowdown` each look for one kind of
-//! trouble. `evidence` says what a verdict rests on. docs/health.md states the rules.
+//! `processes`, `restarts`, `recurring`, `failures`, `failing_routes`, `silence`, `slowdown` and `missing_step` each look
+//! for one kind of trouble. `evidence` says what a verdict rests on. docs/health.md states the rules.
 
 mod activity;
 mod episode;
@@ -10,6 +10,7 @@ mod evidence;
 mod failing_routes;
 mod failures;
 mod measured;
+mod missing_step;
 mod owners;
 mod processes;
 mod recurring;
@@ -77,11 +78,14 @@ pub struct HealthFinding {
     /// Of a slowdown: Unix seconds, and the median seconds of its requests then. It begins before the slowdown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub latency: Vec<(i64, f32)>,
+    /// Whether the text names the cause, so that earlier errors would mislead.
+    #[serde(skip)]
+    pub names_cause: bool,
 }
 
 impl HealthFinding {
     fn new(kind: TroubleKind, since: i64, text: String) -> HealthFinding {
-        HealthFinding { kind, since, text, route: None, latency: Vec::new() }
+        HealthFinding { kind, since, text, route: None, latency: Vec::new(), names_cause: false }
     }
 }
 
@@ -181,10 +185,12 @@ fn judge_application(
         .or_else(|| processes::find_outage(processes, now, |since| activity.has_served_since(since)))
         .or_else(|| failing_routes::find_failing_route(&activity, streams, measured))
         .or_else(|| failures::find_failure(&activity))
-        .or_else(|| recurring::find_stuck(&activity, &messages))
+        .or_else(|| recurring::find_stuck(&activity, streams, &messages))
         .or_else(|| silence::find_silence(&activity))
         .or_else(|| slowdown::find_slowdown(streams, measured, now));
-    let doubt = processes::find_incident(processes, now).or_else(|| recurring::find_complaint(&messages));
+    let doubt = processes::find_incident(processes, now)
+        .or_else(|| recurring::find_complaint(&messages))
+        .or_else(|| missing_step::find_missing_step(&activity, streams));
 
     let mut recent = activity.minutes.iter().rev().take(RECENT_ERROR_MINUTES);
     let has_errors = recent.any(|minute| minute.errors + minute.requests.failed > 0.0);

@@ -105,9 +105,11 @@ fn describe_application(
         TroubleKind::Errors => HealthFinding { since: application.start_of_errors(finding.since), ..finding.clone() },
         _ => finding.clone(),
     });
+    let cause_since = verdict.finding.as_ref().filter(|finding| finding.names_cause).map(|finding| finding.since);
     let newest_error = match finding.as_ref().map(|finding| finding.kind) {
         Some(TroubleKind::Refusals) => most_refused_host(application),
-        _ => newest_error(application),
+        _ => newest_error(application)
+            .filter(|found| cause_since.is_none_or(|since| to_seconds(found.tally.example.0) >= since)),
     };
     let figures = measured.map(|measured| measured.figures).unwrap_or_default();
     let requests = request_figures(application, figures);

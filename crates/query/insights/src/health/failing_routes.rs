@@ -59,7 +59,7 @@ fn logged_suspects(
     let first_recent = activity.minutes.len().saturating_sub(RECENT_MINUTES);
     let recent = group_requests(streams, activity.now - RECENT_MINUTES as i64 * MINUTE_SECONDS, |_| true);
     // Beyond the limit of patterns, successful requests lose their route before failed ones do.
-    let unnamed = recent.iter().filter(|(group, _)| group.route() == Some(WILDCARD));
+    let unnamed = recent.iter().filter(|(group, _)| group.route_name() == Some(WILDCARD));
     let unnamed = unnamed.flat_map(|(_, series)| with_status(&series.successful, 200));
     let unnamed = count_by_minute(activity, first_recent, unnamed);
 

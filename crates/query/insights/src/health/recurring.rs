@@ -2,11 +2,11 @@
 
 use super::activity::{ApplicationActivity, MINUTE_SECONDS};
 use super::restarts::{EventChain, MAX_PAUSE_MINUTES, restart_finding};
-use super::wording::{MessageTone, tone_of};
+use super::wording::{MessageTone, may_be_last_words, quote_message, tone_of};
 use super::{DETAIL_SECONDS, HealthFinding, SummarizedStream, TroubleKind};
 use crate::steps::{SECOND_NS, to_seconds};
 use hashbrown::{HashMap, HashSet};
-use line_reading::{LinePattern, LineSeverity, PatternKind, WILDCARD};
+use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind};
 use std::cmp::Reverse;
 
 /// The opening of an application is what it logs in this time.
@@ -18,7 +18,7 @@ const MIN_RECURRING_MINUTES: usize = 3;
 const MIN_MISSED_PAUSES: f64 = 3.0;
 const MIN_RARITY: f64 = 20.0;
 /// The history is read for this many messages.
-const MAX_MESSAGES: usize = 200;
+pub const MAX_MESSAGES: usize = 200;
 /// The usual work has stopped if this part is left of the routine lines of these minutes before.
 const LEFT_WORK_FRACTION: f32 = 0.2;
 const WORK_MINUTES: usize = 10;
@@ -33,6 +33,8 @@ pub struct RecurringMessage<'s> {
     chain: EventChain,
     /// Whether the application has long run without it.
     is_new: bool,
+    /// Whether the application has logged nothing else after the first minute of the chain.
+    is_alone: bool,
 }
 
 /// Returns the telling messages that recur now, the gravest first.
@@ -50,7 +52,9 @@ pub fn find_recurring<'s>(
     let recent = recent.filter(|(pattern, series)| is_message(pattern) && to_seconds(series.times.min) <= activity.now);
     let recent: HashSet<&LinePattern> = recent.map(|(pattern, _)| pattern).collect();
     let mut telling: Vec<_> = recent.into_iter().map(|pattern| (Reverse(tone_of(pattern)), pattern)).collect();
-    telling.retain(|(tone, pattern)| tone.0 != MessageTone::Neutral || opening.contains_key(pattern));
+    telling.retain(|(tone, pattern)| {
+        tone.0 != MessageTone::Neutral || opening.contains_key(pattern) || may_be_last_words(pattern)
+    });
     telling.sort_unstable();
     telling.truncate(MAX_MESSAGES);
 
@@ -66,12 +70,21 @@ pub fn find_recurring<'s>(
         // The lines of a long job also open its log, but they go on after that.
         let is_work = tone == MessageTone::Neutral && before.iter().take(MIN_RECURRING_MINUTES).any(|count| *count > 0);
         let is_new = !is_work && was_rare(before, chain);
-        Some(RecurringMessage { pattern, tone, opening_offset: opening.get(&pattern).copied(), chain, is_new })
+        let mut later = activity.minutes[chain.first..].iter().zip(&counts[&pattern][before.len()..]).skip(1);
+        let is_alone = later.all(|(minute, count)| minute.events <= *count as f32 && !minute.has_samples);
+        Some(RecurringMessage {
+            pattern,
+            tone,
+            opening_offset: opening.get(&pattern).copied(),
+            chain,
+            is_new,
+            is_alone,
+        })
     };
     telling.into_iter().filter_map(describe).filter(|message| message.chain.minutes >= MIN_RECURRING_MINUTES).collect()
 }
 
-fn is_message(pattern: &LinePattern) -> bool {
+pub fn is_message(pattern: &LinePattern) -> bool {
     pattern.kind < PatternKind::Request && !pattern.title.is_empty()
 }
 
@@ -86,7 +99,7 @@ fn find_opening<'s>(streams: &[SummarizedStream<'s>], first_ns: i64) -> HashMap<
 }
 
 /// Counts the lines of some patterns in each minute of the activity, from the minute `first` on.
-fn count_by_minute<'s>(
+pub fn count_by_minute<'s>(
     activity: &ApplicationActivity<'_>,
     streams: &[SummarizedStream<'s>],
     patterns: impl Iterator<Item = &'s LinePattern>,
@@ -156,7 +169,11 @@ fn usual_work(activity: &ApplicationActivity<'_>, chain: EventChain) -> Option<f
 }
 
 /// An application is stuck if it serves no requests, and repeats a new fault or complains instead of its usual work.
-pub fn find_stuck(activity: &ApplicationActivity<'_>, messages: &[RecurringMessage<'_>]) -> Option<HealthFinding> {
+pub fn find_stuck(
+    activity: &ApplicationActivity<'_>,
+    streams: &[SummarizedStream<'_>],
+    messages: &[RecurringMessage<'_>],
+) -> Option<HealthFinding> {
     let complaints = || messages.iter().filter(|message| message.is_new && message.tone >= MessageTone::Complaint);
     let routine_complaints = complaints().filter(|message| message.pattern.severity > LineSeverity::Warning);
     let routine_complaints: f32 = routine_complaints.map(|message| message.chain.count as f32).sum();
@@ -168,8 +185,13 @@ pub fn find_stuck(activity: &ApplicationActivity<'_>, messages: &[RecurringMessa
         since.iter().all(|minute| minute.requests.all <= minute.requests.failed)
             && (message.tone == MessageTone::SystemFault
                 || usual_work(activity, message.chain).is_some_and(has_stopped))
-    })?;
-    Some(HealthFinding::new(TroubleKind::Errors, activity.start_of(stuck.chain.first), stuck.describe()))
+    });
+    let mut lone = messages.iter().filter(|message| message.is_new && message.is_alone && message.chain.is_loop());
+    let stuck = stuck.or_else(|| lone.find(|message| may_be_last_words(message.pattern)))?;
+
+    let since = activity.start_of(stuck.chain.first);
+    let text = describe_repetition(&fill_title(stuck.pattern, streams, since));
+    Some(HealthFinding { names_cause: true, ..HealthFinding::new(TroubleKind::Errors, since, text) })
 }
 
 /// Describes a complaint that no error counts, and that casts doubt on a green tile.
@@ -177,11 +199,22 @@ pub fn find_complaint(messages: &[RecurringMessage<'_>]) -> Option<String> {
     let is_doubt = |message: &&RecurringMessage<'_>| {
         message.tone == MessageTone::SystemFault || (message.tone == MessageTone::Complaint && message.is_new)
     };
-    messages.iter().filter(|message| !message.pattern.is_error()).find(is_doubt).map(RecurringMessage::describe)
+    messages
+        .iter()
+        .filter(|message| !message.pattern.is_error())
+        .find(is_doubt)
+        .map(|message| describe_repetition(&message.pattern.title))
 }
 
-impl RecurringMessage<'_> {
-    fn describe(&self) -> String {
-        format!("it keeps logging \"{}\"", self.pattern.title.replace(WILDCARD, "…"))
-    }
+/// Returns a title with the values that its lines share since a Unix second.
+fn fill_title(pattern: &LinePattern, streams: &[SummarizedStream<'_>], since: i64) -> String {
+    let recent = streams.iter().flat_map(|stream| stream.series_since(since));
+    let mut values = recent.filter(|(other, _)| *other == pattern).map(|(_, series)| &series.values);
+    let mut shared: MaskedValues = values.next().cloned().unwrap_or_default();
+    values.for_each(|other| shared.merge(&other.0));
+    shared.fill(&pattern.title)
+}
+
+fn describe_repetition(text: &str) -> String {
+    format!("it keeps logging {}", quote_message(text))
 }

@@ -21,7 +21,7 @@ pub struct GroupSeries<'s> {
 }
 
 impl<'s> RequestGroup<'s> {
-    pub fn route(self) -> Option<&'s str> {
+    pub fn route_name(self) -> Option<&'s str> {
         match self {
             RequestGroup::Endpoint { route, .. } | RequestGroup::Route { route, .. } => Some(route),
             RequestGroup::Site(_) => None,

@@ -74,7 +74,9 @@ pub fn find_unusual_pause(
     let factor = silent_minutes / longest as f64;
     let recent = activity.minutes[active[active.len().saturating_sub(RECENT_PAUSES)]..=last].iter().map(count);
     let is_missed = silent_minutes * occasions_per_minute(recent.collect()) >= MIN_MISSED_OCCASIONS;
-    let is_unusual = follows_clock(longest, &pauses) || (is_missed && is_unlikely(factor, longest, &pauses));
+    let has_never_paused = longest == 1;
+    let is_unusual =
+        follows_clock(longest, &pauses) || (is_missed && (has_never_paused || is_unlikely(factor, longest, &pauses)));
     let has_habit = pauses.iter().sum::<usize>() >= MIN_HABIT_MINUTES;
     (has_habit && factor >= MIN_FACTOR && is_unusual).then_some(longest)
 }

@@ -52,8 +52,9 @@ pub fn find_slowdown(
 
     // Of equal scores the last wins, which is then that of the most specific group.
     let logged = logged.into_iter().rev();
-    let logged = logged
-        .map(|(group, series)| (group.route().unwrap_or_default(), group.to_string(), samples_of(&series.successful)));
+    let logged = logged.map(|(group, series)| {
+        (group.route_name().unwrap_or_default(), group.to_string(), samples_of(&series.successful))
+    });
     let measured = measured.into_iter().flat_map(|measured| &measured.durations);
     let measured = measured.map(|(route, samples)| (route.as_str(), route.clone(), samples.clone()));
     let slow = logged.chain(measured).filter_map(|(route, name, samples)| Some((route, name, judge(samples, now)?)));

@@ -1,6 +1,6 @@
 //! What the words of a message suggest, in any program. A verdict also needs the message to recur.
 
-use line_reading::{LinePattern, LineSeverity, TitleMeaning, is_client_fault};
+use line_reading::{LinePattern, LineSeverity, TitleMeaning, WILDCARD, is_client_fault};
 
 /// The gravest comes last.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,4 +27,17 @@ pub fn tone_of(pattern: &LinePattern) -> MessageTone {
     } else {
         MessageTone::Neutral
     }
+}
+
+/// Whether a message could be all that a program prints when it gives up before its logger is set up.
+pub fn may_be_last_words(pattern: &LinePattern) -> bool {
+    let means = |meaning: TitleMeaning| meaning.is_in(&pattern.title);
+    !pattern.has_level
+        && means(TitleMeaning::Objection)
+        && !means(TitleMeaning::Visitor)
+        && !is_client_fault(&pattern.title)
+}
+
+pub fn quote_message(text: &str) -> String {
+    format!("\"{}\"", text.replace(WILDCARD, "…"))
 }

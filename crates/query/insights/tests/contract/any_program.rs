@@ -91,3 +91,48 @@ fn a_rare_page_shows_under_any_prefix() {
         }
     }
 }
+
+#[test]
+fn a_lone_objection_is_a_failure() {
+    let fault = NOW - 420;
+    let objection = "app: unknown key colour";
+    for (usual_end, line, is_failing) in [
+        (fault, objection, true),
+        (NOW, objection, false),
+        (fault, "waiting for work", false),
+        (fault, "invalid greeting from 192.0.2.7", false),
+        (fault, "connect ECONNREFUSED 192.0.2.7:5432", true),
+    ] {
+        let lines = [repeat(NOW - 1200..usual_end, 20, "ERROR wrong password"), repeat(fault..NOW, 30, line)];
+        let finding = judge_pods(vec![lines.concat()]).finding;
+        assert_eq!(finding.map(|one| one.text), is_failing.then(|| format!("it keeps logging \"{line}\"")), "{line}");
+    }
+}
+
+#[test]
+fn work_that_no_longer_ends_needs_a_look() {
+    for seed in 0..SEEDS {
+        let random = &mut StdRng::seed_from_u64(seed);
+        let [begin, end, reworded] = [(); 3].map(|()| format!("INFO {}\n", random_words(random, 3, " ")));
+        let visits: Vec<_> = (NOW - 1800..NOW).filter(|_| random.random_bool(0.4)).collect();
+        let ticks: Vec<_> = (NOW - 1800..NOW).step_by(3).collect();
+
+        for (times, later_end, want) in [
+            (&visits, "", "needs a look"),
+            (&visits, end.as_str(), "no errors now"),
+            (&visits, reworded.as_str(), "no errors now"),
+            (&ticks, "", "no errors now"),
+        ] {
+            let task = |time: &i64| (*time, begin.clone() + if *time < NOW - 420 { end.as_str() } else { later_end });
+            assert_eq!(judge_pods(vec![times.iter().map(task).collect()]).badge, want, "seed {seed}");
+        }
+    }
+}
+
+#[test]
+fn ten_steady_minutes_are_a_habit() {
+    for (minutes, want) in [(11, "silent"), (5, "quiet")] {
+        let end = NOW - 420;
+        assert_eq!(judge_pods(vec![repeat(end - minutes * 60 + 1..end, 2, "sent a file")]).badge, want);
+    }
+}
