@@ -89,6 +89,10 @@ def main() -> None:
         push_line(ouro.url, TENANT, {"job": "shop"}, START + 2, "planted")
         compare("sum(rate(orders[5m]))", 1, "DIFFERENT")
         compare('{job="shop"}', 1, 'the old system has nothing, Ouro has "planted"')
+        push_line(loki, TENANT, {"job": "late"}, START // 600 * 600 + 1, "late")
+        end = time.strftime("%FT%TZ", time.gmtime(START // 600 * 600 + 2))
+        command = f"""ouro compare --old-logs-url "$LOKI" --tenant infra --step 10m --to {end} --query '{{job="late"}}'"""
+        check("lines after the last step count", command, 1, "Ouro has nothing")
 
 
 if __name__ == "__main__":

@@ -18,7 +18,7 @@ pub const SCRAPE_SECONDS: i64 = 15;
 const MAX_ANSWER_BYTES: usize = 64 << 20;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// In Unix seconds. Both ends are multiples of the step, so a frontend that aligns them changes nothing.
+/// In Unix seconds.
 #[derive(Clone, Copy)]
 pub struct ComparedRange {
     pub start: i64,
@@ -42,9 +42,16 @@ impl ComparedRange {
         let default_step = ((end - start) / DEFAULT_POINTS / SCRAPE_SECONDS).max(1) * SCRAPE_SECONDS;
         let step = args.step.map_or(default_step, |step| step.as_secs().max(1) as i64);
 
-        let range = ComparedRange { start: (start + step - 1) / step * step, end: end / step * step, step };
-        ensure!(range.start < range.end, "the range has no whole step of {step}s; check --from, --to and --step");
+        let range = ComparedRange { start, end, step };
+        let points = range.aligned();
+        ensure!(points.start < points.end, "the range has no whole step of {step}s; check --from, --to and --step");
         Ok(range)
+    }
+
+    /// Moves both ends inwards to multiples of the step, so that a frontend which aligns them changes nothing.
+    fn aligned(self) -> ComparedRange {
+        let ComparedRange { start, end, step } = self;
+        ComparedRange { start: (start + step - 1) / step * step, end: end / step * step, step }
     }
 
     fn to_params(self, shift_nanos: i64) -> Vec<(&'static str, String)> {
@@ -87,7 +94,9 @@ impl ComparedSystems {
         language: RuleLanguage,
         shift_nanos: i64,
     ) -> [anyhow::Result<ComparedAnswer>; 2] {
-        let mut params = self.range.to_params(shift_nanos);
+        let has_lines = language == RuleLanguage::LogQl && matches!(logql::parse(query), Ok(logql::LogqlExpr::Log(_)));
+        let range = if has_lines { self.range } else { self.range.aligned() };
+        let mut params = range.to_params(shift_nanos);
         params.extend([
             ("query", query.into()),
             ("step", self.range.step.to_string()),
