@@ -67,7 +67,9 @@ pub async fn list_blocks(
         match meta {
             Ok(Some(meta)) => tenants.entry(tenant).or_default().push(ListedBlock { name, meta, files }),
             // It is uploaded last, and deleted first.
-            Ok(None) => progress.print(&format!("warning: skipping {name}, which has no meta.json")),
+            Ok(None) => {
+                progress.report_error(format!("cannot read {name}: it has no meta.json; is it being uploaded?"))
+            }
             Err(error) => progress.report_error(format!("cannot read {name}: {error}")),
         }
     }

@@ -38,7 +38,10 @@ pub async fn open_sources(
     let bucket = Rc::new(open_bucket(location, args)?);
     let tenants = list_blocks(&bucket, args, progress).await?;
     for tenant in &args.source_tenant {
-        ensure!(tenants.contains_key(tenant), "--blocks has no blocks of the tenant {tenant:?}");
+        ensure!(
+            tenants.contains_key(tenant),
+            "--blocks has no blocks of the tenant {tenant:?}; without folders of tenants, use --tenant"
+        );
     }
     ensure!(!tenants.is_empty(), "--blocks has no blocks; it must contain ULID/meta.json or TENANT/ULID/meta.json");
 
