@@ -70,7 +70,7 @@ impl DashboardVariables {
     }
 
     /// Unknown names stay, since `$1` may be a group of `label_replace`.
-    pub fn interpolate(&self, query: &str) -> Result<String, String> {
+    pub(crate) fn interpolate(&self, query: &str) -> Result<String, String> {
         let mut text = String::new();
         let mut copied = 0;
         for captures in REFERENCE.captures_iter(query) {

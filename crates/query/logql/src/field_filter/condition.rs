@@ -72,7 +72,7 @@ enum Operand {
 }
 
 impl FieldCondition {
-    pub fn new(text: &str, regexes: &mut RegexBudget) -> Result<FieldCondition, String> {
+    pub(crate) fn new(text: &str, regexes: &mut RegexBudget) -> Result<FieldCondition, String> {
         let mut compile = |pattern: String| regexes.compile(&pattern).map_err(|error| error.to_string());
         let Some((name, op, value)) = split_comparison(text) else {
             return Ok(FieldCondition { text: compile(format!("(?is){}", to_pattern(text, ".*")))?, comparison: None });

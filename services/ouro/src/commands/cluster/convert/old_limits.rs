@@ -13,18 +13,23 @@ pub enum OldSystem {
 }
 
 pub struct OldLimits {
+    /// The program whose files these are.
     pub system: OldSystem,
     /// Null if the system is not converted.
     pub config: YamlNode,
+    /// The section of `config` that applies to all tenants.
     pub defaults: YamlNode,
+    /// The overrides, by tenant.
     pub tenants: BTreeMap<String, YamlNode>,
 }
 
 /// The limits that apply to one tenant, or the defaults. It records which keys are read.
 pub struct OldTenantLimits<'l> {
+    /// The whole files.
     pub all: &'l OldLimits,
     /// The section that is being converted, if this system has it.
     pub own: Option<&'l YamlNode>,
+    /// The other keys are reported as left out.
     read_keys: RefCell<BTreeSet<&'static str>>,
 }
 
