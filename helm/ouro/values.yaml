@@ -54,7 +54,7 @@ tenants: {}
 # Named sets of limits for the tenants of a group: community: {retention: {logs: 48h}} …
 limitTemplates: {}
 
-# Who may read and write which tenants (docs/access.md).
+# Who may read and write which tenants (docs/operating/access.md).
 access:
   # tokens: every request needs a token or a sign-in. open: whoever reaches the Services can act as any tenant.
   mode: open
@@ -67,7 +67,7 @@ access:
   settings: {}
 
 # An existing Secret whose key `keys` has the keys that encrypt the notification configurations of tenants
-# (docs/notifications.md#encryption). Keep a copy outside the cluster: the bucket and backups need it. Empty: no
+# (docs/guides/notifications.md#encryption). Keep a copy outside the cluster: the bucket and backups need it. Empty: no
 # encryption. After a change, `helm upgrade` restarts the pods that use it.
 encryptionSecret: ""
 
@@ -198,7 +198,7 @@ single:
   settings: {}
   pod: {}
 
-# Collects the logs and metrics of all pods, with each namespace as a tenant (docs/agent/kubernetes.md).
+# Collects the logs and metrics of all pods, with each namespace as a tenant (docs/guides/agent-on-kubernetes.md).
 agent:
   # A DaemonSet.
   enabled: false
@@ -279,7 +279,7 @@ pod:
   # Existing Secrets, mounted as /secrets/NAME/KEY. For passwords of notifications, set ruler.pod.secrets.
   secrets: []
 
-# Jobs that run during an install, upgrade, rollback and uninstall (docs/kubernetes/changes.md). Give Helm a --timeout
+# Jobs that run during an install, upgrade, rollback and uninstall (docs/operating/kubernetes/changes.md). Give Helm a --timeout
 # that covers them.
 hooks:
   # Before: refuses settings with which a pod would not start, missing Secrets, and `objects` that lead to another bucket.
@@ -296,7 +296,7 @@ hooks:
     annotations: {}
     labels: {}
 
-# A small pod that looks after the ingesters when no hook runs (docs/kubernetes/changes.md#the-supervisor). It gets hooks.pod.
+# A small pod that looks after the ingesters when no hook runs (docs/operating/kubernetes/changes.md#the-supervisor). It gets hooks.pod.
 supervisor:
   enabled: true
 
@@ -313,7 +313,7 @@ service:
   type: ClusterIP
   annotations: {}
 
-# Which requests of browsers are accepted (docs/http.md). Agents and Grafana's server are not affected.
+# Which requests of browsers are accepted (docs/operating/http.md). Agents and Grafana's server are not affected.
 http:
   # Host names that clients use through a sidecar or another proxy within the pod. The names of the Services, the
   # Ingress and the HTTPRoute are always allowed.

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 const HEADER: &str = "\
 # Ouro's own metrics
 
-Generated from the source code. Each process serves those of its roles at `/metrics`; [Monitor Ouro](monitoring.md) explains labels and alerts. \
+Generated from the source code. Each process serves those of its roles at `/metrics`; [Monitor Ouro](../operating/monitoring.md) explains labels and alerts. \
 Names that end in `_total` are counters.
 
 | Metric | Meaning |

@@ -7,7 +7,7 @@ use toml::Value;
 const HEADER: &str = "\
 # All settings
 
-Generated from the source code. [Configure](settings.md) says how to set them. A single process and every member of a cluster accept all \
+Generated from the source code. [Configure](../operating/configuration.md) says how to set them. A single process and every member of a cluster accept all \
 sections, so one file can configure a whole cluster. Defaults that depend on the memory of the machine are those of a large one.
 ";
 

@@ -7,7 +7,7 @@ use ouro_tests::tidy::{self, RuleViolation, SourceFile, TypeNameCounts, Workspac
 use std::path::{Path, PathBuf};
 
 /// The page that describes all crates.
-const ARCHITECTURE_PAGE: &str = "docs/architecture.md";
+const ARCHITECTURE_PAGE: &str = "docs/internals/architecture.md";
 
 fn workspace_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -152,7 +152,7 @@ fn the_settings_page_is_current() {
     settings.compactor.traces.verify = false;
     let defaults = toml::Value::try_from(&settings).expect("settings are written as TOML");
     let page = SettingsTypes::from_sources(&read_sources()).page("OuroSettings", &defaults);
-    check_generated_page("docs/settings-reference.md", &page);
+    check_generated_page("docs/reference/settings.md", &page);
 }
 
 /// `UPDATE=1 cargo test -p ouro-tests --test tidy metrics_page` writes the page.
@@ -160,7 +160,7 @@ fn the_settings_page_is_current() {
 fn the_metrics_page_is_current() {
     let page = metrics_page::render(&read_sources(), telemetry::OLD_METRIC_NAMES);
     assert!(page.lines().count() > 100, "few metrics were found:\n{page}");
-    check_generated_page("docs/metrics-reference.md", &page);
+    check_generated_page("docs/reference/metrics.md", &page);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 {{/* Refuses changes that an installation does not survive. The hook `prepare` does too, but not with --no-hooks. */}}
 {{- define "ouro.checkInstalled" -}}
-{{- $advice := "Keep it, or uninstall, delete the volumes and install again (docs/kubernetes/uninstall.md)" -}}
+{{- $advice := "Keep it, or uninstall, delete the volumes and install again (docs/operating/kubernetes/uninstall.md)" -}}
 {{- $name := include "ouro.fullname" . -}}
 {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items -}}
 {{- $labels := .metadata.labels | default dict -}}

@@ -25,11 +25,11 @@ pub struct IngesterSettings {
     /// it, tenants cannot save more rules or silences. Above twice as much, flushes wait too.
     pub control_size: ByteSize,
     /// In a cluster: how long an ingester that is asked to stop keeps running while shards need its vote, or while all
-    /// ingesters stop and flush. See [Stops](lifecycle.md#stops).
+    /// ingesters stop and flush. See [Stops](../operating/lifecycle.md#stops).
     #[serde(with = "settings::duration")]
     pub stop_timeout: Duration,
     /// In a cluster: if a new leader would take about this long to replay a shard's log, one follower keeps a head too.
-    /// See [Changes of leader](lifecycle.md#changes-of-leader).
+    /// See [Changes of leader](../operating/lifecycle.md#changes-of-leader).
     #[serde(with = "settings::duration")]
     pub max_replay: Duration,
     /// The placement of shards in a cluster.

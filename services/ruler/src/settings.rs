@@ -49,7 +49,7 @@ pub struct RulerSettings {
     pub alert_relabel_configs: RelabelRules,
     /// External Alertmanagers. Each receives all alerts.
     pub alertmanagers: Vec<AlertmanagerSettings>,
-    /// The [notifications](notifications.md) that Ouro sends itself.
+    /// The [notifications](../guides/notifications.md) that Ouro sends itself.
     pub notifications: NotificationSettings,
 }
 
@@ -64,7 +64,7 @@ pub struct NotificationSettings {
     /// The timeout of one attempt to notify a receiver.
     #[serde(with = "settings::duration")]
     pub timeout: Duration,
-    /// The file with the keys that [encrypt](notifications.md#encryption) the configurations of tenants, one on each
+    /// The file with the keys that [encrypt](../guides/notifications.md#encryption) the configurations of tenants, one on each
     /// line. The first encrypts, and all decrypt. Make one with `openssl rand -base64 32`. Empty for no encryption. It is
     /// read at the start.
     pub encryption_key_file: PathBuf,

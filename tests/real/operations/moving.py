@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the commands of docs/coming-from.md, and then checks each verdict of `ouro compare`.
+"""Runs the commands of docs/guides/coming-from.md, and then checks each verdict of `ouro compare`.
 
 Prometheus 2 stands for Mimir, and its snapshot for the bucket. Another Ouro stands for Loki.
 """
@@ -17,7 +17,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from harness import Story, free_ports, install, request
 from senders.pushes import encode_series, push_line, push_series
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/coming-from.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/guides/coming-from.md"
 TENANT = {"X-Scope-OrgID": "infra"}
 START = int(time.time()) // 60 * 60 - 3000
 FILES = {

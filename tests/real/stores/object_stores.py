@@ -2,7 +2,7 @@
 """Ouro keeps its objects in real stores: MinIO for S3, and Azurite for Azure.
 
 Each store goes through flushes, a compaction, a lost disk, a backup and a restore. MinIO grants only the rights that
-docs/object-store.md lists, and is behind a proxy that refuses bulk deletes. The usual mistakes in the settings of a
+docs/operating/object-store.md lists, and is behind a proxy that refuses bulk deletes. The usual mistakes in the settings of a
 store must give errors that say what to set.
 """
 
@@ -164,7 +164,7 @@ def proxy_without_bulk_deletes(port: int) -> Iterator[str]:
 
 
 def keys_with_documented_rights(minio: Minio) -> Options:
-    [policy] = re.findall(r"(?s)```json\n(.*?)```", (ROOT / "docs/object-store.md").read_text())
+    [policy] = re.findall(r"(?s)```json\n(.*?)```", (ROOT / "docs/operating/object-store.md").read_text())
     answer = minio.assume_role(policy)
     tags = {"access_key_id": "AccessKeyId", "secret_access_key": "SecretAccessKey", "session_token": "SessionToken"}
     return {option: re.findall(f"<{tag}>(.*?)<", answer)[0] for option, tag in tags.items()}

@@ -84,7 +84,7 @@ const MEMBER_ROUTES: [&str; 7] = [
     "/doctor/report",
     "/settings/limits",
 ];
-/// The paths below which a proxy for tenants passes requests, as in docs/http.md.
+/// The paths below which a proxy for tenants passes requests, as in docs/operating/http.md.
 const PROXIED_PREFIXES: &str =
     "/graph /ready /loki /prometheus /tempo /jaeger /api /alertmanager /ui /auth /config/tenant";
 

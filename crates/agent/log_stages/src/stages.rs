@@ -147,6 +147,6 @@ fn unsupported_text(name: &str) -> &'static str {
             "this stage is not supported; store the lines, and make the metric with a LogQL recording rule such as \
              `sum(rate({job=\"app\"} |= \"error\" [1m]))`"
         }
-        _ => "this stage is not supported; docs/agent/stages.md lists those that are",
+        _ => "this stage is not supported; docs/reference/agent/stages.md lists those that are",
     }
 }

@@ -6,7 +6,7 @@
 //! - `state` sends the state of pods, workloads and nodes under the names of kube-state-metrics.
 //! - `targets` scrapes the pods that tenants name in annotations, ServiceMonitors and PodMonitors.
 //!
-//! The first two compute their samples, and `series` writes them. docs/agent/pod-metrics.md is the manual.
+//! The first two compute their samples, and `series` writes them. docs/reference/agent/pod-metrics.md is the manual.
 
 mod config;
 mod series;

@@ -7,7 +7,7 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RuleLimits {
-    /// `limits.rules.shipped`: the sets of [shipped rules](rules.md#shipped-rules) to evaluate: `application`,
+    /// `limits.rules.shipped`: the sets of [shipped rules](../guides/rules.md#shipped-rules) to evaluate: `application`,
     /// `kubernetes`, `ouro`.
     pub shipped: Vec<ShippedRules>,
     /// `limits.rules.max_rules`: maximum number of rules that are saved through the API; 0 allows none.

@@ -47,21 +47,21 @@ const NO_REPORT: FindingKind = FindingKind {
     severity: FindingSeverity::Unchecked,
     message: "members sent no report",
     advice: "Run the doctor again when they answer. For an older release, read the member's /ready and /metrics.",
-    docs: "docs/doctor.md#when-things-are-broken",
+    docs: "docs/operating/doctor.md#when-things-are-broken",
 };
 const NOT_READ: FindingKind = FindingKind {
     name: "not_read",
     severity: FindingSeverity::Unchecked,
     message: "the catalog or the metrics of agents cannot be read",
     advice: "Mend the findings of shards and the bucket, and run the doctor again.",
-    docs: "docs/doctor.md#when-things-are-broken",
+    docs: "docs/operating/doctor.md#when-things-are-broken",
 };
 const NO_FACTS: FindingKind = FindingKind {
     name: "no_facts",
     severity: FindingSeverity::Unchecked,
     message: "the server did not collect the facts, so only its /ready and /ring were read",
     advice: "Set --address to a querier or a single process of this release that is ready.",
-    docs: "docs/doctor.md#when-things-are-broken",
+    docs: "docs/operating/doctor.md#when-things-are-broken",
 };
 
 /// What a server without a working `/doctor` says about itself.

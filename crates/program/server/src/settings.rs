@@ -33,7 +33,7 @@ pub struct OuroSettings {
     pub listen: SocketAddr,
     /// Limits and timeouts of the HTTP server.
     pub http: http_server::HttpSettings,
-    /// Who may read and write which tenants. See [Access](access.md).
+    /// Who may read and write which tenants. See [Access](../operating/access.md).
     pub access: access::gate::AccessSettings,
     /// Membership in a cluster. A single process ignores it.
     pub cluster: cluster::ClusterSettings,
@@ -66,11 +66,11 @@ pub struct OuroSettings {
     pub compactor: compactor::CompactorSettings,
     /// Evaluates rules and sends alerts.
     pub ruler: ruler::RulerSettings,
-    /// The [web interface](web.md), which queriers serve.
+    /// The [web interface](../guides/find-what-broke.md), which queriers serve.
     pub web: web::api::WebSettings,
-    /// Ouro's own logs and metrics. See [Monitor](monitoring.md).
+    /// Ouro's own logs and metrics. See [Monitor](../operating/monitoring.md).
     pub observe: ObserveSettings,
-    /// [Traces](monitoring.md#traces) of pushes and queries.
+    /// [Traces](../operating/monitoring.md#traces) of pushes and queries.
     pub traces: TraceSettings,
 }
 

@@ -35,7 +35,10 @@ pub fn host_labels(
 
 pub fn host_settings(exporter: &AlloyComponent, report: &TranslationReport) -> AlloyResult<AlloyValue> {
     let mut settings = exporter.settings.clone();
-    report.warn(settings.line, "the agent has a fixed set of collectors, which docs/agent/host-metrics.md lists");
+    report.warn(
+        settings.line,
+        "the agent has a fixed set of collectors, which docs/reference/agent/host-metrics.md lists",
+    );
 
     let lists = ["set_collectors", "enable_collectors", "disable_collectors"].map(|key| settings.take(key));
     let [is_set, is_enabled, is_disabled] = lists.map(|list| list.is_some_and(|list| list.mentions("systemd")));

@@ -110,7 +110,7 @@ pub const ADVICE: &[(&str, &str)] = &[
     ("prometheus.exporter.statsd", "use `statsd` in the agent's own file"),
     ("prometheus.exporter.", "run the exporter as a program, and scrape it"),
     ("stage.metrics", "make the metric with a LogQL recording rule"),
-    ("", "see docs/agent/alloy.md"),
+    ("", "see docs/reference/agent/alloy.md"),
 ];
 
 /// Alloy's name, the agent's name, and the keys.

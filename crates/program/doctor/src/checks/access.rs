@@ -11,7 +11,7 @@ const OPEN: FindingKind = FindingKind {
     message: "whoever reaches these ports over the network can read, write and delete every tenant",
     advice: "Set access.mode to tokens, or listen on 127.0.0.1. If a proxy authenticates all clients, pass `--ignore \
              open_access`.",
-    docs: "docs/access.md#from-open-to-tokens",
+    docs: "docs/operating/access.md#from-open-to-tokens",
 };
 const STALE: FindingKind = FindingKind {
     name: "credentials_stale",

@@ -63,7 +63,7 @@ const INCOMPLETE: FindingKind = FindingKind {
     severity: FindingSeverity::Unchecked,
     message: "the search for agents is incomplete",
     advice: "If the bucket has a finding, mend that. `ouro doctor --tenant TENANT` searches one tenant.",
-    docs: "docs/doctor.md#agents",
+    docs: "docs/operating/doctor.md#agents",
 };
 
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {

@@ -27,7 +27,7 @@ const HTTPS_ENDS: FindingKind = FindingKind {
     severity: FindingSeverity::Warning,
     message: "HTTPS certificates end; agents and browsers then refuse them",
     advice: "Write a new certificate to the same files (http.tls.certificate, http.tls.key). No restart is needed.",
-    docs: "docs/http.md#tls",
+    docs: "docs/operating/http.md#tls",
 };
 const UNUSABLE: FindingKind = FindingKind {
     name: "certificate_unusable",

@@ -13,21 +13,21 @@ const SKEW: FindingKind = FindingKind {
     severity: FindingSeverity::Warning,
     message: "clocks of members differ; queries can miss new rows, and rows, tokens or certificates can be refused",
     advice: "Turn on time synchronization on their hosts, as with `timedatectl set-ntp true`.",
-    docs: "docs/doctor.md#clocks",
+    docs: "docs/operating/doctor.md#clocks",
 };
 const CALLER_SKEW: FindingKind = FindingKind {
     name: "caller_clock_skew",
     severity: FindingSeverity::Warning,
     message: "the clock of this machine differs from the installation's",
     advice: "Turn on time synchronization where the time is wrong, as with `timedatectl set-ntp true`.",
-    docs: "docs/doctor.md#clocks",
+    docs: "docs/operating/doctor.md#clocks",
 };
 const UNCERTAIN: FindingKind = FindingKind {
     name: "clock_uncertain",
     severity: FindingSeverity::Unchecked,
     message: "the round trip took too long to compare clocks",
     advice: "Run the doctor again, or from a machine closer to the server.",
-    docs: "docs/doctor.md#clocks",
+    docs: "docs/operating/doctor.md#clocks",
 };
 
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {

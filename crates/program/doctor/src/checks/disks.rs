@@ -31,7 +31,7 @@ const SLOW_DISK: FindingKind = FindingKind {
     severity: FindingSeverity::Problem,
     message: "disks sync much more slowly than those of the other ingesters, which take over their leaderships",
     advice: "Look for other load on the disk, a throttled volume or errors in the kernel's log, or drain the ingester.",
-    docs: "docs/lifecycle.md#slow-disks",
+    docs: "docs/operating/lifecycle.md#slow-disks",
 };
 const UNKNOWN_SPACE: FindingKind = FindingKind {
     name: "disk_unknown",

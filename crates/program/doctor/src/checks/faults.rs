@@ -89,7 +89,7 @@ pub const OTHER_FAULT: FindingKind = FindingKind {
     severity: FindingSeverity::Problem,
     message: "processes report a fault",
     advice: "Follow the text of the fault. The log of the process has its cause.",
-    docs: "docs/lifecycle.md#faults",
+    docs: "docs/operating/lifecycle.md#faults",
 };
 
 /// The area of each known fault. The finding has the name of the fault.

@@ -26,14 +26,14 @@ const UNREADY: FindingKind = FindingKind {
     severity: FindingSeverity::Warning,
     message: "processes are not ready",
     advice: "Wait if they have just started. Otherwise mend what they wait for. Restart no other ingester meanwhile.",
-    docs: "docs/lifecycle.md#readiness",
+    docs: "docs/operating/lifecycle.md#readiness",
 };
 const CONFLICT: FindingKind = FindingKind {
     name: "member_conflict",
     severity: FindingSeverity::Warning,
     message: "two processes claim the same name, address or id",
     advice: "Stop one of them, or give each its own cluster.member, cluster.advertise and data folder.",
-    docs: "docs/lifecycle.md#starts",
+    docs: "docs/operating/lifecycle.md#starts",
 };
 const DRAINING: FindingKind = FindingKind {
     name: "member_draining",
@@ -62,21 +62,21 @@ const NO_RULER: FindingKind = FindingKind {
     message: "no ruler is live, so no rule is evaluated and no alert is sent",
     advice: "Start one: `ouro run ruler --config FILE`, or scale it up. If you use no rules, pass `--ignore \
              no_ruler`.",
-    docs: "docs/rules.md",
+    docs: "docs/guides/rules.md",
 };
 const FEW_INGESTERS: FindingKind = FindingKind {
     name: "few_ingesters",
     severity: FindingSeverity::Warning,
     message: "there are fewer ingesters than replicas of a shard",
     advice: "Add ingesters, or lower ingester.placement.replicas in all of them.",
-    docs: "docs/operations.md#scaling",
+    docs: "docs/operating/clusters.md#scaling",
 };
 const FEW_ZONES: FindingKind = FindingKind {
     name: "few_zones",
     severity: FindingSeverity::Warning,
     message: "ingesters are in too few zones: the loss of one zone can take the majority of a shard",
     advice: "Spread the ingesters over three zones or more, and set cluster.zone in each.",
-    docs: "docs/operations.md#other-clusters",
+    docs: "docs/operating/clusters.md#other-clusters",
 };
 
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {

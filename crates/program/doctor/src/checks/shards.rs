@@ -50,7 +50,7 @@ const ONE_ZONE: FindingKind = FindingKind {
     message: "the loss of one zone would take the majority of a group",
     advice: "Shards move by themselves; `ouro shards` shows it. To move a vote of the control group, run `ouro drain \
              MEMBER` for one of its ingesters in that zone.",
-    docs: "docs/lifecycle.md#drain-an-ingester",
+    docs: "docs/operating/lifecycle.md#drain-an-ingester",
 };
 const FLUSH_STALLED: FindingKind = FindingKind {
     name: "flush_stalled",

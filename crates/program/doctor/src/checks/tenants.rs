@@ -49,14 +49,14 @@ const ROWS_REFUSED: FindingKind = FindingKind {
     message: "rows were refused in the last 5 minutes",
     advice: "`ouro why --tenant TENANT` has an example for each reason. Correct the sender, or raise the limit that \
              it names.",
-    docs: "docs/access.md#why-is-my-log-not-here",
+    docs: "docs/operating/access.md#why-is-my-log-not-here",
 };
 const UNKNOWN_TENANT: FindingKind = FindingKind {
     name: "unknown_tenant",
     severity: FindingSeverity::Warning,
     message: "the settings have limits for tenants without rows; if a name is misspelt, the real tenant has the defaults",
     advice: "Correct or remove the names under `tenants`. For a new tenant, this ends with its first push.",
-    docs: "docs/retention.md#mistakes-can-be-taken-back",
+    docs: "docs/operating/retention.md#mistakes-can-be-taken-back",
 };
 const CONFIGS_UNREADABLE: FindingKind = FindingKind {
     name: "configs_unreadable",
@@ -71,14 +71,14 @@ const CONFIGS_UNENCRYPTED: FindingKind = FindingKind {
     severity: FindingSeverity::Warning,
     message: "the notification configurations of tenants, with their secrets, are stored unencrypted",
     advice: "Set ruler.notifications.encryption_key_file on all rulers. If it is set, their log says what they wait for.",
-    docs: "docs/notifications.md#encryption",
+    docs: "docs/guides/notifications.md#encryption",
 };
 const CONFIGS_OLDER_KEY: FindingKind = FindingKind {
     name: "configs_older_key",
     severity: FindingSeverity::Warning,
     message: "notification configurations of tenants still need an older key",
     advice: "Keep the older keys, and restart all rulers with the same first key. Their log says what they wait for.",
-    docs: "docs/notifications.md#encryption",
+    docs: "docs/guides/notifications.md#encryption",
 };
 
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {

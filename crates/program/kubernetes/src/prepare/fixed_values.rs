@@ -4,7 +4,7 @@ use super::revision::{NEXT_SUFFIX, NewRevision};
 use crate::object::{component_of, items_at, name_of, parse_quantity, source_of_file, text_at};
 use serde_json::Value;
 
-const REINSTALL: &str = "uninstall, delete the volumes and install again (docs/kubernetes/uninstall.md)";
+const REINSTALL: &str = "uninstall, delete the volumes and install again (docs/operating/kubernetes/uninstall.md)";
 
 /// Returns a message for each change.
 pub fn find_changes(revision: &NewRevision) -> Vec<String> {

@@ -32,7 +32,7 @@ fn healthy_days_raise_no_alarm() {
 }
 
 #[test]
-#[ignore = "takes minutes; docs/benchmarks.md has its figures"]
+#[ignore = "takes minutes; docs/internals/benchmarks.md has its figures"]
 fn a_thousand_healthy_days_raise_few_alarms() {
     let alarms = (2000..2100).flat_map(|seed| false_alarms(seed, 10, 300));
     let count = alarms.inspect(|alarm| println!("{alarm}")).count();

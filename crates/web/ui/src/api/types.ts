@@ -1,4 +1,4 @@
-// Responses of the routes under /api/v1/ouro; docs/web-api.md describes them.
+// Responses of the routes under /api/v1/ouro; docs/reference/web-api.md describes them.
 // Times and steps are in Unix seconds, unless a name ends in `_ns`. Errors are plain text.
 
 /** `GET session`. Answers 401 if the visitor must sign in at /auth. */

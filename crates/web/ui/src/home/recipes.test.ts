@@ -1,10 +1,10 @@
 // The docs have the recipes of the interface, and a tenant's name from the URL does not change what a command does.
 
 import { expect, test } from "vitest";
-import docs from "../../../../../docs/sending.md?raw";
+import docs from "../../../../../docs/guides/sending.md?raw";
 import { pushTenant, RECIPES } from "./recipes";
 
-test.each(Object.keys(RECIPES))("docs/sending.md has the recipe %s", (name) => {
+test.each(Object.keys(RECIPES))("docs/guides/sending.md has the recipe %s", (name) => {
   const steps = RECIPES[name].steps({ url: "http://127.0.0.1:3100", tenant: "team-a", needsToken: false });
   const blocks = [...docs.matchAll(/^( *)```\w*\n(.*?)\n\1```$/gms)];
   const texts = blocks.map(([, indent, text]) => text.replaceAll(new RegExp(`^${indent}`, "gm"), ""));

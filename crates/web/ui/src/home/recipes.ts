@@ -1,4 +1,4 @@
-// Commands and settings that send data to this server. A test holds docs/sending.md to them, and browser tests run them.
+// Commands and settings that send data to this server. A test holds docs/guides/sending.md to them, and browser tests run them.
 
 import { DEFAULT_TENANT, OWN_TENANT } from "../shell/tenants";
 

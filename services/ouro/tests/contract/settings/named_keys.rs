@@ -16,7 +16,7 @@ pub fn find_unknown_keys(settings: &[toml::Table]) -> Vec<String> {
     settings.iter().for_each(|table| collect_keys(table, "", &mut keys, &mut sections));
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     // Keys without a default are not printed, but the generated page has them.
-    let page = std::fs::read_to_string(root.join("docs/settings-reference.md")).expect("the page of all settings");
+    let page = std::fs::read_to_string(root.join("docs/reference/settings.md")).expect("the page of all settings");
     keys.extend(page.lines().filter_map(|row| Some(row.strip_prefix("| `")?.split_once('`')?.0.to_owned())));
     let mut files = Vec::new();
     ["crates", "services"].iter().for_each(|folder| collect_source_files(&root.join(folder), &mut files));

@@ -1,4 +1,4 @@
-//! Compares `docs/settings-reference.md` with what the program prints and accepts.
+//! Compares `docs/reference/settings.md` with what the program prints and accepts.
 
 use crate::settings::{check, run};
 use std::collections::BTreeMap;
@@ -40,7 +40,7 @@ type ValuesByKey = BTreeMap<String, Option<Value>>;
 
 /// Returns the keys of the page with their defaults.
 fn read_page() -> ValuesByKey {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/settings-reference.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/settings.md");
     let page = std::fs::read_to_string(path).expect("the page of all settings");
     let parse_row = |row: &str| {
         let (key, rest) = row.strip_prefix("| `")?.split_once("` | ")?;
