@@ -95,7 +95,7 @@ async fn a_repeated_batch_is_stored_once_after_a_rebuild() {
 async fn listed_guests_follow_the_log_and_survive_in_snapshots() {
     let dir = tempfile::tempdir().expect("a folder");
     let (host, shard) = open_shard(dir.path(), &FlushSettings::default()).await;
-    let term = shard.group().expect("attached").status().term;
+    let term = shard.leading_term.borrow().expect("leads");
     let [kept, dropped, late] = ["kept", "dropped", "late"].map(|name| TenantId::new(name).expect("a name"));
     for entry in [
         ShardLogEntry::GuestListed { term, tenant: kept.clone() },
