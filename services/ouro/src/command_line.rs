@@ -20,7 +20,7 @@ use std::path::Path;
 ///
 /// Without a command, starts a server with all roles in one process. It needs no configuration.
 #[derive(Debug, Parser)]
-#[command(version, args_conflicts_with_subcommands = true)]
+#[command(version = env!("BUILT_VERSION"), args_conflicts_with_subcommands = true)]
 pub struct OuroArgs {
     #[command(subcommand)]
     pub command: Option<OuroCommand>,

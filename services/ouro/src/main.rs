@@ -5,6 +5,9 @@ mod allocator;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
+    if let Some(commit) = option_env!("BUILT_COMMIT") {
+        telemetry::build_info::set_commit(commit);
+    }
     let code = ouro::run(ouro::OuroArgs::parse_command_line());
     printing::report_lost_output(code)
 }

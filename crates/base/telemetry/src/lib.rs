@@ -1,6 +1,7 @@
 //! Ouro's own log, metrics and traces. They can also be stored in Ouro, as tenant `ouro`.
 
 mod audit;
+pub mod build_info;
 mod exposition;
 mod histogram;
 mod log;

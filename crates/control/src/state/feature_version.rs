@@ -43,8 +43,8 @@ impl FeatureVersion {
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion::EDIT_RIGHT;
 
-    /// Returns the text by which a member tells others its release and what it supports, such as `0.1.0+features.2`.
-    /// Gossip has no other field that older releases pass on.
+    /// Returns the text by which a member tells others its release and what it supports, such as
+    /// `0.2.0+3b82795+features.7`. Gossip has no other field that older releases pass on.
     pub fn announce(release: &str) -> String {
         format!("{release}{ANNOUNCEMENT_SEPARATOR}{}", FeatureVersion::SUPPORTED)
     }
@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn an_old_or_absent_member_holds_the_version_back() {
-        let own = FeatureVersion::announce("0.1.0");
+        let own = FeatureVersion::announce("0.2.0+3b82795");
         for (members, expected) in [
             (&[Some("1.0+features.2"), Some("0.9+features.1"), Some("1.1+features.10")][..], 1),
             (&[Some(own.as_str()), Some("9.0+features.99")], FeatureVersion::SUPPORTED.0),

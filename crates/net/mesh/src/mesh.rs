@@ -77,7 +77,7 @@ impl Mesh {
             role,
             zone: cluster.zone_name(),
             address: cluster.address()?,
-            version: control::state::FeatureVersion::announce(env!("CARGO_PKG_VERSION")),
+            version: control::state::FeatureVersion::announce(&telemetry::build_info::version_with_commit()),
             incarnation: 0,
             draining: false,
         };

@@ -31,7 +31,7 @@ impl StatusPages {
     /// Returns all metrics of this member.
     pub fn exposition(&self) -> Exposition {
         let mut out = Exposition::default();
-        out.gauge("ouro_build_info", "The version of Ouro.", &[("version", env!("CARGO_PKG_VERSION"))], 1.0);
+        telemetry::build_info::write_metrics(&mut out);
         self.readiness.health.write_metrics(&mut out);
         self.mesh.write_metrics(&mut out);
         (self.write_metrics)(&mut out);

@@ -47,12 +47,7 @@ impl ProcessStatus {
     /// Returns all metrics of this process.
     pub fn exposition(&self) -> Exposition {
         let mut out = Exposition::default();
-        out.gauge(
-            "ouro_build_info",
-            "Always 1; the label has the version.",
-            &[("version", env!("CARGO_PKG_VERSION"))],
-            1.0,
-        );
+        telemetry::build_info::write_metrics(&mut out);
         crate::observe::write_process_metrics(&self.node, &mut out);
         (self.write_port_metrics)(&mut out);
         self.node.health().write_metrics(&mut out);
