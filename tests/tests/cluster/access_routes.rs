@@ -18,6 +18,7 @@ const VALID_CREDENTIALS: &str = "reader writer editor manager foreign monitor ad
 /// The credentials that may call routes for the tenant `team`, a common prefix, and the routes.
 const ROUTES: &[(&str, &str, &str)] = &[
     (EVERYONE, "", "/ /graph /ready /.well-known/fastly/logging/challenge /auth /ui /ui/ /ui/{*path}"),
+    (EVERYONE, "", "/openapi.json"),
     (EVERYONE, "/api/v1/ouro/public/", "dashboard query usage"),
     (EVERYONE, "/auth/", "page.js page.css link login callback handover logout"),
     (EVERYONE, "/auth/", "token invitation invitation/accept github github/callback"),

@@ -121,7 +121,7 @@ fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "/api/dashboards/db" | "/api/dashboards/uid/{uid}" | "/api/search" => (editor, DOCUMENT),
         "/metrics" => (OwnMetrics, OPERATOR),
         "/" | "/graph" | "/ui" | "/ui/" | "/ui/{*path}" => (Public, CONSTANT),
-        "/ready" | "/.well-known/fastly/logging/challenge" => (Public, CONSTANT),
+        "/ready" | "/openapi.json" | "/.well-known/fastly/logging/challenge" => (Public, CONSTANT),
         "/auth/page.js" | "/auth/page.css" => (Public, CONSTANT),
         "/auth" | "/auth/link" | "/auth/login" | "/auth/callback" | "/auth/handover" | "/auth/logout" => {
             (Public, ACCOUNT)

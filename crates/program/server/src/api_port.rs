@@ -2,7 +2,7 @@
 
 use crate::readiness::readiness_page;
 use crate::settings::OuroSettings;
-use crate::unknown_route;
+use crate::{openapi, unknown_route};
 use access::gate::AccessGate;
 use anyhow::Context;
 use axum::Router;
@@ -136,6 +136,7 @@ impl ApiPort {
     /// Serves until the stop signal. `role` is `None` in a single process.
     pub async fn serve(self, routes: Router, role: Option<Role>, gate: &Arc<AccessGate>, node: &ProcessNode) {
         let mut stopping = node.stop_signal();
+        let routes = routes.merge(openapi::router());
         let routes = gate.protect(routes).fallback(move |request| unknown_route::answer(role, request));
         let routes = self.server.metrics().measure(routes, crate::observe::classify_route);
         self.server.serve(routes, async move { stopping.wait().await }).await;
