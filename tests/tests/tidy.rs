@@ -7,7 +7,7 @@ use ouro_tests::tidy::{self, RuleViolation, SourceFile, TypeNameCounts, Workspac
 use std::path::{Path, PathBuf};
 
 /// The page that describes all crates.
-const ARCHITECTURE_PAGE: &str = "docs/internals/architecture.md";
+const CRATES_PAGE: &str = "crates/README.md";
 
 fn workspace_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -57,6 +57,17 @@ fn read_manifests() -> Vec<WorkspaceMember> {
         listed.iter().map(manifest).collect::<Result<_, _>>().unwrap_or_else(|error| panic!("{error}"));
     assert!(members.len() > 15, "only {} members found", members.len());
     members
+}
+
+/// Returns the pages for contributors, including the `ARCHITECTURE.md` of each member that has one.
+fn read_design_pages(members: &[WorkspaceMember]) -> Vec<SourceFile> {
+    let paths = members.iter().map(|member| format!("{}/ARCHITECTURE.md", member.path));
+    let mut pages: Vec<SourceFile> =
+        paths.filter(|path| workspace_root().join(path).exists()).map(|path| read_file(&path)).collect();
+    assert!(pages.len() > 10, "only {} pages found", pages.len());
+
+    pages.extend([CRATES_PAGE, "docs/internals/architecture.md", "docs/internals/contributing.md"].map(read_file));
+    pages
 }
 
 fn assert_no_violations(found: Vec<RuleViolation>) {
@@ -118,18 +129,17 @@ fn packages_are_fully_optimized() {
 }
 
 #[test]
-fn the_architecture_page_mentions_every_crate() {
+fn the_crates_page_mentions_every_crate() {
     let members = read_manifests();
-    assert_no_violations(tidy::check_mentions(&read_file(ARCHITECTURE_PAGE), &members));
+    assert_no_violations(tidy::check_mentions(&read_file(CRATES_PAGE), &members));
 }
 
 #[test]
 fn pages_mention_code_that_exists() {
     let members = read_manifests();
     let sources = read_sources();
-    let page = read_file(ARCHITECTURE_PAGE);
-    assert!(page.text.contains("`querier::"), "{ARCHITECTURE_PAGE} mentions no code any more");
-    assert_no_violations(tidy::check_code_references(&page, &members, &sources));
+    let pages = read_design_pages(&members);
+    assert_no_violations(pages.iter().flat_map(|page| tidy::check_code_references(page, &members, &sources)).collect());
 }
 
 #[test]
