@@ -162,7 +162,7 @@ fn a_dry_run_shows_what_targets_become() {
 #[test]
 fn the_examples_of_the_manual_are_valid() {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
-    let pages = [docs.join("*.md"), docs.join("agent/*.md")].map(|pattern| settings::matching_files(&pattern)).concat();
+    let pages = ["*.md", "*/*.md", "*/*/*.md"].map(|pattern| settings::matching_files(&docs.join(pattern))).concat();
     let mut checked = 0;
     for page in pages {
         let text = std::fs::read_to_string(&page).unwrap();
