@@ -46,13 +46,24 @@ x-traits:
       "503": {$ref: "#/components/responses/Unavailable"}
       "504": {$ref: "#/components/responses/Timeout"}
 
+  grpc:
+    requestBody:
+      required: true
+      content: &frames
+        application/grpc:
+          schema: {$ref: "#/components/schemas/Binary"}
+    responses:
+      "200":
+        description: The outcome is in `grpc-status`. Use a gRPC client, with the tenant and the token as metadata.
+        content: *frames
+
 components:
   securitySchemes:
     token:
       type: http
       scheme: bearer
       description: >-
-        A token from `ouro token create`, or one signed by a configured issuer. Browsers send the cookie of their
+        A token from `ouro tokens create`, or one signed by a configured issuer. Browsers send the cookie of their
         session instead.
     password:
       type: http
@@ -68,6 +79,16 @@ components:
         with `access.mode: open`.
       schema: {type: string}
       example: shop
+    PartialResponse:
+      name: partial_response
+      in: query
+      description: With `false`, rows that cannot be read cause the status 503 instead of a warning.
+      schema: {type: boolean, default: true}
+    CacheControl:
+      name: Cache-Control
+      in: header
+      description: The value `no-store` skips cached results.
+      schema: {type: string}
 
   responses:
     Done:
@@ -121,4 +142,11 @@ components:
       examples: [{app: web, env: production}]
     Strings:
       type: array
+      items: {type: string}
+    Binary:
+      type: string
+      format: binary
+    Warnings:
+      type: array
+      description: Present if the result is incomplete or doubtful, for example because an object could not be read.
       items: {type: string}

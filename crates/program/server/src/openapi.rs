@@ -18,6 +18,21 @@ macro_rules! embed {
 /// The names and texts of the files.
 const PARTS: &[(&str, &str)] = embed! {
     "shared.yaml",
+    "push.yaml",
+    "otlp.yaml",
+    "loki.yaml",
+    "loki-metadata.yaml",
+    "prometheus.yaml",
+    "prometheus-metadata.yaml",
+    "tempo.yaml",
+    "tempo-components.yaml",
+    "jaeger.yaml",
+    "jaeger-components.yaml",
+    "rules.yaml",
+    "alertmanager.yaml",
+    "deletion.yaml",
+    "operations.yaml",
+    "storage.yaml",
 };
 
 static DOCUMENT: LazyLock<anyhow::Result<String>> = LazyLock::new(|| Ok(build_document(PARTS)?.to_string()));
