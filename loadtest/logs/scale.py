@@ -3,7 +3,7 @@
 
     loadtest/logs/scale.py [--gb 10] [--days 7] [--data DIR] [--bin target/release]
 
-docs/operating/capacity.md describes the data, and how to build the programs. Needs `zstd`.
+loadtest/README.md describes the data, and how to build the programs. Needs `zstd`.
 Exits with 1 for a wrong answer, and with 3 for a missed goal. Goals are judged from 10 GB on.
 """
 

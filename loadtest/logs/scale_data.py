@@ -1,4 +1,4 @@
-"""Fills the bucket of scale.py: really pushed lines, and a stand-in for the days before. docs/operating/capacity.md compares them."""
+"""Fills the bucket of scale.py: really pushed lines, and a stand-in for the days before. loadtest/README.md compares them."""
 
 import json
 import subprocess
