@@ -302,7 +302,7 @@ class Story:
     def ouro(self, *args):
         return Ouro(self, args)
 
-    def cluster(self, *args, limits):
+    def cluster(self, *args, limits=None):
         return Cluster(self, args, limits)
 
     def check(self, what, holds, why=""):
@@ -361,16 +361,19 @@ class Ouro:
 
 
 class Cluster:
-    """A cluster on this machine, started by `ouro dev`. All members have the limits of a settings file."""
+    """A cluster on this machine, started by `ouro dev`. `limits` is a settings file whose limits all members get."""
 
     def __init__(self, story, args, limits):
         self.story, self.folder, self.killed = story, story.folder / "cluster", 0
+        command = [story.ouro_path, "dev", "--json", "--data", self.folder, "--base-port", free_range(), *args]
+        self.start(command)
+        if limits is None:
+            return
+
         shown = [story.ouro_path, "--config", limits, "--print-settings"]
         text = subprocess.run(shown, capture_output=True, text=True, check=True).stdout
         tables = "".join(table for table in re.split(r"(?m)^(?=\[)", text) if table.startswith("[limits"))
         # The first start writes the settings of the members. Later ones keep them, so they can be extended in between.
-        command = [story.ouro_path, "dev", "--json", "--data", self.folder, "--base-port", free_range(), *args]
-        self.start(command)
         for config in self.folder.glob("*/ouro.toml"):
             if not config.parent.name.startswith("ruler"):
                 config.write_text(f"{config.read_text()}{tables}")

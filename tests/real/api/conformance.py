@@ -1,0 +1,85 @@
+"""The steps of `openapi.py`."""
+
+import json
+import subprocess
+
+from harness import Story
+
+from api import scenes, stored_data
+from api.checked_client import CheckedClient, describe_exchange
+from api.generated import send_generated
+
+SETTINGS = {
+    "access": {"mode": "tokens"},
+    "distributor": {"fastly_challenge": ["*"]},
+    "limits": {"deletion": True, "rules": {"min_interval": "1s"}},
+    "observe": {"enabled": False},
+}
+# Things are created before they are read, and deleted last.
+METHOD_ORDER = ["PUT", "POST", "GET", "DELETE"]
+# A querier answers these differently than a single process.
+CLUSTER_PATHS = ("/ring", "/compactor/status", "/doctor", "/api/v1/ouro/cluster", "/ready", "/openapi.json")
+# It contacts the receivers of the request.
+NOT_GENERATED = "POST /api/v1/alerts/test"
+
+
+def check_api(story: Story, is_full: bool, seed: int) -> None:
+    api = start_server(story)
+    api.schema.validate()
+    names = sorted(api.operations, key=lambda name: METHOD_ORDER.index(name.split()[0]))
+    play_scenes(story, api)
+
+    single = [name for name in names if " /ring" not in name]
+    send_examples(api, single)
+    for name in single:
+        if name != NOT_GENERATED and (is_full or not is_repetition(api, name)):
+            send_generated(api, name, 50 if is_full else 3, seed)
+
+    api.url = story.cluster("--ingesters", "4", limits=story.folder / "ouro.yaml").query
+    for name in names:
+        if name.split()[1].startswith(CLUSTER_PATHS):
+            api.call(name, headers={"Authorization": None})
+            send_generated(api, name, 3, seed)
+
+    print(f"responses by status: {dict(sorted(api.statuses.items()))}")
+    story.check(f"{api.statuses.total()} responses are as described", not api.differences, "\n\n".join(api.differences.values()))
+    missing = sorted(set(names) - api.succeeded)
+    story.check(f"all {len(names)} operations have succeeded", not missing, f"not {missing}")
+
+
+def start_server(story: Story) -> CheckedClient:
+    server = story.ouro("--config", story.write("ouro.yaml", json.dumps(SETTINGS)))
+    login = [story.ouro_path, "login", "--print-token", "--data", story.folder / "data"]
+    return CheckedClient(server.url, subprocess.check_output(login, text=True).strip())
+
+
+def play_scenes(story: Story, api: CheckedClient) -> None:
+    scenes.import_segment(api, story.folder / "data")
+    stored_data.push_lines(api)
+    stored_data.push_metrics(api)
+    stored_data.push_trace(api)
+
+    scenes.query_all_result_types(api)
+    scenes.edit_rules(api)
+    scenes.silence_an_alert(api)
+    scenes.cancel_deletions(api)
+
+
+def send_examples(api: CheckedClient, names: list[str]) -> None:
+    """Sends each example with and without the token."""
+    bodies = stored_data.binary_examples()
+    for name in names:
+        has_whole_path = name.count("{") == len(api.example(name).path_parameters)
+        if name == NOT_GENERATED or not has_whole_path:
+            continue
+
+        body = bodies.get(api.description.operation(name)["operationId"].split("Alias")[0])
+        response = api.send(api.example(name, body=body))
+        if name not in api.succeeded:
+            print(f"an example failed: {describe_exchange(response)}")
+        api.send(api.example(name, body=body, headers={"Authorization": None}))
+
+
+def is_repetition(api: CheckedClient, name: str) -> bool:
+    """Whether another operation has the same handler."""
+    return any(suffix in api.description.operation(name)["operationId"] for suffix in ["Alias", "ByForm", "ByPut"])
