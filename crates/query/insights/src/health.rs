@@ -2,7 +2,7 @@
 //!
 //! `activity` counts what it did in each minute of its history, and `owners` finds its targets and containers.
 //! `processes`, `restarts`, `recurring`, `failures`, `failing_routes`, `silence`, `slowdown` and `missing_step` each look
-//! for one kind of trouble. `evidence` says what a verdict rests on. docs/reference/health.md states the rules.
+//! for one kind of trouble. `evidence` says what a verdict rests on. ARCHITECTURE.md states the rules.
 
 mod activity;
 mod episode;

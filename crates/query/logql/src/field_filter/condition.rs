@@ -1,4 +1,4 @@
-//! One condition of the `where` stage, such as `status>=500`. docs/guides/query.md states its rules.
+//! One condition of the `where` stage, such as `status>=500`. docs/reference/query-languages.md has its rules.
 
 use crate::ast::ComparisonOp;
 use crate::classify::is_classified_label;

@@ -1,4 +1,4 @@
-//! `ouro plan`: estimates the size and cost of a cluster. docs/operating/capacity.md has the measurements behind it.
+//! `ouro plan`: estimates the size and cost of a cluster. loadtest/README.md has the measurements behind it.
 
 mod args;
 mod costs;

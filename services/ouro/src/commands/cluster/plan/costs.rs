@@ -14,7 +14,7 @@ pub struct WriteCosts {
     pub journal_bytes: RowCost,
 }
 
-// Measured; docs/operating/capacity.md names the command for each.
+// Measured; loadtest/README.md names the command for each.
 pub const SNAPPY_WRITES: WriteCosts = WriteCosts {
     distributor_cpu_seconds: RowCost { logs: 9.6, metrics: 3.3 },
     journal_bytes: RowCost { logs: 286e6, metrics: 40e6 },
