@@ -46,7 +46,8 @@ pub async fn run_trace_query(client: &ApiClient, args: &QueryArgs) -> anyhow::Re
     };
     let has_select = pipeline.stages().iter().any(|stage| matches!(stage, SpansetStage::Select(_)));
     print_text(&format_matches(&traces, has_select));
-    eprintln!("\nto see a trace:  {}", args.server.client_command("query --traces", &printable(&newest.trace_id)));
+    let id = format!("{:0>32}", printable(&newest.trace_id));
+    eprintln!("\nto see a trace:  {}", args.server.client_command("query --traces", &id));
     Ok(())
 }
 
