@@ -2,6 +2,7 @@
 FROM scratch
 # Whom to believe that a server is the object store. Without them the store is not opened, be it by plain HTTP.
 COPY ca-certificates.crt /etc/ssl/certs/
+COPY licenses /licenses
 COPY ouro /
 # A new volume at this place belongs to whom this folder belongs.
 COPY --chown=65532:65532 data /data

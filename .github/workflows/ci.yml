@@ -30,10 +30,14 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: deploy/package
-      - run: sudo tests/real/operations/packages.py --ouro target/*/dist/ouro
+      - run: .github/as-root tests/real/operations/packages.py --ouro target/*/dist/ouro
       - run: gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file CHANGELOG.md
         env:
           GH_TOKEN: ${{ github.token }}
-      - run: gh release upload "$GITHUB_REF_NAME" target/packages/*
+      - name: Upload; both machines make the same chart, and images of the same name
+        run: |
+          cp -r target/packages release
+          for image in release/*-image.tar; do mv "$image" "${image%-image.tar}-$(uname -m)-image.tar"; done
+          gh release upload --clobber "$GITHUB_REF_NAME" release/*
         env:
           GH_TOKEN: ${{ github.token }}

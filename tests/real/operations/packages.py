@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 """Tests the packages of `deploy/package`: the program of each stores lines and finds them, in an otherwise empty root.
 
-The Debian package's units must be valid, and its agent must work with the packaged command and settings.
+Each must have the licences of its contents. The Debian package's units must be valid, and its agent must work with the
+packaged command and settings.
 
 The packages are built from the program of the tests. If it is linked dynamically, its libraries are copied as well.
 """
 
+import json
 import os
 import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -23,6 +26,15 @@ PACKAGES = Path(os.environ.get("CARGO_TARGET_DIR", REPOSITORY / "target")) / "pa
 IN_ROOT = ["chroot"] if os.geteuid() == 0 else ["unshare", "--map-root-user", "--root"]
 UNITS = ["ouro.service", "ouro-agent.service"]
 LINES = "all is well\nERROR: no such table 17\nERROR: no such table 23\n"
+# Words from the licences of each kind of content, by their file.
+LICENCE_WORDS = {
+    "ouro.txt": ["Apache License"],
+    "crates.txt": ["Tokio Contributors", "Mozilla Public License", "For Zstandard software", "Jason Evans", "Apache Arrow"],
+    "data.txt": ["UNICODE LICENSE"],
+    "rust-standard-library.html": ["The Rust Project Developers"],
+    "web-interface.txt": list(json.loads((REPOSITORY / "crates/web/ui/package.json").read_text())["dependencies"]),
+    "system.txt": ["GNU LESSER GENERAL PUBLIC LICENSE", "GCC RUNTIME LIBRARY EXCEPTION", "certdata.txt"],
+}
 
 
 def unpack(package: Path, root: Path) -> str:
@@ -67,6 +79,44 @@ def works(story: Story, name: str, root: Path, program: str) -> None:
     errors = client("errors")
     story.check(f"{name} stores lines and finds errors", re.search(r"2 .* no such table <_>", errors), errors)
     story.check(f"{name} shuts down", server.end() == 0, "its exit code")
+
+
+def check_licences(story: Story, name: str, root: Path, program: str) -> None:
+    [folder] = root.rglob("licenses")
+    missing = [word for file, words in LICENCE_WORDS.items() for word in words if word not in (folder / file).read_text()]
+    story.check(f"{name} has licences for each kind of content", not missing, missing)
+
+    # The locations of panics show which crates the program really has.
+    paths = re.findall(rb"/registry/src/[\w.-]+/([\w-]+?)-\d+\.\d+\.\d+", (root / program.lstrip("/")).read_bytes())
+    linked = {crate.decode() for crate in paths}
+    listed = set(re.findall(r"(?m)^======== (\S+)", (folder / "crates.txt").read_text()))
+    story.check(f"and for the {len(linked)} crates that its program names", linked and linked <= listed, linked - listed)
+
+
+def check_missing_licences(story: Story) -> None:
+    notices = runpy.run_path(str(REPOSITORY / "deploy/notices.py"))
+    crate = {"name": "bare", "license": "MIT", "manifest_path": story.folder / "bare/Cargo.toml"}
+    cases = {"describe_crate": [crate, story.folder], "check_npm_notices": ["## bare - 1.0.0 (MIT)\n\n## other - 1.0.0\n\nText"]}
+    for function, arguments in cases.items():
+        try:
+            notices[function](*arguments)
+        except SystemExit as error:
+            story.check(f"{function} fails without a licence text", "bare" in str(error), error)
+        else:
+            raise Failed(f"{function} accepts a package without a licence text")
+
+
+def check_chart(story: Story) -> None:
+    if not shutil.which("helm"):
+        print("  SKIPPED: the chart is not packaged without helm")
+        return
+
+    [chart] = PACKAGES.glob("*.tgz")
+    [image] = PACKAGES.glob("*-image.tar")
+    [manifest] = json.loads(subprocess.check_output(["tar", "-xOf", image, "manifest.json"]))
+    rendered = subprocess.check_output(["helm", "template", chart, "--set", "mode=single,agent.enabled=true"], text=True)
+    used = set(re.findall(r"(?m)^ +image: (\S+)", rendered))
+    story.check("the packaged chart runs the packaged image", used == {manifest["RepoTags"][0].split("/")[-1]}, used)
 
 
 def check_units(story: Story, root: Path) -> None:
@@ -121,9 +171,12 @@ def main() -> None:
     install({"buildah": "buildah", "systemd-analyze": "systemd"})
     with story:
         subprocess.run([REPOSITORY / "deploy/package"], env=os.environ | {"PROGRAM": str(story.ouro_path)}, check=True)
-        for package in sorted(path for path in PACKAGES.iterdir() if path.is_file()):
+        check_missing_licences(story)
+        check_chart(story)
+        for package in sorted(path for path in PACKAGES.iterdir() if path.suffix != ".tgz"):
             root = story.folder / package.stem
             program = unpack(package, root)
+            check_licences(story, package.name, root, program)
             add_libraries(Path(story.ouro_path), root)
             works(story, package.name, root, program)
             if package.suffix == ".deb":
