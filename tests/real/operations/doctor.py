@@ -3,17 +3,19 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
 import time
+import tomllib
 import urllib.error
 from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from harness import Cluster, Failed, Story, free_ports, wait_for
+from harness import ROOT, Cluster, Failed, Story, free_ports, request, wait_for
 from senders.pushes import encode_series, push_series
 
 HOSTILE_NAME = "\x1b[2J\nok  shards" + "x" * 1000
@@ -46,6 +48,22 @@ class Doctor:
         except Failed as error:
             raise Failed(f"{error}\n{self.run(*args).stdout}") from None
         self.story.check(what, True)
+
+
+def check_version(story: Story, url: str, is_cluster: bool) -> None:
+    version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    printed = subprocess.check_output([story.ouro_path, "--version"], text=True)
+    story.check("the second word of --version is the version in Cargo.toml", printed.split()[1] == version, printed)
+    commit = "".join(re.findall(r"\((\w+)\)", printed))
+
+    [metric] = re.findall(r"(?m)^ouro_build_info.*", request(f"{url}/metrics")[1])
+    labels = dict(re.findall(r'(\w+)="(.*?)"', metric))
+    story.check("ouro_build_info agrees", labels == {"version": version, "revision": commit or "unknown"}, metric)
+
+    if is_cluster:
+        ring = subprocess.check_output([story.ouro_path, "ring", "--address", url], text=True)
+        announced = set(re.findall(r"(\S+)\+features", ring))
+        story.check("ouro ring agrees", announced == {f"{version}+{commit}" if commit else version}, ring)
 
 
 def agent_series(instance: str, metric: str, values: dict[int, float]) -> bytes:
@@ -113,12 +131,14 @@ def main() -> None:
         Doctor(story, f"127.0.0.1:{free_ports(1)[0]}").expect_exit("nothing is checked without a server", 3)
         single = story.ouro()
         Doctor(story, single.url).expect_exit("a new single process has no findings", 0)
+        check_version(story, single.url, is_cluster=False)
         single.child.end()
 
         cluster = story.cluster(limits=story.write("limits.toml", "[limits]\nmax_series_per_metric = 500\n"))
         doctor = Doctor(story, cluster.query)
         doctor.expect_exit("a new cluster has no findings", 0)
         Doctor(story, cluster.push).expect_exit("a distributor cannot check all", 3)
+        check_version(story, cluster.query, is_cluster=True)
         check_agents(story, cluster, doctor)
         check_limit(story, cluster, doctor)
         check_failures(story, cluster, doctor)
