@@ -19,6 +19,7 @@ CASES = [
     ("crates/web/ui/index.html", "javascript web", "tests"),
     ("helm/ouro/values.yaml", "helm kubernetes kubernetes_chart", "web"),
     ("docs/runbook.md", f"helm {TIDY} test:ouro-agent", "real test:ouro-tests"),
+    ("docs/get-started/tutorial.md", "build tutorial", "real"),
     ("docs/guides/sending.md", "javascript", "helm"),
 ]
 UNKNOWN_PATHS = ["Cargo.lock", "crates/base/model/Cargo.toml", "crates/gone/src/lib.rs", ".ci/run", "tests/real/service/app.py", "new"]

@@ -5,8 +5,6 @@ Prometheus 2 stands for Mimir, and its snapshot for the bucket. Another Ouro sta
 """
 
 import json
-import os
-import re
 import subprocess
 import sys
 import time
@@ -15,6 +13,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import Story, free_ports, install, request
+from operations.manual import make_search_path, read_examples
 from senders.pushes import encode_series, push_line, push_series
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/guides/coming-from.md"
@@ -50,18 +49,16 @@ def main() -> None:
     story = Story("moving", __doc__)
     install({"prometheus": "prometheus"})
     with story:
-        for folder in ("rules", "dashboards", "bucket", "bin"):
+        for folder in ("rules", "dashboards", "bucket"):
             (story.folder / folder).mkdir()
         for name, text in FILES.items():
             story.write(name, text)
-        (story.folder / "bin/ouro").symlink_to(story.ouro_path)
 
         loki = f"http://127.0.0.1:{free_ports(1)[0]}"
         child = story.start("loki", story.ouro_path, "--data", "loki", "--listen", loki.removeprefix("http://"))
         story.ready(child, "the old store of logs", lambda: request(f"{loki}/ready")[0] == 200)
         push_line(loki, TENANT, {"job": "shop"}, START + 1, "order 1")
-        env = {"PATH": f"{story.folder}/bin:{os.environ['PATH']}",
-               "LOKI": loki, "MIMIR": start_prometheus(story), "BLOCKS": "bucket", "TENANT": "infra"}
+        env = {"PATH": make_search_path(story), "LOKI": loki, "MIMIR": start_prometheus(story), "BLOCKS": "bucket", "TENANT": "infra"}
 
         def check(what: str, script: str, code: int, expected: str) -> None:
             done = subprocess.run(["sh", "-ec", script], cwd=story.folder, env=env, capture_output=True, text=True, timeout=120)
@@ -71,7 +68,7 @@ def main() -> None:
             command = 'ouro compare --old-metrics-url "$MIMIR" --old-logs-url "$LOKI" --tenant infra'
             check(f"{query}: {expected}", f"{command} --query '{query}'", code, expected)
 
-        _values, conversion, *steps = re.findall(r"(?s)```sh\n(.*?)```", PAGE.read_text())
+        _values, conversion, *steps = [example.commands for example in read_examples(PAGE.read_text())]
         check("the limits are converted", conversion, 0, "")
         ouro = story.ouro("--config", "ouro.yaml")
         env["OURO_ADDRESS"] = ouro.url
