@@ -16,14 +16,14 @@ const HELD_BACK: FindingKind = FindingKind {
     severity: FindingSeverity::Warning,
     message: "the feature version is lower than the newest release supports",
     advice: "Upgrade the older members, and start or replace those that are down. The version then rises by itself.",
-    docs: "docs/operating/clusters.md#upgrades",
+    docs: "docs/operating/upgrade.md#feature-versions",
 };
 const UNKNOWN_FEATURES: FindingKind = FindingKind {
     name: "features_unknown",
     severity: FindingSeverity::Unchecked,
     message: "the feature version is unknown",
     advice: "Run the doctor again when an ingester answers.",
-    docs: "docs/operating/clusters.md#upgrades",
+    docs: "docs/operating/upgrade.md#feature-versions",
 };
 
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
