@@ -1,6 +1,7 @@
 # A cluster of three zones on one machine, to try what a cluster does: three ingesters, one of each other service.
 #
-#   docker-compose -f deploy/compose.yaml up        after `docker build`, as deploy/Dockerfile says
+#   deploy/package image && docker load < target/packages/ouro-*-image.tar
+#   docker compose -f deploy/compose.yaml up
 #
 # Push to http://127.0.0.1:3100, query http://127.0.0.1:3101, and look at http://127.0.0.1:3101/ring while you stop and
 # start an ingester. All members share one volume: their certificates, the folder that stands for a bucket, and the
@@ -8,14 +9,14 @@
 version: "3.8"
 
 x-issue: &issue
-  image: ouro
+  image: ouro:${OURO_VERSION:-0.2.0}
   # Until the authority is there.
   restart: on-failure
   depends_on: [authority]
   volumes: ["ouro:/data"]
 
 x-member: &member
-  image: ouro
+  image: ouro:${OURO_VERSION:-0.2.0}
   # Until its certificate is there.
   restart: on-failure
   stop_grace_period: 60s
@@ -24,7 +25,7 @@ x-member: &member
 services:
   # Says, from the second start on, that there is one; that is as it should be.
   authority:
-    image: ouro
+    image: ouro:${OURO_VERSION:-0.2.0}
     command: [certs, init, --dir, /data/certs, --cluster, ouro]
     volumes: ["ouro:/data"]
   # New ones at each start, good for 90 days.
