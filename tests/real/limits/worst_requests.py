@@ -315,6 +315,7 @@ def sign_ins() -> Iterator[WorstRequest]:
 def fixed_answers() -> Iterator[WorstRequest]:
     """For routes whose answers depend on nothing that a tenant sends or stores."""
     routes = under("", "/ /graph /ready /.well-known/fastly/logging/challenge /ui /ui/ /ui/{*path} /auth /auth/page.js /auth/page.css")
+    routes += ["/openapi.json"]
     routes += under("/prometheus/api/v1/", "features status/buildinfo status/config status/flags")
     routes += under("/loki/api/v1/", "status/buildinfo drilldown-limits") + under("/tempo/api/", "status/buildinfo echo")
     yield filler([*routes, "/config/tenant/v1/limits"], "GET")

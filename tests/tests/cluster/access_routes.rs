@@ -1,4 +1,4 @@
-//! Walks all routes of all roles with every kind of credential.
+//! Walks all routes of all roles with every kind of credential, and compares them with the OpenAPI description.
 
 use crate::{PROGRAM, new_home};
 use futures::StreamExt;
@@ -6,7 +6,8 @@ use model::Role;
 use ouro_tests::access::{TOKEN_SETTINGS, admin_token, cluster_with_tokens, create_token, forge_token};
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::{PushGenerator, RowLedger};
-use std::collections::BTreeSet;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 const EVERYONE: &str = "everyone";
@@ -87,7 +88,7 @@ const MEMBER_ROUTES: [&str; 7] = [
 ];
 /// The paths below which a proxy for tenants passes requests, as in docs/operating/http.md.
 const PROXIED_PREFIXES: &str =
-    "/graph /ready /loki /prometheus /tempo /jaeger /api /alertmanager /ui /auth /config/tenant";
+    "/graph /ready /openapi.json /loki /prometheus /tempo /jaeger /api /alertmanager /ui /auth /config/tenant";
 
 fn routes() -> impl Iterator<Item = (String, &'static str)> {
     ROUTES
@@ -164,6 +165,46 @@ async fn create_credentials(server: &TestClient, data: &Path) -> Vec<(&'static s
     ]
 }
 
+fn allowed_for_method(allowed: &'static str, method: &str) -> &'static str {
+    match (allowed, method) {
+        (EDITABLE, "GET" | "HEAD") => "reader admin",
+        (EDITABLE, _) => "editor manager admin",
+        _ => allowed,
+    }
+}
+
+/// Also checks that it has exactly the paths of `ROUTES`. OpenAPI writes `{*path}` as `{path}`.
+async fn fetch_description(server: &TestClient) -> Value {
+    let description: Value = serde_json::from_str(&server.get_text("/openapi.json").await).expect("JSON");
+    let described: BTreeSet<_> = description["paths"].as_object().expect("paths").keys().cloned().collect();
+    let listed = routes().map(|(route, _)| route.replace('*', "")).collect();
+    let different: Vec<_> = described.symmetric_difference(&listed).collect();
+    assert!(different.is_empty(), "ROUTES and proto/openapi differ in {different:?}");
+    description
+}
+
+/// Returns the methods of a route, each with the credentials that have its described right.
+fn described_methods(description: &Value, route: &str) -> BTreeMap<&'static str, &'static str> {
+    let mut methods = BTreeMap::new();
+    for method in ["GET", "POST", "PUT", "PATCH", "DELETE"] {
+        let Some(operation) = description["paths"][route.replace('*', "")].get(method.to_lowercase()) else { continue };
+        let security = operation["security"].as_array().expect("a trait for the right");
+        let allowed = match security.first().map(|requirement| requirement["token"][0].as_str()) {
+            None => EVERYONE,
+            Some(None) => VALID_CREDENTIALS,
+            Some(Some("read")) => "reader admin",
+            Some(Some("write")) => "writer admin",
+            Some(Some("edit")) => "editor manager admin",
+            Some(Some("manage")) => "manager admin",
+            Some(Some("read:ouro")) => "monitor admin",
+            Some(Some("admin")) => "admin",
+            Some(Some(other)) => panic!("{method} {route} has the unknown right {other}"),
+        };
+        methods.insert(method, allowed);
+    }
+    methods
+}
+
 /// Checks every method of every route that a process serves, and removes these routes from `unseen`.
 async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen: &mut BTreeSet<String>) {
     let mut clients: Vec<_> = credentials.iter().map(|(name, token)| (*name, server.with_token(token))).collect();
@@ -173,17 +214,19 @@ async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen:
         assert_eq!(admin.get("team", route, &[]).await.expect("an answer").status, 404);
     }
 
+    let description = fetch_description(&admin).await;
     let mut unauthorized = Vec::new();
     for (route, allowed) in routes() {
         let path = route.replace(['{', '}'], "");
         let options = admin.send("OPTIONS", &path, &[("x-scope-orgid", "team")], "").await.expect("an answer");
-        for method in options.header("allow").into_iter().flat_map(|methods| methods.split(',')) {
-            unseen.remove(&route);
-            let allowed = match (allowed, method) {
-                (EDITABLE, "GET" | "HEAD") => "reader admin",
-                (EDITABLE, _) => "editor manager admin",
-                _ => allowed,
-            };
+        let Some(methods) = options.header("allow") else { continue };
+        unseen.remove(&route);
+
+        let served = methods.split(',').map(|method| (method, allowed_for_method(allowed, method)));
+        let expected: BTreeMap<_, _> = served.clone().filter(|(method, _)| *method != "HEAD").collect();
+        assert_eq!(described_methods(&description, &route), expected, "proto/openapi differs for {route}");
+
+        for (method, allowed) in served {
             let is_for_tenant = ![EVERYONE, VALID_CREDENTIALS, "monitor admin"].contains(&allowed);
             for (name, client) in &clients {
                 let is_allowed = allowed == EVERYONE || allowed.contains(name);
@@ -247,19 +290,19 @@ async fn all_routes_of_a_cluster_check_rights() {
 
 #[tokio::test]
 async fn no_route_behind_a_proxy_names_another_tenant() {
-    let mut home = new_home("tenants.rival.max_series = 100000");
+    let mut home = new_home("tenants.opponent.max_series = 100000");
     let process = home.start();
     let server = process.client();
-    for tenant in ["team", "rival"] {
+    for tenant in ["team", "opponent"] {
         RowLedger::default().send_many(&server, &PushGenerator::new(tenant), 4).await;
     }
     server.flush().await;
 
     // The only user of an open server names no tenant, and sees all.
-    home.write_test_settings("tenants.rival.max_series = 'many'");
-    server.wait_readiness(200, "rival").await;
+    home.write_test_settings("tenants.opponent.max_series = 'many'");
+    server.wait_readiness(200, "opponent").await;
     for path in ["/api/v1/ouro/usage", "/api/v1/ouro/session"] {
-        assert!(server.get_text(path).await.contains("rival"), "{path}");
+        assert!(server.get_text(path).await.contains("opponent"), "{path}");
         server.get("team", path, &[]).await.expect("an answer").assert_status(path, 200, &["team"]);
     }
 
@@ -271,11 +314,11 @@ async fn no_route_behind_a_proxy_names_another_tenant() {
         let query = if route.ends_with("/tail") { "" } else { "query={job!=%22%22}&match[]={job!=%22%22}" };
         for (method, parameters) in [("GET", query), ("GET", "verbose&format=csv"), ("POST", "")] {
             let answer = server.send(method, &format!("{path}?{parameters}"), &headers, "").await.expect("an answer");
-            assert!(!answer.text.contains("rival"), "{method} {path}: {}", answer.text);
+            assert!(!answer.text.contains("opponent"), "{method} {path}: {}", answer.text);
         }
     }
 
-    let link = r#"{"title": "Use", "tenants": ["rival"], "days": 31, "expires": 1}"#;
+    let link = r#"{"title": "Use", "tenants": ["opponent"], "days": 31, "expires": 1}"#;
     let answer = server.send("POST", "/api/v1/ouro/usage/links", &headers, link).await.expect("an answer");
     answer.assert_status("a link to another tenant's costs", 400, &["can show only team"]);
 }
