@@ -9,6 +9,7 @@ import sys
 from access import sign_in
 from agent import applications, scrape
 from alerting import ruler
+from api import openapi
 from harness import ROOT, install, virtual_environment
 from senders import fastapi, nginx, otlp
 from stores.azurite import install_azurite
@@ -26,6 +27,7 @@ def main() -> None:
     install(pages.DEBIAN_PACKAGES | nginx.DEBIAN_PACKAGES | ruler.DEBIAN_PACKAGES | scrape.DEBIAN_PACKAGES)
     for requirements in (pages.DEMO_REQUIREMENTS, pages.SITES_REQUIREMENTS, otlp.REQUIREMENTS, fastapi.REQUIREMENTS, sign_in.REQUIREMENTS):
         virtual_environment(*requirements)
+    virtual_environment(*openapi.REQUIREMENTS)
     node_packages.install_chromium()
     install_azurite()
     install_minio()
