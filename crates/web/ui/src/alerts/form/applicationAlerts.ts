@@ -3,6 +3,7 @@
 import { parseSampleValue } from "../../api/grid";
 import { type Labels, loki, prometheus } from "../../api/query";
 import { escapeRegex, quote } from "../../logs/query";
+import { countersOf, REQUEST_REPORTERS, type RequestReporter, scaleToSeconds } from "../../metrics/requestMetrics";
 import { FAILED_STATUS, REQUEST_KINDS, SPAN_COUNTER, spanQuantile } from "../../traces/spanMetrics";
 import { type AlertDraft, type AlertedQuery, newDraft } from "./draft";
 import { type DraftSuggestion, suggestSilence, suggestSlowdown } from "./history";
@@ -31,22 +32,6 @@ export interface AlertOffer {
   note?: string;
 }
 
-/** Counters of requests, each with the histogram of their durations. The first that an application has counts. */
-const HTTP_METRICS = [
-  { counter: "http_server_request_duration_seconds_count", histogram: "http_server_request_duration_seconds" },
-  { counter: "http_server_duration_milliseconds_count", histogram: "http_server_duration_milliseconds" },
-  { counter: "http_requests_total", histogram: "http_request_duration_seconds" },
-  { counter: "http_request_duration_seconds_count", histogram: "http_request_duration_seconds" },
-  {
-    counter: "django_http_responses_total_by_status_total",
-    histogram: "django_http_requests_latency_including_middlewares_seconds",
-  },
-  { counter: "http_server_requests_seconds_count", histogram: "http_server_requests_seconds" },
-];
-const TRAEFIK_METRICS = [
-  { counter: "traefik_service_requests_total", histogram: "traefik_service_request_duration_seconds" },
-  { counter: "traefik_service_request_duration_seconds_count", histogram: "traefik_service_request_duration_seconds" },
-];
 const STATUS_LABELS = ["http_response_status_code", "http_status_code", "status_code", "code", "status"];
 /** A share or a percentile of fewer requests than this, in the window, says nothing. */
 const MIN_REQUESTS = 5;
@@ -90,22 +75,21 @@ async function probeLines(selector: string, range: string, signal: AbortSignal) 
 }
 
 async function probeMeasured(name: string, range: string, signal: AbortSignal): Promise<RequestSource | null> {
-  // OpenTelemetry's `job` is `service.namespace/service.name`, and Traefik's `service` is `name@provider`.
-  const job = `job=~${quote(`(.+/)?${escapeRegex(name)}`)}`;
-  const service = `service=~${quote(`${escapeRegex(name)}(@.+)?`)}`;
-  return (
-    (await probeMetrics(HTTP_METRICS, job, range, signal)) ??
-    (await probeMetrics(TRAEFIK_METRICS, service, range, signal)) ??
-    probeSpans(name, range, signal)
-  );
+  for (const reporter of REQUEST_REPORTERS) {
+    const source = await probeMetrics(reporter, name, range, signal);
+    if (source) return source;
+  }
+  return probeSpans(name, range, signal);
 }
 
 async function probeMetrics(
-  known: typeof HTTP_METRICS,
-  matcher: string,
+  reporter: RequestReporter,
+  name: string,
   range: string,
   signal: AbortSignal,
 ): Promise<RequestSource | null> {
+  const matcher = `${reporter.label}=~${quote(reporter.pattern(escapeRegex(name)))}`;
+  const known = reporter.metrics.flatMap((metric) => countersOf(metric).map((counter) => ({ ...metric, counter })));
   const names = known.flatMap(({ counter, histogram }) => [counter, `${histogram}_bucket`]).join("|");
   const series = `last_over_time({__name__=~"${names}", ${matcher}}[${range}])`;
   const found = await countBy(prometheus, `count by (__name__, ${STATUS_LABELS.join(", ")}) (${series})`, signal);
@@ -117,13 +101,12 @@ async function probeMetrics(
   const { counter, histogram } = metrics;
   const [total] = await countBy(prometheus, `sum(increase(${counter}{${matcher}}[${range}]))`, signal);
   const p95 = `histogram_quantile(0.95, sum by (le) (rate(${histogram}_bucket{${matcher}}[${WINDOW}])))`;
-  const scale = histogram.endsWith("_milliseconds") ? " / 1000" : "";
   return {
     language: "promql",
     requests: total?.count ?? 0,
     count: (status) =>
       `sum(increase(${counter}{${matcher}${status ? `, ${statusOf(counter)}=~"${status}"` : ""}}[${WINDOW}]))`,
-    p95Seconds: labelsOf(`${histogram}_bucket`) ? p95 + scale : null,
+    p95Seconds: labelsOf(`${histogram}_bucket`) ? p95 + scaleToSeconds(histogram) : null,
   };
 }
 

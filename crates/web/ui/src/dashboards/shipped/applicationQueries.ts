@@ -1,6 +1,7 @@
 // Requests, errors and latency of an application as Home counts them: lines with `classify`, and HTTP metrics or
 // spans as in the querier's request_metrics.rs.
 
+import { REQUEST_REPORTERS, type RequestReporter, scaleToSeconds } from "../../metrics/requestMetrics";
 import { FAILED_STATUS, REQUEST_KINDS, SPAN_HISTOGRAM } from "../../traces/spanMetrics";
 
 /** The second matcher keeps the selector valid while there is no application. */
@@ -14,20 +15,16 @@ const FAILED_REQUEST_LINES = `${LINES} | classify | request_status=~"5.."`;
 /** `job` is `service.namespace/service.name`. */
 export const JOB = "job=~`(.+/)?${application:regex}`";
 
-function httpConvention(metric: string, status: string, route: string, scale = "") {
-  return { metric, matchers: JOB, status, failed: `${status}=~"5.."`, route, scale };
+/** Panels need a histogram that has the status and the route. */
+function httpConventions({ label, pattern, metrics }: RequestReporter) {
+  const matchers = `${label}=~\`${pattern("${application:regex}")}\``;
+  return metrics.flatMap(({ histogram: metric, labels }) =>
+    labels ? { metric, matchers, ...labels, failed: `${labels.status}=~"5.."`, scale: scaleToSeconds(metric) } : [],
+  );
 }
 
-/** OpenTelemetry's stable and old conventions, those of Prometheus' client libraries, Spring and Traefik, and spans. */
 export const CONVENTIONS = [
-  httpConvention("http_server_request_duration_seconds", "http_response_status_code", "http_route"),
-  httpConvention("http_server_duration_milliseconds", "http_status_code", "http_target", " / 1000"),
-  httpConvention("http_request_duration_seconds", "code", "handler"),
-  httpConvention("http_server_requests_seconds", "status", "uri"),
-  {
-    ...httpConvention("traefik_service_request_duration_seconds", "code", "service"),
-    matchers: "service=~`${application:regex}(@.+)?`",
-  },
+  ...REQUEST_REPORTERS.flatMap(httpConventions),
   {
     metric: SPAN_HISTOGRAM,
     matchers: `service="$application", ${REQUEST_KINDS}`,
