@@ -259,19 +259,20 @@ components:
         matchers:
           minItems: 1
           type: array
-          items:
-            type: object
-            required: [name, value]
-            properties:
-              name: {type: string}
-              value: {type: string}
-              isRegex: {type: boolean, default: false}
-              isEqual: {type: boolean, default: true}
+          items: {$ref: "#/components/schemas/AlertmanagerMatcher"}
         startsAt: {type: string, format: date-time}
         endsAt: {type: string, format: date-time}
         createdBy: {type: string}
         comment: {type: string}
         annotations: {$ref: "#/components/schemas/Labels"}
+    AlertmanagerMatcher:
+      type: object
+      required: [name, value]
+      properties:
+        name: {type: string}
+        value: {type: string}
+        isRegex: {type: boolean, default: false}
+        isEqual: {type: boolean, default: true}
     AlertmanagerSilence:
       $ref: "#/components/schemas/AlertmanagerPostedSilence"
       required: [id, startsAt, updatedAt, createdBy, comment, status]

@@ -103,13 +103,7 @@ paths:
             text/plain:
               schema: {type: string}
             application/x-ndjson:
-              schema:
-                type: object
-                properties:
-                  time: {type: string, description: Unix nanoseconds.}
-                  labels: {$ref: "#/components/schemas/Labels"}
-                  line: {type: string}
-                  dropped: {type: integer, description: Stands alone. Counts the lines that a slow client has missed.}
+              schema: {$ref: "#/components/schemas/LokiTailMessage"}
 
   /loki/api/v1/format_query:
     x-post-form: true
@@ -208,12 +202,13 @@ components:
         encodingFlags: {$ref: "#/components/schemas/Strings"}
         result:
           type: array
-          items:
-            type: object
-            required: [stream, values]
-            properties:
-              stream: {$ref: "#/components/schemas/Labels"}
-              values: {type: array, items: {$ref: "#/components/schemas/LokiEntry"}}
+          items: {$ref: "#/components/schemas/LokiStream"}
+    LokiStream:
+      type: object
+      required: [stream, values]
+      properties:
+        stream: {$ref: "#/components/schemas/Labels"}
+        values: {type: array, items: {$ref: "#/components/schemas/LokiEntry"}}
     LokiEntry:
       type: array
       minItems: 2
@@ -250,45 +245,67 @@ components:
         plans:
           description: One for each stream selector.
           type: array
-          items:
-            type: object
-            required: [selector, index, stages, dropped, labels]
-            properties:
-              selector: {type: string}
-              index: {type: [string, "null"], description: The texts that are looked up in the index.}
-              stages: {type: array, items: {type: string}, description: In the order in which they run.}
-              dropped: {type: array, items: {type: string}, description: Stages that cannot change the result.}
-              labels: {type: [array, "null"], items: {type: string}, description: The labels read. Null means all.}
-        counts:
-          description: Leaves out recent lines that are not yet stored in columns.
-          type: object
-          required:
-            [objects_skipped, groups_skipped, rows_skipped, groups_read, rows_read, rows_counted, lines_built,
-             bytes_decoded]
-          properties:
-            objects_skipped: {type: integer, description: Segments and blocks that period indexes ruled out.}
-            groups_skipped: {type: integer, description: Row groups that any index ruled out.}
-            rows_skipped: {type: integer, description: Selected rows that the index of their row group ruled out.}
-            groups_read: {type: integer, description: Row groups whose columns were available to the query.}
-            rows_read: {type: integer, description: Rows whose columns were available to the query.}
-            rows_counted: {type: integer, description: Rows that were taken from stored counts.}
-            lines_built: {type: integer, description: Lines that were put together from their columns.}
-            bytes_decoded: {type: integer, description: Stored bytes of the pages that were decoded.}
+          items: {$ref: "#/components/schemas/LokiSelectorPlan"}
+        counts: {$ref: "#/components/schemas/LokiScanCounts"}
+    LokiScanCounts:
+      description: Leaves out recent lines that are not yet stored in columns.
+      type: object
+      required:
+        [objects_skipped, groups_skipped, rows_skipped, groups_read, rows_read, rows_counted, lines_built,
+         bytes_decoded]
+      properties:
+        objects_skipped: {type: integer, description: Segments and blocks that period indexes ruled out.}
+        groups_skipped: {type: integer, description: Row groups that any index ruled out.}
+        rows_skipped: {type: integer, description: Selected rows that the index of their row group ruled out.}
+        groups_read: {type: integer, description: Row groups whose columns were available to the query.}
+        rows_read: {type: integer, description: Rows whose columns were available to the query.}
+        rows_counted: {type: integer, description: Rows that were taken from stored counts.}
+        lines_built: {type: integer, description: Lines that were put together from their columns.}
+        bytes_decoded: {type: integer, description: Stored bytes of the pages that were decoded.}
+    LokiSelectorPlan:
+      type: object
+      required: [selector, index, stages, dropped, labels]
+      properties:
+        selector: {type: string}
+        index: {type: [string, "null"], description: The texts that are looked up in the index.}
+        stages: {type: array, items: {type: string}, description: In the order in which they run.}
+        dropped: {type: array, items: {type: string}, description: Stages that cannot change the result.}
+        labels: {type: [array, "null"], items: {type: string}, description: The labels read. Null means all.}
     LokiProgress:
       description: >-
         One line of the response. `running` is sent twice a second. Its `data` has the best lines so far, up to 512 KiB,
         and replaces earlier ones. The last line is `success` or `error`.
-      type: object
-      required: [status]
-      properties:
-        status: {enum: [running, success, error]}
-        progress:
-          type: object
-          required: [bytes, searched]
+      oneOf:
+        - $ref: "#/components/schemas/LokiResponse"
+        - type: object
+          required: [status, progress]
           properties:
-            bytes: {type: integer, description: The stored bytes that were read.}
-            searched: {type: [number, "null"], description: The estimated fraction that is done.}
-        data: {$ref: "#/components/schemas/LokiResult"}
-        warnings: {$ref: "#/components/schemas/Warnings"}
-        error: {type: string}
-        code: {type: integer, description: The HTTP status that the error would have had.}
+            status: {const: running}
+            progress: {$ref: "#/components/schemas/LokiSearchProgress"}
+            data: {$ref: "#/components/schemas/LokiResult"}
+        - type: object
+          required: [status, error, code]
+          properties:
+            status: {const: error}
+            error: {type: string}
+            code: {type: integer, description: The HTTP status that the error would have had.}
+    LokiSearchProgress:
+      type: object
+      required: [bytes, searched]
+      properties:
+        bytes: {type: integer, description: The stored bytes that were read.}
+        searched: {type: [number, "null"], description: The estimated fraction that is done.}
+    LokiTailMessage:
+      oneOf:
+        - $ref: "#/components/schemas/LokiTailEntry"
+        - type: object
+          required: [dropped]
+          properties:
+            dropped: {type: integer, description: The lines that a slow client has missed.}
+    LokiTailEntry:
+      type: object
+      required: [time, labels, line]
+      properties:
+        time: {type: string, description: Unix nanoseconds.}
+        labels: {$ref: "#/components/schemas/Labels"}
+        line: {type: string}

@@ -154,15 +154,22 @@ components:
         intValue: {$ref: "#/components/schemas/OtlpInteger"}
         doubleValue: {$ref: "#/components/schemas/OtlpDouble"}
         bytesValue: {type: string, description: Base64.}
-        arrayValue: {type: object, description: Has a list of values under `values`.}
-        kvlistValue: {type: object, description: Has a list of attributes under `values`.}
+        arrayValue:
+          type: object
+          properties:
+            values: {type: array, items: {$ref: "#/components/schemas/OtlpValue"}}
+        kvlistValue:
+          type: object
+          properties:
+            values: {$ref: "#/components/schemas/OtlpAttributes"}
     OtlpAttributes:
       type: array
-      items:
-        type: object
-        properties:
-          key: {type: string}
-          value: {$ref: "#/components/schemas/OtlpValue"}
+      items: {$ref: "#/components/schemas/OtlpAttribute"}
+    OtlpAttribute:
+      type: object
+      properties:
+        key: {type: string}
+        value: {$ref: "#/components/schemas/OtlpValue"}
     OtlpResource:
       type: object
       properties:

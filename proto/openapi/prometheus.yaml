@@ -140,12 +140,7 @@ paths:
                 required: [status, data]
                 properties:
                   status: {const: success}
-                  data:
-                    additionalProperties: true
-                    type: object
-                    required: [type]
-                    properties:
-                      type: {type: string, examples: [call, aggregation, binaryExpr, vectorSelector]}
+                  data: {$ref: "#/components/schemas/PromqlExpression"}
 
   /prometheus/api/v1/read:
     post:
@@ -237,14 +232,15 @@ components:
         resultType: {const: vector}
         result:
           type: array
-          items:
-            description: Has either `value` or `histogram`.
-            type: object
-            required: [metric]
-            properties:
-              metric: {$ref: "#/components/schemas/Labels"}
-              value: {$ref: "#/components/schemas/PrometheusPoint"}
-              histogram: {$ref: "#/components/schemas/PrometheusHistogramPoint"}
+          items: {$ref: "#/components/schemas/InstantSeries"}
+    InstantSeries:
+      description: Has either `value` or `histogram`.
+      type: object
+      required: [metric]
+      properties:
+        metric: {$ref: "#/components/schemas/Labels"}
+        value: {$ref: "#/components/schemas/PrometheusPoint"}
+        histogram: {$ref: "#/components/schemas/PrometheusHistogramPoint"}
     PrometheusMatrix:
       type: object
       required: [resultType, result]
@@ -252,13 +248,14 @@ components:
         resultType: {const: matrix}
         result:
           type: array
-          items:
-            type: object
-            required: [metric]
-            properties:
-              metric: {$ref: "#/components/schemas/Labels"}
-              values: {type: array, items: {$ref: "#/components/schemas/PrometheusPoint"}}
-              histograms: {type: array, items: {$ref: "#/components/schemas/PrometheusHistogramPoint"}}
+          items: {$ref: "#/components/schemas/RangeSeries"}
+    RangeSeries:
+      type: object
+      required: [metric]
+      properties:
+        metric: {$ref: "#/components/schemas/Labels"}
+        values: {type: array, items: {$ref: "#/components/schemas/PrometheusPoint"}}
+        histograms: {type: array, items: {$ref: "#/components/schemas/PrometheusHistogramPoint"}}
     PrometheusScalar:
       type: object
       required: [resultType, result]
@@ -289,6 +286,8 @@ components:
               items:
                 type: array
                 description: Which bounds are inclusive (0 upper, 1 lower, 2 none, 3 both), the bounds, and the count.
+                minItems: 4
+                maxItems: 4
                 prefixItems: [{type: integer}, {type: string}, {type: string}, {type: string}]
     PrometheusExemplars:
       type: object

@@ -57,15 +57,16 @@ components:
         attributes: {$ref: "#/components/schemas/OtlpAttributes"}
         spans:
           type: array
-          items:
-            type: object
-            required: [spanID, name, startTimeUnixNano, durationNanos]
-            properties:
-              spanID: {$ref: "#/components/schemas/OtlpSpanId"}
-              name: {type: string}
-              startTimeUnixNano: {type: string}
-              durationNanos: {type: string}
-              attributes: {$ref: "#/components/schemas/OtlpAttributes"}
+          items: {$ref: "#/components/schemas/TempoSpanMatch"}
+    TempoSpanMatch:
+      type: object
+      required: [spanID, name, startTimeUnixNano, durationNanos]
+      properties:
+        spanID: {$ref: "#/components/schemas/OtlpSpanId"}
+        name: {type: string}
+        startTimeUnixNano: {type: string}
+        durationNanos: {type: string}
+        attributes: {$ref: "#/components/schemas/OtlpAttributes"}
     TempoTrace:
       type: object
       required: [trace]
@@ -106,18 +107,19 @@ components:
       properties:
         series:
           type: array
-          items:
-            description: A range query has `samples`, and an instant query has `value`.
-            type: object
-            required: [labels]
-            properties:
-              labels: {$ref: "#/components/schemas/OtlpAttributes"}
-              value: {$ref: "#/components/schemas/OtlpDouble"}
-              samples: {type: array, items: {$ref: "#/components/schemas/TempoSample"}}
-              exemplars: {type: array, items: {$ref: "#/components/schemas/TempoSample"}}
+          items: {$ref: "#/components/schemas/TempoSeries"}
         metrics: {$ref: "#/components/schemas/TempoStats"}
         status: {const: PARTIAL}
         message: {type: string, description: What a partial response lacks.}
+    TempoSeries:
+      description: A range query has `samples`, and an instant query has `value`.
+      type: object
+      required: [labels]
+      properties:
+        labels: {$ref: "#/components/schemas/OtlpAttributes"}
+        value: {$ref: "#/components/schemas/OtlpDouble"}
+        samples: {type: array, items: {$ref: "#/components/schemas/TempoSample"}}
+        exemplars: {type: array, items: {$ref: "#/components/schemas/TempoSample"}}
     TempoSample:
       description: An exemplar also has the label `trace:id`.
       type: object

@@ -24,6 +24,7 @@ const PARTS: &[(&str, &str)] = embed! {
     "loki-metadata.yaml",
     "prometheus.yaml",
     "prometheus-metadata.yaml",
+    "promql-syntax.yaml",
     "tempo.yaml",
     "tempo-components.yaml",
     "jaeger.yaml",
@@ -33,6 +34,17 @@ const PARTS: &[(&str, &str)] = embed! {
     "deletion.yaml",
     "operations.yaml",
     "storage.yaml",
+    "web-cluster.yaml",
+    "web-doctor.yaml",
+    "web-access.yaml",
+    "web-sign-in.yaml",
+    "web-health.yaml",
+    "web-changes.yaml",
+    "web-dashboards.yaml",
+    "web-links.yaml",
+    "web-usage.yaml",
+    "web-notifications.yaml",
+    "web-interface.yaml",
 };
 
 static DOCUMENT: LazyLock<anyhow::Result<String>> = LazyLock::new(|| Ok(build_document(PARTS)?.to_string()));

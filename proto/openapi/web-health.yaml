@@ -1,0 +1,310 @@
+tags:
+  - name: Insights
+    description: The health, errors and changes of applications. Times and steps in responses are Unix seconds.
+
+x-traits:
+  insight:
+    parameters:
+      - $ref: "#/components/parameters/LokiStart"
+      - $ref: "#/components/parameters/LokiEnd"
+      - $ref: "#/components/parameters/LokiSince"
+    responses:
+      "422": {$ref: "#/components/responses/Unprocessable"}
+
+paths:
+  /api/v1/ouro/overview:
+    get:
+      operationId: getOverview
+      summary: Report the health of each application
+      tags: [Insights]
+      x-traits: [read, insight, errors]
+      parameters:
+        - $ref: "#/components/parameters/InsightQuery"
+      responses:
+        "200":
+          description: The tiles of the home page.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/Overview"}}
+
+  /api/v1/ouro/errors:
+    get:
+      operationId: listErrors
+      summary: List the most frequent patterns of errors
+      tags: [Insights]
+      x-traits: [read, insight, errors]
+      parameters:
+        - $ref: "#/components/parameters/InsightQuery"
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 5000, default: 20}}
+      responses:
+        "200":
+          description: What `ouro errors` prints.
+          content:
+            application/json:
+              schema:
+                allOf:
+                  - $ref: "#/components/schemas/StepGrid"
+                  - type: object
+                    required: [errors, omitted, warnings]
+                    properties:
+                      errors: {type: array, items: {$ref: "#/components/schemas/LogPattern"}}
+                      omitted: {type: integer, description: The number of patterns beyond the limit.}
+                      warnings: {type: array, items: {type: string}}
+
+  /api/v1/ouro/errors/marks:
+    get:
+      operationId: listErrorMarks
+      summary: List resolved and ignored errors
+      tags: [Insights]
+      x-traits: [read, errors]
+      responses:
+        "200":
+          description: The marks, oldest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [marks]
+                properties:
+                  marks: {type: array, items: {$ref: "#/components/schemas/ErrorMark"}}
+    post:
+      operationId: markError
+      summary: Resolve, ignore or reopen an error
+      tags: [Insights]
+      x-traits: [edit, errors]
+      description: >-
+        A tenant can have 200 marks of up to 2 KiB. The oldest mark that has ended makes room for a new one. Marks apply
+        only to requests that read one tenant.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ErrorMarkChange"}
+            example: {application: web, title: "KeyError: 'PORT'", status: resolved}
+      responses:
+        "204": {$ref: "#/components/responses/Done"}
+
+  /api/v1/ouro/event:
+    get:
+      operationId: getLogEvent
+      summary: Read a line with its whole stack trace
+      tags: [Insights]
+      x-traits: [read, errors]
+      description: >-
+        Take the parameters from `example` and `title` of a pattern. The stack trace is searched within one second and
+        500 lines on each side.
+      parameters:
+        - name: stream
+          in: query
+          required: true
+          description: A stream selector.
+          schema: {type: string}
+          example: '{app="web"}'
+        - name: time_ns
+          in: query
+          required: true
+          description: The time of the line.
+          schema: {type: string}
+          example: "1800000000000000000"
+        - {name: title, in: query, description: Chooses among lines with the same time., schema: {type: string}}
+      responses:
+        "200":
+          description: The lines of the event.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [text]
+                properties:
+                  text: {type: string}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "422": {$ref: "#/components/responses/Unprocessable"}
+
+  /api/v1/ouro/dismissals:
+    get:
+      operationId: listDismissals
+      summary: List dismissed tiles
+      tags: [Insights]
+      x-traits: [read, errors]
+      responses:
+        "200":
+          description: The time of each dismissal, by application.
+          content:
+            application/json: {schema: {type: object, additionalProperties: {type: integer}}}
+    post:
+      operationId: dismissApplication
+      summary: Dismiss or restore the tile of an application
+      tags: [Insights]
+      x-traits: [edit, errors]
+      description: A tile returns when its application sends data again. The newest 500 dismissals are kept.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [application, is_dismissed]
+              properties:
+                application: {type: string, minLength: 1, maxLength: 2048}
+                is_dismissed: {type: boolean}
+            example: {application: web, is_dismissed: true}
+      responses:
+        "204": {$ref: "#/components/responses/Done"}
+
+components:
+  parameters:
+    InsightQuery:
+      name: query
+      in: query
+      description: LogQL, of which only the first stream selector counts. The default is all streams.
+      schema: {type: string}
+      example: '{app="web"}'
+
+  schemas:
+    Interval:
+      type: object
+      description: A range of Unix seconds.
+      required: [start, end]
+      properties:
+        start: {type: integer}
+        end: {type: integer}
+    StepGrid:
+      description: Count `i` of a list covers the step that begins at `start + i * step`.
+      allOf:
+        - $ref: "#/components/schemas/Interval"
+        - type: object
+          required: [step]
+          properties:
+            step: {type: integer}
+    Overview:
+      allOf:
+        - $ref: "#/components/schemas/StepGrid"
+        - type: object
+          required: [applications, releases, warnings]
+          properties:
+            applications:
+              type: array
+              description: The worst come first.
+              items: {$ref: "#/components/schemas/Application"}
+            releases: {type: array, description: Those within the range., items: {$ref: "#/components/schemas/Release"}}
+            warnings: {type: array, description: What the report lacks., items: {type: string}}
+    Application:
+      type: object
+      description: >-
+        The fields from `health` to `last_seen` describe the end of the range, and do not depend on its start.
+      required:
+        [name, selector, health, finding, badge, doubt, evidence, last_seen, lines, errors, line_counts, error_counts,
+         errors_since, requests, failed_requests, request_counts, failed_request_counts, p95_seconds, is_of_spans,
+         has_only_tasks, newest_error, release, settings_url]
+      properties:
+        name: {type: string, description: The label `service_name`.}
+        selector: {type: string, description: A stream selector for its lines.}
+        health:
+          type: string
+          description: With `errors`, it had some in the last 15 minutes, or there is a `doubt`.
+          enum: [failing, silent, slow, errors, ok]
+        finding: {oneOf: [{$ref: "#/components/schemas/HealthFinding"}, {type: "null"}]}
+        badge: {type: string, description: Its health in a few words.}
+        doubt: {type: [string, "null"], description: A sign of trouble that is too weak for a finding.}
+        evidence:
+          type: array
+          description: The data by which its health was judged.
+          items: {type: string, enum: [log_levels, access_lines, request_metrics, spans, probes, scrapes, restarts]}
+        last_seen: {type: integer, description: The time of its last line or sample.}
+        lines: {type: integer}
+        errors: {type: integer}
+        line_counts: {type: array, items: {type: integer}}
+        error_counts: {type: array, items: {type: integer}}
+        errors_since: {type: [integer, "null"], description: When it began to fail.}
+        requests: {type: [integer, "null"], description: "From access lines, metrics or spans."}
+        failed_requests:
+          type: [integer, "null"]
+          description: Those with a status of 500 or more, or spans with an error.
+        request_counts:
+          type: [array, "null"]
+          description: >-
+            Only if `requests` come from metrics and the range is at most a day. For less than an hour, only if there
+            are no lines.
+          items: {type: integer}
+        failed_request_counts: {type: [array, "null"], items: {type: integer}}
+        p95_seconds: {type: [number, "null"]}
+        is_of_spans: {type: boolean, description: Whether the requests are server and consumer spans.}
+        has_only_tasks: {type: boolean, description: Whether the requests are all consumer spans.}
+        newest_error: {oneOf: [{$ref: "#/components/schemas/LogPattern"}, {type: "null"}]}
+        release: {oneOf: [{$ref: "#/components/schemas/Release"}, {type: "null"}]}
+        settings_url: {type: [string, "null"], description: From `web.settings_url`.}
+    HealthFinding:
+      type: object
+      description: Why an application is failing, silent or slow.
+      required: [kind, since, text, route]
+      properties:
+        kind: {type: string, enum: [restarts, errors, refusals, silence, slowdown]}
+        since: {type: integer}
+        text: {type: string, examples: ["8% of its requests fail"]}
+        route: {type: [string, "null"], description: The route that slowed down.}
+        latency:
+          type: array
+          description: For a slowdown, pairs of a time and the median seconds of requests at that time.
+          items: {type: array, prefixItems: [{type: integer}, {type: number}], minItems: 2, maxItems: 2}
+    Severity: {type: string, enum: [error, warning, info, debug]}
+    LogPattern:
+      type: object
+      description: Lines of one application that differ only in their variable parts. A stack trace counts once.
+      required:
+        [application, severity, title, text, explanation, count, counts, first_seen, last_seen, query, example,
+         settings_url]
+      properties:
+        application: {type: string}
+        severity: {$ref: "#/components/schemas/Severity"}
+        title: {type: string, examples: ["KeyError: 'DATABASE_URL'", user <_> signed in]}
+        text: {type: string, description: "The title to show. For an error, words that never varied are not masked."}
+        companions:
+          type: array
+          description: In the list of errors, the texts of those that were always written together with this one.
+          items: {type: string}
+        explanation: {type: [string, "null"], examples: [environment variable DATABASE_URL is missing]}
+        count: {type: integer}
+        counts: {type: array, items: {type: integer}}
+        first_seen: {type: integer}
+        last_seen: {type: integer}
+        query: {type: string, description: LogQL that finds exactly these lines.}
+        example:
+          type: object
+          description: The parameters of `/api/v1/ouro/event` for one of the lines.
+          required: [stream, time_ns]
+          properties:
+            stream: {type: string}
+            time_ns: {type: string}
+        settings_url: {type: [string, "null"], description: From `web.settings_url`.}
+    Release:
+      type: object
+      required: [application, name, time]
+      properties:
+        application: {type: string}
+        name: {type: string}
+        time:
+          type: [integer, "null"]
+          description: The time of its first line. Null if the application has no earlier lines in the range.
+    ErrorMark:
+      type: object
+      required: [application, title, time, until]
+      properties:
+        application: {type: string}
+        title: {type: string}
+        time: {type: integer, description: When the mark was set.}
+        until:
+          type: [integer, "null"]
+          description: >-
+            Later lines count again. It equals `time` for a resolved error, and is null for one ignored without end.
+    ErrorMarkChange:
+      type: object
+      required: [application, title, status]
+      properties:
+        application: {type: string, minLength: 1}
+        title: {type: string, description: The `title` of the pattern.}
+        status: {type: string, enum: [open, resolved, ignored]}
+        seconds:
+          type: [integer, "null"]
+          description: How long to ignore the error. The default is without end.
+          minimum: 0
+          maximum: 4294967295
+      additionalProperties: false
