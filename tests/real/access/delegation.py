@@ -4,14 +4,10 @@
 A local server stands in for GitHub and for the keys of a platform.
 """
 
-import base64
 import http.client
-import http.server
 import json
 import os
-import subprocess
 import sys
-import threading
 import time
 import urllib.parse
 from pathlib import Path
@@ -19,8 +15,9 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+from access.provider import IdentityProvider
 from access.tokens import run
-from harness import Story, free_ports, install, request, wait_for
+from harness import Story, free_ports, request, wait_for
 
 API = "/api/v1/ouro/"
 MANAGER = {"tenants": ["a"], "rights": ["read", "manage"]}
@@ -28,41 +25,12 @@ READER = {"tenants": ["a"], "rights": ["read"]}
 ADMIN = {"admin": True}
 
 
-def encode(data: bytes) -> str:
-    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
-
-
-def openssl(*arguments: str, data: bytes = b"") -> bytes:
-    return subprocess.run(["openssl", *arguments], input=data, capture_output=True, check=True).stdout
-
-
-def start_provider(key: str) -> str:
-    modulus = bytes.fromhex(openssl("rsa", "-in", key, "-noout", "-modulus").decode().split("=")[1])
-    answers = {"keys": {"keys": [{"kty": "RSA", "n": encode(modulus), "e": "AQAB"}]}, "access_token": {"access_token": "t"},
-               "user": {"id": 7, "login": "kim"}, "orgs": [{"login": "Py"}], "teams": []}
-
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            self.send_response_only(200)
-            self.end_headers()
-            self.wfile.write(json.dumps(answers[self.path.split("?")[0].split("/")[-1]]).encode())
-
-        def do_POST(self) -> None:
-            self.do_GET()
-
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    return f"http://127.0.0.1:{server.server_port}"
-
-
 class Server:
     """A running Ouro. A `caller` is a token, or a cookie as NAME=VALUE."""
 
     def __init__(self, story: Story) -> None:
         self.story = story
-        self.key = str(story.write("key.pem", openssl("genrsa", "2048").decode()))
-        self.provider = start_provider(self.key)
+        self.provider = IdentityProvider(story)
         [self.port] = free_ports(1)
         self.url = f"http://127.0.0.1:{self.port}"
         self.configured_token = run(story, "tokens generate")
@@ -76,9 +44,7 @@ class Server:
 
     def write_settings(self, groups: dict[str, Any]) -> None:
         access = {"mode": "tokens", "public_url": self.url, "max_failures_per_minute": 100_000, "groups": groups,
-                  "tokens": {"lead": {"file": "lead.token", **MANAGER}},
-                  "platform": {"issuer": self.provider, "jwks_url": f"{self.provider}/keys"},
-                  "github": {"url": self.provider, "client_id": "c", "client_secret_file": str(self.story.write("secret", "s"))}}
+                  "tokens": {"lead": {"file": "lead.token", **MANAGER}}, **self.provider.settings}
         self.story.write("ouro.yaml", json.dumps({"listen": f"127.0.0.1:{self.port}", "access": access}))
 
     def call(self, caller: str, method: str, path: str, body: object = None) -> tuple[int, Any]:
@@ -100,13 +66,8 @@ class Server:
         [state] = urllib.parse.parse_qs(target)["state"]
         return self.browse(f"/auth/github/callback?code=c&state={state}", cookie)[0]
 
-    def sign(self, subject: str) -> str:
-        claims = {"iss": self.provider, "aud": "ouro", "sub": subject, "exp": int(time.time()) + 3600, "jti": str(time.time_ns())}
-        message = ".".join(encode(json.dumps(part).encode()) for part in ({"alg": "RS256"}, claims))
-        return message + "." + encode(openssl("dgst", "-sha256", "-sign", self.key, data=message.encode()))
-
     def hand_over(self, subject: str) -> str:
-        return self.browse("/auth/handover", form=f"token={self.sign(subject)}")[0]
+        return self.browse("/auth/handover", form=f"token={self.provider.sign(subject)}")[0]
 
     def create_token(self, caller: str, scope: dict[str, Any], expires_in: str | None = None) -> str:
         return str(self.call(caller, "POST", "tokens", {"name": "login", "expires_in": expires_in, **scope})[1]["token"])
@@ -132,7 +93,7 @@ def id_of(secret: str) -> str:
 
 
 def nothing_outlasts_a_token(story: Story, server: Server) -> None:
-    signed = server.sign("root")
+    signed = server.provider.sign("root")
     derived = server.create_token(signed, MANAGER, "30m")
     callers = {"a signed token": signed, "its token": derived, "its session": server.hand_over("root"),
                "the session of its token": server.browse("/auth/token", form=f"token={derived}")[0],
@@ -205,7 +166,6 @@ def a_person_leaves(story: Story, server: Server) -> None:
 
 def main() -> None:
     story = Story("delegation", __doc__)
-    install({"openssl": "openssl"})
     with story:
         server = Server(story)
         nothing_outlasts_a_token(story, server)

@@ -3,17 +3,18 @@
 import json
 import subprocess
 
+from access.provider import IdentityProvider
 from harness import Story
 
-from api import scenes, stored_data
+from api import scenes, stored_data, web_scenes
 from api.checked_client import CheckedClient, describe_exchange
 from api.generated import send_generated
 
 SETTINGS = {
-    "access": {"mode": "tokens"},
     "distributor": {"fastly_challenge": ["*"]},
     "limits": {"deletion": True, "rules": {"min_interval": "1s"}},
     "observe": {"enabled": False},
+    "ruler": {"notifications": {"allowed_networks": ["127.0.0.1/32"]}},
 }
 # Things are created before they are read, and deleted last.
 METHOD_ORDER = ["PUT", "POST", "GET", "DELETE"]
@@ -24,10 +25,12 @@ NOT_GENERATED = "POST /api/v1/alerts/test"
 
 
 def check_api(story: Story, is_full: bool, seed: int) -> None:
-    api = start_server(story)
+    provider = IdentityProvider(story)
+    api = start_server(story, provider)
     api.schema.validate()
     names = sorted(api.operations, key=lambda name: METHOD_ORDER.index(name.split()[0]))
     play_scenes(story, api)
+    web_scenes.play(api, provider, log_in(story))
 
     single = [name for name in names if " /ring" not in name]
     send_examples(api, single)
@@ -47,10 +50,14 @@ def check_api(story: Story, is_full: bool, seed: int) -> None:
     story.check(f"all {len(names)} operations have succeeded", not missing, f"not {missing}")
 
 
-def start_server(story: Story) -> CheckedClient:
-    server = story.ouro("--config", story.write("ouro.yaml", json.dumps(SETTINGS)))
-    login = [story.ouro_path, "login", "--print-token", "--data", story.folder / "data"]
-    return CheckedClient(server.url, subprocess.check_output(login, text=True).strip())
+def start_server(story: Story, provider: IdentityProvider) -> CheckedClient:
+    access = {"mode": "tokens", "public_url": "http://127.0.0.1", "oidc": provider.oidc_settings, **provider.settings}
+    server = story.ouro("--config", story.write("ouro.yaml", json.dumps(SETTINGS | {"access": access})))
+    return CheckedClient(server.url, log_in(story, "--print-token"))
+
+
+def log_in(story: Story, *flags: str) -> str:
+    return subprocess.check_output([story.ouro_path, "login", "--data", story.folder / "data", *flags], text=True).strip()
 
 
 def play_scenes(story: Story, api: CheckedClient) -> None:

@@ -1,0 +1,141 @@
+"""Scenes for the routes of the web interface. They fill the lists and nullable fields, so that their schemas are checked."""
+
+import time
+from typing import Any
+from urllib.parse import parse_qsl, urlsplit
+
+from access.provider import IdentityProvider, serve_json
+from api.checked_client import CheckedClient
+from api.stored_data import resource
+from harness import Failed
+
+OURO = "/api/v1/ouro"
+
+
+def read_filled(api: CheckedClient, route: str, *fields: str, **query: object) -> Any:
+    """Returns the body of a `GET`. Fails if it, or one of these fields, is empty."""
+    body = api.call(f"GET {OURO}/{route}", query=query).json()
+    if not body or not all(body[field] for field in fields):
+        raise Failed(f"{route} or one of its fields {fields} is empty: {body}")
+    return body
+
+
+def push_broken_release(api: CheckedClient, released: int) -> None:
+    request = "method=GET path=/cart status={} duration=20ms backend={}"
+    streams = []
+    for release, seconds, lines in [
+        ("1", range(released - 2400, released, 5), [request.format(200, "old")]),
+        ("2", range(released, released + 300, 2), [request.format(500, "new"), "KeyError: 'DATABASE_URL'"]),
+    ]:
+        values = [[f"{second}000000000", line] for second in seconds for line in lines]
+        streams.append({"stream": {"app": "cart", "release": release}, "values": values})
+    api.call("POST /loki/api/v1/push", body={"streams": streams})
+
+
+def find_what_broke(api: CheckedClient) -> None:
+    released = int(time.time()) - 300
+    push_broken_release(api, released)
+    selection = {"query": '{app="cart"}', "start": released}
+
+    read_filled(api, "overview", "applications", "releases", query=None)
+    read_filled(api, "changes", "baseline", "patterns", "fields", "findings", **selection)
+    read_filled(api, "changes/fields", "lines", baseline_start=released - 600, baseline_end=released, **selection)
+    error = read_filled(api, "errors", "errors", **selection)["errors"][0]
+    read_filled(api, "event", "text", title=error["title"], **error["example"])
+
+
+def find_repeated_statements(api: CheckedClient) -> None:
+    start = time.time_ns() - 60 * 10**9
+    view = {"traceId": "2" * 32, "spanId": "2" * 16, "name": "GET /cart", "kind": 2}
+    view |= {"startTimeUnixNano": start, "endTimeUnixNano": start + 10**6}
+    attributes = [{"key": key, "value": {"stringValue": value}} for key, value in [("db.system", "sqlite"), ("db.statement", "SELECT 1")]]
+    query = view | {"parentSpanId": view["spanId"], "kind": 3, "attributes": attributes}
+    spans = [view, *(query | {"spanId": f"{number:016x}"} for number in range(1, 7))]
+    api.call("POST /v1/traces", body={"resourceSpans": [{"resource": resource("cart"), "scopeSpans": [{"spans": spans}]}]})
+
+    [operation] = read_filled(api, "traces/operations", service="cart")["operations"]
+    if not operation["repeated"]:
+        raise Failed(f"no statement is repeated: {operation}")
+
+
+def report_usage(api: CheckedClient) -> None:
+    api.call("POST /flush", query={"wait": "true"})
+    for route in ["usage", "usage/applications"]:
+        read_filled(api, route, "rows")
+        api.call(f"GET {OURO}/{route}", query={"format": "csv"})
+
+    api.call("POST /loki/api/v1/push", 400, body={"streams": [{"stream": {"app": "web" * 5000}, "values": [[str(time.time_ns()), "a"]]}]})
+    read_filled(api, "refused", "refused")
+
+
+def edit_a_dashboard(api: CheckedClient) -> None:
+    save = f"PUT {OURO}/dashboards/{{id}}"
+    first_version = {"If-Match": api.call(save).headers["ETag"]}
+    api.call(save, headers=first_version, body={"spec": {"title": "Cart"}})
+    api.call(save, 412, headers=first_version)
+    api.call("POST /api/dashboards/db", 412, body={"dashboard": {"title": "Cart"}})
+    api.call("DELETE /api/dashboards/uid/{uid}")
+
+
+def open_public_links(api: CheckedClient) -> None:
+    for route, page in [("links", "query"), ("usage/links", "usage")]:
+        create = f"POST {OURO}/{route}"
+        link = api.call(create, body=api.example(create).body | {"expires": int(time.time()) + 3600}).json()
+        visitor = {"Authorization": None, "X-Ouro-Link": link["secret"]}
+        api.call(f"GET {OURO}/public/dashboard", headers=visitor)
+        api.call(f"GET {OURO}/public/{page}", headers=visitor)
+
+
+def test_a_receiver(api: CheckedClient) -> None:
+    version = api.call("GET /api/v1/alerts/config").json()["version"]
+    config = {"route": {"receiver": "team"}, "receivers": [{"name": "team"}]}
+    api.call("PUT /api/v1/alerts/config", body={"version": version, "config": config})
+
+    receiver = {"name": "team", "webhook_configs": [{"url": serve_json({"hook": {}}) + "/hook"}]}
+    api.call("POST /api/v1/alerts/test", body={"receiver": "team", "config": config | {"receivers": [receiver]}})
+
+
+def invite_and_remove(api: CheckedClient) -> None:
+    invitation = api.call(f"POST {OURO}/people").json()
+    form = {"token": invitation["link"].split("=")[1]}
+    api.call("POST /auth/invitation", body=form)
+    key = api.call("POST /auth/invitation/accept", body=form).json()["key"]
+    api.call("POST /auth/token", body={"token": key})
+    read_filled(api, "people")
+    read_filled(api, "people/{id}/creations")
+
+    api.call(f"DELETE {OURO}/sessions/{{id}}", path={"id": read_filled(api, "sessions")[0]["id"]})
+    api.call(f"DELETE {OURO}/people/{{id}}", path={"id": invitation["id"]})
+    api.call(f"DELETE {OURO}/tokens/{{id}}", path={"id": api.call(f"POST {OURO}/tokens").json()["id"]})
+
+
+def sign_in(api: CheckedClient, provider: IdentityProvider, login_link: str) -> None:
+    for group in ["team", "platform:team", "github:py"]:
+        api.call(f"PUT {OURO}/groups/{{name}}", path={"name": group})
+    api.call("POST /auth/link", body={"token": urlsplit(login_link).fragment})
+    api.call("POST /auth/handover", body={"token": provider.sign("team")})
+
+    for first_step, callback in [("GET /auth/login", "GET /auth/callback"), ("GET /auth/github", "GET /auth/github/callback")]:
+        headers = api.call(first_step).headers
+        sent = dict(parse_qsl(urlsplit(headers["Location"]).query))
+        if "nonce" in sent:
+            provider.prepare_id_token(sent["nonce"], "team")
+        api.call(callback, query={"code": "c", "state": sent["state"]}, headers={"Cookie": headers["Set-Cookie"].split(";")[0]})
+        api.call(callback, 400, headers={"Accept": "text/html"})
+
+
+def parse_all_kinds_of_nodes(api: CheckedClient) -> None:
+    query = 'topk(1, -rate(a{b=~"c"}[5m] @ 1)) / on (b) group_left (d) count_values("e", max_over_time((a > 1)[1h:] @ end()))'
+    api.call("GET /prometheus/api/v1/parse_query", query={"query": query})
+
+
+def play(api: CheckedClient, provider: IdentityProvider, login_link: str) -> None:
+    find_what_broke(api)
+    find_repeated_statements(api)
+    report_usage(api)
+    edit_a_dashboard(api)
+    open_public_links(api)
+    test_a_receiver(api)
+    invite_and_remove(api)
+    sign_in(api, provider, login_link)
+    parse_all_kinds_of_nodes(api)
