@@ -8,7 +8,7 @@ from harness import Story
 
 from api import scenes, stored_data, web_scenes
 from api.checked_client import CheckedClient, describe_exchange
-from api.generated import send_generated
+from api.generated import FULL, SHORT, send_generated
 
 SETTINGS = {
     "distributor": {"fastly_challenge": ["*"]},
@@ -36,13 +36,13 @@ def check_api(story: Story, is_full: bool, seed: int) -> None:
     send_examples(api, single)
     for name in single:
         if name != NOT_GENERATED and (is_full or not is_repetition(api, name)):
-            send_generated(api, name, 50 if is_full else 3, seed)
+            send_generated(api, name, FULL if is_full else SHORT, seed)
 
-    api.url = story.cluster("--ingesters", "4", limits=story.folder / "ouro.yaml").query
+    api.url = story.cluster("--ingesters", "4").query
     for name in names:
         if name.split()[1].startswith(CLUSTER_PATHS):
             api.call(name, headers={"Authorization": None})
-            send_generated(api, name, 3, seed)
+            send_generated(api, name, SHORT, seed)
 
     print(f"responses by status: {dict(sorted(api.statuses.items()))}")
     story.check(f"{api.statuses.total()} responses are as described", not api.differences, "\n\n".join(api.differences.values()))
