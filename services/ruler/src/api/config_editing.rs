@@ -14,8 +14,8 @@ use settings::yaml::{self, YamlContent, YamlError, YamlLimits, YamlNode, YamlVal
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
 
-/// Mappings of label names to values, in which `True` is a text.
-const LABEL_MAPS: [&str; 2] = ["match", "match_re"];
+/// Under these keys, `True` and `911` are texts: the values of labels, and names.
+const TEXT_KEYS: [&str; 4] = ["match", "match_re", "name", "receiver"];
 
 /// An answer has both `text` and `config`, or neither if the tenant has no configuration. A request has one of them.
 #[derive(Serialize, Deserialize)]
@@ -76,9 +76,9 @@ fn parse_tree(text: &str) -> Result<YamlValue, YamlError> {
 }
 
 /// The password `1e3` must not become 1000, so only small whole numbers in decimal stay numbers.
-fn keep_spellings(node: &mut YamlNode, is_label: bool) {
+fn keep_spellings(node: &mut YamlNode, expects_text: bool) {
     let is_text = match node.content {
-        YamlContent::Bool(_) => is_label,
+        YamlContent::Bool(_) | YamlContent::Number(_) if expects_text => true,
         YamlContent::Number(_) => !node.text.parse::<u32>().is_ok_and(|number| number.to_string() == node.text),
         _ => false,
     };
@@ -86,9 +86,9 @@ fn keep_spellings(node: &mut YamlNode, is_label: bool) {
         node.content = YamlContent::Text;
     }
 
-    node.items_mut().iter_mut().for_each(|item| keep_spellings(item, is_label));
+    node.items_mut().iter_mut().for_each(|item| keep_spellings(item, expects_text));
     for (key, value) in node.entries_mut() {
-        keep_spellings(value, is_label || LABEL_MAPS.contains(&key.text.as_str()));
+        keep_spellings(value, expects_text || TEXT_KEYS.contains(&key.text.as_str()));
     }
 }
 
@@ -102,6 +102,7 @@ mod tests {
             ("z: [1e3, 0x1F, 1.50, 007, +1, '5', 5]", r#"{"z":["1e3","0x1F","1.50","007","+1","5",5]}"#),
             ("key: 12345678901234567890", r#"{"key":"12345678901234567890"}"#),
             ("{continue: True, match: {500: True}, a: ~}", r#"{"continue":true,"match":{"500":"True"},"a":null}"#),
+            ("{name: 911, receiver: true}", r#"{"name":"911","receiver":"true"}"#),
             ("{b: &b {x: 1.0}, a: {<<: *b, y: []}}", r#"{"b":{"x":"1.0"},"a":{"y":[],"x":"1.0"}}"#),
         ] {
             let tree = parse_tree(yaml).expect(yaml);
