@@ -1,4 +1,4 @@
-//! What the web interface needs besides queries. Queriers serve these routes; docs/reference/web-api.md describes them.
+//! What the web interface needs besides queries. Queriers serve these routes; proto/openapi describes them.
 //!
 //! - `session` tells the interface who the visitor is.
 //! - `dashboards` and `links` keep a tenant's dashboards and public links in the object store (`documents`).

@@ -1,4 +1,4 @@
-//! The routes behind the home page, "What changed?" and the query editor. docs/reference/web-api.md describes them.
+//! The routes behind the home page, "What changed?" and the query editor. proto/openapi describes them.
 
 mod field_samples;
 mod trace_operations;
