@@ -153,16 +153,17 @@ components:
       description: Unix seconds, within the next 366 days. A link expires at the latest with the token that created it.
     PublicDashboard:
       type: object
+      description: The page of the link draws `dashboard`. The server does not interpret it.
       required: [title, dashboard, queries, range_seconds, expires]
       properties:
         title: {$ref: "#/components/schemas/DocumentTitle"}
-        dashboard: {description: What the page draws. The server does not interpret it.}
+        dashboard: {}
         queries: {type: array, items: {$ref: "#/components/schemas/PublicQuery"}, maxItems: 500}
         range_seconds: {type: integer, minimum: 1, maximum: 31622400}
         expires: {$ref: "#/components/schemas/LinkExpiry"}
     PublicQuery:
       type: object
-      required: [language, query]
+      required: [language, query, step]
       properties:
         language: {type: string, enum: [promql, logql]}
         query: {type: string, description: Without variables.}

@@ -2,7 +2,7 @@
 
 import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
-import type { Labels } from "../src/api/query";
+import type { Labels } from "../src/api/types";
 import { SHIPPED } from "../src/dashboards/shipped/all";
 import { panelOf, reveal } from "./dashboards/page";
 import {

@@ -6,8 +6,7 @@
 
 import type { Page } from "playwright-core";
 import { beforeAll, expect, test } from "vitest";
-import type { LogStream } from "../src/api/query";
-import type { Overview } from "../src/api/types";
+import type { LokiStream, Overview } from "../src/api/types";
 import { formatCount, formatNumber, formatPercent } from "../src/format/number";
 import { panelOf, reveal } from "./dashboards/page";
 import { nowSeconds, openPage, startOuro, TIMEOUT_MS } from "./harness";
@@ -98,7 +97,7 @@ test.each([
 async function findLines(filter: string) {
   const params = new URLSearchParams({ query: `{service_name=~"blog|mailer"} ${filter}`, since: "2h" });
   const { data } = await (await ouro.request("GET", `/loki/api/v1/query_range?${params}`, tenant)).json();
-  return (data.result as LogStream[]).flatMap(({ stream, values }) => values.map(([, text]) => ({ stream, text })));
+  return (data.result as LokiStream[]).flatMap(({ stream, values }) => values.map(([, text]) => ({ stream, text })));
 }
 
 test("the lines of a request, of Django and of the request's task have one id", async () => {

@@ -1,7 +1,7 @@
 // Compares the numbers that a panel shows with the answers to its queries.
 
 import type { Locator } from "playwright-core";
-import type { Sample } from "../../src/api/query";
+import type { PrometheusPoint } from "../../src/api/types";
 import { macrosOf, RANGE_SECONDS, substitute, targetsOf, type Json } from "./json";
 
 export interface QueryContext {
@@ -64,10 +64,10 @@ async function ask(panel: Json, target: Json, isGraph: boolean, { url, tenant, e
   );
   const { data, error } = await response.json();
   const results: Json[] = data?.resultType === "scalar" ? [{ value: data.result }] : (data?.result ?? []);
-  return { error, series: results.map(({ values, value }): Sample[] => values ?? [value]) };
+  return { error, series: results.map(({ values, value }): PrometheusPoint[] => values ?? [value]) };
 }
 
-const numbersOf = (samples: Sample[]) => samples.map(([, text]) => Number(text)).filter(Number.isFinite);
+const numbersOf = (samples: PrometheusPoint[]) => samples.map(([, text]) => Number(text)).filter(Number.isFinite);
 const sum = (numbers: number[]) => numbers.reduce((a, b) => a + b, 0);
 
 function calculate(name: string, numbers: number[]): number {
@@ -77,7 +77,7 @@ function calculate(name: string, numbers: number[]): number {
   return numbers.at(name.startsWith("first") ? 0 : -1) ?? NaN;
 }
 
-function expectedNumbers(panel: Json, isGraph: boolean, series: Sample[][]): number[] {
+function expectedNumbers(panel: Json, isGraph: boolean, series: PrometheusPoint[][]): number[] {
   if (panel.type.startsWith("table")) return series.flatMap(numbersOf);
   if (targetsOf(panel)[0]?.format === "table") return numbersOf(series.flat()).slice(-1);
   const names = isGraph
@@ -91,7 +91,7 @@ function legendCalculations({ options, legend = options?.legend ?? {} }: Json): 
   return legend.calcs ?? ["min", "max", "avg", "current", "total"].filter((name) => legend.values && legend[name]);
 }
 
-function newestValues(panel: Json, series: Sample[][]): number[] {
+function newestValues(panel: Json, series: PrometheusPoint[][]): number[] {
   const newest = Math.max(...series.map((samples) => samples.at(-1)![0]));
   const gap = panel.nullPointMode === "null as zero" ? 0 : [];
   const values = series.flatMap((samples) => numbersOf(samples.filter(([time]) => time === newest))[0] ?? gap);

@@ -1,7 +1,7 @@
 // Finds data for a dashboard: real series from a Prometheus, or series that are made up to match its selectors.
 
 import { parseSampleValue } from "../../src/api/grid";
-import type { Labels, RangeSeries } from "../../src/api/query";
+import type { Labels, RangeSeries } from "../../src/api/types";
 import type { OuroServer, TestSeries } from "../harness";
 import { macrosOf, panelsOf, RANGE_SECONDS, savedValues, substitute, targetsOf, variablesOf, type Json } from "./json";
 

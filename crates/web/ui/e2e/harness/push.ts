@@ -1,6 +1,6 @@
 // Sends test data. A time is a number of Unix seconds, or a string of nanoseconds.
 
-import type { Labels } from "../../src/api/query";
+import type { Labels } from "../../src/api/types";
 import { hexId, resourceSpans, type TestSpan } from "../../src/traces/fixture";
 import type { OuroServer } from "./server";
 

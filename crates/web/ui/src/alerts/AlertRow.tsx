@@ -2,19 +2,19 @@
 
 import { Fragment } from "preact";
 import { parseSampleValue } from "../api/grid";
-import type { Labels } from "../api/query";
+import type { Labels, RulerAlert } from "../api/types";
 import { ExternalLink } from "../components/ExternalLink";
 import { formatNumber } from "../format/number";
 import { formatAgo, formatTime } from "../format/time";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { type DeliveryState, deliveryOf } from "./notifications/delivery";
-import { type ActiveAlert, activeSince, linesQuery, type ListedRule, silenceUrl } from "./rules";
+import { activeSince, linesQuery, type ListedRule, silenceUrl } from "./rules";
 import { SilenceButton } from "./silences/SilenceForm";
 
 interface AlertRowProps {
   rule: ListedRule;
-  alert: ActiveAlert;
+  alert: RulerAlert;
   delivery: DeliveryState;
   isOpen: boolean;
 }

@@ -1,7 +1,7 @@
 // The tenant's rules with their alerts, its silences, and who is notified.
 
 import "./alerts.css";
-import { requestJson } from "../api/http";
+import { getJson } from "../api/http";
 import { useData } from "../api/useData";
 import { Choice } from "../components/Choice";
 import { Loaded, Warnings } from "../components/Status";
@@ -16,20 +16,12 @@ import { DeliveryNotices } from "./notifications/DeliveryNotices";
 import { AddReceiverButton } from "./notifications/ReceiverForm";
 import { ReceiverList } from "./notifications/ReceiverList";
 import { RuleFilters, RuleList } from "./RuleList";
-import { listRules, type RuleGroup } from "./rules";
+import { listRules } from "./rules";
 import { SilenceButton } from "./silences/SilenceForm";
 import { SilenceList } from "./silences/SilenceList";
 
-interface RulesResponse {
-  data: { groups: RuleGroup[] };
-  warnings?: string[];
-}
-
 export function AlertsPage() {
-  const state = useData(
-    (signal) => requestJson<RulesResponse>("prometheus/api/v1/rules", { signal }),
-    [useTimeRange()],
-  );
+  const state = useData((signal) => getJson("prometheus/api/v1/rules", { signal }), [useTimeRange()]);
   const delivery = useDelivery();
   const chosen = useParams().get("view");
   const view = chosen === "silences" || chosen === "notifications" ? chosen : "rules";

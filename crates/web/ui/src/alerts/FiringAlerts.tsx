@@ -1,7 +1,8 @@
 // The alerts that fire now, for Home. It shows nothing if there are none, or if no ruler answers.
 
 import "./FiringAlerts.css";
-import { requestData } from "../api/http";
+import { getJson } from "../api/http";
+import type { RulerAlert } from "../api/types";
 import { useData } from "../api/useData";
 import { plural } from "../format/number";
 import { formatTime } from "../format/time";
@@ -9,19 +10,18 @@ import { pageUrl } from "../shell/router";
 import { useTimeRange } from "../shell/timeRange";
 import { fetchList } from "./alertmanager";
 import { findRouted } from "./notifications/delivery";
-import type { ActiveAlert } from "./rules";
 
 const MAX_SHOWN = 3;
 /** Home does not refresh while a request is open. */
 const TIMEOUT_MS = 10_000;
 
 /** Leaves out those that are silenced or inhibited. Critical ones come first, then the newest. */
-async function fetchFiring(outer: AbortSignal): Promise<ActiveAlert[]> {
+async function fetchFiring(outer: AbortSignal): Promise<RulerAlert[]> {
   const signal = AbortSignal.any([outer, AbortSignal.timeout(TIMEOUT_MS)]);
-  const { alerts } = await requestData<{ alerts: ActiveAlert[] }>("prometheus/api/v1/alerts", { signal });
+  const { alerts } = (await getJson("prometheus/api/v1/alerts", { signal })).data;
   const firing = alerts.filter(({ state }) => state === "firing");
   const muted = firing.length > 0 ? await fetchList("alerts", signal, { active: false }).catch(() => []) : [];
-  const urgency = ({ labels }: ActiveAlert) => Number(labels.severity === "critical");
+  const urgency = ({ labels }: RulerAlert) => Number(labels.severity === "critical");
   return firing
     .filter(({ labels }) => !findRouted(labels, muted))
     .toSorted((a, b) => urgency(b) - urgency(a) || Date.parse(b.activeAt) - Date.parse(a.activeAt));

@@ -1,5 +1,6 @@
 // Adds, edits and deletes rule groups.
 
+import type { RulerGroupState } from "../api/types";
 import { useData } from "../api/useData";
 import { ActionForm, TitleField } from "../components/ActionForm";
 import { Loaded } from "../components/Status";
@@ -9,7 +10,6 @@ import { parseGroup } from "./form/group";
 import { mayBeFromForm } from "./form/storage";
 import { deleteGroup, isEditable, readGroup, saveGroup } from "./groupStorage";
 import { EditButton } from "./ManageDialog";
-import type { RuleGroup } from "./rules";
 import { YamlField } from "./YamlField";
 
 const EXAMPLE = `name: errors
@@ -50,7 +50,7 @@ export function AddGroupButton() {
   );
 }
 
-export function GroupButtons({ group }: { group: RuleGroup }) {
+export function GroupButtons({ group }: { group: RulerGroupState }) {
   if (!isEditable(group)) return null;
   const isAlert = mayBeFromForm(group);
   return (
@@ -82,7 +82,15 @@ export function GroupButtons({ group }: { group: RuleGroup }) {
   );
 }
 
-function EditForm({ group, prefersForm, onDone }: { group: RuleGroup; prefersForm?: boolean; onDone: () => void }) {
+function EditForm({
+  group,
+  prefersForm,
+  onDone,
+}: {
+  group: RulerGroupState;
+  prefersForm?: boolean;
+  onDone: () => void;
+}) {
   const state = useData((signal) => readGroup(group, signal), []);
   const draft = prefersForm && state.data && parseGroup(state.data);
 

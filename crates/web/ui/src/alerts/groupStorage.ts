@@ -1,13 +1,13 @@
 // Rule groups in the configuration APIs of Mimir and Loki, which have separate namespaces.
 
 import { nullIfMissing, request } from "../api/http";
+import type { RulerGroupState } from "../api/types";
 import { unquote } from "../logs/query";
-import type { RuleGroup } from "./rules";
 
-type Namespace = Pick<RuleGroup, "source" | "file">;
-type GroupAddress = Pick<RuleGroup, "source" | "file" | "name">;
+type Namespace = Pick<RulerGroupState, "source" | "file">;
+type GroupAddress = Pick<RulerGroupState, "source" | "file" | "name">;
 
-export const isEditable = ({ source }: RuleGroup) => source === "mimir" || source === "loki";
+export const isEditable = ({ source }: RulerGroupState) => source === "mimir" || source === "loki";
 
 function pathOf({ source, file }: Namespace, ...name: string[]): string {
   const api = source === "loki" ? "loki/api/v1/rules" : "prometheus/config/v1/rules";

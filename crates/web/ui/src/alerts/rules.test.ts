@@ -3,6 +3,8 @@
 import { expect, test } from "vitest";
 import { linesQuery, splitThreshold } from "./rules";
 
+const RULE = { name: "A", type: "alerting", health: "ok", evaluationTime: 0, lastEvaluation: "" } as const;
+
 test.each([
   ["up < 1", "up", 1],
   ["a / b\n>= 1e-02\n", "a / b", 0.01],
@@ -27,11 +29,11 @@ test.each([
   ["vector(1)", null],
 ])("the lines behind %s", (query, expected) => {
   const labels = { severity: "page" };
-  expect(linesQuery({ name: "A", signal: "logs", query, labels }, { ...labels, alertname: "A", app: "shop" })).toBe(
+  expect(linesQuery({ ...RULE, signal: "logs", query, labels }, { ...labels, alertname: "A", app: "shop" })).toBe(
     expected,
   );
 });
 
 test("an alert over recorded series leads to the lines of its application", () => {
-  expect(linesQuery({ name: "A", query: "a > 1" }, { service_name: "shop", b: "c" })).toBe('{service_name="shop"}');
+  expect(linesQuery({ ...RULE, query: "a > 1" }, { service_name: "shop", b: "c" })).toBe('{service_name="shop"}');
 });

@@ -1,40 +1,8 @@
 // The rules of Prometheus' API as one list, the most urgent first.
 
-import type { Labels } from "../api/query";
+import type { Labels, RulerAlert, RulerGroupState, RulerRuleState } from "../api/types";
 import { formatLabels } from "../format/labels";
 import { firstLogQuery, joinQuery, withFilter } from "../logs/query";
-
-export interface ActiveAlert {
-  labels: Labels;
-  annotations?: Labels;
-  state: "firing" | "pending";
-  activeAt: string;
-  value: string;
-}
-
-interface ApiRule {
-  name: string;
-  query: string;
-  signal?: "logs" | "metrics";
-  /** Recording rules have none. */
-  state?: "firing" | "pending" | "inactive" | "unknown";
-  /** The rule's `for`, in seconds. */
-  duration?: number;
-  labels?: Labels;
-  alerts?: ActiveAlert[];
-  health?: "ok" | "err" | "unknown";
-  lastError?: string;
-}
-
-export interface RuleGroup {
-  name: string;
-  /** The namespace, if the group has a `source`. */
-  file: string;
-  /** Groups from files have none. */
-  source?: "mimir" | "loki" | "shipped";
-  interval: number;
-  rules: ApiRule[];
-}
 
 /** The class of each status' badge, in order of urgency. A broken rule is one whose evaluation failed. */
 export const STATUS_TONES = {
@@ -46,18 +14,18 @@ export const STATUS_TONES = {
   recording: "",
 };
 
-export interface ListedRule extends ApiRule {
+export interface ListedRule extends RulerRuleState {
   id: string;
-  group: RuleGroup;
+  group: RulerGroupState;
   status: keyof typeof STATUS_TONES;
-  alerts: ActiveAlert[];
+  alerts: RulerAlert[];
 }
 
 /** Names of rules need not be unique. */
-export const ruleId = ({ source, file, name }: Pick<RuleGroup, "source" | "file" | "name">, index: number) =>
+export const ruleId = ({ source, file, name }: Pick<RulerGroupState, "source" | "file" | "name">, index: number) =>
   `${source ?? "file"}/${file}/${name}/${index}`;
 
-export function listRules(groups: RuleGroup[]): ListedRule[] {
+export function listRules(groups: RulerGroupState[]): ListedRule[] {
   const urgency = ({ status }: ListedRule) => Object.keys(STATUS_TONES).indexOf(status);
   const rules = groups.flatMap((group) =>
     group.rules.map((rule, index): ListedRule => ({
@@ -71,12 +39,12 @@ export function listRules(groups: RuleGroup[]): ListedRule[] {
   return rules.toSorted((a, b) => urgency(a) - urgency(b));
 }
 
-function statusOf({ state, health, lastError }: ApiRule): ListedRule["status"] {
+function statusOf({ state, health, lastError }: RulerRuleState): ListedRule["status"] {
   if (lastError && state !== "firing") return "broken";
   return state === "inactive" && health === "unknown" ? "unknown" : (state ?? "recording");
 }
 
-export function activeSince(alert: ActiveAlert): number {
+export function activeSince(alert: RulerAlert): number {
   return Date.parse(alert.activeAt) / 1000;
 }
 
@@ -128,7 +96,7 @@ export function splitThreshold(query: string): { expression: string; threshold?:
  * Returns LogQL for the lines behind an alert. Labels that the rule adds are not in the lines. For a rule over metrics,
  * such as series recorded from logs, these are the lines of the alert's application.
  */
-export function linesQuery(rule: ApiRule, alertLabels: Labels): string | null {
+export function linesQuery(rule: RulerRuleState, alertLabels: Labels): string | null {
   let query = rule.signal === "logs" ? firstLogQuery(rule.query) : null;
   const { service_name } = alertLabels;
   if (!query) return service_name ? formatLabels({ service_name }) : null;

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { gridValues, stepGrid } from "./grid";
 import { type Params, withParams } from "./params";
-import type { Sample } from "./query";
+import type { PrometheusPoint } from "./types";
 
 test.each<[Params, string]>([
   [{ a: 1 }, "a=1&b=2"],
@@ -18,6 +18,6 @@ test("a grid has a round step and covers its range", () => {
 });
 
 test("missing and infinite samples are gaps, and those outside the grid are dropped", () => {
-  const samples = ["9", "0", "+Inf", "NaN"].map((value, time): Sample => [time, value]);
+  const samples = ["9", "0", "+Inf", "NaN"].map((value, time): PrometheusPoint => [time, value]);
   expect(gridValues(samples, { start: 1, end: 4, step: 1 })).toEqual([0, null, null, null]);
 });

@@ -1,7 +1,6 @@
 // Steps of range queries, and their results as columns for a chart.
 
-import type { Sample } from "./query";
-import type { Interval, StepGrid } from "./types";
+import type { Interval, PrometheusPoint, StepGrid } from "./types";
 
 const DAY = 86_400;
 const ROUND_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200];
@@ -23,7 +22,7 @@ export function parseSampleValue(text: string): number {
 }
 
 /** Returns one value for each of `gridTimes`; `null` where the sample is missing or not finite. */
-export function gridValues(samples: Sample[], grid: StepGrid): (number | null)[] {
+export function gridValues(samples: PrometheusPoint[], grid: StepGrid): (number | null)[] {
   const values: (number | null)[] = gridTimes(grid).map(() => null);
   for (const [time, text] of samples) {
     const index = Math.round((time - grid.start) / grid.step);

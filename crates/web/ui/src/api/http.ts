@@ -2,6 +2,7 @@
 
 import { route } from "../shell/router";
 import { type Params, withParams } from "./params";
+import type { GetResponses } from "./types";
 
 export interface RequestOptions {
   params?: Params;
@@ -13,6 +14,11 @@ export interface RequestOptions {
   /** By default the tenant in the URL; `null` sends none. */
   tenant?: string | null;
 }
+
+/** The rest of each described path that begins with `Prefix`. */
+export type RouteUnder<Prefix extends string, Path = keyof GetResponses> = Path extends `${Prefix}/${infer Rest}`
+  ? Rest
+  : never;
 
 export class ApiError extends Error {
   /** `status` is 0 if there was no response. */
@@ -62,10 +68,9 @@ export async function requestJson<T>(path: string, options?: RequestOptions): Pr
   return (await request(path, options)).json();
 }
 
-/** Returns `data` of a response in the envelope of Prometheus and Loki. */
-export async function requestData<T>(path: string, options?: RequestOptions): Promise<T> {
-  return (await requestJson<{ data: T }>(path, options)).data;
-}
+/** The path determines the type. For a path with parameters or another method, use `requestJson`. */
+export const getJson = <Path extends keyof GetResponses>(path: Path, options?: RequestOptions) =>
+  requestJson<GetResponses[Path]>(path, options);
 
 /** Prometheus' routes wrap the text in a JSON object, Alertmanager's in a JSON string, and the others not at all. */
 function errorText(body: string): string {

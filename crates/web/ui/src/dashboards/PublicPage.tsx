@@ -2,15 +2,14 @@
 
 import "./dashboards.css";
 import { useLayoutEffect, useState } from "preact/hooks";
-import { ApiError, nullIfMissing, requestJson } from "../api/http";
-import { OURO_API } from "../api/ouro";
-import type { QueryResponse } from "../api/query";
-import type { PublicDashboard, PublicQuery } from "../api/types";
+import { ApiError, nullIfMissing } from "../api/http";
+import { getOuro } from "../api/ouro";
+import type { PublicQuery } from "../api/types";
 import { useData } from "../api/useData";
 import { Empty, Loaded } from "../components/Status";
 import { formatDuration, formatTime, timeZoneName } from "../format/time";
 import { usePolling } from "../shell/usePolling";
-import { PublicUsage, type PublicUsageReport } from "../usage/PublicUsage";
+import { PublicUsage } from "../usage/PublicUsage";
 import { layOut } from "./model/layout";
 import { normalizeDashboard } from "./model/normalize";
 import { PanelGrid } from "./panels/PanelGrid";
@@ -26,7 +25,7 @@ function publicHost(queries: PublicQuery[], end: number): PanelHost {
     isPublic: true,
     async run({ language, query, step }, signal) {
       const params = { index: findQuery(queries, { language, query, step }) };
-      const response = await requestJson<QueryResponse>(`${OURO_API}/public/query`, {
+      const response = await getOuro("public/query", {
         ...credentials(),
         params,
         signal,
@@ -88,11 +87,11 @@ export function PublicPage() {
 }
 
 async function loadLink(signal: AbortSignal) {
-  const load = <T,>(path: string) => requestJson<T>(`${OURO_API}/public/${path}`, { ...credentials(), signal });
-  const link = await load<PublicDashboard & { shows_usage?: boolean }>("dashboard");
+  const options = { ...credentials(), signal };
+  const link = await getOuro("public/dashboard", options);
   const { title, dashboard, queries, range_seconds } = link;
   // During an upgrade, the second request can reach a querier without the route. The link's dashboard says so.
-  const usage = link.shows_usage ? await load<PublicUsageReport>("usage").catch(nullIfMissing) : null;
+  const usage = link.shows_usage ? await getOuro("public/usage", options).catch(nullIfMissing) : null;
   const end = Math.ceil(Date.now() / 1000);
   document.title = title;
   const sections = layOut(normalizeDashboard(thawDashboard(dashboard, queries)).sections, new Map());

@@ -2,6 +2,7 @@
 
 import { ApiError, request, requestJson, type RequestOptions } from "../api/http";
 import { getOuro, OURO_API } from "../api/ouro";
+import type { DashboardVersion } from "../api/types";
 import { route } from "../shell/router";
 import { freeId, type DashboardEdit } from "./model/edit";
 import type { DashboardJson } from "./model/grafana";
@@ -13,14 +14,6 @@ export interface TaggedDashboard {
   json: DashboardJson;
   /** `null` from a querier that keeps no versions. */
   etag: string | null;
-}
-
-export interface DashboardVersion {
-  version: number;
-  /** Unix seconds. */
-  saved: number;
-  author: string;
-  message: string;
 }
 
 interface WriteOptions {

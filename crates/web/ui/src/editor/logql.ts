@@ -2,10 +2,10 @@
 
 import type { CompletionContext, CompletionResult } from "@codemirror/autocomplete";
 import { type Diagnostic, linter } from "@codemirror/lint";
-import { ApiError, request, requestJson } from "../api/http";
+import { ApiError, getJson, request, requestJson, type RequestOptions } from "../api/http";
 import { getOuro } from "../api/ouro";
 import { loki } from "../api/query";
-import type { Completion, Interval } from "../api/types";
+import type { Completion, GetResponses, Interval } from "../api/types";
 import { LOKI_API } from "../logs/api";
 import { quote } from "../logs/query";
 import { wordsInsteadOfQuery } from "../logs/search";
@@ -29,11 +29,21 @@ async function namesFromData({ expects, name, selector }: Completion, range: Int
     ? loki.labelValues(name!, range, query, signal)
     : loki.labels(range, query, signal));
   if (expects.startsWith("label") || !query) return labels;
-  const { fields = [], values = [] } = await requestJson<{ fields?: { label: string }[]; values?: string[] }>(
-    `${LOKI_API}/${wantsValues ? `detected_field/${encodeURIComponent(name!)}/values` : "detected_fields"}`,
-    { params: { query, start: range.start, end: range.end }, signal },
-  );
-  return [...new Set([...labels, ...values, ...fields.map(({ label }) => label)])];
+
+  const options = { params: { query, start: range.start, end: range.end }, signal };
+  const detected = await (wantsValues ? fetchFieldValues(name!, options) : fetchFieldNames(options));
+  return [...new Set([...labels, ...detected])];
+}
+
+async function fetchFieldNames(options: RequestOptions): Promise<string[]> {
+  const { fields = [] } = await getJson(`${LOKI_API}/detected_fields`, options);
+  return fields.map(({ label }) => label);
+}
+
+async function fetchFieldValues(name: string, options: RequestOptions): Promise<string[]> {
+  const path = `${LOKI_API}/detected_field/${encodeURIComponent(name)}/values`;
+  const { values = [] } = await requestJson<GetResponses["loki/api/v1/detected_field/{name}/values"]>(path, options);
+  return values;
 }
 
 async function complete(context: CompletionContext, range: Interval): Promise<CompletionResult> {

@@ -1,6 +1,6 @@
 // Label sets as text.
 
-import type { Labels } from "../api/query";
+import type { Labels } from "../api/types";
 
 /** `up{job="node"}`, which is also a valid selector. */
 export function formatLabels({ __name__: metric = "", ...labels }: Labels): string {

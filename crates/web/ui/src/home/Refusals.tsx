@@ -1,7 +1,6 @@
 // "Why is my log not here?": what the server refused of the tenant's pushes.
 
-import { requestJson } from "../api/http";
-import { OURO_API } from "../api/ouro";
+import { getOuro } from "../api/ouro";
 import { useData } from "../api/useData";
 import { plural } from "../format/number";
 import { formatAgo } from "../format/time";
@@ -9,19 +8,11 @@ import { useSession } from "../shell/session";
 import { useTimeRange } from "../shell/timeRange";
 import { pushTenant } from "./recipes";
 
-interface RefusalReport {
-  refused: { tenant: string; reason: string; pushes: number; rows: number; last_seen: number; example: string }[];
-  warnings: string[];
-}
-
 export function Refusals() {
   const session = useSession();
   // A newcomer whose first push fails is still looking at Ouro's own tenant.
   const tenant = session.is_admin ? pushTenant(session.tenant) : session.tenant;
-  const { data } = useData(
-    (signal) => requestJson<RefusalReport>(`${OURO_API}/refused`, { tenant, signal }),
-    [useTimeRange()],
-  );
+  const { data } = useData((signal) => getOuro("refused", { tenant, signal }), [useTimeRange()]);
   if (!data?.refused.length) return null;
 
   return (

@@ -2,7 +2,7 @@
 
 import { request } from "../api/http";
 import { getOuro, OURO_API } from "../api/ouro";
-import type { Application, Finding } from "../api/types";
+import type { Application, HealthFinding } from "../api/types";
 import { formatTime } from "../format/time";
 
 export interface HealthBadge {
@@ -10,7 +10,7 @@ export interface HealthBadge {
   text: string;
 }
 
-const FINDING_BADGES: Record<Finding["kind"], HealthBadge> = {
+const FINDING_BADGES: Record<HealthFinding["kind"], HealthBadge> = {
   errors: { tone: "error", text: "failing" },
   refusals: { tone: "error", text: "failing" },
   restarts: { tone: "error", text: "restarting" },
@@ -18,7 +18,7 @@ const FINDING_BADGES: Record<Finding["kind"], HealthBadge> = {
   slowdown: { tone: "warning", text: "slow" },
 };
 
-export function findingBadge({ kind, since }: Finding): HealthBadge {
+export function findingBadge({ kind, since }: HealthFinding): HealthBadge {
   const { tone, text } = FINDING_BADGES[kind];
   return { tone, text: `${text} since ${formatTime(since).slice(0, -":00".length)}` };
 }

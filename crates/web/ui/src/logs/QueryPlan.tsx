@@ -1,43 +1,20 @@
 // How the server runs a query, and what it skips and reads. That takes another run, so it loads only while it is open.
 
 import { useState } from "preact/hooks";
-import { requestData } from "../api/http";
+import { getJson } from "../api/http";
 import type { Params } from "../api/params";
+import type { LokiScanCounts, LokiSelectorPlan } from "../api/types";
 import { useData } from "../api/useData";
 import { Loaded, Loading } from "../components/Status";
 import { formatBytes, formatCount } from "../format/number";
 import { CATEGORIZE, LOKI_API } from "./api";
-
-interface SelectorPlan {
-  selector: string;
-  index: string | null;
-  stages: string[];
-  dropped: string[];
-  /** `null` stands for all labels. */
-  labels: string[] | null;
-}
-
-interface ScanCounts {
-  objects_skipped?: number;
-  groups_skipped: number;
-  groups_read: number;
-  rows_skipped: number;
-  rows_counted: number;
-  rows_read: number;
-  lines_built: number;
-  bytes_decoded: number;
-}
-
-interface ExplainedData {
-  explain?: { plans: SelectorPlan[]; counts: ScanCounts };
-}
 
 interface PlanRequest {
   route: "query" | "query_range";
   params: Params;
 }
 
-const describePlan = (plan: SelectorPlan) => ({
+const describePlan = (plan: LokiSelectorPlan) => ({
   Selector: plan.selector,
   Index: plan.index ?? "not used",
   Stages: plan.stages.join("\n"),
@@ -45,7 +22,7 @@ const describePlan = (plan: SelectorPlan) => ({
   "Labels read": plan.labels?.join(", ") ?? "all",
 });
 
-const describeCounts = (counts: ScanCounts) => ({
+const describeCounts = (counts: LokiScanCounts) => ({
   ...(counts.objects_skipped ? { Objects: `${formatCount(counts.objects_skipped)} skipped` } : {}),
   "Row groups": `${formatCount(counts.groups_skipped)} skipped, ${formatCount(counts.groups_read)} read`,
   Rows: [
@@ -59,7 +36,7 @@ const describeCounts = (counts: ScanCounts) => ({
 
 async function loadSections({ route, params }: PlanRequest, signal: AbortSignal): Promise<Record<string, string>[]> {
   const options = { params: { ...params, explain: true }, headers: CATEGORIZE, signal };
-  const { explain } = await requestData<ExplainedData>(`${LOKI_API}/${route}`, options);
+  const { explain } = (await getJson(`${LOKI_API}/${route}`, options)).data;
   if (!explain) throw new Error("The querier returned no plan. It may run an older version.");
   return [...explain.plans.map(describePlan), describeCounts(explain.counts)];
 }

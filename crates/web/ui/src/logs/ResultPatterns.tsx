@@ -1,8 +1,8 @@
 // The patterns of a log query's result, the most frequent first. They are those that Home shows.
 
 import { ApiError } from "../api/http";
-import { type InstantSeries, loki } from "../api/query";
-import type { Interval } from "../api/types";
+import { loki } from "../api/query";
+import type { InstantSeries, Interval } from "../api/types";
 import { useData } from "../api/useData";
 import { Sparkline } from "../components/Sparkline";
 import { Empty, Loaded, Warnings } from "../components/Status";

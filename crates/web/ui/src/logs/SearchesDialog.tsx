@@ -1,6 +1,7 @@
 // The tenant's saved searches, and the reader's own history.
 
 import { useState } from "preact/hooks";
+import type { SavedSearch } from "../api/types";
 import { useData } from "../api/useData";
 import { ActionForm, TitleField } from "../components/ActionForm";
 import { Dialog } from "../components/Dialog";
@@ -10,7 +11,7 @@ import { formatAgo } from "../format/time";
 import { pageUrl, useParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { clearHistory, readHistory } from "./queryHistory";
-import { deleteSearch, listSearches, type SavedSearch, saveSearch, searchUrl } from "./savedSearches";
+import { deleteSearch, listSearches, saveSearch, searchUrl } from "./savedSearches";
 import { shortText } from "./spans";
 
 export function SearchesDialog({ query, onClose }: { query: string; onClose: () => void }) {

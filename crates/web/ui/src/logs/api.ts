@@ -1,12 +1,12 @@
 // Reads lines and counts from Loki's API.
 
 import { gridTimes, gridValues, stepGrid } from "../api/grid";
-import { request, requestJson } from "../api/http";
-import { type InstantSeries, type Labels, loki, type RangeSeries } from "../api/query";
-import type { Interval, StepGrid } from "../api/types";
+import { getJson, request } from "../api/http";
+import { loki } from "../api/query";
+import type { InstantSeries, Interval, LokiResult, LokiSearchProgress, RangeSeries, StepGrid } from "../api/types";
 import { type Direction, type ExactRange, type LogLine, makeLine, numberRepeats, sortLines } from "./line";
 import { countQuery, type LogQuery } from "./query";
-import { readSearch, type SearchProgress } from "./searchMessages";
+import { readSearch } from "./searchMessages";
 
 export const LOKI_API = "loki/api/v1";
 /** Asks for stream labels apart from other fields, and for detected levels. */
@@ -15,14 +15,8 @@ const MAX_COUNTED_VALUES = 500;
 /** How far the lines around a time may be from it. */
 const CONTEXT_NS = 6n * 3_600_000_000_000n;
 
-type CategorizedEntry = [timeNs: string, line: string, { structuredMetadata?: Labels; parsed?: Labels }];
-
-interface FoundStreams {
-  result: { stream: Labels; values: CategorizedEntry[] }[];
-}
-
 /** What a search has found so far. */
-export interface SearchReport extends SearchProgress {
+export interface SearchReport extends LokiSearchProgress {
   lines: LogLine[];
 }
 
@@ -41,9 +35,10 @@ interface ReadOptions {
   onReport?: (report: SearchReport) => void;
 }
 
-function toLines({ result }: FoundStreams, direction: Direction): LogLine[] {
-  const lines = result.flatMap(({ stream, values }) =>
-    values.map(([time, text, more]) => makeLine(time, text, stream, { ...more.structuredMetadata, ...more.parsed })),
+function toLines(data: LokiResult, direction: Direction): LogLine[] {
+  const streams = data.resultType === "streams" ? data.result : [];
+  const lines = streams.flatMap(({ stream, values }) =>
+    values.map(([time, text, more]) => makeLine(time, text, stream, { ...more?.structuredMetadata, ...more?.parsed })),
   );
   return numberRepeats(sortLines(lines, direction));
 }
@@ -59,7 +54,7 @@ export async function fetchLines(query: string, range: ExactRange, options: Read
   });
 
   let lines: LogLine[] = [];
-  const { data, warnings = [] } = await readSearch<FoundStreams>(response, (progress, found) => {
+  const { data, warnings = [] } = await readSearch(response, (progress, found) => {
     if (found) lines = toLines(found, direction);
     onReport?.({ ...progress, lines });
   });
@@ -90,8 +85,8 @@ export async function fetchAround(
 
 /** The tenant's `limits.max_log_rows`. */
 export async function fetchMaxLimit(signal: AbortSignal): Promise<number> {
-  const { limits } = await requestJson<{ limits: Record<string, number> }>(`${LOKI_API}/drilldown-limits`, { signal });
-  return limits.max_entries_limit_per_query;
+  const { limits } = await getJson(`${LOKI_API}/drilldown-limits`, { signal });
+  return Number(limits.max_entries_limit_per_query);
 }
 
 export async function countLines(query: LogQuery, { start, end }: Interval, signal: AbortSignal): Promise<number> {

@@ -1,7 +1,6 @@
 // A log line with its exact time. Times are `bigint`, because a `number` is only exact to about 256 ns.
 
-import type { Labels } from "../api/query";
-import type { Interval } from "../api/types";
+import type { Interval, Labels } from "../api/types";
 import { LEVEL_FIELD } from "./classified";
 
 export interface LogLine {

@@ -1,23 +1,16 @@
 // The searches that a tenant has saved on the server.
 
-import { request, requestJson } from "../api/http";
-import { OURO_API } from "../api/ouro";
+import { request } from "../api/http";
+import { getOuro, OURO_API } from "../api/ouro";
+import type { SavedSearch } from "../api/types";
 import { pageUrl } from "../shell/router";
-
-export interface SavedSearch {
-  id: string;
-  title: string;
-  query: string;
-  /** The parameter `column` of the page. */
-  columns: string[];
-}
 
 const SEARCHES = `${OURO_API}/searches`;
 
-export const listSearches = (signal: AbortSignal) => requestJson<SavedSearch[]>(SEARCHES, { signal });
+export const listSearches = (signal: AbortSignal) => getOuro("searches", { signal });
 
 /** Replaces the one of `saved` that has the same title. */
-export function saveSearch(search: Omit<SavedSearch, "id">, saved: SavedSearch[]) {
+export function saveSearch(search: Omit<SavedSearch, "id" | "updated">, saved: SavedSearch[]) {
   const id =
     saved.find(({ title }) => title === search.title)?.id ?? crypto.getRandomValues(new Uint32Array(2)).join("-");
   return request(`${SEARCHES}/${id}`, { method: "PUT", body: search });

@@ -2,7 +2,8 @@
 
 import { useEffect, useMemo } from "preact/hooks";
 import { ApiError, request } from "../api/http";
-import { type Labels, loki } from "../api/query";
+import { loki } from "../api/query";
+import type { Labels, LokiTailEntry, LokiTailMessage } from "../api/types";
 import { Store, useStore } from "../shell/store";
 import type { TimeRange } from "../shell/timeRange";
 import { CATEGORIZE, LOKI_API } from "./api";
@@ -26,9 +27,6 @@ interface TailRequest {
   limit: number;
 }
 
-type TailEntry = { time: string; labels: Labels; line: string };
-type TailMessage = TailEntry | { dropped: number };
-
 const RETRY_MS = 3000;
 
 /** A tail sends stream labels and other fields together. This tells them apart by the label names of the selector. */
@@ -36,7 +34,7 @@ function lineMaker({ query, seconds }: TailRequest, signal: AbortSignal) {
   const isLabel = new Map<string, boolean>();
   const pick = (fields: Labels, wanted: boolean) =>
     Object.fromEntries(Object.entries(fields).filter(([name]) => isLabel.get(name) === wanted));
-  return async (entries: TailEntry[]) => {
+  return async (entries: LokiTailEntry[]) => {
     const unknown = entries.flatMap(({ labels }) => Object.keys(labels)).filter((name) => !isLabel.has(name));
     if (unknown.length > 0) {
       const now = Date.now() / 1000;
@@ -58,7 +56,7 @@ async function follow(wanted: TailRequest, store: Store<TailState>, signal: Abor
       const headers = { ...CATEGORIZE, Accept: "application/x-ndjson" };
       const response = await request(`${LOKI_API}/tail`, { params, headers, signal });
       update({ isConnected: true, error: undefined });
-      for await (const messages of readJsonLines<TailMessage>(response.body!)) {
+      for await (const messages of readJsonLines<LokiTailMessage>(response.body!)) {
         const arrived = await toLines(messages.filter((message) => "line" in message));
         const dropped = messages.reduce((sum, message) => sum + ("dropped" in message ? message.dropped : 0), 0);
         update({ lines: mergeLines(store.value.lines, arrived, limit), dropped: store.value.dropped + dropped });

@@ -2,8 +2,8 @@
 
 import type { ComponentChildren } from "preact";
 import { gridTimes, gridValues, stepGrid } from "../api/grid";
-import type { prometheus, QueryResponse, RangeSeries, Sample } from "../api/query";
-import type { Interval } from "../api/types";
+import type { prometheus, QueryResponse } from "../api/query";
+import type { Interval, PrometheusPoint, RangeSeries } from "../api/types";
 import { useData } from "../api/useData";
 import type { ChartProps } from "../components/chart/model";
 import { Empty, Loaded, Warnings } from "../components/Status";
@@ -28,7 +28,7 @@ const seriesOf = ({ data }: QueryResponse) => (data.resultType === "matrix" ? da
 
 const samplesOf = ({ values = [], histograms = [] }: RangeSeries) => [
   ...values,
-  ...histograms.map(([time, { count }]): Sample => [time, count]),
+  ...histograms.map(([time, { count }]): PrometheusPoint => [time, count]),
 ];
 
 function notesOf(response: QueryResponse): string[] {

@@ -3,21 +3,12 @@
 import { parseSampleValue } from "../api/grid";
 import { ApiError } from "../api/http";
 import { prometheus } from "../api/query";
-import type { Interval } from "../api/types";
+import type { Interval, PromqlExpression, PromqlMatcher, PromqlSelector } from "../api/types";
 import { bySimilarity, describeChoices, type ExplainedStep, listSome } from "../editor/explanation";
 import { formatCount } from "../format/number";
 import { formatDuration, formatInterval, formatTime } from "../format/time";
 import { fetchInstant, fetchSeries, MAX_SERIES, parseQuery } from "./api";
-import {
-  type Expression,
-  type Matcher,
-  NAME_LABEL,
-  outline,
-  printExpression,
-  printMatcher,
-  printMatchers,
-  type Selector,
-} from "./expression";
+import { NAME_LABEL, outline, printExpression, printMatcher, printMatchers } from "./expression";
 import { labelNames, labelValues, type OperandSeries, whyEmpty } from "./reasons";
 
 /** A subexpression is evaluated at `end`. Names and values are looked up from `start`. */
@@ -35,10 +26,10 @@ interface NodeResult {
 const LOOKBACK_SECONDS = 300;
 const MIN_NAME_SIMILARITY = 0.5;
 /** Keeps a selector valid whichever matchers are left out. */
-const ANY_METRIC: Matcher = { name: NAME_LABEL, type: "!=", value: "" };
+const ANY_METRIC: PromqlMatcher = { name: NAME_LABEL, type: "!=", value: "" };
 
 /** A range has the same series as its last samples. */
-function instantQuery(node: Expression): string {
+function instantQuery(node: PromqlExpression): string {
   if (node.type === "subquery") return `last_over_time(${printExpression(node)})`;
   if (node.type !== "matrixSelector") return printExpression(node);
   return `last_over_time(${printExpression({ ...node, anchored: false, smoothed: false })})`;
@@ -62,13 +53,13 @@ async function evaluate(query: string, at: Evaluation): Promise<NodeResult> {
 }
 
 /** Applies `@` and `offset`. */
-function shifted(node: Expression, at: Evaluation): Evaluation {
+function shifted(node: PromqlExpression, at: Evaluation): Evaluation {
   if (!("offset" in node)) return at;
   const end = (node.timestamp === null ? at.end : node.timestamp / 1000) - node.offset / 1000;
   return { ...at, start: end - (at.end - at.start), end };
 }
 
-async function whyNoMetric(matcher: Matcher, at: Evaluation): Promise<string> {
+async function whyNoMetric(matcher: PromqlMatcher, at: Evaluation): Promise<string> {
   const names = await prometheus.labelValues(NAME_LABEL, at, undefined, at.signal);
   const similar = listSome(bySimilarity(matcher.value, names, MIN_NAME_SIMILARITY));
   const wanted = matcher.type === "=" ? `is named ${matcher.value}` : `matches ${printMatcher(matcher)}`;
@@ -76,9 +67,9 @@ async function whyNoMetric(matcher: Matcher, at: Evaluation): Promise<string> {
 }
 
 /** Adds the matchers one by one, the metric's name first, until no series is left. */
-async function whyNoSeries(node: Selector, at: Evaluation): Promise<string> {
-  const passed: Matcher[] = [];
-  const selector = (...more: Matcher[]) => printMatchers([ANY_METRIC, ...passed, ...more]);
+async function whyNoSeries(node: PromqlSelector, at: Evaluation): Promise<string> {
+  const passed: PromqlMatcher[] = [];
+  const selector = (...more: PromqlMatcher[]) => printMatchers([ANY_METRIC, ...passed, ...more]);
   for (const matcher of node.matchers.toSorted(
     (a, b) => Number(b.name === NAME_LABEL) - Number(a.name === NAME_LABEL),
   )) {
@@ -102,7 +93,7 @@ async function whyNoSeries(node: Selector, at: Evaluation): Promise<string> {
 }
 
 /** A step whose operand is already empty or has failed is not to blame. */
-async function findProblem(node: Expression, result: NodeResult, operands: NodeResult[], at: Evaluation) {
+async function findProblem(node: PromqlExpression, result: NodeResult, operands: NodeResult[], at: Evaluation) {
   if (result.error) return operands.some(({ error }) => error) ? undefined : result.error;
   if (result.count !== 0 || operands.some(({ series }) => series.length === 0)) return undefined;
   if ("matchers" in node) return whyNoSeries(node, at);
@@ -125,7 +116,7 @@ function describeResult({ series, count }: NodeResult): string {
 }
 
 async function explainNode(
-  node: Expression,
+  node: PromqlExpression,
   depth: number,
   at: Evaluation,
 ): Promise<NodeResult & { steps: ExplainedStep[] }> {

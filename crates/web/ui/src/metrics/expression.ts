@@ -1,62 +1,7 @@
 // The syntax tree that `parse_query` returns, and the PromQL text of its nodes.
 
+import type { PromqlExpression, PromqlMatcher, PromqlTimeShift, PromqlVectorMatching } from "../api/types";
 import { quote } from "../logs/query";
-
-export interface Matcher {
-  name: string;
-  type: "=" | "!=" | "=~" | "!~";
-  value: string;
-}
-
-/** Durations and times are in milliseconds. */
-interface TimeShift {
-  offset: number;
-  timestamp: number | null;
-  startOrEnd: "start" | "end" | null;
-}
-
-export interface Selector extends TimeShift {
-  type: "vectorSelector" | "matrixSelector";
-  matchers: Matcher[];
-  range?: number;
-  anchored: boolean;
-  smoothed: boolean;
-}
-
-export interface VectorMatching {
-  card: "one-to-one" | "many-to-one" | "one-to-many" | "many-to-many";
-  on: boolean;
-  labels: string[];
-  include: string[];
-  fillValues: { lhs: number | null; rhs: number | null };
-}
-
-export interface BinaryOperation {
-  type: "binaryExpr";
-  op: string;
-  lhs: Expression;
-  rhs: Expression;
-  bool: boolean;
-  /** `null` if a side is a scalar. */
-  matching: VectorMatching | null;
-}
-
-export type Expression =
-  | Selector
-  | BinaryOperation
-  | { type: "numberLiteral" | "stringLiteral"; val: string }
-  | { type: "parenExpr"; expr: Expression }
-  | { type: "unaryExpr"; op: string; expr: Expression }
-  | ({ type: "subquery"; expr: Expression; range: number; step: number } & TimeShift)
-  | { type: "call"; func: { name: string }; args: Expression[] }
-  | {
-      type: "aggregation";
-      op: string;
-      expr: Expression;
-      param: Expression | null;
-      grouping: string[];
-      without: boolean;
-    };
 
 export const NAME_LABEL = "__name__";
 
@@ -71,9 +16,9 @@ export const printLabel = (name: string) => (/^[a-z_]\w*$/i.test(name) ? name : 
 
 export const printLabelList = (names: string[]) => `(${names.map(printLabel).join(", ")})`;
 
-export const printMatcher = ({ name, type, value }: Matcher) => printLabel(name) + type + quote(value);
+export const printMatcher = ({ name, type, value }: PromqlMatcher) => printLabel(name) + type + quote(value);
 
-export function printMatchers(matchers: Matcher[]): string {
+export function printMatchers(matchers: PromqlMatcher[]): string {
   const [metric, second] = matchers.filter(({ name }) => name === NAME_LABEL);
   const isBare = !second && metric?.type === "=" && /^(?!(inf|nan)$)[a-z_:][\w:]*$/i.test(metric.value);
   if (!isBare) return `{${matchers.map(printMatcher).join(", ")}}`;
@@ -81,12 +26,12 @@ export function printMatchers(matchers: Matcher[]): string {
   return metric.value + (others.length ? printMatchers(others) : "");
 }
 
-function printShift({ offset, timestamp, startOrEnd }: TimeShift): string {
+function printShift({ offset, timestamp, startOrEnd }: PromqlTimeShift): string {
   const at = startOrEnd ? ` @ ${startOrEnd}()` : timestamp === null ? "" : ` @ ${timestamp / 1000}`;
   return at + (offset ? ` offset ${printDuration(offset)}` : "");
 }
 
-function printMatching({ card, on, labels, include, fillValues }: VectorMatching): string {
+function printMatching({ card, on, labels, include, fillValues }: PromqlVectorMatching): string {
   const group = card === "many-to-one" ? "group_left" : card === "one-to-many" && "group_right";
   const parts = [
     (on || group || labels.length) && ` ${on ? "on" : "ignoring"} ${printLabelList(labels)}`,
@@ -98,7 +43,7 @@ function printMatching({ card, on, labels, include, fillValues }: VectorMatching
 }
 
 /** Prints a node, and its operands with `inner`. */
-function printNode(node: Expression, inner: (operand: Expression) => string): string {
+function printNode(node: PromqlExpression, inner: (operand: PromqlExpression) => string): string {
   switch (node.type) {
     case "numberLiteral":
       return node.val;
@@ -132,11 +77,11 @@ function printNode(node: Expression, inner: (operand: Expression) => string): st
   }
 }
 
-export const printExpression = (node: Expression): string => printNode(node, printExpression);
+export const printExpression = (node: PromqlExpression): string => printNode(node, printExpression);
 
 /** Returns a node's text with `…` for each operand that is not a literal, and those operands. */
-export function outline(node: Expression): { title: string; operands: Expression[] } {
-  const operands: Expression[] = [];
+export function outline(node: PromqlExpression): { title: string; operands: PromqlExpression[] } {
+  const operands: PromqlExpression[] = [];
   const title = printNode(node, (operand) => {
     if ("val" in operand) return printExpression(operand);
     operands.push(operand);

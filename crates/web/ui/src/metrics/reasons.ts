@@ -1,9 +1,9 @@
 // Says why an operator or a function returns nothing, from the series of its operands.
 
-import type { Labels } from "../api/query";
+import type { Labels, PromqlBinaryOperation, PromqlExpression, PromqlVectorMatching } from "../api/types";
 import { listSome } from "../editor/explanation";
 import { quote } from "../logs/query";
-import { type BinaryOperation, type Expression, NAME_LABEL, printLabelList, type VectorMatching } from "./expression";
+import { NAME_LABEL, printLabelList } from "./expression";
 
 export interface OperandSeries {
   labels: Labels;
@@ -20,7 +20,7 @@ export const labelValues = (series: OperandSeries[], name: string) => [
   ...new Set(series.map(({ labels }) => labels[name] ?? "")),
 ];
 
-function comparedLabels({ on, labels }: VectorMatching, series: OperandSeries[]): string[] {
+function comparedLabels({ on, labels }: PromqlVectorMatching, series: OperandSeries[]): string[] {
   return on ? labels : labelNames(series).filter((name) => !labels.includes(name));
 }
 
@@ -40,7 +40,12 @@ function describeMismatch(left: OperandSeries[], right: OperandSeries[], name: s
 }
 
 /** A modifier that matches on `names`, if that gives pairs and is unambiguous. */
-function suggestMatching(matching: VectorMatching, left: OperandSeries[], right: OperandSeries[], names: string[]) {
+function suggestMatching(
+  matching: PromqlVectorMatching,
+  left: OperandSeries[],
+  right: OperandSeries[],
+  names: string[],
+) {
   const [hasManyLeft, hasManyRight] = [left, right].map(
     (side) => matching.card !== "many-to-many" && new Set(signatures(side, names)).size < side.length,
   );
@@ -49,7 +54,7 @@ function suggestMatching(matching: VectorMatching, left: OperandSeries[], right:
   return ` Try: on ${printLabelList(names)}${hasManyLeft ? " group_left" : hasManyRight ? " group_right" : ""}`;
 }
 
-function whyNoPairs(matching: VectorMatching, left: OperandSeries[], right: OperandSeries[]): string | undefined {
+function whyNoPairs(matching: PromqlVectorMatching, left: OperandSeries[], right: OperandSeries[]): string | undefined {
   const compared = comparedLabels(matching, [...left, ...right]);
   if (havePairs(left, right, compared)) return undefined;
   const shared = compared.filter((name) => havePairs(left, right, [name]));
@@ -66,7 +71,7 @@ function describeValues(series: OperandSeries[]): string {
   return least < most ? `${least} to ${most}` : String(values[0] ?? NaN);
 }
 
-function whyOperationIsEmpty({ op, matching }: BinaryOperation, operands: OperandSeries[][]): string {
+function whyOperationIsEmpty({ op, matching }: PromqlBinaryOperation, operands: OperandSeries[][]): string {
   if (op === "unless") return "Every series on the left has a partner on the right, so unless removes all of them.";
   const unmatched = matching && whyNoPairs(matching, operands[0] ?? [], operands[1] ?? []);
   if (unmatched) return unmatched;
@@ -85,7 +90,7 @@ function whyCallIsEmpty(name: string, input: OperandSeries[]): string {
 }
 
 /** `operands` has the series of each operand that is not a literal. None of them is empty. */
-export function whyEmpty(node: Expression, operands: OperandSeries[][]): string {
+export function whyEmpty(node: PromqlExpression, operands: OperandSeries[][]): string {
   if (node.type === "binaryExpr") return whyOperationIsEmpty(node, operands);
   if (node.type === "call") return whyCallIsEmpty(node.func.name, operands.flat());
   if (node.type === "subquery") return "No step of the subquery has a result. Use a longer window or a shorter step.";

@@ -1,7 +1,8 @@
 // Turns query results into names, counts and table rows.
 
 import { parseSampleValue } from "../api/grid";
-import type { HistogramSample, Labels, QueryData, Sample } from "../api/query";
+import type { QueryData } from "../api/query";
+import type { Labels, PrometheusHistogramPoint, PrometheusPoint } from "../api/types";
 import { formatLabels } from "../format/labels";
 import { formatTime } from "../format/time";
 
@@ -27,13 +28,13 @@ export function shortNames(all: Labels[]): string[] {
   return all.map((labels) => formatLabels(Object.fromEntries(Object.entries(labels).filter(differs))));
 }
 
-function sampleText([, sample]: Sample | HistogramSample): string {
+function sampleText([, sample]: PrometheusPoint | PrometheusHistogramPoint): string {
   if (typeof sample === "string") return sample;
   const buckets = (sample.buckets ?? []).map(([, low, high, count]) => `${low} to ${high}: ${count}`);
   return [`count ${sample.count}, sum ${sample.sum}`, ...buckets].join("\n");
 }
 
-function toRow(labels: Labels, sample: Sample | HistogramSample): TableRow {
+function toRow(labels: Labels, sample: PrometheusPoint | PrometheusHistogramPoint): TableRow {
   const value = parseSampleValue(typeof sample[1] === "string" ? sample[1] : sample[1].count);
   return { labels, text: sampleText(sample), value };
 }

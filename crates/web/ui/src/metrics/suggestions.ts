@@ -1,6 +1,7 @@
 // Chooses a useful first query for a metric from its type.
 
-import { type Expression, type Matcher, NAME_LABEL, outline, printLabelList, printMatchers } from "./expression";
+import type { PrometheusMetadata, PromqlExpression, PromqlMatcher } from "../api/types";
+import { NAME_LABEL, outline, printLabelList, printMatchers } from "./expression";
 
 export interface MetricInfo {
   name: string;
@@ -8,7 +9,7 @@ export interface MetricInfo {
   help: string;
 }
 
-export type MetricMetadata = Record<string, { type: string; help: string }[]>;
+export type MetricMetadata = Record<string, Pick<PrometheusMetadata, "type" | "help">[]>;
 
 const FAMILY_SUFFIX = /_(bucket|count|sum|total)$/;
 
@@ -21,11 +22,11 @@ export function describeMetric(name: string, metadata: MetricMetadata): MetricIn
   return { name, help, type: own && own.type !== "unknown" ? own.type : guessed };
 }
 
-export const metricSelector = (name: string, matchers: Matcher[] = []) =>
+export const metricSelector = (name: string, matchers: PromqlMatcher[] = []) =>
   printMatchers([{ name: NAME_LABEL, type: "=", value: name }, ...matchers]);
 
 /** The rate of a counter, the 95th percentile of a histogram, or the values of anything else. */
-export function suggestQuery({ name, type }: MetricInfo, matchers: Matcher[] = [], by: string[] = []): string {
+export function suggestQuery({ name, type }: MetricInfo, matchers: PromqlMatcher[] = [], by: string[] = []): string {
   const selector = metricSelector(name, matchers);
   const rate = `rate(${selector}[5m])`;
   if (type === "histogram") {
@@ -47,10 +48,10 @@ export function searchMetrics(metrics: MetricInfo[], search: string): MetricInfo
 
 /** The matchers of the first selector of `metric` in a query, and the labels by which it is grouped. */
 export function readChoices(
-  node: Expression,
+  node: PromqlExpression,
   metric: string,
   by: string[] = [],
-): { matchers: Matcher[]; by: string[] } | undefined {
+): { matchers: PromqlMatcher[]; by: string[] } | undefined {
   if ("matchers" in node) {
     const matchers = node.matchers.filter(({ name, value }) => name !== NAME_LABEL || value !== metric);
     return matchers.length < node.matchers.length ? { matchers, by } : undefined;

@@ -3,13 +3,14 @@
 import "./people.css";
 import { useState } from "preact/hooks";
 import { serverUrl } from "../api/http";
+import type { Person } from "../api/types";
 import { useData } from "../api/useData";
 import { Dialog } from "../components/Dialog";
 import { Empty, Loaded } from "../components/Status";
 import { formatAgo, formatDateTime, formatDuration } from "../format/time";
 import { useSession } from "../shell/session";
 import { InvitationLink, InviteForm, RemoveForm, ReplaceForm } from "./forms";
-import { describeRights, type Invitation, isNameOf, loadPeople, type Person } from "./people";
+import { describeRights, type Invitation, isNameOf, loadPeople } from "./people";
 import { shortName } from "./shortName";
 
 type PeopleAction = { kind: "invite" } | { kind: "remove" | "replace"; person: Person };

@@ -2,6 +2,7 @@
 
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { serverUrl } from "../api/http";
+import type { Person } from "../api/types";
 import { useData } from "../api/useData";
 import { ActionForm } from "../components/ActionForm";
 import { CopyButton } from "../components/CopyButton";
@@ -9,7 +10,7 @@ import { ErrorNotice, Warnings } from "../components/Status";
 import { plural } from "../format/number";
 import { formatDateTime } from "../format/time";
 import { useSession } from "../shell/session";
-import { hasRight, type Invitation, invite, loadGrants, loadTokenNames, type Person, remove } from "./people";
+import { hasRight, type Invitation, invite, loadGrants, loadTokenNames, remove } from "./people";
 
 const LIFETIME_DAYS = [1, 7, 30];
 const DEFAULT_DAYS = 7;

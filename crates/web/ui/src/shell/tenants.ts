@@ -1,6 +1,6 @@
 // Chooses a tenant for a visitor whose address names none.
 
-import { requestData } from "../api/http";
+import { getJson } from "../api/http";
 import type { Session } from "../api/types";
 
 /** Has Ouro's own logs and metrics. */
@@ -25,12 +25,10 @@ export async function chooseTenant(session: Session, signal: AbortSignal): Promi
 export async function findActiveTenant({ tenants }: Session, signal: AbortSignal): Promise<string | undefined> {
   const params = { start: Math.floor(Date.now() / 1000) - PROBED_SECONDS };
   for (const { name: tenant } of tenants.filter(({ name }) => name !== OWN_TENANT).slice(0, MAX_PROBED_TENANTS)) {
-    for (const api of ["loki", "prometheus"]) {
+    for (const api of ["loki", "prometheus"] as const) {
       // A tenant whose queries fail must not keep the visitor from the others.
-      const labels = await requestData<string[] | undefined>(`${api}/api/v1/labels`, { tenant, params, signal }).catch(
-        () => [],
-      );
-      if (labels?.length) return tenant;
+      const labels = await getJson(`${api}/api/v1/labels`, { tenant, params, signal }).catch(() => null);
+      if (labels?.data?.length) return tenant;
     }
   }
   return undefined;

@@ -1,73 +1,20 @@
-// The routes for traces. Tempo's JSON may leave out empty lists and zeros, and has 64-bit numbers as strings.
+// The routes for traces.
 
 import { request } from "../api/http";
 import { getOuro } from "../api/ouro";
 import type { Params } from "../api/params";
-import type { Interval, StepGrid } from "../api/types";
-
-export interface AnyValue {
-  stringValue?: string;
-  boolValue?: boolean;
-  intValue?: string;
-  /** A string if it is not finite. */
-  doubleValue?: number | string;
-  bytesValue?: string;
-  arrayValue?: { values?: AnyValue[] };
-  kvlistValue?: { values?: KeyValue[] };
-}
-
-export interface KeyValue {
-  key?: string;
-  value?: AnyValue;
-}
-
-/** Ids are in base64. */
-export interface OtlpSpan {
-  spanId?: string;
-  parentSpanId?: string;
-  name?: string;
-  /** A number if it is unknown. */
-  kind?: string | number;
-  startTimeUnixNano?: string;
-  endTimeUnixNano?: string;
-  status?: { code?: string; message?: string };
-  attributes?: KeyValue[];
-  events?: { name?: string; timeUnixNano?: string; attributes?: KeyValue[] }[];
-  links?: { traceId?: string; spanId?: string; attributes?: KeyValue[] }[];
-}
-
-export interface ResourceSpans {
-  resource?: { attributes?: KeyValue[] };
-  scopeSpans?: { scope?: { name?: string; version?: string }; spans?: OtlpSpan[] }[];
-}
-
-export interface MatchedSpan {
-  spanID: string;
-  name?: string;
-  durationNanos?: string;
-  attributes?: KeyValue[];
-}
-
-export interface FoundTrace {
-  traceID: string;
-  rootServiceName?: string;
-  rootTraceName?: string;
-  startTimeUnixNano?: string;
-  durationMs?: number;
-  spanSets?: { matched?: number; spans?: MatchedSpan[] }[];
-  serviceStats?: Record<string, { spanCount?: number; errorCount?: number }>;
-}
-
-export interface SpanSeries {
-  labels?: KeyValue[];
-  /** Of an instant query. */
-  value?: number | string;
-  samples?: { timestampMs?: string; value?: number | string }[];
-  exemplars?: { labels?: KeyValue[]; timestampMs?: string; value?: number | string }[];
-}
+import type {
+  Interval,
+  StepGrid,
+  TempoMetrics,
+  TempoScopedTags,
+  TempoSearchResult,
+  TempoTrace,
+  TempoTypedValues,
+} from "../api/types";
 
 /** `message` says what a partial answer lacks. */
-type TempoResponse<T> = Partial<T> & { message?: string };
+type TempoResponse<T> = T & { message?: string };
 
 export const SERVICE_ATTRIBUTE = "resource.service.name";
 const MAX_TAG_VALUES = 1000;
@@ -87,28 +34,25 @@ export const warningsOf = (...responses: { message?: string }[]) => [
 ];
 
 export const tempo = {
-  trace: (id: string, signal: AbortSignal) =>
-    getTempo<{ trace: { resourceSpans?: ResourceSpans[] } }>(`v2/traces/${id}`, {}, signal),
+  trace: (id: string, signal: AbortSignal) => getTempo<TempoTrace>(`v2/traces/${id}`, {}, signal),
 
   search: (q: string, range: Interval, limit: number, signal: AbortSignal) =>
-    getTempo<{ traces: FoundTrace[] }>("search", { q, ...wholeSeconds(range), limit }, signal),
+    getTempo<TempoSearchResult>("search", { q, ...wholeSeconds(range), limit }, signal),
 
   queryRange: (q: string, { start, end, step }: StepGrid, exemplars: number, signal: AbortSignal) =>
-    getTempo<{ series: SpanSeries[] }>("metrics/query_range", { q, start, end, step, exemplars }, signal),
+    getTempo<TempoMetrics>("metrics/query_range", { q, start, end, step, exemplars }, signal),
 
   query: (q: string, range: Interval, signal: AbortSignal) =>
-    getTempo<{ series: SpanSeries[] }>("metrics/query", { q, ...wholeSeconds(range) }, signal),
+    getTempo<TempoMetrics>("metrics/query", { q, ...wholeSeconds(range) }, signal),
 
   async tags(range: Interval, signal: AbortSignal) {
-    type Tags = { scopes: { name: string; tags?: string[] }[] };
-    return (await getTempo<Tags>("v2/search/tags", wholeSeconds(range), signal)).scopes ?? [];
+    return (await getTempo<TempoScopedTags>("v2/search/tags", wholeSeconds(range), signal)).scopes ?? [];
   },
 
   /** Returns the values of an attribute in the spans that match `q`, sorted. */
   async tagValues(attribute: string, range: Interval, signal: AbortSignal, q?: string) {
-    type Values = { tagValues: { type: string; value?: string }[] };
     const path = `v2/search/tag/${encodeURIComponent(attribute)}/values`;
-    const { tagValues = [] } = await getTempo<Values>(
+    const { tagValues = [] } = await getTempo<TempoTypedValues>(
       path,
       { q, ...wholeSeconds(range), limit: MAX_TAG_VALUES },
       signal,

@@ -1,6 +1,6 @@
 // Traces for tests, in the form in which the server returns them.
 
-import type { KeyValue, OtlpSpan, ResourceSpans } from "./api";
+import type { OtlpAttribute, OtlpResourceSpans, OtlpSpan } from "../api/types";
 
 export interface TestSpan {
   id: number;
@@ -14,22 +14,23 @@ export interface TestSpan {
   isError?: boolean;
   sql?: string;
   attributes?: Record<string, string>;
-  more?: OtlpSpan;
+  more?: Partial<OtlpSpan>;
 }
 
 export const hexId = (id: number, digits = 16) => id.toString(16).padStart(digits, "0");
 
 const base64Id = (id: number) => btoa(hexId(id).replace(/../g, (byte) => String.fromCharCode(parseInt(byte, 16))));
 
-export const keyValues = (pairs: Record<string, string | undefined>): KeyValue[] =>
+export const keyValues = (pairs: Record<string, string | undefined>): OtlpAttribute[] =>
   Object.entries(pairs).flatMap(([key, stringValue]) =>
     stringValue === undefined ? [] : { key, value: { stringValue } },
   );
 
 /** `origin` is in Unix seconds. Pushes need `hexId` as `writeId`. */
-export function resourceSpans(spans: TestSpan[], origin = 1_700_000_000, writeId = base64Id): ResourceSpans[] {
+export function resourceSpans(spans: TestSpan[], origin = 1_700_000_000, writeId = base64Id): OtlpResourceSpans[] {
   const nanoseconds = (ms: number) => String(BigInt(origin) * 1_000_000_000n + BigInt(Math.round(ms * 1e6)));
   const toOtlp = ({ id, parent, time = [0, 1], name, kind, isError, sql, attributes, more }: TestSpan): OtlpSpan => ({
+    traceId: "",
     spanId: writeId(id),
     parentSpanId: parent === undefined ? "" : writeId(parent),
     name: name ?? String(id),

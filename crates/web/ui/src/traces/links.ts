@@ -1,7 +1,7 @@
 // The addresses that lead to traces, and from a trace to its log lines.
 
 import type { Params } from "../api/params";
-import type { Finding, Interval } from "../api/types";
+import type { HealthFinding, Interval } from "../api/types";
 import { unquote } from "../logs/query";
 import { pageUrl } from "../shell/router";
 import { rangeParams } from "../shell/timeRange";
@@ -26,7 +26,7 @@ export const failedSpansUrl = (service: string) =>
   pageUrl("traces", { query: filterQuery({ service, onlyErrors: true, others: [] }) });
 
 /** With a slowdown, the slow route comes first, and the range leaves out the fast requests before it. */
-export function serviceTracesUrl(service: string, finding?: Finding | null): string {
+export function serviceTracesUrl(service: string, finding?: HealthFinding | null): string {
   const query = filterQuery({ service, others: [] });
   if (finding?.kind !== "slowdown") return pageUrl("traces", { query });
   const { from } = rangeParams({ start: finding.since, end: finding.since });

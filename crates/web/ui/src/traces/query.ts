@@ -1,7 +1,8 @@
 // Translates between the controls of the search and TraceQL. The server decides whether a query is valid.
 
+import type { OtlpValue } from "../api/types";
 import { quote, unquote } from "../logs/query";
-import { type AnyValue, SERVICE_ATTRIBUTE } from "./api";
+import { SERVICE_ATTRIBUTE } from "./api";
 
 /** A query of one pair of braces, whose conditions all have to hold. */
 export interface SpanFilter {
@@ -100,7 +101,7 @@ export function withStage(query: string, stage: string): string {
 export const attributeName = (scope: string, key: string) => `${scope}.${/^[\w.-]+$/.test(key) ? key : quote(key)}`;
 
 /** Returns `null` for values that TraceQL cannot write. */
-export function valueLiteral({ stringValue, boolValue, intValue, doubleValue }: AnyValue = {}): string | null {
+export function valueLiteral({ stringValue, boolValue, intValue, doubleValue }: OtlpValue = {}): string | null {
   if (stringValue !== undefined) return quote(stringValue);
   const text = String(boolValue ?? intValue ?? doubleValue);
   return /^(?:true|false|-?[\d.]+)$/.test(text) ? text : null;

@@ -1,7 +1,7 @@
 // Database statements, and the words for those that repeat.
 
+import type { OtlpAttribute } from "../api/types";
 import { formatCount } from "../format/number";
-import type { KeyValue } from "./api";
 import { attributeText } from "./values";
 
 /** Fewer equal statements are common in healthy requests. */
@@ -11,7 +11,7 @@ const MAX_COMPARED_CHARACTERS = 4000;
 const LITERAL = /"[^"]*"|'(?:[^']|'')*'?|%s|\$\d+|\b\d[\w.-]*|\b[\da-f]{8}-[\da-f-]{27}\b/gi;
 
 /** Reads OpenTelemetry's key, its former one, and Zipkin's. ioredis reports `connect` as a statement. */
-export const statementOf = (attributes?: KeyValue[]) =>
+export const statementOf = (attributes?: OtlpAttribute[]) =>
   attributeText(attributes, "db.query.text", "db.statement", "sql.query").replace(/^connect$/, "");
 
 /** Replaces literals and parameters by `?`, so that the statements of one loop are equal. */

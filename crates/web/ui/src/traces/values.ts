@@ -1,8 +1,8 @@
 // Values of attributes as text.
 
-import type { AnyValue, KeyValue } from "./api";
+import type { OtlpAttribute, OtlpValue } from "../api/types";
 
-export function valueText(value: AnyValue = {}): string {
+export function valueText(value: OtlpValue = {}): string {
   const { stringValue, boolValue, intValue, doubleValue, bytesValue, arrayValue, kvlistValue } = value;
   if (arrayValue) return `[${(arrayValue.values ?? []).map(nestedText).join(", ")}]`;
   if (kvlistValue) {
@@ -12,11 +12,11 @@ export function valueText(value: AnyValue = {}): string {
   return String(stringValue ?? boolValue ?? intValue ?? doubleValue ?? bytesValue ?? "");
 }
 
-const nestedText = (value?: AnyValue) =>
+const nestedText = (value?: OtlpValue) =>
   value?.stringValue === undefined ? valueText(value) : JSON.stringify(value.stringValue);
 
 /** Returns the text of the first of `keys` that has one. */
-export function attributeText(attributes: KeyValue[] = [], ...keys: string[]): string {
+export function attributeText(attributes: OtlpAttribute[] = [], ...keys: string[]): string {
   for (const key of keys) {
     const text = valueText(attributes.find((attribute) => attribute.key === key)?.value);
     if (text) return text;

@@ -1,28 +1,23 @@
 // The usage of one tenant, divided among its applications.
 
-import { request, requestJson } from "../api/http";
-import { OURO_API } from "../api/ouro";
+import { request } from "../api/http";
+import { getOuro, OURO_API } from "../api/ouro";
+import type { UsagePrices } from "../api/types";
 import { useData } from "../api/useData";
 import { ActionForm } from "../components/ActionForm";
 import { Loaded, Warnings } from "../components/Status";
 import { saveFile } from "../logs/saveFile";
 import { setParams } from "../shell/router";
-import { type CountedRow, groupRows, type Measure, type Prices, rankParts } from "./totals";
+import { groupRows, type Measure, rankParts } from "./totals";
 import { UsageChart } from "./UsageChart";
 import { UsageTable } from "./UsageTable";
 
 const PATH = `${OURO_API}/usage/applications`;
 
-interface ApplicationReport {
-  /** `application` is `null` for the remainder. */
-  rows: (CountedRow & { application: string | null })[];
-  warnings: string[];
-}
-
 interface ApplicationUsageProps {
   tenant: string;
   days: string[];
-  prices: Prices;
+  prices: UsagePrices;
   measure: Measure;
   hasChart: boolean;
 }
@@ -30,7 +25,7 @@ interface ApplicationUsageProps {
 export function ApplicationUsage({ tenant, days, prices, measure, hasChart }: ApplicationUsageProps) {
   const params = { from: days[0], to: days.at(-1) };
   const state = useData(
-    (signal) => requestJson<ApplicationReport>(PATH, { params, tenant, signal }),
+    (signal) => getOuro("usage/applications", { params, tenant, signal }),
     [tenant, params.from, params.to],
   );
 

@@ -1,11 +1,12 @@
 // This month so far, and where it is heading.
 
+import type { DailyUsage, UsagePrices } from "../api/types";
 import { plural } from "../format/number";
 import { projectMonth } from "./projection";
-import { type CountedRow, measuresFor, type Prices } from "./totals";
+import { measuresFor } from "./totals";
 
 /** `rows` must begin at `firstNeededDay`. */
-export function MonthSummary({ rows, prices, today }: { rows: CountedRow[]; prices: Prices; today: string }) {
+export function MonthSummary({ rows, prices, today }: { rows: DailyUsage[]; prices: UsagePrices; today: string }) {
   const { cost, bytes, samples } = measuresFor(prices);
   const measures = [cost, bytes, samples].filter(Boolean);
   const figures = measures.map((measure) => ({ ...measure, ...projectMonth(rows, measure, today) }));

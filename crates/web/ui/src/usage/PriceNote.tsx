@@ -1,8 +1,8 @@
 // The prices, and how days are combined.
 
-import type { Prices } from "./totals";
+import type { UsagePrices } from "../api/types";
 
-export function PriceNote({ prices, isPublic }: { prices: Prices; isPublic?: boolean }) {
+export function PriceNote({ prices, isPublic }: { prices: UsagePrices; isPublic?: boolean }) {
   const byUnit = {
     "GB of logs sent": prices.log_gb,
     "million samples": prices.million_samples,

@@ -2,20 +2,13 @@
 
 import "./usage.css";
 import { useState } from "preact/hooks";
+import type { PublicUsageReport } from "../api/types";
 import { Empty } from "../components/Status";
 import { MonthSummary } from "./MonthSummary";
 import { PriceNote } from "./PriceNote";
-import { type CountedRow, groupRows, listDays, type Prices, rankParts } from "./totals";
+import { groupRows, listDays, rankParts } from "./totals";
 import { chooseMeasure, UsageChart } from "./UsageChart";
 import { UsageTable } from "./UsageTable";
-
-/** The answer of `GET public/usage`. */
-export interface PublicUsageReport {
-  from: string;
-  to: string;
-  prices: Prices;
-  rows: CountedRow[];
-}
 
 export function PublicUsage({ title, report }: { title: string; report: PublicUsageReport }) {
   const { from, to, prices, rows } = report;

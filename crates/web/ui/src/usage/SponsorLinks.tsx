@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { requestJson } from "../api/http";
 import { OURO_API } from "../api/ouro";
+import type { IssuedLink } from "../api/types";
 import { useData } from "../api/useData";
 import { ActionForm, TitleField } from "../components/ActionForm";
 import { Loaded } from "../components/Status";
@@ -32,7 +33,7 @@ export function SponsorLinks() {
 }
 
 function SponsorDialog({ managed, current }: { managed: string[]; current: string }) {
-  const [created, setCreated] = useState<TenantLink>();
+  const [created, setCreated] = useState<TenantLink & IssuedLink>();
   const nearby = [current, OWN_TENANT, created?.tenant];
   const listed = managed.filter((name) => managed.length <= MAX_LISTED_TENANTS || nearby.includes(name));
   const state = useData(
@@ -63,7 +64,7 @@ function SponsorDialog({ managed, current }: { managed: string[]; current: strin
 interface LinkFormProps {
   managed: string[];
   current: string;
-  onCreated: (link: TenantLink) => void;
+  onCreated: (link: TenantLink & IssuedLink) => void;
 }
 
 function LinkForm({ managed, current, onCreated }: LinkFormProps) {
@@ -79,7 +80,7 @@ function LinkForm({ managed, current, onCreated }: LinkFormProps) {
     if (!managed.includes(tenant))
       throw new Error("Only the operator can make a link for several tenants. Choose one.");
     const body = { title: title.trim(), tenants: chosen, days: Number(days), expires: expiryAfter(lifetime) };
-    const link = await requestJson<TenantLink>(`${OURO_API}/usage/links`, { method: "POST", body, tenant });
+    const link = await requestJson<IssuedLink>(`${OURO_API}/usage/links`, { method: "POST", body, tenant });
     onCreated({ ...link, tenant });
   }
 

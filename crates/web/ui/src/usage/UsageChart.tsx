@@ -1,9 +1,10 @@
 // One measure by day, stacked by tenant or application.
 
+import type { UsagePrices } from "../api/types";
 import { Choice } from "../components/Choice";
 import { TimeChart } from "../components/TimeChart";
 import { formatTick } from "./money";
-import { addDays, dailySums, type Measure, MEASURES, measuresFor, type Prices, type UsagePart } from "./totals";
+import { addDays, dailySums, type Measure, MEASURES, measuresFor, type UsagePart } from "./totals";
 
 /** The palette has ten colours. */
 const MAX_PARTS = 8;
@@ -13,13 +14,13 @@ interface UsageChartProps {
   parts: UsagePart[];
   remainder?: UsagePart;
   days: string[];
-  prices: Prices;
+  prices: UsagePrices;
   measure: Measure;
   onMeasure: (name: string) => void;
 }
 
 /** Returns the measure of this name, or else the first. */
-export function chooseMeasure(prices: Prices, name: string | null): Measure {
+export function chooseMeasure(prices: UsagePrices, name: string | null): Measure {
   const measures = Object.entries(measuresFor(prices));
   return (measures.find(([own]) => own === name) ?? measures[0])[1];
 }

@@ -3,7 +3,7 @@
 import "./usage.css";
 import { serverUrl } from "../api/http";
 import { getOuro, OURO_API } from "../api/ouro";
-import type { Usage, UsageRow } from "../api/types";
+import type { DailyUsage, Usage, UsageRow } from "../api/types";
 import { useData } from "../api/useData";
 import { Choice } from "../components/Choice";
 import { Empty, Loaded } from "../components/Status";
@@ -15,7 +15,7 @@ import { MonthSummary } from "./MonthSummary";
 import { PriceNote } from "./PriceNote";
 import { firstNeededDay } from "./projection";
 import { SponsorLinks } from "./SponsorLinks";
-import { addDays, type CountedRow, groupRows, listDays, monthOf, rankParts, utcToday } from "./totals";
+import { addDays, groupRows, listDays, monthOf, rankParts, utcToday } from "./totals";
 import { chooseMeasure, UsageChart } from "./UsageChart";
 import { UsageTable } from "./UsageTable";
 
@@ -134,7 +134,7 @@ function Report({ rows, recentRows, prices, days, today }: LoadedUsage) {
 
 const tenantLink = (name: string) => <a href={currentUrl({ only: name })}>{name}</a>;
 
-function describeRetention(rows: CountedRow[]): string {
+function describeRetention(rows: DailyUsage[]): string {
   const { log_retention_seconds, metric_retention_seconds, trace_retention_seconds = null } = rows[0] as UsageRow;
   return [log_retention_seconds, metric_retention_seconds, trace_retention_seconds]
     .map((seconds) => (seconds === null ? "unlimited" : formatDuration(seconds)))

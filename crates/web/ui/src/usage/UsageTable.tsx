@@ -2,8 +2,9 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import type { DailyUsage, UsagePrices } from "../api/types";
 import { formatCount, formatPercent } from "../format/number";
-import { type CountedRow, figureWithin, type Measure, measuresFor, type Prices, type UsagePart } from "./totals";
+import { figureWithin, type Measure, measuresFor, type UsagePart } from "./totals";
 
 const FIRST_ROWS = 15;
 
@@ -12,11 +13,11 @@ interface UsageTableProps {
   parts: UsagePart[];
   /** Stays visible below the parts. */
   remainder?: UsagePart;
-  prices: Prices;
+  prices: UsagePrices;
   /** The measure of the column "Share". */
   measure: Measure;
   renderName?: (name: string) => ComponentChildren;
-  extra?: { title: string; render: (rows: CountedRow[]) => string };
+  extra?: { title: string; render: (rows: DailyUsage[]) => string };
 }
 
 export function UsageTable({ by, parts, remainder, prices, measure, renderName, extra }: UsageTableProps) {
@@ -30,7 +31,7 @@ export function UsageTable({ by, parts, remainder, prices, measure, renderName, 
   const total = figure(all);
   const isByDay = by === "day";
 
-  const cells = (rows: CountedRow[]) =>
+  const cells = (rows: DailyUsage[]) =>
     columns.map((column) => (
       <td key={column.title} class="number">
         {column.format((isByDay ? figureWithin(rows, column) : column.figure)(rows), prices.currency)}

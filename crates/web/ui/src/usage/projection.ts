@@ -1,6 +1,7 @@
 // What the month will add up to, if the rest of it is like the last week.
 
-import { addDays, type CountedRow, dailySums, listDays, type Measure, monthOf, sum } from "./totals";
+import type { DailyUsage } from "../api/types";
+import { addDays, dailySums, listDays, type Measure, monthOf, sum } from "./totals";
 
 /** A whole week has each weekday once. */
 const BASIS_DAYS = 7;
@@ -18,7 +19,7 @@ export function firstNeededDay(today: string): string {
   return [monthOf(today)[0], addDays(today, -BASIS_DAYS - 1)].toSorted()[0];
 }
 
-export function projectMonth(rows: CountedRow[], measure: Measure, today: string): MonthProjection {
+export function projectMonth(rows: DailyUsage[], measure: Measure, today: string): MonthProjection {
   const [first, last] = monthOf(today);
   const counted = dailySums(rows, listDays(first, today), measure);
   const soFar = sum(counted);

@@ -1,12 +1,13 @@
 // Sums over days, the projection, and rounding.
 
 import { expect, test } from "vitest";
+import type { DailyUsage } from "../api/types";
 import { formatMoney } from "./money";
 import { projectMonth } from "./projection";
-import { type CountedRow, figureWithin, groupRows, listDays, MEASURES, monthOf } from "./totals";
+import { figureWithin, groupRows, listDays, MEASURES, monthOf } from "./totals";
 
 const row = (day: string, tenant: string, amount: number) =>
-  ({ day, tenant, log_bytes: amount, series: amount, stored_log_bytes: amount }) as CountedRow;
+  ({ day, tenant, log_bytes: amount, series: amount, stored_log_bytes: amount }) as DailyUsage;
 const ROWS = [row("2024-02-28", "a", 10), row("2024-02-28", "b", 20), row("2024-03-01", "a", 15)];
 
 test.each([

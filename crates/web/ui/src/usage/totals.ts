@@ -1,19 +1,12 @@
 // Sums of usage rows over days, tenants and applications.
 
-import type { Usage, UsageRow } from "../api/types";
+import type { DailyUsage, UsagePrices } from "../api/types";
 import { formatBytes, formatCount, formatNumber } from "../format/number";
 import { formatMoney } from "./money";
 
-/** Public links and the rows of applications have no retention. */
-export type CountedRow = Omit<
-  UsageRow,
-  "log_retention_seconds" | "metric_retention_seconds" | "trace_retention_seconds"
->;
-export type Prices = Usage["prices"];
-
 export interface Measure {
   title: string;
-  read: (row: CountedRow) => number;
+  read: (row: DailyUsage) => number;
   /** How the sums of single days become one number. */
   overDays: "sum" | "peak" | "last";
   format: (value: number, currency: string) => string;
@@ -22,12 +15,12 @@ export interface Measure {
 /** The rows of one tenant, application or day. */
 export interface UsagePart {
   name: string;
-  rows: CountedRow[];
+  rows: DailyUsage[];
 }
 
 const DAY_MS = 86_400_000;
 
-const spansOf = (row: CountedRow) => row.signals?.traces ?? { rows: 0, raw_bytes: 0, stored_bytes: 0 };
+const spansOf = (row: DailyUsage) => row.signals?.traces ?? { rows: 0, raw_bytes: 0, stored_bytes: 0 };
 
 export const MEASURES: Record<string, Measure> = {
   cost: { title: "Cost", read: (row) => row.cost, overDays: "sum", format: formatMoney },
@@ -44,7 +37,7 @@ export const MEASURES: Record<string, Measure> = {
 export const sum = (values: number[]) => values.reduce((a, b) => a + b, 0);
 
 /** Without prices there is no cost. Traces are left out if `rows` are given and have none. */
-export function measuresFor(prices: Prices, rows?: CountedRow[]): Record<string, Measure> {
+export function measuresFor(prices: UsagePrices, rows?: DailyUsage[]): Record<string, Measure> {
   const hasPrices = Object.values(prices).some((price) => typeof price === "number" && price > 0);
   const hasSpans = rows?.some((row) => row.signals?.traces) ?? true;
   const hidden = [...(hasPrices ? [] : ["cost"]), ...(hasSpans ? [] : ["spans", "traces"])];
@@ -52,13 +45,13 @@ export function measuresFor(prices: Prices, rows?: CountedRow[]): Record<string,
 }
 
 /** The parts are sorted by name. */
-export function groupRows<Row extends CountedRow>(rows: Row[], nameOf: (row: Row) => string): UsagePart[] {
+export function groupRows<Row extends DailyUsage>(rows: Row[], nameOf: (row: Row) => string): UsagePart[] {
   const groups = new Map(rows.map((row): [string, Row[]] => [nameOf(row), []]));
   for (const row of rows) groups.get(nameOf(row))!.push(row);
   return [...groups].map(([name, own]) => ({ name, rows: own })).toSorted((a, b) => a.name.localeCompare(b.name));
 }
 
-export function dailySums(rows: CountedRow[], days: string[], { read }: Measure): number[] {
+export function dailySums(rows: DailyUsage[], days: string[], { read }: Measure): number[] {
   const sums = new Map<string, number>();
   for (const row of rows) sums.set(row.day, (sums.get(row.day) ?? 0) + read(row));
   return days.map((day) => sums.get(day) ?? 0);
@@ -68,7 +61,7 @@ export function dailySums(rows: CountedRow[], days: string[], { read }: Measure)
  * Returns a function that gives the figure of any part of `all`. Peaks are read on the day of the peak of `all`, so the
  * figures of the parts add up to that of the whole.
  */
-export function figureWithin(all: CountedRow[], measure: Measure): (rows: CountedRow[]) => number {
+export function figureWithin(all: DailyUsage[], measure: Measure): (rows: DailyUsage[]) => number {
   if (measure.overDays === "sum") return (rows) => sum(rows.map(measure.read));
   const days = [...new Set(all.map(({ day }) => day))].toSorted();
   const sums = dailySums(all, days, measure);

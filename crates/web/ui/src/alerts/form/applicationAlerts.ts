@@ -1,7 +1,8 @@
 // The alerts that a tile offers: from lines, or from HTTP metrics or spans if those have more requests.
 
 import { parseSampleValue } from "../../api/grid";
-import { type Labels, loki, prometheus } from "../../api/query";
+import { loki, prometheus } from "../../api/query";
+import type { Labels } from "../../api/types";
 import { escapeRegex, quote } from "../../logs/query";
 import { countersOf, REQUEST_REPORTERS, type RequestReporter, scaleToSeconds } from "../../metrics/requestMetrics";
 import { FAILED_STATUS, REQUEST_KINDS, SPAN_COUNTER, spanQuantile } from "../../traces/spanMetrics";

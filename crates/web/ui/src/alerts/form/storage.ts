@@ -1,9 +1,10 @@
 // Saves the alerts of the form. Each is a rule group of its own, so that saving one never touches another.
 
 import { nullIfMissing, serverUrl } from "../../api/http";
+import type { RulerGroupState } from "../../api/types";
 import { deleteGroup, readGroup, saveGroup } from "../groupStorage";
 import { routeByLabel } from "../notifications/config";
-import { type RuleGroup, ruleId } from "../rules";
+import { ruleId } from "../rules";
 import type { AlertDraft } from "./draft";
 import { formatGroup } from "./group";
 
@@ -14,7 +15,7 @@ export interface StoredAlert {
   yaml: string;
 }
 
-export const mayBeFromForm = ({ source, file, rules }: RuleGroup) =>
+export const mayBeFromForm = ({ source, file, rules }: RulerGroupState) =>
   source === NAMESPACE.source && file === NAMESPACE.file && rules.length === 1;
 
 export const ruleIdOf = (name: string) => ruleId({ ...NAMESPACE, name }, 0);

@@ -1,10 +1,11 @@
 // Adds, edits and deletes the tenant's own receivers.
 
 import { useState } from "preact/hooks";
+import type { AlertmanagerReceiver, StoredConfig, TenantConfig } from "../../api/types";
 import { useData } from "../../api/useData";
 import { ActionForm } from "../../components/ActionForm";
 import { Loaded, Warnings } from "../../components/Status";
-import { fetchList, type Receiver } from "../alertmanager";
+import { fetchList } from "../alertmanager";
 import { ManageButton } from "../ManageDialog";
 import {
   destinationsOf,
@@ -13,8 +14,6 @@ import {
   readConfig,
   REWRITE_WARNING,
   rewriteLoses,
-  type StoredConfig,
-  type TenantConfig,
   updateConfig,
   withDestinations,
   withoutReceiver,
@@ -86,7 +85,7 @@ function ReceiverLoader(props: ReceiverFormProps) {
   );
 }
 
-function ReceiverForm(props: ReceiverFormProps & { stored: StoredConfig; reachable: Receiver[] }) {
+function ReceiverForm(props: ReceiverFormProps & { stored: StoredConfig; reachable: AlertmanagerReceiver[] }) {
   const { edited, stored, reachable, onSaved } = props;
   const existing = edited === undefined ? undefined : findReceiver(stored.config, edited);
   const otherKinds = existing ? kindsOf(withDestinations(existing, [])) : [];
@@ -154,7 +153,7 @@ function ReceiverForm(props: ReceiverFormProps & { stored: StoredConfig; reachab
   );
 }
 
-function saveWarnings(stored: StoredConfig, reachable: Receiver[]): string[] {
+function saveWarnings(stored: StoredConfig, reachable: AlertmanagerReceiver[]): string[] {
   if (stored.text !== null) return rewriteLoses(stored) ? [REWRITE_WARNING] : [];
   const names = reachable.filter((receiver) => canNotify(receiver) && !isExternal(receiver)).map(({ name }) => name);
   if (names.length === 0) return [];

@@ -1,13 +1,13 @@
 // The receivers of the tenant's alerts, with their last errors and the buttons that test and change them.
 
+import type { AlertmanagerAlert, AlertmanagerReceiver, StoredConfig } from "../../api/types";
 import { useData } from "../../api/useData";
 import { ExternalLink } from "../../components/ExternalLink";
 import { Empty, Loaded } from "../../components/Status";
 import { plural } from "../../format/number";
 import { useSession } from "../../shell/session";
 import { useTimeRange } from "../../shell/timeRange";
-import type { Receiver, RoutedAlert } from "../alertmanager";
-import { readConfig, type StoredConfig } from "./config";
+import { readConfig } from "./config";
 import { canNotify, type DeliveryState, isExternal, isRoutedTo } from "./delivery";
 import { ReceiverButtons } from "./ReceiverForm";
 import { TestButton } from "./TestButton";
@@ -36,8 +36,8 @@ export function ReceiverList({ delivery }: { delivery: DeliveryState }) {
 }
 
 interface ReceiverRowProps {
-  receiver: Receiver;
-  alerts?: RoutedAlert[];
+  receiver: AlertmanagerReceiver;
+  alerts?: AlertmanagerAlert[];
   /** Only those who manage the tenant can read it. */
   stored?: StoredConfig;
 }

@@ -1,15 +1,16 @@
 // Sends a test notification, and shows what became of it.
 
 import { useState } from "preact/hooks";
+import type { ReceiverTest } from "../../api/types";
 import { ErrorNotice } from "../../components/Status";
 import { useSession } from "../../shell/session";
-import { sendTest, type TestRequest } from "./config";
+import { sendTest } from "./config";
 import { kindTitle } from "./destinations";
 
 type TestState = Awaited<ReturnType<typeof sendTest>> | Error | "busy";
 
 /** Place it in a `row`. In a form, it sends only if the form is valid. */
-export function TestButton({ request, class: className }: { request: () => TestRequest; class?: string }) {
+export function TestButton({ request, class: className }: { request: () => ReceiverTest; class?: string }) {
   const [state, setState] = useState<TestState>([]);
   if (!useSession().canManage) return null;
 

@@ -1,7 +1,8 @@
 // Changes of receivers keep the rest of a configuration.
 
 import { expect, test } from "vitest";
-import { destinationsOf, type TenantConfig, withDestinations, withoutReceiver, withReceiver } from "./config";
+import type { TenantConfig } from "../../api/types";
+import { destinationsOf, withDestinations, withoutReceiver, withReceiver } from "./config";
 import { withField } from "./destinations";
 
 const hook = (name: string) => ({ name, webhook_configs: [{ url: `https://example.org/${name}`, max_alerts: 3 }] });

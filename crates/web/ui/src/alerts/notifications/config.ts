@@ -1,32 +1,19 @@
 // The tenant's own Alertmanager configuration. Changes keep every field that they do not concern.
 
 import { ApiError, request, requestJson } from "../../api/http";
+import type {
+  ConfigChange,
+  ConfigWarnings,
+  IntegrationOutcome,
+  ReceiverConfig,
+  ReceiverTest,
+  RouteConfig,
+  StoredConfig,
+  TenantConfig,
+} from "../../api/types";
 import { fetchList } from "../alertmanager";
 
 export type ConfigFields = Record<string, unknown>;
-
-export interface ReceiverConfig extends ConfigFields {
-  name: string;
-}
-
-interface RouteConfig extends ConfigFields {
-  receiver?: string;
-  matchers?: unknown[];
-  routes?: RouteConfig[] | null;
-}
-
-export interface TenantConfig extends ConfigFields {
-  global?: ConfigFields | null;
-  route: RouteConfig & { receiver: string };
-  receivers: ReceiverConfig[];
-}
-
-/** `text` and `config` are `null` if the tenant has no configuration. */
-export interface StoredConfig {
-  version: string;
-  text: string | null;
-  config: TenantConfig | null;
-}
 
 /** The kinds that the form can edit. The server has more. */
 export const DESTINATION_KINDS = [
@@ -55,7 +42,7 @@ export const REWRITE_WARNING =
 const NOBODY = "nobody";
 const PATH = "api/v1/alerts/config";
 
-/** The server gives a name such as 911 as a number. */
+/** An older ruler gives a name such as 911 as a number. */
 const namesAsText = (key: string, value: unknown) =>
   (key === "name" || key === "receiver") && typeof value === "number" ? String(value) : value;
 
@@ -64,12 +51,12 @@ export async function readConfig(signal?: AbortSignal): Promise<StoredConfig> {
 }
 
 /** Returns the server's warnings. Fails if someone else has saved since `version` was read. */
-export async function writeConfig(body: { version: string } & ({ text: string } | { config: TenantConfig })) {
+export async function writeConfig(body: ConfigChange) {
   const response = await request(PATH, { method: "PUT", body }).catch((error: unknown) => {
     if (!(error instanceof ApiError) || error.status !== 409) throw error;
     throw new Error("Someone else has changed the notifications. Copy your changes, then open this form again.");
   });
-  return response.status === 204 ? [] : ((await response.json()) as { warnings: string[] }).warnings;
+  return response.status === 204 ? [] : ((await response.json()) as ConfigWarnings).warnings;
 }
 
 /** Applies a change to the newest configuration. */
@@ -91,14 +78,8 @@ export async function routeByLabel(name: string): Promise<void> {
   });
 }
 
-export interface TestRequest {
-  receiver: string;
-  /** In place of the saved one. */
-  config?: TenantConfig;
-}
-
-export const sendTest = (body: TestRequest) =>
-  requestJson<{ integration: string; error: string | null }[]>("api/v1/alerts/test", {
+export const sendTest = (body: ReceiverTest) =>
+  requestJson<IntegrationOutcome[]>("api/v1/alerts/test", {
     method: "POST",
     body,
   });
@@ -129,8 +110,8 @@ export function withDestinations(before: ReceiverConfig, destinations: Destinati
 
 const labelMatcher = (name: string) => `${RECEIVER_LABEL}=${JSON.stringify(name)}`;
 
-const isLabelRoute = ({ receiver = "", matchers }: RouteConfig) =>
-  matchers?.length === 1 && matchers[0] === labelMatcher(receiver);
+const isLabelRoute = ({ receiver, matchers }: RouteConfig) =>
+  matchers?.length === 1 && matchers[0] === labelMatcher(receiver ?? "");
 
 export const hasLabelRoute = ({ route }: TenantConfig, name: string) =>
   Boolean(route.routes?.some((child) => child.receiver === name && isLabelRoute(child)));

@@ -1,8 +1,7 @@
 // Finding the alert of a rule among Alertmanager's.
 
 import { expect, test } from "vitest";
-import type { Labels } from "../../api/query";
-import type { ActiveAlert } from "../rules";
+import type { Labels, RulerAlert } from "../../api/types";
 import { type DeliveryState, deliveryOf, findRouted } from "./delivery";
 
 const SENT: Labels[] = [
@@ -22,7 +21,7 @@ test.each<[Labels, Labels | undefined]>([
   expect(findRouted(own, alerts)?.labels).toBe(sent);
 });
 
-test.each<[ActiveAlert["state"], string[] | undefined, string[]]>([
+test.each<[RulerAlert["state"], string[] | undefined, string[]]>([
   ["firing", ["nights"], ["nights"]],
   ["firing", undefined, []],
   ["pending", ["nights"], []],
@@ -30,5 +29,5 @@ test.each<[ActiveAlert["state"], string[] | undefined, string[]]>([
   const labels = { host: "a" };
   const routed = { labels, receivers: [], status: { silencedBy: [], inhibitedBy: [], mutedBy } };
   const delivery = { alerts: { data: [routed] }, silences: {}, receivers: {} } as unknown as DeliveryState;
-  expect(deliveryOf({ labels, state, activeAt: "", value: "1" }, delivery).mutedBy).toEqual(shown);
+  expect(deliveryOf({ labels, annotations: {}, state, activeAt: "", value: "1" }, delivery).mutedBy).toEqual(shown);
 });

@@ -1,10 +1,9 @@
 // Joins the alerts of rules with Alertmanager's lists. Each list loads by itself, and any of them can be missing.
 
-import type { Labels } from "../../api/query";
+import type { AlertmanagerAlert, AlertmanagerReceiver, Labels, RulerAlert } from "../../api/types";
 import { type DataState, useData } from "../../api/useData";
 import { useTimeRange } from "../../shell/timeRange";
-import { type AlertmanagerLists, fetchList, type Receiver, type RoutedAlert } from "../alertmanager";
-import type { ActiveAlert } from "../rules";
+import { type AlertmanagerLists, fetchList } from "../alertmanager";
 import { matchesLiterally } from "../silences/matchers";
 
 export type DeliveryState = { [Name in keyof AlertmanagerLists]: DataState<AlertmanagerLists[Name]> };
@@ -18,15 +17,15 @@ export function useDelivery(): DeliveryState {
   };
 }
 
-export const canNotify = (receiver: Receiver) => receiver.integrations.length > 0;
+export const canNotify = (receiver: AlertmanagerReceiver) => receiver.integrations.length > 0;
 
 /** An external Alertmanager gets every alert, whatever the routes say. */
-export const isExternal = (receiver: Receiver) => receiver.integrations.includes("alertmanager");
+export const isExternal = (receiver: AlertmanagerReceiver) => receiver.integrations.includes("alertmanager");
 
-export const isRoutedTo = (alert: RoutedAlert, receiver: Receiver) =>
+export const isRoutedTo = (alert: AlertmanagerAlert, receiver: AlertmanagerReceiver) =>
   isExternal(receiver) || alert.receivers.some(({ name }) => name === receiver.name);
 
-export function deliveryOf({ labels, state }: ActiveAlert, { alerts, silences, receivers }: DeliveryState) {
+export function deliveryOf({ labels, state }: RulerAlert, { alerts, silences, receivers }: DeliveryState) {
   const routed = state === "firing" ? findRouted(labels, alerts.data ?? []) : undefined;
   const notifying = receivers.data?.filter(canNotify) ?? [];
   const matching = silences.data?.filter(

@@ -1,13 +1,13 @@
 // Creates a silence, and shows beforehand what it matches.
 
 import { useState } from "preact/hooks";
-import type { Labels } from "../../api/query";
+import type { AlertmanagerAlert, Labels } from "../../api/types";
 import { useData } from "../../api/useData";
 import { ActionForm, TitleField } from "../../components/ActionForm";
 import { plural } from "../../format/number";
 import { parseDuration } from "../../format/time";
 import { useSession } from "../../shell/session";
-import { createSilence, fetchList, type RoutedAlert } from "../alertmanager";
+import { createSilence, fetchList } from "../alertmanager";
 import { EditButton } from "../ManageDialog";
 import { formatMatcher, matchersText, parseMatchers } from "./matchers";
 
@@ -61,7 +61,7 @@ function SilenceForm({ labels, onDone }: { labels: Labels; onDone: () => void })
   );
 }
 
-function describeMatches(alerts: RoutedAlert[]): string {
+function describeMatches(alerts: AlertmanagerAlert[]): string {
   if (alerts.length === 0) return "Matches no alert that fires now.";
   const names = new Set(alerts.map(({ labels }) => labels.alertname));
   return `Matches ${plural(alerts.length, "firing alert")}: ${[...names].join(", ")}`;

@@ -1,10 +1,11 @@
 // The tenant's silences: active ones, those that begin later, then expired ones.
 
+import type { AlertmanagerAlert, AlertmanagerSilence } from "../../api/types";
 import { ActionForm } from "../../components/ActionForm";
 import { Empty, Loaded } from "../../components/Status";
 import { plural } from "../../format/number";
 import { formatInterval } from "../../format/time";
-import { expireSilence, type RoutedAlert, type Silence } from "../alertmanager";
+import { expireSilence } from "../alertmanager";
 import { EditButton } from "../ManageDialog";
 import type { DeliveryState } from "../notifications/delivery";
 import { ExternalNotice } from "../notifications/ReceiverList";
@@ -12,8 +13,9 @@ import { formatMatcher } from "./matchers";
 
 const STATE_TONES = { active: "accent", pending: "warning", expired: "" };
 
-const rank = ({ status }: Silence) => Object.keys(STATE_TONES).indexOf(status.state);
-const byState = (a: Silence, b: Silence) => rank(a) - rank(b) || Date.parse(b.startsAt) - Date.parse(a.startsAt);
+const rank = ({ status }: AlertmanagerSilence) => Object.keys(STATE_TONES).indexOf(status.state);
+const byState = (a: AlertmanagerSilence, b: AlertmanagerSilence) =>
+  rank(a) - rank(b) || Date.parse(b.startsAt) - Date.parse(a.startsAt);
 
 export function SilenceList({ delivery }: { delivery: DeliveryState }) {
   return (
@@ -38,7 +40,7 @@ export function SilenceList({ delivery }: { delivery: DeliveryState }) {
   );
 }
 
-function SilenceRow({ silence, alerts }: { silence: Silence; alerts?: RoutedAlert[] }) {
+function SilenceRow({ silence, alerts }: { silence: AlertmanagerSilence; alerts?: AlertmanagerAlert[] }) {
   const { id, status, matchers, comment, createdBy } = silence;
   const [start, end] = [silence.startsAt, silence.endsAt].map((time) => Date.parse(time) / 1000);
   const silenced = alerts?.filter((alert) => alert.status.silencedBy.includes(id));

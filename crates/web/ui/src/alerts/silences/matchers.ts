@@ -1,13 +1,12 @@
 // The matchers of a silence as text, one on each line.
 
-import type { Labels } from "../../api/query";
+import type { AlertmanagerMatcher, Labels } from "../../api/types";
 import { quote } from "../../logs/query";
-import type { SilenceMatcher } from "../alertmanager";
 
 const QUOTED = String.raw`"(?:[^"\\]|\\.)*"`;
 const MATCHER = new RegExp(String.raw`^(${QUOTED}|[\w.:-]+)\s*(=~|!~|!=|=(?!~))\s*(${QUOTED}|[^"=]*)$`, "s");
 
-export function formatMatcher({ name, value, isRegex, isEqual }: SilenceMatcher): string {
+export function formatMatcher({ name, value, isRegex, isEqual }: AlertmanagerMatcher): string {
   const [positive, negative] = isRegex ? ["=~", "!~"] : ["=", "!="];
   return (/^\w+$/.test(name) ? name : quote(name)) + (isEqual ? positive : negative) + quote(value);
 }
@@ -19,7 +18,7 @@ export function matchersText(labels: Labels): string {
 }
 
 /** Throws an error that names the first invalid line. */
-export function parseMatchers(text: string): SilenceMatcher[] {
+export function parseMatchers(text: string): AlertmanagerMatcher[] {
   return text
     .split("\n")
     .map((line) => line.trim())
@@ -27,7 +26,7 @@ export function parseMatchers(text: string): SilenceMatcher[] {
     .map(parseMatcher);
 }
 
-function parseMatcher(line: string): SilenceMatcher {
+function parseMatcher(line: string): AlertmanagerMatcher {
   const [, name, operator, value] = MATCHER.exec(line) ?? [];
   if (!name) throw new Error(`“${line}” is not a matcher. Write one on each line, such as host="db-1".`);
   return {
@@ -49,7 +48,7 @@ function readText(token: string): string {
 }
 
 /** For pending alerts, which the server does not match. Regular expressions never match: they could backtrack for ever. */
-export function matchesLiterally(matchers: SilenceMatcher[], labels: Labels): boolean {
+export function matchesLiterally(matchers: AlertmanagerMatcher[], labels: Labels): boolean {
   return matchers.every(
     ({ name, value, isRegex, isEqual }) => !isRegex && ((labels[name] ?? "") === value) === isEqual,
   );

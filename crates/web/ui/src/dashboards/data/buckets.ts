@@ -1,12 +1,12 @@
 // Turns histograms into one series for each bucket.
 
 import { parseSampleValue } from "../../api/grid";
-import type { HistogramSample, Labels, Sample } from "../../api/query";
+import type { Labels, PrometheusHistogramPoint, PrometheusPoint } from "../../api/types";
 
 export interface SampledSeries {
   labels: Labels;
-  samples: Sample[];
-  histograms?: HistogramSample[];
+  samples: PrometheusPoint[];
+  histograms?: PrometheusHistogramPoint[];
 }
 
 /** Each result has the count of its own bucket, with the upper bound in `le`. Buckets with equal bounds are added up. */
@@ -25,7 +25,7 @@ export function separateBuckets(series: SampledSeries[]): SampledSeries[] {
 }
 
 /** The lower bound is in `ge`, because empty buckets are left out. */
-function nativeBuckets(histograms: HistogramSample[]): SampledSeries[] {
+function nativeBuckets(histograms: PrometheusHistogramPoint[]): SampledSeries[] {
   const sums = new BucketSums();
   for (const [time, { buckets = [] }] of histograms) {
     for (const [, ge, le, count] of buckets) sums.add({ ge, le }, time, Number(count));
@@ -33,7 +33,7 @@ function nativeBuckets(histograms: HistogramSample[]): SampledSeries[] {
   return sums.sorted().map(({ labels, counts }) => ({ labels, samples: toSamples(counts, () => 0) }));
 }
 
-function toSamples(counts: Map<number, number>, below: (time: number) => number): Sample[] {
+function toSamples(counts: Map<number, number>, below: (time: number) => number): PrometheusPoint[] {
   return [...counts].toSorted(([a], [b]) => a - b).map(([time, count]) => [time, `${count - below(time)}`]);
 }
 

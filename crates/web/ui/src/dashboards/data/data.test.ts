@@ -1,7 +1,7 @@
 // Plans of queries, calculations and transformations.
 
 import { expect, test, vi } from "vitest";
-import type { Sample } from "../../api/query";
+import type { PrometheusPoint } from "../../api/types";
 import type { PanelJson } from "../model/grafana";
 import { layOut } from "../model/layout";
 import { normalizeDashboard } from "../model/normalize";
@@ -39,6 +39,7 @@ test.each<[PanelJson, object]>([
 test("a single value over days asks for cached points, and ends now", async () => {
   const panel = { type: "stat", timeFrom: "7d" };
   vi.spyOn(CLIENTS.promql, "queryRange").mockImplementation(async (_, { end }) => ({
+    status: "success",
     data: { resultType: "matrix", result: [{ metric: {}, values: [[end, "1"]] }] },
   }));
   const [query] = plan(panel).queries;
@@ -64,7 +65,7 @@ test.each(
 function frames(refId: string, values: Record<string, number>, format?: string, label = "pod"): Frame[] {
   const result = Object.entries(values).map(([name, value]) => ({
     metric: { [label]: name },
-    value: [Math.PI, `${value}`] as Sample,
+    value: [Math.PI, `${value}`] as PrometheusPoint,
   }));
   return toFrames(
     { resultType: "vector", result },

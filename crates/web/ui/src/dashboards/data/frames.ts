@@ -1,7 +1,8 @@
 // Results of queries as tables of columns, named as Grafana names them, because dashboards refer to these names.
 
 import { parseSampleValue } from "../../api/grid";
-import type { Labels, LogStream, QueryData, Sample } from "../../api/query";
+import type { QueryData } from "../../api/query";
+import type { Labels, LokiStream, PrometheusPoint } from "../../api/types";
 import { formatLabels } from "../../format/labels";
 import { levelOf, makeLine, sortLines, toSeconds } from "../../logs/line";
 import { compareNaturally, lookUp } from "../model/scalars";
@@ -69,9 +70,13 @@ function legendOf(labels: Labels, { legendFormat, query }: PanelQuery): string {
   return Object.keys(labels).length ? formatLabels(labels) : query;
 }
 
-const timeField = (samples: Sample[]): Field => ({ name: "Time", type: "time", values: samples.map(([time]) => time) });
+const timeField = (samples: PrometheusPoint[]): Field => ({
+  name: "Time",
+  type: "time",
+  values: samples.map(([time]) => time),
+});
 
-function valueField(samples: Sample[], name: string): Field {
+function valueField(samples: PrometheusPoint[], name: string): Field {
   return { name, type: "number", values: samples.map(([, text]) => parseSampleValue(text)) };
 }
 
@@ -86,7 +91,7 @@ function tableFrame(series: SampledSeries[], valueName: string): Frame {
 }
 
 /** Newest first. */
-function linesFrame(streams: LogStream[]): Frame {
+function linesFrame(streams: LokiStream[]): Frame {
   const lines = streams.flatMap(({ stream, values }) => values.map(([time, text]) => makeLine(time, text, stream)));
   const sorted = sortLines(lines, "backward");
   return [

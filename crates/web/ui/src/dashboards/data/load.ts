@@ -1,6 +1,7 @@
 // Runs the queries of panels, a few at a time.
 
-import { loki, prometheus, type QueryResponse, type RangeSeries } from "../../api/query";
+import { loki, prometheus, type QueryResponse } from "../../api/query";
+import type { RangeSeries } from "../../api/types";
 import { toFrames, type Frame } from "./frames";
 import { createLimiter } from "./limiter";
 import type { PanelPlan, PanelQuery } from "./plan";

@@ -1,7 +1,7 @@
 // The rows of heatmaps, from the answers to their queries.
 
 import { expect, test } from "vitest";
-import type { RangeSeries } from "../../api/query";
+import type { RangeSeries } from "../../api/types";
 import { toFrames } from "../data/frames";
 import { planPanel } from "../data/plan";
 import type { PanelJson } from "../model/grafana";

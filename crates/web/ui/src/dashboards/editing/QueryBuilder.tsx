@@ -2,9 +2,10 @@
 
 import { useId, useState } from "preact/hooks";
 import { prometheus } from "../../api/query";
+import type { PromqlMatcher } from "../../api/types";
 import { useData } from "../../api/useData";
 import { ErrorNotice } from "../../components/Status";
-import { type Matcher, NAME_LABEL } from "../../metrics/expression";
+import { NAME_LABEL } from "../../metrics/expression";
 import { type MetricInfo, metricSelector, searchMetrics } from "../../metrics/suggestions";
 import { useTimeRange } from "../../shell/timeRange";
 import { AGGREGATIONS, type BuiltQuery, EMPTY_QUERY, isQuantile, PLAIN_MEASURES, QUANTILES } from "./builtQuery";
@@ -143,9 +144,9 @@ function Groups({ query: { by, aggregation, measure }, labels, onChange }: PartP
 
 function Filters({ query: { metric, matchers }, labels, variables, onChange }: PartProps & { variables: string[] }) {
   // A new filter joins the query once it has a value.
-  const [unfinished, setUnfinished] = useState<Matcher>();
+  const [unfinished, setUnfinished] = useState<PromqlMatcher>();
 
-  function replace(index: number, matcher?: Matcher) {
+  function replace(index: number, matcher?: PromqlMatcher) {
     const isNew = index === matchers.length;
     if (isNew) setUnfinished(matcher?.value ? undefined : matcher);
     if (!isNew || matcher?.value) onChange({ matchers: matchers.toSpliced(index, 1, ...(matcher ? [matcher] : [])) });
@@ -168,10 +169,10 @@ function Filters({ query: { metric, matchers }, labels, variables, onChange }: P
 
 interface FilterProps {
   metric: string;
-  matcher: Matcher;
+  matcher: PromqlMatcher;
   variables: string[];
   /** Gets nothing if the filter is removed. */
-  onChange: (matcher?: Matcher) => void;
+  onChange: (matcher?: PromqlMatcher) => void;
 }
 
 function Filter({ metric, matcher, variables, onChange }: FilterProps) {
@@ -195,7 +196,7 @@ function Filter({ metric, matcher, variables, onChange }: FilterProps) {
         label="Comparison"
         options={OPERATORS}
         value={type}
-        onChange={(chosen) => onChange({ ...matcher, type: chosen as Matcher["type"] })}
+        onChange={(chosen) => onChange({ ...matcher, type: chosen as PromqlMatcher["type"] })}
       />
       {type.endsWith("~") || error || values.length > MAX_OPTIONS ? (
         <input aria-label="Value" value={value} onInput={(event) => choose(event.currentTarget.value)} />

@@ -1,7 +1,8 @@
 // The choices of the query builder. The query is their only copy: the builder reads them back from it.
 
+import type { PromqlMatcher } from "../../api/types";
 import { quote, tokensOf, unquote } from "../../logs/query";
-import { type Matcher, NAME_LABEL, printLabelList } from "../../metrics/expression";
+import { NAME_LABEL, printLabelList } from "../../metrics/expression";
 import { type MetricInfo, metricSelector } from "../../metrics/suggestions";
 
 export const PLAIN_MEASURES = { value: "Its value", rate: "Increase per second" };
@@ -10,7 +11,7 @@ export const AGGREGATIONS = { sum: "Sum", avg: "Average", min: "Minimum", max: "
 
 export interface BuiltQuery {
   metric: string;
-  matchers: Matcher[];
+  matchers: PromqlMatcher[];
   /** A key of `PLAIN_MEASURES` or `QUANTILES`. */
   measure: string;
   /** A key of `AGGREGATIONS`, or empty to show each series. A quantile is always of the sum. */
@@ -56,7 +57,7 @@ export function readBuiltQuery(text: string): BuiltQuery | null {
   const { quantile, aggregation = "", by = "", rate, name, rest } = QUERY_START.exec(tokens.join(""))!.groups!;
   const matchers = [...rest.matchAll(MATCHER)].map(([, label, type, value]) => ({
     name: readLabel(label),
-    type: type as Matcher["type"],
+    type: type as PromqlMatcher["type"],
     value: unquote(value),
   }));
 

@@ -1,7 +1,7 @@
 // What the forms for all kinds of public links have in common.
 
 import { useState } from "preact/hooks";
-import type { PublicLink } from "../../api/types";
+import type { IssuedLink } from "../../api/types";
 import { CopyButton } from "../../components/CopyButton";
 import { ExternalLink } from "../../components/ExternalLink";
 import { plural } from "../../format/number";
@@ -27,7 +27,7 @@ export function LifetimeField() {
 
 export const expiryAfter = (lifetime: string) => Math.floor(Date.now() / 1000) + Number(lifetime) * 86_400;
 
-export function CreatedLink({ link }: { link: PublicLink }) {
+export function CreatedLink({ link }: { link: IssuedLink }) {
   // Browsers do not send the fragment, so the secret stays out of access logs.
   const url = new URL(`public#${link.secret}`, location.href).href;
   return (

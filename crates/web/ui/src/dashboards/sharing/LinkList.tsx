@@ -1,7 +1,7 @@
 // The public links of the tenant, each with a button that revokes it.
 
-import { request, requestJson } from "../../api/http";
-import { OURO_API } from "../../api/ouro";
+import { request } from "../../api/http";
+import { getOuro, OURO_API } from "../../api/ouro";
 import type { PublicLink } from "../../api/types";
 import { useData } from "../../api/useData";
 import { ActionForm } from "../../components/ActionForm";
@@ -14,12 +14,10 @@ import { DialogButton } from "../DialogButton";
 export interface TenantLink extends PublicLink {
   /** The tenant that keeps the link. */
   tenant: string;
-  /** Set if it shows the use and cost of these tenants, and no dashboard. */
-  usage_of?: string[] | null;
 }
 
 export async function listLinks(tenant: string, signal: AbortSignal): Promise<TenantLink[]> {
-  const links = await requestJson<PublicLink[]>(`${OURO_API}/links`, { tenant, signal });
+  const links = await getOuro("links", { tenant, signal });
   return links.map((link) => ({ ...link, tenant }));
 }
 

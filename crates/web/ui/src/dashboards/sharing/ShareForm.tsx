@@ -3,7 +3,7 @@
 import { useMemo, useState } from "preact/hooks";
 import { requestJson } from "../../api/http";
 import { OURO_API } from "../../api/ouro";
-import type { PublicDashboard, PublicLink } from "../../api/types";
+import type { IssuedLink, PublicDashboard } from "../../api/types";
 import { ActionForm, TitleField } from "../../components/ActionForm";
 import { Warnings } from "../../components/Status";
 import { plural } from "../../format/number";
@@ -24,7 +24,7 @@ export function ShareForm({
   dashboard: ResolvedDashboard;
 }) {
   const [withLines, setWithLines] = useState(false);
-  const [link, setLink] = useState<PublicLink>();
+  const [link, setLink] = useState<IssuedLink>();
   const frozen = useMemo(() => freezeDashboard(sections, range, withLines), [sections, withLines]);
   const { dashboard, queries, omitted, linePanels } = frozen;
   const seconds = Math.ceil(range.end - range.start);
@@ -36,7 +36,7 @@ export function ShareForm({
     }
     const expires = expiryAfter(values.lifetime);
     const body: PublicDashboard = { title: values.title.trim(), dashboard, queries, range_seconds: seconds, expires };
-    setLink(await requestJson<PublicLink>(`${OURO_API}/links`, { method: "POST", body }));
+    setLink(await requestJson<IssuedLink>(`${OURO_API}/links`, { method: "POST", body }));
   }
 
   if (link) return <CreatedLink link={link} />;

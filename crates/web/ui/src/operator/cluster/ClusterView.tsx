@@ -1,7 +1,7 @@
 // The members and shards of the cluster, or the single process.
 
-import { requestJson } from "../../api/http";
-import { OURO_API } from "../../api/ouro";
+import { getOuro } from "../../api/ouro";
+import type { ClusterStatus, RaftGroup, Ring } from "../../api/types";
 import { useData } from "../../api/useData";
 import { FilterInput, useFilter } from "../../components/FilterInput";
 import { Loaded } from "../../components/Status";
@@ -9,14 +9,14 @@ import { formatCount, plural } from "../../format/number";
 import { usePolling } from "../../shell/usePolling";
 import { LongTable } from "../LongTable";
 import { FindingList } from "./FindingList";
-import { type ClusterStatus, listMembers, listShards, type Ring, type Shard, type State } from "./status";
+import { listMembers, listShards, type State } from "./status";
 
 const REFRESH_SECONDS = 10;
 
 const headOf = (titles: string[]) => titles.map((title) => <th key={title}>{title}</th>);
 
 export function ClusterView() {
-  const state = useData((signal) => requestJson<ClusterStatus>(`${OURO_API}/cluster`, { tenant: null, signal }), []);
+  const state = useData((signal) => getOuro("cluster", { tenant: null, signal }), []);
   usePolling(state.reload, REFRESH_SECONDS);
   return (
     <Loaded state={state}>
@@ -118,7 +118,7 @@ function ShardTable({ ring }: { ring: Ring }) {
   );
 }
 
-function ReplicaBadge({ member, voter, lag, active }: Shard["replicas"][0]) {
+function ReplicaBadge({ member, voter, lag, active }: RaftGroup["replicas"][0]) {
   const isSilent = !active && !member.endsWith(")");
   const notes = [!voter && "learner", isSilent && "silent", active && lag && `${formatCount(lag)} behind`];
   return <span class={active ? "badge" : "badge error"}>{[member, ...notes].filter(Boolean).join(", ")}</span>;

@@ -1,6 +1,7 @@
 // What `ouro doctor` would say, with its advice.
 
-import { type ClusterStatus, type Finding, listFindings } from "./status";
+import type { ClusterStatus, DoctorFinding } from "../../api/types";
+import { listFindings } from "./status";
 
 const MAX_PLACES = 8;
 const BADGES = { problem: ["problem", "error"], warning: ["warning", "warning"], unchecked: ["not checked", ""] };
@@ -28,7 +29,7 @@ export function FindingList({ status }: { status: ClusterStatus }) {
   );
 }
 
-function FindingEntry({ severity, message, advice, docs, places }: Finding) {
+function FindingEntry({ severity, message, advice, docs, places }: DoctorFinding) {
   const [label, tone] = BADGES[severity];
   const details = [...new Set(places.map(({ detail }) => detail))];
   const namesWith = (detail: string) => places.filter((place) => place.detail === detail).map(({ name }) => name);

@@ -1,15 +1,16 @@
 // The states of members and shards.
 
 import { expect, test } from "vitest";
-import { listMembers, listShards, type Ring, type Shard } from "./status";
+import type { ProcessFacts, RaftGroup, Ring } from "../../api/types";
+import { listMembers, listShards } from "./status";
 
 const member = (name: string, draining = false) =>
-  ({ name, role: "ingester", zone: "a", address: "", version: "1", draining }) as const;
-const shard = (name: string, leader: string | null, members: string[], has_majority = true): Shard => {
+  ({ id: "1", incarnation: 1, name, role: "ingester", zone: "a", address: "", version: "1", draining }) as const;
+const shard = (name: string, leader: string | null, members: string[], has_majority = true): RaftGroup => {
   const replicas = members.map((own) => ({ member: own, voter: true, lag: 0, active: !own.includes("away") }));
-  return { name, leader, replicas, entries: 0, moving: false, has_majority };
+  return { name, leader, replicas, term: 1, entries: 0, moving: false, has_majority };
 };
-const RING: Ring = {
+const RING = {
   cluster: "test",
   members: { live: ["a", "b", "old"].map((name) => member(name)), down: [{ member: member("gone", true) }] },
   groups: [
@@ -18,15 +19,14 @@ const RING: Ring = {
     shard("logs-3", "a", ["a", "b", "c (away)"]),
     shard("logs-4", null, ["a", "b (away)", "c (away)"], false),
   ],
-  outdated: [],
-};
+} as Ring;
 
 test("an ingester that gossip has forgotten is still lost, unless it has returned", () => {
   const processes = [
     { name: "a", report: { Ok: { release: "1", unready_reason: null, faults: [] } } },
     { name: "b", report: { Err: { no_answer: "no connection" } } },
     { name: "old", report: { Err: "older_release" } },
-  ];
+  ] as ProcessFacts[];
   const rows = listMembers({ ring: RING, processes, areas: [] });
   expect(rows.map(({ name, state, leads, replicas }) => `${name} ${state[0]} ${leads}/${replicas}`)).toEqual([
     "b no answer 0/4",

@@ -1,55 +1,9 @@
-// The answer of `GET cluster`, and the state of each member and shard.
+// The state of each member and shard.
+
+import type { ClusterStatus, DoctorFinding, ProcessFacts, RaftGroup, Ring, RingMember } from "../../api/types";
 
 export type Tone = "ok" | "warning" | "error" | "";
 export type State = [text: string, tone: Tone];
-
-interface RingMember {
-  name: string;
-  role: string;
-  zone: string;
-  address: string;
-  version: string;
-  draining: boolean;
-}
-
-/** The Raft group of a shard, or the control group. */
-export interface Shard {
-  name: string;
-  leader: string | null;
-  replicas: { member: string; voter: boolean; lag: number | null; active: boolean }[];
-  entries: number;
-  moving: boolean;
-  has_majority: boolean;
-}
-
-export interface Ring {
-  cluster: string;
-  members: { live: RingMember[]; down: { member: RingMember }[] };
-  groups: Shard[];
-  outdated: string[];
-}
-
-interface ProcessReport {
-  release: string;
-  unready_reason: string | null;
-  faults: { name: string; summary: string; cause: string }[];
-}
-
-export interface Finding {
-  name: string;
-  severity: "warning" | "unchecked" | "problem";
-  message: string;
-  advice: string;
-  docs: string;
-  places: { name: string; detail: string }[];
-}
-
-export interface ClusterStatus {
-  /** `null` for a single process. */
-  ring: Ring | null;
-  processes: { name: string; report: { Ok?: ProcessReport; Err?: string | { no_answer: string } } }[];
-  areas: { area: string; summary: string | null; findings: Finding[] }[];
-}
 
 export interface MemberRow extends Partial<RingMember> {
   name: string;
@@ -92,7 +46,7 @@ export function listMembers({ ring, processes }: ClusterStatus): MemberRow[] {
   return [...rows.values()].toSorted(byUrgency);
 }
 
-function liveState({ Ok: report, Err: missing }: ClusterStatus["processes"][0]["report"], isDraining = false): State {
+function liveState({ Ok: report, Err: missing }: ProcessFacts["report"], isDraining = false): State {
   if (missing === "older_release") return ["live, no report", ""];
   if (missing === "starting_or_stopping") return ["starting or stopping", "warning"];
   if (!report) return ["no answer", "error"];
@@ -101,11 +55,11 @@ function liveState({ Ok: report, Err: missing }: ClusterStatus["processes"][0]["
   return report.faults.length > 0 ? ["has faults", "warning"] : ["ready", "ok"];
 }
 
-export function listShards({ groups }: Ring): (Shard & { state: State })[] {
+export function listShards({ groups }: Ring): (RaftGroup & { state: State })[] {
   return groups.map((shard) => ({ ...shard, state: shardState(shard) })).toSorted(byUrgency);
 }
 
-function shardState({ has_majority, leader, replicas, moving }: Shard): State {
+function shardState({ has_majority, leader, replicas, moving }: RaftGroup): State {
   const voters = replicas.filter(({ voter }) => voter);
   const active = voters.filter((replica) => replica.active).length;
   if (!has_majority) return ["no majority", "error"];
@@ -115,8 +69,8 @@ function shardState({ has_majority, leader, replicas, moving }: Shard): State {
 }
 
 /** The worst first. A finding that several areas have is listed once. */
-export function listFindings({ areas }: ClusterStatus): Finding[] {
-  const byName = new Map<string, Finding>();
+export function listFindings({ areas }: ClusterStatus): DoctorFinding[] {
+  const byName = new Map<string, DoctorFinding>();
   for (const finding of areas.flatMap(({ findings }) => findings)) {
     const known = byName.get(finding.name)?.places ?? [];
     const added = finding.places.filter(({ name }) => !known.some((place) => place.name === name));

@@ -1,11 +1,12 @@
 // Creates a group, or changes what it may do.
 
 import { useState } from "preact/hooks";
+import type { Group, TenantRight } from "../../api/types";
 import { useData } from "../../api/useData";
 import { ActionForm, TitleField } from "../../components/ActionForm";
 import { Choice } from "../../components/Choice";
 import { listTenants } from "../tenants/api";
-import { type Group, saveGroup } from "./api";
+import { saveGroup } from "./api";
 
 const SCOPES = { tenants: "Some tenants", all_tenants: "All tenants", admin: "Administrator" };
 const RIGHTS = {
@@ -19,13 +20,13 @@ export function GroupForm({ group, groups, onSaved }: { group?: Group; groups: G
   const initialScope = group?.admin ? "admin" : group?.all_tenants ? "all_tenants" : "tenants";
   const [scope, setScope] = useState<keyof typeof SCOPES>(initialScope);
   const [tenantText, setTenantText] = useState(group?.tenants.join(", ") ?? "");
-  const [rights, setRights] = useState(group?.rights.length ? group.rights : ["read"]);
+  const [rights, setRights] = useState<TenantRight[]>(group?.rights.length ? group.rights : ["read"]);
   const [template, setTemplate] = useState(group?.template ?? "");
   const { data: listing } = useData(listTenants, []);
   const tenants = tenantText.split(/[\s,]+/).filter(Boolean);
   const unknown = tenants.filter((name) => listing && !Object.hasOwn(listing.tenants, name));
   const templates = [...new Set([...Object.keys(listing?.limits.templates ?? {}), template])].filter(Boolean);
-  const toggle = (right: string) =>
+  const toggle = (right: TenantRight) =>
     setRights(rights.includes(right) ? rights.filter((other) => other !== right) : [...rights, right]);
 
   function save(values: Record<string, string>) {
@@ -54,7 +55,7 @@ export function GroupForm({ group, groups, onSaved }: { group?: Group; groups: G
       {scope === "admin" ? (
         <p class="notice warning">Administrators can do everything, in all tenants and on these pages.</p>
       ) : (
-        Object.entries(RIGHTS).map(([right, meaning]) => (
+        (Object.entries(RIGHTS) as [TenantRight, string][]).map(([right, meaning]) => (
           <label key={right}>
             <input type="checkbox" checked={rights.includes(right)} onChange={() => toggle(right)} /> {right}
             <span class="muted">: {meaning}</span>

@@ -1,5 +1,6 @@
 // All groups with their tenants and rights.
 
+import type { Group } from "../../api/types";
 import { useData } from "../../api/useData";
 import { ActionForm } from "../../components/ActionForm";
 import { FilterInput, useFilter } from "../../components/FilterInput";
@@ -8,7 +9,7 @@ import { DialogButton } from "../../dashboards/DialogButton";
 import { plural } from "../../format/number";
 import { useSession } from "../../shell/session";
 import { LongTable } from "../LongTable";
-import { deleteGroup, type Group, listGroups } from "./api";
+import { deleteGroup, listGroups } from "./api";
 import { GroupForm } from "./GroupForm";
 
 const MAX_NAMED_TENANTS = 8;

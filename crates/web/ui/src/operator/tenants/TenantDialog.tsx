@@ -1,10 +1,11 @@
 // One tenant: what was refused and why, who has access, and each limit with its setting.
 
+import type { WrittenLimits } from "../../api/types";
 import { Dialog } from "../../components/Dialog";
 import { plural } from "../../format/number";
 import { currentUrl, pageUrl } from "../../shell/router";
 import type { Tenant } from "./api";
-import { resolveLimits, type TenantLimit, type WrittenLimits } from "./limits";
+import { resolveLimits, type TenantLimit } from "./limits";
 import type { Pressure } from "./pressure";
 
 const MAIN_LIMITS = new Set(["ingestion_rate", "max_series", "retention.logs", "retention.metrics"]);

@@ -1,5 +1,6 @@
 // All tenants with their use and limits. Those at a limit come first.
 
+import type { WrittenLimits } from "../../api/types";
 import { useData } from "../../api/useData";
 import { FilterInput, useFilter } from "../../components/FilterInput";
 import { Loaded, Warnings } from "../../components/Status";
@@ -8,7 +9,7 @@ import { currentUrl, setParams, useParams } from "../../shell/router";
 import { usePolling } from "../../shell/usePolling";
 import { LongTable } from "../LongTable";
 import { loadTenants, type Tenant } from "./api";
-import { templateOf, type WrittenLimits } from "./limits";
+import { templateOf } from "./limits";
 import { findPressures, type Pressure, rankOf } from "./pressure";
 import { PressureBadge, TenantDialog } from "./TenantDialog";
 

@@ -1,37 +1,13 @@
 // Collects what is known about all tenants. Only their list is essential; the rest may fail with a warning.
 
-import { requestJson } from "../../api/http";
-import { getOuro, OURO_API } from "../../api/ouro";
-import type { QueryResponse } from "../../api/query";
-import type { UsageRow } from "../../api/types";
+import { getJson } from "../../api/http";
+import { getOuro } from "../../api/ouro";
+import type { ListedTenant, Refusal, TenantListing, UsageRow } from "../../api/types";
 import { utcToday } from "../../usage/totals";
-import type { WrittenLimits } from "./limits";
 
 /** A request may name 100 tenants, and proxies commonly refuse a header of more than 8 kB. */
 const TENANTS_PER_REQUEST = 50;
 const PEAK_RATE_QUERY = "max_over_time(sum by (tenant) (rate(ouro_tenant_pushed_bytes_total[2m]))[1h:30s])";
-
-interface ListedTenant {
-  /** Bytes per second. `null` is unlimited. */
-  ingestion_rate: number | null;
-  max_series: number | null;
-  groups: string[];
-  tokens: number;
-}
-
-export interface TenantListing {
-  limits: WrittenLimits;
-  tenants: Record<string, ListedTenant>;
-}
-
-export interface Refusal {
-  tenant: string;
-  reason: string;
-  pushes: number;
-  rows: number;
-  last_seen: number;
-  example: string;
-}
 
 export interface Tenant extends ListedTenant {
   name: string;
@@ -43,7 +19,7 @@ export interface Tenant extends ListedTenant {
 }
 
 export function listTenants(signal: AbortSignal): Promise<TenantListing> {
-  return requestJson(`${OURO_API}/tenants`, { tenant: null, signal });
+  return getOuro("tenants", { tenant: null, signal });
 }
 
 export async function loadTenants(signal: AbortSignal) {
@@ -76,7 +52,7 @@ async function loadToday(signal: AbortSignal): Promise<UsageRow[]> {
 
 async function loadPeakRates(signal: AbortSignal): Promise<[string, number][]> {
   const options = { params: { query: PEAK_RATE_QUERY, timeout: "10s" }, tenant: "ouro", signal };
-  const { data } = await requestJson<QueryResponse>("prometheus/api/v1/query", options);
+  const { data } = await getJson("prometheus/api/v1/query", options);
   return data.resultType === "vector"
     ? data.result.map(({ metric, value }) => [metric.tenant, Number(value?.[1])])
     : [];
@@ -86,8 +62,7 @@ async function loadRefusals(names: string[], warnings: Set<string>, signal: Abor
   const batches = Array.from({ length: Math.ceil(names.length / TENANTS_PER_REQUEST) }, (_, index) =>
     names.slice(index * TENANTS_PER_REQUEST, (index + 1) * TENANTS_PER_REQUEST).join("|"),
   );
-  const load = (tenant: string) =>
-    requestJson<{ refused: Refusal[]; warnings: string[] }>(`${OURO_API}/refused`, { tenant, signal });
+  const load = (tenant: string) => getOuro("refused", { tenant, signal });
   const reports = await Promise.all(batches.map(load));
   for (const warning of reports.flatMap((report) => report.warnings)) warnings.add(warning);
   return reports.flatMap(({ refused }) => refused);

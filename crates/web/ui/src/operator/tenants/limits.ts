@@ -1,15 +1,6 @@
 // The limits of a tenant, each with the setting from which it comes.
 
-type LimitValues = Record<string, unknown>;
-
-/** As in the settings file. */
-export interface WrittenLimits {
-  defaults: LimitValues;
-  templates: Record<string, LimitValues>;
-  tenants: Record<string, LimitValues>;
-  /** The template of each tenant that has one. */
-  assignments: Record<string, string>;
-}
+import type { LimitValues, WrittenLimits } from "../../api/types";
 
 export interface TenantLimit {
   /** Such as `retention.logs`. */

@@ -1,8 +1,9 @@
 // Which limits a tenant has hit or is near, and which setting changes each.
 
+import type { Refusal } from "../../api/types";
 import { formatBytes, formatCount, plural } from "../../format/number";
 import { formatAgo } from "../../format/time";
-import type { Refusal, Tenant } from "./api";
+import type { Tenant } from "./api";
 
 const NEAR_SHARE = 0.8;
 /** A refusal is current for this long, as in `ouro doctor`. */

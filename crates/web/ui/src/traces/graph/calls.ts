@@ -1,7 +1,7 @@
 // The traffic of services and between them, and the spans that it stands for.
 
-import { type Labels, prometheus } from "../../api/query";
-import type { Interval } from "../../api/types";
+import { prometheus } from "../../api/query";
+import type { Interval, Labels } from "../../api/types";
 import { formatNumber } from "../../format/number";
 import { quote } from "../../logs/query";
 import { SERVICE_ATTRIBUTE } from "../api";

@@ -1,8 +1,7 @@
 // Rate, errors and duration of the searched spans, and the chart of a typed metrics query.
 
 import { gridTimes, gridValues, stepGrid } from "../../api/grid";
-import type { Sample } from "../../api/query";
-import type { Interval, StepGrid } from "../../api/types";
+import type { Interval, PrometheusPoint, StepGrid, TempoSeries } from "../../api/types";
 import { useData } from "../../api/useData";
 import { type ChartPoint, type ChartProps, seriesColor } from "../../components/chart/model";
 import { Empty, Loaded, Warnings } from "../../components/Status";
@@ -12,7 +11,7 @@ import { formatDuration } from "../../format/time";
 import { shortText } from "../../logs/spans";
 import { navigate, setParams } from "../../shell/router";
 import { rangeParams, useTimeRange } from "../../shell/timeRange";
-import { type SpanSeries, tempo, warningsOf } from "../api";
+import { tempo, warningsOf } from "../api";
 import { fullId } from "../ids";
 import { traceUrl } from "../links";
 import { countsRequests, filterQuery, measuredSpans, type SpanFilter, withStage } from "../query";
@@ -28,15 +27,15 @@ const QUANTILES = { p95: 0.95, median: 0.5 };
 
 const zoomTo = (range: Interval) => setParams(rangeParams(range));
 
-function valuesOf(series: SpanSeries | undefined, grid: StepGrid) {
+function valuesOf(series: TempoSeries | undefined, grid: StepGrid) {
   const samples = series?.samples ?? [];
   return gridValues(
-    samples.map(({ timestampMs, value = 0 }): Sample => [Number(timestampMs) / 1000, String(value)]),
+    samples.map(({ timestampMs, value = 0 }): PrometheusPoint => [Number(timestampMs) / 1000, String(value)]),
     grid,
   );
 }
 
-function exemplarPoints(series: SpanSeries[]): ChartPoint[] {
+function exemplarPoints(series: TempoSeries[]): ChartPoint[] {
   return series
     .flatMap(({ exemplars = [] }) => exemplars)
     .flatMap(({ labels, timestampMs, value = 0 }) => {
@@ -54,7 +53,7 @@ async function loadRequests(spans: string, range: Interval, signal: AbortSignal)
     tempo.queryRange(withStage(spans, "rate() by (status)"), grid, 0, signal),
     tempo.queryRange(withStage(spans, quantileStage), grid, MAX_EXEMPLARS, signal),
   ]);
-  const find = (all: SpanSeries[] = [], label: string, value: unknown) =>
+  const find = (all: TempoSeries[] = [], label: string, value: unknown) =>
     all.find(({ labels }) => attributeText(labels, label) === String(value));
   const byStatus = (rates.series ?? []).map((series) => valuesOf(series, grid));
   return {
@@ -138,7 +137,7 @@ function SmallChart(props: ChartProps) {
   );
 }
 
-const seriesName = ({ labels = [] }: SpanSeries) =>
+const seriesName = ({ labels = [] }: TempoSeries) =>
   shortText(labels.map(({ key, value }) => (key === "__name__" ? "" : `${key}=`) + valueText(value)).join(", "));
 
 async function loadMetrics(query: string, range: Interval, signal: AbortSignal) {

@@ -1,6 +1,6 @@
 // What sets slow or failed requests apart from the usual ones.
 
-import type { Interval } from "../../api/types";
+import type { Interval, TempoSeries } from "../../api/types";
 import { useData } from "../../api/useData";
 import { Empty, Loaded, Warnings } from "../../components/Status";
 import { formatCount, formatNumber, formatPercent } from "../../format/number";
@@ -9,7 +9,7 @@ import { quote } from "../../logs/query";
 import { shortText } from "../../logs/spans";
 import { currentUrl } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
-import { loadOperations, SERVICE_ATTRIBUTE, type SpanSeries, tempo, warningsOf } from "../api";
+import { loadOperations, SERVICE_ATTRIBUTE, tempo, warningsOf } from "../api";
 import { SELECT_TARGET, targetOf } from "../hosts";
 import {
   attributeName,
@@ -45,7 +45,7 @@ const MAX_EQUAL_VALUES = 4;
 const MAX_NAMES = 4;
 const HOST_EXAMPLES = 20;
 
-type SeriesQuery = (query: string) => Promise<SpanSeries[]>;
+type SeriesQuery = (query: string) => Promise<TempoSeries[]>;
 
 async function loadWork(
   slowSpans: SpanFilter,

@@ -1,5 +1,6 @@
 // The newest traces that match.
 
+import type { TempoTraceMatch } from "../../api/types";
 import { useData } from "../../api/useData";
 import { Empty, Loaded, Warnings } from "../../components/Status";
 import { ParamToggle } from "../../editor/buttons";
@@ -8,7 +9,7 @@ import { formatDuration, formatTime } from "../../format/time";
 import { shortText } from "../../logs/spans";
 import { currentUrl, useParams } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
-import { type FoundTrace, tempo, warningsOf } from "../api";
+import { tempo, warningsOf } from "../api";
 import { traceUrl } from "../links";
 import type { SpanFilter } from "../query";
 import { valueText } from "../values";
@@ -17,8 +18,8 @@ const DEFAULT_LIMIT = 50;
 const MAX_LIMIT = 1000;
 const MAX_SERVICES = 3;
 
-const durationOf = ({ durationMs = 0 }: FoundTrace) => durationMs / 1000;
-const startOf = ({ startTimeUnixNano = "0" }: FoundTrace) => Number(startTimeUnixNano) / 1e9;
+const durationOf = ({ durationMs = 0 }: TempoTraceMatch) => durationMs / 1000;
+const startOf = ({ startTimeUnixNano = "0" }: TempoTraceMatch) => Number(startTimeUnixNano) / 1e9;
 
 export function TraceTable({ query, filter }: { query: string; filter: SpanFilter | null }) {
   const params = useParams();
@@ -76,7 +77,15 @@ export function TraceTable({ query, filter }: { query: string; filter: SpanFilte
   );
 }
 
-function TraceRow({ trace, longest, showsMatches }: { trace: FoundTrace; longest: number; showsMatches: boolean }) {
+function TraceRow({
+  trace,
+  longest,
+  showsMatches,
+}: {
+  trace: TempoTraceMatch;
+  longest: number;
+  showsMatches: boolean;
+}) {
   const { traceID, rootServiceName = "", rootTraceName, spanSets = [], serviceStats = {} } = trace;
   const sum = (count: "spanCount" | "errorCount") =>
     Object.values(serviceStats).reduce((total, stats) => total + (stats[count] ?? 0), 0);

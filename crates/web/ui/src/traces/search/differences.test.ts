@@ -1,7 +1,7 @@
 // Which requests count as slow, and what is said to set them apart.
 
 import { expect, test } from "vitest";
-import type { SpanSeries } from "../api";
+import type { TempoSeries } from "../../api/types";
 import { keyValues } from "../fixture";
 import { valueText } from "../values";
 import {
@@ -14,7 +14,7 @@ import {
   slowThreshold,
 } from "./differences";
 
-const series = (labels: Record<string, string>, value: number): SpanSeries => ({ labels: keyValues(labels), value });
+const series = (labels: Record<string, string>, value: number): TempoSeries => ({ labels: keyValues(labels), value });
 
 test.for<[Record<string, number>, number | null]>([
   [{ 0.5: 40, 1: 38, 16: 12, 32: 12 }, 1],

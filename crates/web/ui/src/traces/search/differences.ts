@@ -1,11 +1,12 @@
 // Ranks what sets selected spans apart from the others, from the results of TraceQL's metrics functions.
 
-import { type AnyValue, SERVICE_ATTRIBUTE, type SpanSeries } from "../api";
+import type { OtlpValue, TempoSeries } from "../../api/types";
+import { SERVICE_ATTRIBUTE } from "../api";
 import { attributeText, valueText } from "../values";
 
 export interface AttributeValue {
   attribute: string;
-  value: AnyValue;
+  value: OtlpValue;
 }
 
 export interface ValueDifference {
@@ -41,10 +42,10 @@ export interface ChildWork {
 
 /** Sums over spans, each by a service and a name. */
 export interface WorkSums {
-  counts: SpanSeries[];
-  seconds: SpanSeries[];
+  counts: TempoSeries[];
+  seconds: TempoSeries[];
   /** By the service and the name of the parent. */
-  childSeconds: SpanSeries[];
+  childSeconds: TempoSeries[];
 }
 
 export interface WorkDifference {
@@ -82,17 +83,17 @@ const SUBJECTS = new Map([
 
 const sum = (numbers: Iterable<number>) => [...numbers].reduce((total, number) => total + number, 0);
 const rankOf = ({ attribute }: AttributeValue) => [...SUBJECTS.keys(), attribute].indexOf(attribute);
-const valueOf = ({ value = 0 }: SpanSeries) => Number(value) || 0;
+const valueOf = ({ value = 0 }: TempoSeries) => Number(value) || 0;
 
 /** The buckets that have spans, the slowest first. */
-const readBuckets = (histogram: SpanSeries[]) =>
+const readBuckets = (histogram: TempoSeries[]) =>
   histogram
     .map((series) => ({ bound: Number(attributeText(series.labels, "__bucket")), count: valueOf(series) }))
     .filter(({ bound, count }) => bound > 0 && count > 0)
     .toSorted((a, b) => b.bound - a.bound);
 
 /** Finds the few of `slowCount` requests that are far slower than the rest, and would decide every average. */
-export function findOutliers(histogram: SpanSeries[], slowCount: number): Outliers | null {
+export function findOutliers(histogram: TempoSeries[], slowCount: number): Outliers | null {
   const buckets = readBuckets(histogram);
   let outliers: Outliers | null = null;
   let count = 0;
@@ -109,7 +110,7 @@ export function findOutliers(histogram: SpanSeries[], slowCount: number): Outlie
  * Returns the bound of a histogram of durations, in seconds, that best separates the slow spans from the others: the
  * one with the most variance between the two groups (Otsu's method). Returns `null` if only one bucket has spans.
  */
-export function slowThreshold(histogram: SpanSeries[]): number | null {
+export function slowThreshold(histogram: TempoSeries[]): number | null {
   const buckets = readBuckets(histogram);
   const size = (group: typeof buckets) => sum(group.map(({ count }) => count));
   const mean = (group: typeof buckets) => sum(group.map(({ bound, count }) => count * Math.log(bound))) / size(group);
@@ -136,7 +137,7 @@ interface AttributeCounts {
   counts: Map<string, number>;
 }
 
-function readGroup(all: SpanSeries[], group: "selection" | "baseline"): Map<string, AttributeCounts> {
+function readGroup(all: TempoSeries[], group: "selection" | "baseline"): Map<string, AttributeCounts> {
   const attributes = new Map<string, AttributeCounts>();
   for (const series of all) {
     const type = attributeText(series.labels, META_TYPE);
@@ -158,7 +159,7 @@ function countAtMost(attribute: AttributeCounts | undefined, value: string): num
 }
 
 /** Returns the values that are clearly more frequent in the selection of `compare`, the clearest first. */
-export function rankDifferences(series: SpanSeries[]): Comparison {
+export function rankDifferences(series: TempoSeries[]): Comparison {
   const inSelection = readGroup(series, "selection");
   const inBaseline = readGroup(series, "baseline");
   // Every span has a name.
@@ -193,9 +194,9 @@ export function rankDifferences(series: SpanSeries[]): Comparison {
 
 /** The sums are over the spans below `requests` requests. */
 export function averageWork({ counts, seconds, childSeconds }: WorkSums, requests: number): Map<string, ChildWork> {
-  const keyOf = ({ labels }: SpanSeries, scope = "") =>
+  const keyOf = ({ labels }: TempoSeries, scope = "") =>
     JSON.stringify([SERVICE_ATTRIBUTE, "name"].map((field) => attributeText(labels, scope + field)));
-  const byKey = (all: SpanSeries[], scope = "") => new Map(all.map((one) => [keyOf(one, scope), valueOf(one)]));
+  const byKey = (all: TempoSeries[], scope = "") => new Map(all.map((one) => [keyOf(one, scope), valueOf(one)]));
   const total = byKey(seconds);
   const inChildren = byKey(childSeconds, "parent.");
   // Children can run at the same time, or outlast their parent.

@@ -1,13 +1,13 @@
 // The selected span: its times, its error, its attributes, events and links, and its log lines.
 
 import { useMemo, useState } from "preact/hooks";
+import type { OtlpAttribute } from "../../api/types";
 import { CopyButton } from "../../components/CopyButton";
 import { ErrorNotice } from "../../components/Status";
 import { formatCount, plural } from "../../format/number";
 import { formatDuration } from "../../format/time";
 import { clip, foldLines, plainText, shortText } from "../../logs/spans";
 import { pageUrl } from "../../shell/router";
-import type { KeyValue } from "../api";
 import { traceLogsUrl, traceUrl } from "../links";
 import { attributeName, valueLiteral } from "../query";
 import { describeRepeats, statementOf } from "../statements";
@@ -170,7 +170,7 @@ function Omitted({ count, shown = MAX_LISTED, noun }: { count: number; shown?: n
   );
 }
 
-function AttributeList({ scope, attributes = [] }: { scope: string; attributes?: KeyValue[] }) {
+function AttributeList({ scope, attributes = [] }: { scope: string; attributes?: OtlpAttribute[] }) {
   return (
     <>
       <dl class="mono">

@@ -1,6 +1,7 @@
 // One trace: its summary, where its time goes, the waterfall, and the selected span.
 
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
+import type { OtlpResourceSpans } from "../../api/types";
 import { useData } from "../../api/useData";
 import { seriesColor } from "../../components/chart/model";
 import { CopyButton } from "../../components/CopyButton";
@@ -12,7 +13,7 @@ import { saveFile } from "../../logs/saveFile";
 import { shortText } from "../../logs/spans";
 import { navigate, pageUrl, setParams, useParams } from "../../shell/router";
 import { useTimeRange } from "../../shell/timeRange";
-import { type ResourceSpans, tempo, warningsOf } from "../api";
+import { tempo, warningsOf } from "../api";
 import { fullId } from "../ids";
 import { traceLogsUrl } from "../links";
 import { filterQuery } from "../query";
@@ -30,13 +31,13 @@ import { Waterfall } from "./Waterfall";
 interface TraceProps {
   traceId: string;
   trace: Trace;
-  resources: ResourceSpans[];
+  resources: OtlpResourceSpans[];
 }
 
 /** Safari refuses more than 100 changes of the address in 30 seconds, which a held key would make. */
 const ADDRESS_DELAY_MS = 300;
 
-const countSpans = (resources: ResourceSpans[]) =>
+const countSpans = (resources: OtlpResourceSpans[]) =>
   resources.flatMap(({ scopeSpans = [] }) => scopeSpans).reduce((count, { spans = [] }) => count + spans.length, 0);
 
 export function TraceView({ traceId }: { traceId: string }) {

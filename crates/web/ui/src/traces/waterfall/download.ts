@@ -1,6 +1,6 @@
 // A trace as a request in OTLP/JSON, which can be pushed again.
 
-import type { ResourceSpans } from "../api";
+import type { OtlpResourceSpans } from "../../api/types";
 import { base64ToHex } from "../values";
 
 const ENUMS: Record<string, string[]> = {
@@ -15,4 +15,4 @@ function toOtlpValue(key: string, value: unknown) {
   return ENUMS[key]?.findIndex((name) => value.endsWith(name)) ?? value;
 }
 
-export const toOtlpJson = (resourceSpans: ResourceSpans[]) => `${JSON.stringify({ resourceSpans }, toOtlpValue)}\n`;
+export const toOtlpJson = (resourceSpans: OtlpResourceSpans[]) => `${JSON.stringify({ resourceSpans }, toOtlpValue)}\n`;

@@ -1,7 +1,6 @@
 // A trace as a tree. Every span is in it once, whatever its ids and times say. Nothing here recurses: traces can be deep.
 
-import type { Interval } from "../../api/types";
-import type { KeyValue, OtlpSpan, ResourceSpans } from "../api";
+import type { Interval, OtlpAttribute, OtlpInteger, OtlpResourceSpans, OtlpSpan } from "../../api/types";
 import { targetOf } from "../hosts";
 import { normalizeStatement, statementOf } from "../statements";
 import { attributeText, base64ToHex } from "../values";
@@ -22,7 +21,7 @@ export interface TraceSpan extends Interval {
   /** What is wrong with its ids or times. */
   flaws: string[];
   otlp: OtlpSpan;
-  resource: KeyValue[];
+  resource: OtlpAttribute[];
   scope: string;
 }
 
@@ -54,7 +53,8 @@ export const hasPlausibleLength = (span: Interval) => lengthOf(span) < MAX_PLAUS
 const startNsOf = ({ startTimeUnixNano, endTimeUnixNano }: OtlpSpan) =>
   BigInt(startTimeUnixNano ?? 0) || BigInt(endTimeUnixNano ?? 0);
 
-export const secondsAfter = (startNs: bigint, timeNs: bigint | string = 0n) => Number(BigInt(timeNs) - startNs) / 1e9;
+export const secondsAfter = (startNs: bigint, timeNs: bigint | OtlpInteger = 0n) =>
+  Number(BigInt(timeNs) - startNs) / 1e9;
 
 export const lengthOf = ({ start, end }: Interval) => end - start;
 
@@ -66,7 +66,7 @@ export function spanName({ name, kind, otlp }: TraceSpan, { withPath = false } =
   return `${name} ${host}${withPath && !name.includes("/") ? path : ""}`;
 }
 
-function readSpans(resourceSpans: ResourceSpans[]): TraceSpan[] {
+function readSpans(resourceSpans: OtlpResourceSpans[]): TraceSpan[] {
   return resourceSpans.flatMap(({ resource: { attributes: resource = [] } = {}, scopeSpans = [] }) => {
     const service = attributeText(resource, "service.name");
     return scopeSpans.flatMap(({ scope, spans = [] }) =>
@@ -137,7 +137,7 @@ function findWindow(spans: TraceSpan[], root: TraceSpan): Interval {
 }
 
 /** Returns `null` if there are no spans. */
-export function buildTrace(resourceSpans: ResourceSpans[]): Trace | null {
+export function buildTrace(resourceSpans: OtlpResourceSpans[]): Trace | null {
   const spans = readSpans(resourceSpans)
     .map((span) => ({ span, startNs: startNsOf(span.otlp) }))
     .toSorted((a, b) => Number(a.startNs - b.startNs))
