@@ -4,11 +4,10 @@ import json
 import subprocess
 
 from access.provider import IdentityProvider
-from harness import Story
-
 from api import scenes, stored_data, web_scenes
 from api.checked_client import CheckedClient, describe_exchange
 from api.generated import FULL, SHORT, send_generated
+from harness import Story
 
 SETTINGS = {
     "distributor": {"fastly_challenge": ["*"]},
