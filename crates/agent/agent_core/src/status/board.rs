@@ -47,7 +47,7 @@ impl StatusBoard {
         status
     }
 
-    /// Counts lines or samples that will never be stored. docs/guides/agent.md lists the reasons.
+    /// Counts lines or samples that will never be stored. docs/reference/agent/delivery.md lists the reasons.
     pub fn count_lost_rows(&self, tenant: Option<&TenantId>, reason: &'static str, rows: u64) {
         self.count_loss(tenant, reason, rows, 0);
     }
