@@ -4,8 +4,16 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// Names of files and hosts that look like keys.
-const KEY_LIKE_NAMES: [&str; 6] =
-    ["github.com", "journal.new", "tls.crt", "memory.max", "memory.high", "memory.limit_in_bytes"];
+const KEY_LIKE_NAMES: [&str; 8] = [
+    "github.com",
+    "journal.new",
+    "otlp.yaml",
+    "rules.yaml",
+    "tls.crt",
+    "memory.max",
+    "memory.high",
+    "memory.limit_in_bytes",
+];
 /// The agent has a file of its own, with other keys.
 const SKIPPED_FOLDERS: [&str; 6] = ["agent", "tests", "examples", "benches", "fuzz", "target"];
 
