@@ -6,10 +6,13 @@ use crate::steps::to_seconds;
 use crate::summary::{CountSeries, PatternRole, RequestsByOutcome};
 use hashbrown::HashMap;
 use model::Labels;
+use std::collections::BTreeMap;
 
 pub const MINUTE_SECONDS: i64 = 60;
 pub const DAY_MINUTES: usize = 1440;
 const RATE_LAG_MINUTES: usize = 2;
+/// The window of a measured count begins at most this many minutes before the one in which it ends.
+const MAX_WINDOW_MINUTES: usize = 3;
 
 pub struct ApplicationActivity<'s> {
     /// From the minute of its first line or sample to that of `now`. Never empty.
@@ -141,13 +144,14 @@ impl<'s> ApplicationActivity<'s> {
         for wants_exceptions in [false, true] {
             let counts = all.iter().filter(|(is_exception, _)| *is_exception == wants_exceptions);
             let counts = counts.flat_map(|(_, series)| &series.counts);
-            self.add_other_view(counts.map(|&(time, count)| (time.into(), 400, count as f32)));
+            self.add_other_view(counts.map(|&(time, count)| (time.into(), 400, count as f32)), 0);
         }
     }
 
     fn add_measured(&mut self, measured: &MeasuredApplication) {
         self.has_only_tasks = measured.has_only_tasks && self.minutes.iter().all(|minute| minute.requests.all <= 0.0);
-        self.add_other_view(measured.requests.iter().map(|requests| (requests.time, requests.status, requests.count)));
+        let view = measured.requests.iter().map(|requests| (requests.time, requests.status, requests.count));
+        self.add_other_view(view, MAX_WINDOW_MINUTES);
         for requests in &measured.requests {
             if let Some(index) = self.minute_of(requests.time) {
                 self.minutes[index].measured_requests += requests.count;
@@ -165,16 +169,23 @@ impl<'s> ApplicationActivity<'s> {
         }
     }
 
-    /// Adds requests, by time, status and count, that may have been counted already.
-    fn add_other_view(&mut self, requests: impl Iterator<Item = (i64, u16, f32)>) {
-        let mut view: HashMap<usize, RequestsByOutcome> = HashMap::new();
+    /// Adds requests, by time, status and count, unless they were counted in their minute or `max_lag_minutes` before.
+    fn add_other_view(&mut self, requests: impl Iterator<Item = (i64, u16, f32)>, max_lag_minutes: usize) {
+        let mut view: BTreeMap<usize, RequestsByOutcome> = BTreeMap::new();
         for (time, status, count) in requests {
             if let Some(index) = self.minute_of(time) {
                 view.entry(index).or_default().add(RequestsByOutcome::one(status), count);
             }
         }
-        for (index, counts) in view {
-            self.minutes[index].requests = self.minutes[index].requests.max(counts);
+        let Some(first) = view.keys().next().map(|index| index.saturating_sub(max_lag_minutes)) else { return };
+
+        let mut unmatched: Vec<_> = self.minutes[first..].iter().map(|minute| minute.requests).collect();
+        for (index, mut counts) in view {
+            let position = index - first;
+            for counted in &mut unmatched[position.saturating_sub(max_lag_minutes)..=position] {
+                counts.remove_common(counted);
+            }
+            self.minutes[index].requests.add(counts, 1.0);
         }
     }
 }

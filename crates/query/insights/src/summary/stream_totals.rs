@@ -145,16 +145,18 @@ impl RequestsByOutcome {
     }
 
     pub fn served(self) -> f32 {
-        self.all - self.rejected
+        (self.all - self.rejected).max(0.0)
     }
 
-    /// Combines two views of the same requests, each of which may lack some.
-    pub fn max(self, other: RequestsByOutcome) -> RequestsByOutcome {
-        RequestsByOutcome {
-            all: self.all.max(other.all),
-            failed: self.failed.max(other.failed),
-            rejected: self.rejected.max(other.rejected),
-            refused: self.refused.max(other.refused),
-        }
+    /// Removes the requests that two views have in common from both.
+    pub fn remove_common(&mut self, other: &mut RequestsByOutcome) {
+        let common = RequestsByOutcome {
+            all: self.all.min(other.all),
+            failed: self.failed.min(other.failed),
+            rejected: self.rejected.min(other.rejected),
+            refused: self.refused.min(other.refused),
+        };
+        self.add(common, -1.0);
+        other.add(common, -1.0);
     }
 }

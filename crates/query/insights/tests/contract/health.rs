@@ -2,6 +2,8 @@
 
 use crate::{TimedLines, judge, summarize};
 use ouro_insights::{DurationSample, MeasuredApplication, MeasuredRequests};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 
 const NOW: i64 = 30 * 86_400 - 1;
@@ -188,5 +190,29 @@ fn metrics_alone_are_enough() {
     ] {
         let got = describe(&[parts], Some(measured));
         assert!(got.starts_with(want), "{got}, not {want}");
+    }
+}
+
+#[test]
+fn logged_requests_that_metrics_show_later_count_once() {
+    for seed in 0..100 {
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut logged = TimedLines::new();
+        let mut measured = MeasuredApplication::default();
+        for age in 0..6 {
+            let time = NOW - 60 * age;
+            for status in [200, 500] {
+                let count = random.random_range(10..60);
+                logged.extend(vec![(time, format!("GET /a {status} 100ms")); count]);
+                // A window of 150 s spreads them over three minutes.
+                let late = |lag: i64| MeasuredRequests { time: time + 60 * lag, status, count: count as f32 / 4.0 };
+                measured.requests.extend(if seed % 2 == 0 { [1, 1, 1, 1] } else { [1, 2, 2, 3] }.map(late));
+            }
+        }
+
+        let logged = [logged];
+        let want = describe(&logged, None);
+        assert!(want.contains("% of its requests failed"), "{want}");
+        assert_eq!(describe(&logged, Some(measured)), want, "seed {seed}");
     }
 }
