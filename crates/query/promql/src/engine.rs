@@ -240,7 +240,9 @@ impl<'a> PromqlEngine<'a> {
 
     fn disabled_feature(&self, expr: &PromqlExpr) -> Option<String> {
         use eval::aggregate::AggregateOperator::{LimitK, LimitRatio};
-        let disabled = |what: String| (!self.options.experimental).then(|| format!("{what} is not enabled"));
+        let disabled = |what: String| {
+            (!self.options.experimental).then(|| format!("{what} is not enabled (limits.promql_experimental)"))
+        };
         match &expr.kind {
             ExprKind::Call { function, .. } if function.experimental && !self.options.experimental => {
                 disabled(format!("experimental function {:?}", function.name))
