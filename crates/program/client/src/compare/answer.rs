@@ -49,13 +49,17 @@ struct ResponseSeries {
 }
 
 impl ComparedAnswer {
-    pub fn parse(body: &[u8], query: &str) -> anyhow::Result<ComparedAnswer> {
+    pub fn parse(body: &[u8], query: &str, ignored_labels: &[String]) -> anyhow::Result<ComparedAnswer> {
         let ResponseBody { data } =
             serde_json::from_slice(body).context("this is no answer to a query; check the URL")?;
+        let is_ignored = |name: &str| {
+            ignored_labels.iter().any(|ignored| ignored == name)
+                || ADDED_LABELS.contains(&name) && !query.contains(name)
+        };
+
         let mut answer = ComparedAnswer { rows: Vec::new(), has_lines: data.result_type == "streams", cut_time: None };
         for series in data.result {
-            let labels =
-                Labels::from_pairs(series.metric).without(|name| ADDED_LABELS.contains(&name) && !query.contains(name));
+            let labels = Labels::from_pairs(series.metric).without(is_ignored);
             for (time, value) in series.values.into_iter().chain(series.histograms) {
                 answer.rows.push(AnswerRow {
                     time: parse_time(&time).context("invalid time")?,
@@ -172,9 +176,9 @@ mod tests {
 
     /// A row is a time, a label's value and an index into `VALUES`.
     fn answer(kind: &str, rows: &[(u8, u8, usize)], level: &str) -> ComparedAnswer {
-        let series = |&(time, app, value): &(u8, u8, usize)| json!({"stream": {"app": app.to_string(), "detected_level": level}, "values": [[time, VALUES[value]]]});
+        let series = |&(time, app, value): &(u8, u8, usize)| json!({"stream": {"app": app.to_string(), "detected_level": level, "cluster": level}, "values": [[time, VALUES[value]]]});
         let body = json!({"data": {"resultType": kind, "result": Vec::from_iter(rows.iter().map(series))}});
-        ComparedAnswer::parse(body.to_string().as_bytes(), "").unwrap()
+        ComparedAnswer::parse(body.to_string().as_bytes(), "", &["cluster".into()]).unwrap()
     }
 
     proptest! {

@@ -55,6 +55,9 @@ pub struct CompareArgs {
     /// How many lines of a log query are compared, from the start of the range.
     #[arg(long, default_value_t = 5000)]
     pub limit: usize,
+    /// A label that only one system has, such as an external label of Prometheus; may be repeated.
+    #[arg(long = "ignore-label", value_name = "NAME")]
+    pub ignored_labels: Vec<String>,
     /// By which share of their size two values may differ.
     #[arg(long, default_value_t = 1e-9)]
     pub tolerance: f64,

@@ -30,6 +30,7 @@ pub struct ComparedSystems {
     old_metrics: Option<ApiClient>,
     old_logs: Option<ApiClient>,
     ouro: ApiClient,
+    ignored_labels: Vec<String>,
     pub range: ComparedRange,
     pub line_limit: usize,
     pub tolerance: f64,
@@ -81,6 +82,7 @@ impl ComparedSystems {
             old_metrics: args.old_metrics_url.as_ref().map(connect).transpose()?,
             old_logs: args.old_logs_url.as_ref().map(connect).transpose()?,
             ouro: ApiClient::new(&args.server)?,
+            ignored_labels: args.ignored_labels.clone(),
             range: ComparedRange::new(args)?,
             line_limit: args.limit,
             tolerance: args.tolerance,
@@ -113,7 +115,7 @@ impl ComparedSystems {
             fetch(client, &format!("{prefix}/query_range"), &params).await
         };
         let (old, own) = tokio::join!(old, fetch(&self.ouro, own_path, &params));
-        let mut answers = [old, own].map(|body| ComparedAnswer::parse(&body?, query));
+        let mut answers = [old, own].map(|body| ComparedAnswer::parse(&body?, query, &self.ignored_labels));
         if let [Ok(old), Ok(own)] = &mut answers {
             cut_at_limit([old, own], self.line_limit);
         }
