@@ -84,3 +84,4 @@ def check_rollout(documents: list[Json], run_program: Callable[[list[str]], str]
         cluster.evicted = list(cluster.phases)
         output = run_program([*args, f"--address={cluster.url}", "--interval=1ms", "--timeout=10s"])
     expect("a rollout without outdated pods", "no pod has to be restarted" in output, f"waits for broken ones: {output}")
+    expect("that rollout", "not ready yet: " + ", ".join(sorted(cluster.phases)[-2:]) in output, f"names no broken pod: {output}")

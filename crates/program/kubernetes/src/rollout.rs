@@ -46,6 +46,9 @@ pub async fn roll_out(args: RolloutArgs) -> anyhow::Result<()> {
         let step = state.next_step(if volumes.is_ok() { args.volume_size } else { 0 });
         if !must_wait && matches!(step, RolloutStep::Wait { .. } | RolloutStep::Done) && state.is_current() {
             println!("no pod has to be restarted");
+            if let RolloutStep::Wait { names } = step {
+                println!("not ready yet: {names}");
+            }
             return volumes;
         }
         if previous.as_ref() != Some(&step) {
