@@ -15,6 +15,8 @@ from server import Server
 
 # Between the last push and the first query. Some systems need that long before they return new rows.
 PAUSE_SECONDS = 2
+# An idle system removes its spare files within this time.
+CLEANUP_SECONDS = 15
 
 
 @dataclasses.dataclass
@@ -136,6 +138,7 @@ def measure_server(system: System, server: Server, data: Path, corpus: Corpus, t
     query_cpu_seconds = sum(cost.cpu_ms for cost in fresh.values()) * (1 + runs) / 1e3
     ingest_cpu_seconds = server.cpu() - cpu_before - query_cpu_seconds
     flushed_runs = run_queries(server, queries, 1 + runs)
+    time.sleep(CLEANUP_SECONDS)
 
     answered = [title for title in fresh_runs if title in flushed_runs]
     return Measurement(
