@@ -5,6 +5,7 @@ use super::restarts::{EventChain, MAX_PAUSE_MINUTES, restart_finding};
 use super::wording::{MessageTone, may_be_last_words, quote_message, tone_of};
 use super::{DETAIL_SECONDS, HealthFinding, SummarizedStream, TroubleKind};
 use crate::steps::{SECOND_NS, to_seconds};
+use crate::summary::{PatternRole, find_role};
 use hashbrown::{HashMap, HashSet};
 use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind};
 use std::cmp::Reverse;
@@ -88,13 +89,24 @@ pub fn is_message(pattern: &LinePattern) -> bool {
     pattern.kind < PatternKind::Request && !pattern.title.is_empty()
 }
 
-/// Returns the messages of the opening, with their nanoseconds after its first.
+fn is_request(pattern: &LinePattern) -> bool {
+    pattern.kind == PatternKind::Request || matches!(find_role(pattern), Some(PatternRole::HostRefusal { .. }))
+}
+
+/// Returns the messages of the opening, with their nanoseconds after its first. A log that begins with a request has
+/// none, because its program was running already.
 fn find_opening<'s>(streams: &[SummarizedStream<'s>], first_ns: i64) -> HashMap<&'s LinePattern, i64> {
     let end_ns = first_ns.saturating_add(OPENING_NS);
     let early = streams.iter().filter(|stream| stream.totals.times.min <= end_ns);
     let lines = early.flat_map(|stream| stream.series_since(0)).map(|(pattern, series)| (series.times.min, pattern));
-    let mut lines: Vec<_> = lines.filter(|(time, pattern)| *time <= end_ns && is_message(pattern)).collect();
+    let mut lines: Vec<_> =
+        lines.filter(|(time, pattern)| *time <= end_ns && (is_message(pattern) || is_request(pattern))).collect();
     lines.sort_unstable();
+    if lines.first().is_some_and(|(_, pattern)| is_request(pattern)) {
+        return HashMap::new();
+    }
+
+    lines.retain(|(_, pattern)| !is_request(pattern));
     lines.iter().rev().map(|(time, pattern)| (*pattern, time - lines[0].0)).collect()
 }
 
