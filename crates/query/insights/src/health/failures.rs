@@ -67,7 +67,11 @@ fn find_failed_work(
     let score = g_squared(lasting.bad, lasting.good(), TOLERATED_FRACTION / (1.0 - TOLERATED_FRACTION));
     let is_failing = lasting.bad >= MIN_BAD_EVENTS && lasting.fraction() >= MIN_FAILING_FRACTION;
     (is_failing && score >= CONVINCING_SCORE).then(|| {
-        let text = format!("{} of its {noun} failed in that time", format_percent(whole.fraction()));
+        // The good events of the first minute may be older than the first failure, whose time is shown.
+        let least = format_percent(whole.fraction());
+        let most = format_percent(whole.bad / (whole.all - minutes[episode.start].good()));
+        let bound = if least == most { "" } else { "at least " };
+        let text = format!("{bound}{least} of its {noun} failed in that time");
         HealthFinding::new(TroubleKind::Errors, activity.start_of(episode.start), text)
     })
 }

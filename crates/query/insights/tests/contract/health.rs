@@ -90,6 +90,7 @@ fn failing_is_about_now() {
     let failed = |from: i64, to: i64, period| lines(from, to, period, "GET /a 502");
     check(&[
         ("outage", &[good(DAY, 4), failed(4, 0, 10)], "Failing for 4 min: 100% of its requests fail"),
+        ("within a minute", &[good(DAY, 4), failed(5, 0, 10)], "Failing for 5 min: at least 83% of its"),
         ("one view", &[good(DAY, 0), failed(60, 0, 60)], "Failing for 60 min: 14% of its requests fail"),
         ("again", &[good(DAY, 1000), failed(1000, 960, 10), good(960, 10), failed(10, 0, 10)], "Failing for 10 min"),
         ("just mended", &[good(DAY, 60), failed(60, 7, 10), good(7, 0)], "Errors"),
@@ -120,6 +121,11 @@ fn a_scanner_is_no_outage() {
         ("files are gone", &[lines(DAY, 9, 10, GOOD), lines(9, 0, 10, "GET /a 404")], "Failing for 9 min: 100%"),
         ("unknown methods", &[lines(DAY, 0, 10, GOOD), lines(20, 0, 10, "PUT /a 501")], "Ok"),
         ("a page that never worked", &[lines(DAY, 0, 2, GOOD), lines(9, 0, 60, "GET /odd 500")], "Errors"),
+        (
+            "at the start of the log",
+            &[lines(90, 89, 60, WRONG_HOST), lines(89, 0, 10, GOOD), lines(6, 0, 20, WRONG_HOST)],
+            "Ok",
+        ),
         ("busy scanner", &[lines(DAY, 0, 10, GOOD), lines(10, 0, 1, "GET / 400")], "Ok"),
         (
             "wrong hosts",
@@ -143,6 +149,11 @@ fn a_restart_loop_is_no_deploy() {
         ("with back-off", &[lines(DAY, 24, 30, GOOD), lines(24, 0, 300, start)], "Failing for 24 min"),
         ("gave up", std::slice::from_ref(&gave_up), "Failing for 60 min: its server failed to start"),
         ("started later", &[gave_up.clone(), lines(30, 29, 60, start)], "Ok"),
+        (
+            "a log that begins later",
+            &[lines(90, 0, 10, GOOD), vec![(NOW - 90 * 60 + 5, "cache miss".into())], lines(6, 0, 20, "cache miss")],
+            "Ok",
+        ),
         ("two deploys", &[lines(DAY, 0, 30, GOOD), lines(5, 0, 200, start)], "Ok"),
         ("mended", &[lines(120, 60, 10, start)], "Ok"),
     ]);
