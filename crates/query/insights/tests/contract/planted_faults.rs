@@ -58,7 +58,7 @@ fn planted_errors_come_first() {
 }
 
 #[test]
-#[ignore = "takes a minute; docs/internals/benchmarks.md has its figures"]
+#[ignore = "takes a minute"]
 fn a_thousand_planted_errors_come_first() {
     check_days(100..120);
 }
