@@ -19,6 +19,7 @@ mod nearest_key;
 mod secrets;
 mod text_encoding;
 mod value_deserializer;
+mod value_error;
 pub mod yaml;
 
 pub use error::SettingsError;

@@ -267,7 +267,7 @@ fn expects_text(error: &figment::Error, key: &str) -> bool {
 
 fn deserialize_settings<T: DeserializeOwned>(settings: &Figment) -> Result<T, Box<figment::Error>> {
     let value = settings.find_value("").map_err(Box::new)?;
-    T::deserialize(ValueDeserializer(&value)).map_err(|error| Box::new(with_source(error, settings)))
+    T::deserialize(ValueDeserializer(&value)).map_err(|error| Box::new(with_source(*error.0, settings)))
 }
 
 /// Adds the source of the wrong value. For an unknown or missing key this is the source of its section.

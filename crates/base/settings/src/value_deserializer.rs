@@ -2,33 +2,31 @@
 //!
 //! Figment's own deserializer makes the compiler generate the code of each type several times; this one does so once.
 
-use figment::Error;
+use crate::value_error::ValueError;
 use figment::error::Kind;
 use figment::value::{Dict, Empty, Value};
 use serde::de::value::StrDeserializer;
 use serde::de::{
-    DeserializeSeed, Deserializer, EnumAccess, Expected, IntoDeserializer, MapAccess, SeqAccess, VariantAccess, Visitor,
+    DeserializeSeed, Deserializer, EnumAccess, Error, Expected, IntoDeserializer, MapAccess, SeqAccess, VariantAccess,
+    Visitor,
 };
 use serde::forward_to_deserialize_any;
 
-type Result<T> = std::result::Result<T, Error>;
+type Result<T> = std::result::Result<T, ValueError>;
 
 /// Deserializes a value; errors contain the key path from here.
 pub struct ValueDeserializer<'v>(pub &'v Value);
 
-fn prepend_key(key: &str) -> impl Fn(Error) -> Error {
-    move |mut error| {
-        error.path.insert(0, key.to_owned());
-        error
-    }
+fn prepend_key(key: &str) -> impl Fn(ValueError) -> ValueError {
+    move |error| error.below_key(key)
 }
 
-fn wrong_type(value: &Value, wanted: &dyn Expected) -> Error {
-    Kind::InvalidType(value.to_actual(), wanted.to_string()).into()
+fn wrong_type(value: &Value, wanted: &dyn Expected) -> ValueError {
+    figment::Error::from(Kind::InvalidType(value.to_actual(), wanted.to_string())).into()
 }
 
 impl<'de> Deserializer<'de> for ValueDeserializer<'de> {
-    type Error = Error;
+    type Error = ValueError;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         match self.0 {
@@ -115,17 +113,17 @@ struct DictAccess<'v> {
 }
 
 impl<'de> MapAccess<'de> for DictAccess<'de> {
-    type Error = Error;
+    type Error = ValueError;
 
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>> {
         self.current = self.rest.next();
         let Some((key, _)) = self.current else { return Ok(None) };
-        let name: StrDeserializer<'_, Error> = key.as_str().into_deserializer();
+        let name: StrDeserializer<'_, ValueError> = key.as_str().into_deserializer();
         seed.deserialize(name).map(Some).map_err(prepend_key(key))
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value> {
-        let Some((key, value)) = self.current else { return Err(Error::from("a value without its key".to_owned())) };
+        let Some((key, value)) = self.current else { return Err(ValueError::custom("a value without its key")) };
         seed.deserialize(ValueDeserializer(value)).map_err(prepend_key(key))
     }
 }
@@ -135,7 +133,7 @@ struct ArrayAccess<'v> {
 }
 
 impl<'de> SeqAccess<'de> for ArrayAccess<'de> {
-    type Error = Error;
+    type Error = ValueError;
 
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>> {
         let Some((at, value)) = self.rest.next() else { return Ok(None) };
@@ -150,28 +148,28 @@ struct EnumVariant<'v> {
 }
 
 impl<'de> EnumAccess<'de> for EnumVariant<'de> {
-    type Error = Error;
+    type Error = ValueError;
     type Variant = Self;
 
     fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self)> {
-        let name: StrDeserializer<'_, Error> = self.name.into_deserializer();
+        let name: StrDeserializer<'_, ValueError> = self.name.into_deserializer();
         Ok((seed.deserialize(name)?, self))
     }
 }
 
 impl<'de> EnumVariant<'de> {
-    fn no_value(&self) -> Error {
-        Error::from(format!("`{}` needs a value", self.name))
+    fn no_value(&self) -> ValueError {
+        ValueError::custom(format!("`{}` needs a value", self.name))
     }
 }
 
 impl<'de> VariantAccess<'de> for EnumVariant<'de> {
-    type Error = Error;
+    type Error = ValueError;
 
     fn unit_variant(self) -> Result<()> {
         match self.value {
             None => Ok(()),
-            Some(_) => Err(Error::from(format!("`{}` has no value", self.name))),
+            Some(_) => Err(ValueError::custom(format!("`{}` has no value", self.name))),
         }
     }
 
