@@ -100,10 +100,10 @@ impl SettingsSources {
         self
     }
 
-    /// Makes all loads refuse a file with other top-level keys. A load of some sections would take a misspelled one for
-    /// absent, and apply its defaults.
-    pub fn with_known_sections(mut self, names: Vec<String>) -> SettingsSources {
-        self.known_sections = names;
+    /// Makes all loads refuse a file with top-level keys that `all_settings` lacks. A load of some sections would take a
+    /// misspelled one for absent, and apply its defaults.
+    pub fn with_sections_of(mut self, all_settings: &dyn erased_serde::Serialize) -> SettingsSources {
+        self.known_sections = to_sections(all_settings).unwrap_or_default().into_keys().collect();
         self
     }
 
@@ -170,8 +170,7 @@ impl SettingsSources {
         defaults: &dyn erased_serde::Serialize,
         fault: &FindFault<'_>,
     ) -> Result<(Figment, Dict), SettingsError> {
-        let unreadable = |why: figment::Error| SettingsError::Invalid { why: why.to_string() };
-        let defaults = Value::serialize(defaults).map_err(unreadable)?.into_dict().unwrap_or_default();
+        let defaults = to_sections(defaults)?;
         let begin = Figment::from(Serialized::defaults(&defaults));
         let given = self.merge_sources(&begin, &defaults, fault)?;
         // An invalid limit is reported later, together with the other errors.
@@ -249,6 +248,11 @@ impl SettingsSources {
         }
         lock(&self.warnings).insert(text);
     }
+}
+
+fn to_sections(settings: &dyn erased_serde::Serialize) -> Result<Dict, SettingsError> {
+    let value = Value::serialize(settings).map_err(|why| SettingsError::Invalid { why: why.to_string() })?;
+    Ok(value.into_dict().unwrap_or_default())
 }
 
 /// Validates settings. A trait object, because generic code would be compiled again for each settings type.

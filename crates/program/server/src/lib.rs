@@ -91,7 +91,7 @@ fn serve(start: StartSettings, role: Option<Role>, has_fallback: bool) -> ExitCo
         // Other members keep only temporary files there.
         Some(_) => None,
     };
-    let sources = sources.with_known_sections(OuroSettings::section_names());
+    let sources = sources.with_sections_of(&OuroSettings::default());
     let log = settings.log.clone();
     process::run(&log, sources, async move |node, captured| {
         node.health().report(ProcessFault::InvalidLimits, refusal);

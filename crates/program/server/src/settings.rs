@@ -153,14 +153,6 @@ impl OuroSettings {
         Ok(self.overrides()?.check(builtin_signals::check_limits)?)
     }
 
-    /// The top-level keys of a settings file.
-    pub fn section_names() -> Vec<String> {
-        match serde_json::to_value(OuroSettings::default()) {
-            Ok(Value::Object(sections)) => sections.keys().cloned().collect(),
-            _ => Vec::new(),
-        }
-    }
-
     pub fn cluster_identity(&self) -> ingester::ClusterIdentity {
         ingester::ClusterIdentity::new(&self.cluster, &self.ingester.placement)
     }
@@ -271,8 +263,7 @@ mod tests {
     fn a_reload_does_not_take_a_misspelled_section_for_absent() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("s.toml");
-        let sources =
-            SettingsSources::default().with_file(Some(&path)).with_known_sections(OuroSettings::section_names());
+        let sources = SettingsSources::default().with_file(Some(&path)).with_sections_of(&OuroSettings::default());
         let reload = |text: &str| {
             std::fs::write(&path, text).expect("written");
             sources.load::<Map<String, Value>>().map(drop).map_err(|error| error.to_string())
