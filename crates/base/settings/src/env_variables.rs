@@ -1,6 +1,7 @@
 //! Settings from the environment: `OURO_LIMITS__MAX_SERIES` is `limits.max_series`.
 
 use figment::value::{Dict, Value};
+use model::CompactSort;
 
 pub const PREFIX: &str = "OURO_";
 
@@ -37,10 +38,12 @@ impl EnvVariable {
 }
 
 fn nest_value(key: &str, value: Value) -> Dict {
+    let mut nested = Dict::new();
     match key.split_once('.') {
-        None => Dict::from([(key.to_owned(), value)]),
-        Some((section, rest)) => Dict::from([(section.to_owned(), Value::from(nest_value(rest, value)))]),
-    }
+        None => nested.insert(key.to_owned(), value),
+        Some((section, rest)) => nested.insert(section.to_owned(), nest_value(rest, value).into()),
+    };
+    nested
 }
 
 /// The name of the variable for a settings key.
@@ -55,7 +58,7 @@ pub fn select_settings(all: impl IntoIterator<Item = (String, String)>) -> Vec<E
     let ours =
         ours.filter(|(name, value)| !CLIENT_VARIABLES.contains(&name.as_str()) && !is_of_kubernetes(name, value));
     let mut ours: Vec<EnvVariable> = ours.map(|(name, value)| EnvVariable { name, value }).collect();
-    ours.sort_by(|a, b| a.name.cmp(&b.name));
+    ours.compact_sort_by(|a, b| a.name.cmp(&b.name));
     ours
 }
 

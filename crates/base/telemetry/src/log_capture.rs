@@ -1,9 +1,9 @@
 //! Buffers recent log lines, so that Ouro can store them.
 
+use model::lock;
 use std::collections::VecDeque;
 use std::fmt::{self, Write};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::sync::{Arc, Mutex};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::{Layer, layer::Context};
@@ -31,11 +31,11 @@ pub struct CapturedLog(Arc<Mutex<VecDeque<CapturedLine>>>);
 impl CapturedLog {
     /// Removes and returns all buffered lines.
     pub fn take(&self) -> Vec<CapturedLine> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).drain(..).collect()
+        lock(&self.0).drain(..).collect()
     }
 
     fn push(&self, line: CapturedLine) {
-        let mut waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = lock(&self.0);
         if waiting.len() == MAX_BUFFERED_LINES {
             waiting.pop_front();
         }
@@ -64,7 +64,7 @@ impl<S: Subscriber> Layer<S> for CaptureLayer {
             Level::DEBUG => "debug",
             Level::TRACE => "trace",
         };
-        let time = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_nanos() as i64);
+        let time = model::clock::unix_nanos();
         let text = format!("level={level} msg={:?}{}", fields.message, fields.rest);
         self.0.push(CapturedLine { time, level, target: metadata.target().to_owned(), text });
     }

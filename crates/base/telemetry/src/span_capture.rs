@@ -2,9 +2,10 @@
 
 use crate::exposition::Exposition;
 use crate::traces::{self, SPAN_TARGET, TraceContext};
+use model::lock;
 use std::fmt;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 use tracing::Subscriber;
 use tracing::field::{Field, Visit};
@@ -66,7 +67,7 @@ pub struct CapturedSpans {
 impl CapturedSpans {
     /// Removes and returns all buffered spans.
     pub fn take(&self) -> Vec<CapturedSpan> {
-        std::mem::take(&mut self.waiting.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut lock(&self.waiting))
     }
 
     pub fn count_dropped(&self, spans: usize) {
@@ -80,7 +81,7 @@ impl CapturedSpans {
 
     fn push(&self, span: CapturedSpan) {
         self.finished.fetch_add(1, Relaxed);
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = lock(&self.waiting);
         if waiting.len() < MAX_BUFFERED_SPANS { waiting.push(span) } else { self.count_dropped(1) }
     }
 }

@@ -1,7 +1,8 @@
 //! Metrics by tenant. Clients choose the names of tenants, so the number of label values is bounded.
 
+use model::{CompactSort, lock};
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 const MAX_TENANTS: usize = 1000;
@@ -26,7 +27,7 @@ struct TenantMetricsState<T> {
 impl<T: Default + Clone> TenantMetrics<T> {
     /// `change` runs under a lock.
     pub fn update(&self, tenant: &str, change: impl FnOnce(&mut T)) {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = lock(&self.0);
         match state.named.get_mut(tenant) {
             Some((updates, values)) => {
                 *updates += 1;
@@ -38,11 +39,11 @@ impl<T: Default + Clone> TenantMetrics<T> {
 
     /// Returns the values of the label `tenant` in order, each with its metrics.
     pub fn snapshot(&self) -> Vec<(String, T)> {
-        let state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let state = lock(&self.0);
         let mut all: Vec<_> = state.named.iter().map(|(name, (_, values))| (name.clone(), values.clone())).collect();
         all.extend(state.others.clone().map(|values| (OTHER_TENANTS.to_owned(), values)));
         drop(state);
-        all.sort_by(|a, b| a.0.cmp(&b.0));
+        all.compact_sort_by(|a, b| a.0.cmp(&b.0));
         all
     }
 }
@@ -61,7 +62,7 @@ impl<T: Default> TenantMetricsState<T> {
 
     fn evict_least_active(&mut self) {
         let mut all: Vec<_> = self.named.drain().collect();
-        all.sort_by_key(|(_, (updates, _))| *updates);
+        all.compact_sort_by_key(|(_, (updates, _))| *updates);
         self.named.extend(all.into_iter().skip(EVICTED_TENANTS).map(|(name, (_, values))| (name, (0, values))));
     }
 }
