@@ -5,10 +5,12 @@ mod request_pool;
 mod work_pool;
 
 use crate::read_permits::{ReadPermit, ReadPermits};
-use model::{MemoryPool, lock};
-use std::sync::{Arc, Mutex};
+use crate::task_handle::spawn_blocking;
+use model::MemoryPool;
+use std::sync::Arc;
 use telemetry::Exposition;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinError;
 use work_pool::WorkPool;
 
 /// Read permits reserved for tenants that hold none. So this many tenants can run long queries at once before the first
@@ -135,29 +137,18 @@ impl ComputePools {
         if self.inline {
             return work();
         }
-        let result = Arc::new(Mutex::new(None));
-        let slot = result.clone();
-        run_blocking(Box::new(move || {
+
+        let task = spawn_blocking(move || {
             // Held until the work ends, even if the caller no longer waits.
             let _held = held;
-            *lock(&slot) = Some(work());
-        }))
-        .await;
-        let result = lock(&result).take();
-        match result {
-            Some(result) => result,
+            work()
+        });
+        match task.await.map_err(JoinError::try_into_panic) {
+            Ok(output) => output,
+            Err(Ok(panic)) => std::panic::resume_unwind(panic),
             // The runtime is shutting down, so no caller waits for the result.
-            None => std::future::pending().await,
+            Err(Err(_)) => std::future::pending().await,
         }
-    }
-}
-
-/// Returns when the work is done or the runtime shuts down.
-async fn run_blocking(work: Box<dyn FnOnce() + Send>) {
-    if let Err(error) = tokio::task::spawn_blocking(work).await
-        && let Ok(panic) = error.try_into_panic()
-    {
-        std::panic::resume_unwind(panic);
     }
 }
 

@@ -16,6 +16,7 @@ mod read_permits;
 mod steady_clock;
 mod stop_signal;
 mod task_gate;
+mod task_handle;
 
 pub use blocking::{poll_blocking, run_blocking};
 pub use compute_pools::{ComputePools, WorkKind};
@@ -28,3 +29,4 @@ pub use steady_clock::{ClockJumpLimits, SteadyClock};
 pub use stop_signal::StopSignal;
 #[doc(hidden)]
 pub use task_gate::TaskGate;
+pub use task_handle::{AbortOnDrop, TaskHandle, spawn_blocking, spawn_task};

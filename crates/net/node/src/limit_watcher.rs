@@ -2,8 +2,7 @@
 
 use crate::health::{ProcessFault, ProcessHealth};
 use crate::node::ProcessNode;
-use crate::stop_signal::StopSignal;
-use model::{InvalidSetting, TenantId};
+use model::{CompactCollect, InvalidSetting, TenantId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use settings::{SettingsError, SettingsSources};
@@ -61,7 +60,7 @@ impl ProcessNode {
             let health = self.health().clone();
             let watch =
                 LimitWatcher { sources, seen: None, overrides, check, file_check, table: table.clone(), health };
-            self.spawn("limits", watch.run(self.stop_signal()));
+            self.spawn_until_stop("limits", watch.run());
         }
         table
     }
@@ -80,13 +79,10 @@ struct LimitWatcher {
 }
 
 impl LimitWatcher {
-    async fn run(mut self, mut stopping: StopSignal) {
+    async fn run(mut self) {
         loop {
             self.check_file().await;
-            tokio::select! {
-                () = stopping.wait() => return,
-                () = tokio::time::sleep(CHECK_INTERVAL) => {}
-            }
+            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 
@@ -116,8 +112,9 @@ impl LimitWatcher {
     fn load(&self) -> Result<LimitOverrides, Box<dyn std::error::Error>> {
         let ReloadableSettings { limits, tenants, limit_templates, access } = self.sources.load()?;
         let groups = access.groups.into_values();
-        let assignments =
-            groups.flat_map(|group| group.tenants.into_iter().zip(group.template.into_iter().cycle())).collect();
+        let assignments = groups
+            .flat_map(|group| group.tenants.into_iter().zip(group.template.into_iter().cycle()))
+            .compact_collect();
         let overrides = LimitOverrides::from_settings(limits, tenants)?.with_templates(limit_templates, assignments)?;
         overrides.check(self.check)?;
         Ok(overrides)

@@ -1,6 +1,5 @@
 //! Adjusts the memory limit of queries to what the rest of the process uses.
 
-use crate::stop_signal::StopSignal;
 use model::{ByteSize, MemoryPool};
 use serde::{Deserialize, Serialize};
 use settings::{MemorySettings, SettingsSources};
@@ -26,8 +25,8 @@ pub fn create_pool(sources: &SettingsSources) -> Arc<MemoryPool> {
     MemoryPool::new(query_limit(total, ByteSize(0)), total)
 }
 
-/// Updates the limit of the budget until the process stops.
-pub async fn adjust_limit(pool: Arc<MemoryPool>, mut stopping: StopSignal) {
+/// Updates the limit of the budget. Never returns.
+pub async fn adjust_limit(pool: Arc<MemoryPool>) {
     tracing::info!(limit = %pool.total(), queries = %pool.limit(), "memory limits (memory.limit)");
     let pages = PageCounts::open();
     loop {
@@ -35,10 +34,7 @@ pub async fn adjust_limit(pool: Arc<MemoryPool>, mut stopping: StopSignal) {
             let others = ByteSize(resident.saturating_sub(pool.held().0));
             pool.set_limit(query_limit(pool.total(), others));
         }
-        tokio::select! {
-            () = stopping.wait() => return,
-            () = tokio::time::sleep(MEASURE_INTERVAL) => {}
-        }
+        tokio::time::sleep(MEASURE_INTERVAL).await;
     }
 }
 

@@ -5,13 +5,13 @@ use crate::health::ProcessHealth;
 use crate::memory_watcher;
 use crate::stop_signal::StopSignal;
 use crate::task_gate::TaskGate;
+use crate::task_handle::{AbortOnDrop, TaskHandle, spawn_task};
+use futures::future::BoxFuture;
 use model::lock;
 use settings::SettingsSources;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 
 /// Handle of the process. Cheap to clone.
 #[derive(Clone)]
@@ -24,7 +24,7 @@ struct ProcessNodeState {
     /// Its receivers decide when a requested stop begins.
     stop_request: watch::Sender<bool>,
     failure: OnceLock<String>,
-    tasks: Mutex<Vec<(String, JoinHandle<()>)>>,
+    tasks: Mutex<Vec<(String, TaskHandle<()>)>>,
     compute: ComputePools,
     health: ProcessHealth,
     sources: SettingsSources,
@@ -42,7 +42,7 @@ impl ProcessNode {
     pub fn with_sources(cores: usize, sources: SettingsSources) -> ProcessNode {
         let memory = memory_watcher::create_pool(&sources);
         let node = ProcessNode::from_parts(ComputePools::new(cores).with_memory(memory.clone()), sources, None);
-        node.spawn("memory", memory_watcher::adjust_limit(memory, node.stop_signal()));
+        node.spawn_until_stop("memory", memory_watcher::adjust_limit(memory));
         node
     }
 
@@ -90,6 +90,10 @@ impl ProcessNode {
 
     /// Runs a task that has nothing to finish, and drops it at the stop signal.
     pub fn spawn_until_stop(&self, name: &str, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_boxed_until_stop(name, Box::pin(task));
+    }
+
+    fn spawn_boxed_until_stop(&self, name: &str, task: BoxFuture<'static, ()>) {
         let mut stopping = self.stop_signal();
         self.spawn(name, async move {
             tokio::select! {
@@ -99,14 +103,14 @@ impl ProcessNode {
         });
     }
 
-    fn spawn_boxed(&self, name: String, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
+    fn spawn_boxed(&self, name: String, task: BoxFuture<'static, ()>) {
         let named = name.clone();
         let stop = self.inner.stop.clone();
         let running = match &self.inner.gate {
-            None => tokio::spawn(task),
-            Some(gate) => tokio::spawn(gate.wrap_future(task)),
+            None => spawn_task(task),
+            Some(gate) => spawn_task(gate.wrap_future(task)),
         };
-        let watched = tokio::spawn(async move {
+        let watched = spawn_task(async move {
             let guard = AbortOnDrop(running);
             if let Err(error) = guard.join().await
                 && let Ok(panic) = error.try_into_panic()
@@ -168,21 +172,6 @@ impl ProcessNode {
                 late.push(name);
             }
         }
-    }
-}
-
-/// Aborts the inner task when its watcher is aborted.
-struct AbortOnDrop(JoinHandle<()>);
-
-impl AbortOnDrop {
-    async fn join(mut self) -> Result<(), tokio::task::JoinError> {
-        (&mut self.0).await
-    }
-}
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
     }
 }
 
