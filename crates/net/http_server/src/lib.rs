@@ -8,6 +8,8 @@
 //! - `request_observer` gives it an id and a span, and measures its duration.
 //! - `compression` compresses the response.
 //!
+//! Services build their routers with [`RouteTable`] and [`wrap_routes`].
+//!
 //! [`otlp`] and [`grpc`] read the headers and write the responses of these protocols, for servers and the agent.
 
 mod browser_guard;
@@ -21,6 +23,7 @@ pub mod otlp;
 mod request_observer;
 pub mod request_target;
 mod response_body;
+mod routes;
 mod server;
 mod settings;
 mod stream;
@@ -28,5 +31,6 @@ mod tls;
 
 pub use cors::is_push_path;
 pub use request_observer::RouteClass;
+pub use routes::{DELETE, GET, POST, PUT, RouteTable, limit_bodies, wrap_routes};
 pub use server::{ClientConnection, HttpMetrics, HttpServer};
 pub use settings::{HttpSettings, HttpTlsSettings, is_origin};
