@@ -3,7 +3,7 @@
 use crate::error::TenancyError;
 use crate::grants::{AccessGrants, TenantRight};
 use http::{Extensions, HeaderMap, HeaderName, HeaderValue};
-use model::TenantId;
+use model::{CompactSort, TenantId};
 use std::sync::Arc;
 
 /// Names the tenants of a request: `a`, or `a|b`.
@@ -169,7 +169,7 @@ fn parse_names(names: &HeaderValue) -> Result<Vec<TenantId>, TenancyError> {
         return Err(TenancyError::TooManyTenants { count, limit: MAX_TENANTS });
     }
     let mut tenants = names.split('|').map(TenantId::new).collect::<Result<Vec<TenantId>, _>>()?;
-    tenants.sort();
+    tenants.compact_sort();
     tenants.dedup();
     Ok(tenants)
 }

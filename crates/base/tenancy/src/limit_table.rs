@@ -3,7 +3,7 @@
 use crate::limits::TenantLimits;
 use crate::retention::RetentionSettings;
 use arc_swap::ArcSwap;
-use model::{InvalidSetting, Signal, TenantId, lock};
+use model::{CompactCollect, InvalidSetting, Signal, TenantId, lock};
 use serde::{Deserialize, Serialize, de::Error};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -73,12 +73,12 @@ impl LimitOverrides {
     pub fn changes(&self, before: &LimitOverrides) -> Vec<String> {
         let mut lines = Vec::new();
         push_differences("limits", &to_json_map(&before.defaults), &to_json_map(&self.defaults), &mut lines);
-        let names: BTreeSet<&TenantId> = before.tenants.keys().chain(self.tenants.keys()).collect();
+        let names: BTreeSet<&TenantId> = before.tenants.keys().chain(self.tenants.keys()).compact_collect();
         for name in names {
             let own = |all: &LimitOverrides| all.tenants.get(name).map(|(own, _)| own.clone()).unwrap_or_default();
             push_differences(&format!("tenants.{name}"), &own(before), &own(self), &mut lines);
         }
-        for name in before.templates.keys().chain(self.templates.keys()).collect::<BTreeSet<_>>() {
+        for name in before.templates.keys().chain(self.templates.keys()).compact_collect::<BTreeSet<_>>() {
             let own = |all: &LimitOverrides| all.templates.get(name).map(|(own, _)| own.clone()).unwrap_or_default();
             push_differences(&format!("limit_templates.{name}"), &own(before), &own(self), &mut lines);
         }
@@ -131,7 +131,7 @@ fn to_json_map(limits: &TenantLimits) -> Map<String, Value> {
 }
 
 fn push_differences(prefix: &str, before: &Map<String, Value>, now: &Map<String, Value>, lines: &mut Vec<String>) {
-    let names: BTreeSet<&String> = before.keys().chain(now.keys()).collect();
+    let names: BTreeSet<&String> = before.keys().chain(now.keys()).compact_collect();
     for name in names {
         let text = |map: &Map<String, Value>| map.get(name).map_or("nothing".to_owned(), Value::to_string);
         let old = text(before);
@@ -153,7 +153,7 @@ fn merge_limits(defaults: &TenantLimits, own: &Map<String, Value>) -> Result<Ten
             return Err(serde_json::Error::custom(format!("there is no limit named {name:?}")));
         };
         // Each limit is parsed separately, so that the error can name it.
-        let one = Value::Object(Map::from_iter([(name.clone(), value.clone())]));
+        let one = serde_json::json!({ name.as_str(): value });
         TenantLimits::deserialize(one).map_err(|e| serde_json::Error::custom(format!("{name}: {e}")))?;
         match (known, value) {
             // A limit with several fields: the tenant overrides only the fields that it sets.
@@ -178,8 +178,8 @@ impl From<LimitOverrides> for OverridesFile {
         let templates = overrides.templates.into_iter().map(|(name, (own, _))| (name, own));
         OverridesFile {
             defaults: overrides.defaults,
-            tenants: tenants.collect(),
-            templates: templates.collect(),
+            tenants: tenants.compact_collect(),
+            templates: templates.compact_collect(),
             assignments: overrides.assignments,
         }
     }
@@ -242,7 +242,7 @@ impl LimitTable {
     pub fn overrides(&self) -> LimitOverrides {
         let sources = lock(&self.sources);
         let mut overrides = sources.overrides.clone();
-        overrides.assignments = sources.assignments.clone().into_iter().chain(overrides.assignments).collect();
+        overrides.assignments = sources.assignments.clone().into_iter().chain(overrides.assignments).compact_collect();
         overrides
     }
 
