@@ -57,3 +57,19 @@ impl From<bytes::TryGetError> for DecodeError {
         DecodeError::Truncated
     }
 }
+
+/// Iterates over the results of `read_next`, and ends after the first error.
+#[inline]
+pub fn until_error<T>(
+    mut read_next: impl FnMut() -> Option<Result<T, DecodeError>>,
+) -> impl Iterator<Item = Result<T, DecodeError>> {
+    let mut has_failed = false;
+    std::iter::from_fn(move || {
+        if has_failed {
+            return None;
+        }
+        let item = read_next();
+        has_failed = matches!(item, Some(Err(_)));
+        item
+    })
+}

@@ -40,6 +40,15 @@ impl<'a> ProtobufFields<'a> {
         self.rest
     }
 
+    /// Skips the fields that have another number. Errors in them are still returned.
+    pub fn with_number(mut self, number: u32) -> impl Iterator<Item = Result<ProtobufField<'a>, DecodeError>> {
+        std::iter::from_fn(move || self.next_with_number(number))
+    }
+
+    fn next_with_number(&mut self, number: u32) -> Option<Result<ProtobufField<'a>, DecodeError>> {
+        self.find(|field| !matches!(field, Ok(field) if field.number != number))
+    }
+
     /// Returns the next field, or `None` at the end. After an error, the reader is at the end.
     // A call returns the field through memory, which costs more than reading it.
     #[inline(always)]
@@ -108,10 +117,7 @@ impl<'a> ProtobufField<'a> {
 
     #[inline]
     pub fn double(&self) -> Result<f64, DecodeError> {
-        match self.value {
-            WireValue::Fixed64(bits) => Ok(f64::from_bits(bits)),
-            _ => Err(WRONG_TYPE),
-        }
+        self.fixed64().map(f64::from_bits)
     }
 
     #[inline]
@@ -264,8 +270,7 @@ pub fn put_message(out: &mut Vec<u8>, number: u32, write: impl FnOnce(&mut Vec<u
 /// Writes a packed field of doubles. Writes nothing if there are none.
 pub fn put_doubles(out: &mut Vec<u8>, number: u32, values: &[f64]) {
     if !values.is_empty() {
-        put_varint(out, u64::from(number) << 3 | 2);
-        put_varint(out, 8 * values.len() as u64);
+        put_header(out, number, 8 * values.len());
         values.iter().for_each(|value| out.extend_from_slice(&value.to_bits().to_le_bytes()));
     }
 }

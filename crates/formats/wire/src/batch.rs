@@ -157,11 +157,8 @@ impl ShardLogEntry {
 
     /// Decodes an entry. The payloads are slices of `data`, not copies.
     pub fn decode(mut data: Bytes) -> Result<ShardLogEntry, DecodeError> {
-        if data.len() < 2 {
-            return Err(DecodeError::Truncated);
-        }
-        let version = data.get_u8();
-        let kind = data.get_u8();
+        let version = data.try_get_u8()?;
+        let kind = data.try_get_u8()?;
         match (version, kind) {
             (ENTRY_VERSION, KIND_BATCHES | KIND_ZSTD_BATCHES) => {
                 let mut batches = Vec::new();
@@ -196,10 +193,7 @@ fn decode_tenant(name: &[u8]) -> Result<TenantId, DecodeError> {
 
 /// Takes a `u32` length and that many bytes.
 pub fn take_prefixed(data: &mut Bytes) -> Result<Bytes, DecodeError> {
-    if data.len() < 4 {
-        return Err(DecodeError::Truncated);
-    }
-    let len = data.get_u32_le() as usize;
+    let len = data.try_get_u32_le()? as usize;
     if data.len() < len {
         return Err(DecodeError::Truncated);
     }

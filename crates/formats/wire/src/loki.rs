@@ -18,7 +18,7 @@ pub use json::{LokiJsonBody, LokiJsonError, from_json, from_json_within};
 pub use labels::{LabelTextError, label_text, parse_labels};
 pub use metadata_names::{is_label_name, stored_metadata};
 
-use encoding::error::DecodeError;
+use encoding::error::{DecodeError, until_error};
 use encoding::protobuf::{ProtobufField, ProtobufFields};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -52,15 +52,7 @@ pub struct PushEntry<'a> {
 /// Iterates over the streams of an uncompressed push. Ends after the first error.
 pub fn streams(body: &[u8]) -> impl Iterator<Item = Result<PushStream<'_>, DecodeError>> {
     let mut fields = ProtobufFields::new(body);
-    let mut failed = false;
-    std::iter::from_fn(move || {
-        if failed {
-            return None;
-        }
-        let stream = next_field(&mut fields, STREAMS, PushStream::read);
-        failed = matches!(stream, Some(Err(_)));
-        stream
-    })
+    until_error(move || next_field(&mut fields, STREAMS, PushStream::read))
 }
 
 /// Hashes the label text of a stream as sent. Different spellings of the same label set have different keys.
@@ -100,15 +92,7 @@ impl<'a> PushStream<'a> {
     pub fn entries(&self) -> impl Iterator<Item = Result<PushEntry<'a>, DecodeError>> + use<'a> {
         let mut fields = ProtobufFields::new(self.message);
         let mut labels = 0;
-        let mut failed = false;
-        std::iter::from_fn(move || {
-            if failed {
-                return None;
-            }
-            let entry = next_entry(&mut fields, &mut labels);
-            failed = matches!(entry, Some(Err(_)));
-            entry
-        })
+        until_error(move || next_entry(&mut fields, &mut labels))
     }
 
     /// The encoded stream as sent.
@@ -165,18 +149,12 @@ impl<'a> PushEntry<'a> {
     /// error.
     pub fn metadata(&self) -> impl Iterator<Item = Result<(&'a str, &'a str), DecodeError>> + use<'a> {
         let mut fields = ProtobufFields::new(if self.has_metadata { self.message } else { &[] });
-        let mut failed = false;
-        std::iter::from_fn(move || {
-            if failed {
-                return None;
-            }
-            let pair = next_field(&mut fields, METADATA, |pair| {
+        until_error(move || {
+            next_field(&mut fields, METADATA, |pair| {
                 let (name, value) = read_pair(pair)?;
                 let text = |bytes| std::str::from_utf8(bytes).map_err(|_| DecodeError::Utf8);
                 Ok((text(name)?, text(value)?))
-            });
-            failed = matches!(pair, Some(Err(_)));
-            pair
+            })
         })
     }
 

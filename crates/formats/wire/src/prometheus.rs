@@ -18,7 +18,7 @@ pub use removal::{RemovalKind, SampleRemoval, remove_samples, split_request, ver
 pub use series::{FloatSample, MetadataRef, TimeSeries};
 
 use crate::batch::BodyFormat;
-use encoding::error::DecodeError;
+use encoding::error::{DecodeError, until_error};
 use encoding::protobuf::ProtobufFields;
 use model::MetricMetadata;
 use std::sync::Arc;
@@ -63,15 +63,7 @@ pub fn series(body: &[u8], version: RemoteWriteVersion) -> impl Iterator<Item = 
         Ok(symbols) => (ProtobufFields::new(body), symbols, None),
         Err(error) => (ProtobufFields::new(&[]), None, Some(error)),
     };
-    let mut failed = false;
-    std::iter::from_fn(move || {
-        if failed {
-            return None;
-        }
-        let next = error.take().map(Err).or_else(|| next_series(&mut fields, version, symbols.as_ref()));
-        failed = matches!(next, Some(Err(_)));
-        next
-    })
+    until_error(move || error.take().map(Err).or_else(|| next_series(&mut fields, version, symbols.as_ref())))
 }
 
 fn read_symbols(body: &[u8], version: RemoteWriteVersion) -> Result<Option<Arc<RequestSymbols<'_>>>, DecodeError> {
@@ -102,11 +94,8 @@ fn next_series<'a>(
 /// Iterates over the metadata of metric families in version 1.0. Version 2.0 has it in the series.
 pub fn metadata(body: &[u8], version: RemoteWriteVersion) -> impl Iterator<Item = Result<MetricMetadata, DecodeError>> {
     let body = if version == RemoteWriteVersion::V1 { body } else { &[] };
-    let mut failed = false;
-    ProtobufFields::new(body)
-        .filter(|field| !matches!(field, Ok(field) if field.number != 3))
-        .map(|field| read_metadata(field?.message()?))
-        .take_while(move |item| !std::mem::replace(&mut failed, item.is_err()))
+    let mut all = ProtobufFields::new(body).with_number(3).map(|field| read_metadata(field?.message()?));
+    until_error(move || all.next())
 }
 
 fn read_metadata(mut fields: ProtobufFields<'_>) -> Result<MetricMetadata, DecodeError> {

@@ -14,7 +14,7 @@ fn walk(body: &[u8]) -> Result<Vec<u8>, DecodeError> {
         for entry in stream.entries() {
             let entry = entry?;
             entry.metadata().try_for_each(|pair| pair.map(drop))?;
-            assert!(stored_metadata(&entry)?.keys().all(|name| is_label_name(name)));
+            assert!(stored_metadata(&entry)?.iter().all(|(name, _)| is_label_name(name)));
             copy.copy_entry(&entry);
         }
     }

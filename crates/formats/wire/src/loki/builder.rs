@@ -174,16 +174,12 @@ pub fn put_stream(body: &mut Vec<u8>, labels: &str, entries: &[u8]) {
 /// Replaces invalid UTF-8 in lines and metadata by U+FFFD. Senders written in Go do not check it. Label texts must be
 /// valid.
 pub fn sanitize(body: &[u8]) -> Result<Vec<u8>, DecodeError> {
-    let mut builder = LokiPushBuilder::new();
-    builder.body.reserve(body.len());
+    let mut builder = LokiPushBuilder::with_capacity(body.len());
     for stream in super::streams(body) {
         let stream = stream?;
         builder.begin_stream(stream.labels);
-        let mut fields = ProtobufFields::new(stream.message());
-        while let Some(field) = fields.read()? {
-            if field.number == ENTRIES {
-                sanitize_entry(&mut builder, field.bytes()?)?;
-            }
+        for field in ProtobufFields::new(stream.message()).with_number(ENTRIES) {
+            sanitize_entry(&mut builder, field?.bytes()?)?;
         }
     }
     Ok(builder.finish())
@@ -192,12 +188,9 @@ pub fn sanitize(body: &[u8]) -> Result<Vec<u8>, DecodeError> {
 fn sanitize_entry(builder: &mut LokiPushBuilder, message: &[u8]) -> Result<(), DecodeError> {
     let raw = RawEntry::read(message)?;
     builder.begin_entry(raw.time, &String::from_utf8_lossy(raw.line));
-    let mut fields = ProtobufFields::new(message);
-    while let Some(field) = fields.read()? {
-        if field.number == METADATA {
-            let (name, value) = read_pair(field.bytes()?)?;
-            builder.add_metadata(&String::from_utf8_lossy(name), &String::from_utf8_lossy(value));
-        }
+    for field in ProtobufFields::new(message).with_number(METADATA) {
+        let (name, value) = read_pair(field?.bytes()?)?;
+        builder.add_metadata(&String::from_utf8_lossy(name), &String::from_utf8_lossy(value));
     }
     builder.end_entry();
     Ok(())

@@ -14,10 +14,15 @@ pub fn is_label_name(name: &str) -> bool {
 
 /// Returns the metadata of an entry with converted names: `trace.id` becomes `trace_id`, and `1st` becomes `key_1st`.
 /// If several names become the same, their distinct values are joined by `;` in the order of the original names, as
-/// OpenTelemetry specifies for the labels of metrics.
-pub fn stored_metadata(entry: &PushEntry<'_>) -> Result<BTreeMap<String, String>, DecodeError> {
+/// OpenTelemetry specifies for the labels of metrics. The result is sorted by name.
+pub fn stored_metadata(entry: &PushEntry<'_>) -> Result<Vec<(String, String)>, DecodeError> {
     // If a name occurs twice, the last value is used.
-    let sent: BTreeMap<&str, &str> = entry.metadata().collect::<Result<_, _>>()?;
+    let mut sent = BTreeMap::new();
+    for pair in entry.metadata() {
+        let (name, value) = pair?;
+        sent.insert(name, value);
+    }
+
     let mut values: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (name, value) in sent.into_iter().filter(|(_, value)| !value.is_empty()) {
         let mut stored = String::with_capacity(name.len() + 4);

@@ -83,21 +83,14 @@ impl SparseBuckets {
     /// Returns `None` if an index is out of range.
     fn read(field: &ProtobufField<'_>, shift: i32) -> Result<Option<SparseBuckets>, DecodeError> {
         let mut offset = 0i64;
-        for part in field.message()? {
-            let part = part?;
-            if part.number == 1 {
-                offset = i64::from(part.sint32()?);
-            }
+        for part in field.message()?.with_number(1) {
+            offset = i64::from(part?.sint32()?);
         }
         let mut at = offset;
         let mut fits = true;
         let mut buckets = Vec::<(i32, u64)>::new();
-        for part in field.message()? {
-            let part = part?;
-            if part.number != 2 {
-                continue;
-            }
-            part.varints(|count| {
+        for part in field.message()?.with_number(2) {
+            part?.varints(|count| {
                 // Shifting by 63 bits leaves only the sign, as any larger shift would.
                 let index = i32::try_from((at >> shift.min(63)) + 1);
                 at += 1;

@@ -9,7 +9,7 @@ use super::schema::{FieldKind, LOGS, METRICS, MessageSchema, TRACES};
 use super::value::decode_base64;
 use crate::conversion_limit::ConversionLimit;
 use encoding::json_scanner::{JsonScanner, JsonSyntaxError};
-use encoding::protobuf::{put_bytes, put_double, put_sint, put_uint, varint_len};
+use encoding::protobuf::{put_bytes, put_double, put_fixed32, put_fixed64, put_sint, put_uint, varint_len};
 use encoding::varint::put_varint;
 
 /// The reason for which a whole JSON request is refused. The text has the position.
@@ -175,14 +175,8 @@ fn put_scalar(out: &mut Vec<u8>, number: u32, kind: FieldKind, text: &str) -> Op
         // An unknown name has the same meaning as an unset field.
         FieldKind::Enum(value_of) => put_uint(out, number, parse_integer(text).or_else(|| value_of(text)).unwrap_or(0)),
         FieldKind::Sint => put_sint(out, number, i64::from(i32::try_from(parse_integer(text)? as i64).ok()?)),
-        FieldKind::Fixed64 => {
-            put_varint(out, u64::from(number) << 3 | 1);
-            out.extend_from_slice(&parse_integer(text)?.to_le_bytes());
-        }
-        FieldKind::Fixed32 => {
-            put_varint(out, u64::from(number) << 3 | 5);
-            out.extend_from_slice(&u32::try_from(parse_integer(text)?).ok()?.to_le_bytes());
-        }
+        FieldKind::Fixed64 => put_fixed64(out, number, parse_integer(text)?),
+        FieldKind::Fixed32 => put_fixed32(out, number, u32::try_from(parse_integer(text)?).ok()?),
         FieldKind::Double => put_double(out, number, text.parse().ok()?),
         FieldKind::Nested(_) | FieldKind::NestedRow(_) => return None,
     }

@@ -61,11 +61,8 @@ pub fn translate(body: &[u8], mapping: LogMapping<'_>) -> Result<Vec<u8>, Decode
         text: String::new(),
         line: String::new(),
     };
-    for field in ProtobufFields::new(body) {
-        let field = field?;
-        if field.number == 1 {
-            this.translate_resource_logs(&field)?;
-        }
+    for field in ProtobufFields::new(body).with_number(1) {
+        this.translate_resource_logs(&field?)?;
     }
     Ok(this.builder.finish())
 }
@@ -74,11 +71,8 @@ impl LogTranslation<'_> {
     fn translate_resource_logs(&mut self, field: &ProtobufField<'_>) -> Result<(), DecodeError> {
         let mut labels = SortedLabels::new();
         let mut common = MetadataPairs::default();
-        for part in field.message()? {
-            let part = part?;
-            if part.number == 1 {
-                self.read_resource(&part, &mut labels, &mut common)?;
-            }
+        for part in field.message()?.with_number(1) {
+            self.read_resource(&part?, &mut labels, &mut common)?;
         }
         self.add_service_name(&mut labels);
         let resource = ResourceContext {
@@ -87,12 +81,9 @@ impl LogTranslation<'_> {
             labels,
         };
         let of_resource = common.0.len();
-        for part in field.message()? {
-            let part = part?;
-            if part.number == 2 {
-                self.translate_scope_logs(&part, &resource, &mut common)?;
-                common.0.truncate(of_resource);
-            }
+        for part in field.message()?.with_number(2) {
+            self.translate_scope_logs(&part?, &resource, &mut common)?;
+            common.0.truncate(of_resource);
         }
         Ok(())
     }
@@ -143,18 +134,12 @@ impl LogTranslation<'_> {
         resource: &ResourceContext<'_>,
         common: &mut MetadataPairs,
     ) -> Result<(), DecodeError> {
-        for part in field.message()? {
-            let part = part?;
-            if part.number == 1 {
-                self.read_scope(&part, common)?;
-            }
+        for part in field.message()?.with_number(1) {
+            self.read_scope(&part?, common)?;
         }
         let mut open = false;
-        for part in field.message()? {
-            let part = part?;
-            if part.number == 2 {
-                self.write_record(&part, resource, common, &mut open)?;
-            }
+        for part in field.message()?.with_number(2) {
+            self.write_record(&part?, resource, common, &mut open)?;
         }
         Ok(())
     }
@@ -266,7 +251,6 @@ impl LogTranslation<'_> {
             for_each_value(&mut name, &value, text, &mut |name, value| {
                 level.add_field(name, value);
                 self.builder.add_metadata(name, value);
-                Ok(())
             })?;
             self.name = name;
         }
@@ -306,17 +290,14 @@ impl LogTranslation<'_> {
         &mut self,
         key: &str,
         value: &AttributeValue<'_>,
-        each: &mut impl FnMut(&str, &str),
+        each: &mut dyn FnMut(&str, &str),
     ) -> Result<(), DecodeError> {
         if self.is_dropped(key) {
             return Ok(());
         }
         self.name.clear();
         push_label(&mut self.name, key);
-        for_each_value(&mut self.name, value, &mut self.text, &mut |name, text| {
-            each(name, text);
-            Ok(())
-        })
+        for_each_value(&mut self.name, value, &mut self.text, each)
     }
 }
 

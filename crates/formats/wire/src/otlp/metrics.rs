@@ -40,11 +40,8 @@ pub fn translate(
     limit: usize,
 ) -> Result<TranslatedMetrics, DecodeError> {
     let mut this = MetricTranslation::new(settings, now, limit);
-    for field in ProtobufFields::new(body) {
-        let field = field?;
-        if field.number == 1 {
-            this.translate_resource_metrics(&field)?;
-        }
+    for field in ProtobufFields::new(body).with_number(1) {
+        this.translate_resource_metrics(&field?)?;
     }
     let MetricTranslation { symbols, series, refused, first_error, .. } = this;
     let mut body = Vec::with_capacity(symbols.len() + series.len());
@@ -123,26 +120,17 @@ impl<'s> MetricTranslation<'s> {
     fn translate_resource_metrics(&mut self, field: &ProtobufField<'_>) -> Result<(), DecodeError> {
         self.inherited.clear();
         self.latest_time = None;
-        for part in field.message()? {
-            let part = part?;
-            if part.number == 1 {
-                self.read_resource(&part)?;
-            }
+        for part in field.message()?.with_number(1) {
+            self.read_resource(&part?)?;
         }
         let of_resource = self.inherited.len();
-        for part in field.message()? {
-            let part = part?;
-            if part.number == 2 {
-                self.translate_scope_metrics(&part)?;
-                self.inherited.truncate(of_resource);
-            }
+        for part in field.message()?.with_number(2) {
+            self.translate_scope_metrics(&part?)?;
+            self.inherited.truncate(of_resource);
         }
         if let Some(newest) = self.latest_time {
-            for part in field.message()? {
-                let part = part?;
-                if part.number == 1 {
-                    self.write_target_info(&part, newest)?;
-                }
+            for part in field.message()?.with_number(1) {
+                self.write_target_info(&part?, newest)?;
             }
         }
         Ok(())
@@ -159,11 +147,8 @@ impl<'s> MetricTranslation<'s> {
                 _ => {}
             }
         }
-        for part in field.message()? {
-            let part = part?;
-            if part.number == 2 {
-                self.translate_metric(&part)?;
-            }
+        for part in field.message()?.with_number(2) {
+            self.translate_metric(&part?)?;
         }
         Ok(())
     }
@@ -231,19 +216,17 @@ impl<'s> MetricTranslation<'s> {
             help: self.symbols.intern(help),
             unit: self.symbols.intern(unit),
         };
-        for part in data.message()? {
+        for part in data.message()?.with_number(1) {
             let part = part?;
-            if part.number == 1 {
-                match data.number {
-                    5 | 7 => self.translate_number(&metric, &part)?,
-                    9 => self.translate_histogram(&metric, &part)?,
-                    10 => self.translate_exponential(&metric, &part)?,
-                    _ => self.translate_summary(&metric, &part)?,
-                }
-                let len = self.series.len() + self.symbols.len();
-                if len > self.limit {
-                    return Err(DecodeError::TooLarge { len, limit: self.limit });
-                }
+            match data.number {
+                5 | 7 => self.translate_number(&metric, &part)?,
+                9 => self.translate_histogram(&metric, &part)?,
+                10 => self.translate_exponential(&metric, &part)?,
+                _ => self.translate_summary(&metric, &part)?,
+            }
+            let len = self.series.len() + self.symbols.len();
+            if len > self.limit {
+                return Err(DecodeError::TooLarge { len, limit: self.limit });
             }
         }
         Ok(())

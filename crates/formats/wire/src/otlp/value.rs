@@ -78,27 +78,21 @@ impl<'a> AttributeValue<'a> {
             AttributeValue::Array(fields) => {
                 out.push('[');
                 let start = out.len();
-                for field in *fields {
-                    let field = field?;
-                    if field.number == 1 {
-                        write_separator(out, start);
-                        AttributeValue::read(&field)?.write_json(out, depth + 1)?;
-                    }
+                for field in fields.with_number(1) {
+                    write_separator(out, start);
+                    AttributeValue::read(&field?)?.write_json(out, depth + 1)?;
                 }
                 out.push(']');
             }
             AttributeValue::Map(fields) => {
                 out.push('{');
                 let start = out.len();
-                for field in *fields {
-                    let field = field?;
-                    if field.number == 1 {
-                        let (key, value) = read_attribute(&field)?;
-                        write_separator(out, start);
-                        write_string(out, key);
-                        out.push(':');
-                        value.write_json(out, depth + 1)?;
-                    }
+                for field in fields.with_number(1) {
+                    let (key, value) = read_attribute(&field?)?;
+                    write_separator(out, start);
+                    write_string(out, key);
+                    out.push(':');
+                    value.write_json(out, depth + 1)?;
                 }
                 out.push('}');
             }
@@ -128,7 +122,7 @@ pub fn for_each_value(
     name: &mut String,
     value: &AttributeValue<'_>,
     text: &mut String,
-    each: &mut impl FnMut(&str, &str) -> Result<(), DecodeError>,
+    each: &mut (impl FnMut(&str, &str) + ?Sized),
 ) -> Result<(), DecodeError> {
     for_each_nested_value(name, value, text, each, 0)
 }
@@ -137,7 +131,7 @@ fn for_each_nested_value(
     name: &mut String,
     value: &AttributeValue<'_>,
     text: &mut String,
-    each: &mut impl FnMut(&str, &str) -> Result<(), DecodeError>,
+    each: &mut (impl FnMut(&str, &str) + ?Sized),
     depth: u32,
 ) -> Result<(), DecodeError> {
     if depth > MAX_DEPTH {
@@ -146,18 +140,16 @@ fn for_each_nested_value(
     let AttributeValue::Map(fields) = value else {
         text.clear();
         value.write_text(text)?;
-        return each(name, text);
+        each(name, text);
+        return Ok(());
     };
     let len = name.len();
-    for field in *fields {
-        let field = field?;
-        if field.number == 1 {
-            let (key, value) = read_attribute(&field)?;
-            name.push('_');
-            super::names::push_escaped(name, key);
-            for_each_nested_value(name, &value, text, each, depth + 1)?;
-            name.truncate(len);
-        }
+    for field in fields.with_number(1) {
+        let (key, value) = read_attribute(&field?)?;
+        name.push('_');
+        super::names::push_escaped(name, key);
+        for_each_nested_value(name, &value, text, each, depth + 1)?;
+        name.truncate(len);
     }
     Ok(())
 }

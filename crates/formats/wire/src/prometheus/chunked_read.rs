@@ -42,14 +42,7 @@ pub fn take_frame<'a>(came: &mut &'a [u8]) -> Result<Option<&'a [u8]>, DecodeErr
 
 /// Reads the series of a message.
 pub fn read_all_series(message: &[u8]) -> Result<Vec<ChunkedSeries<'_>>, DecodeError> {
-    let mut all = Vec::new();
-    for field in ProtobufFields::new(message) {
-        let field = field?;
-        if field.number == 1 {
-            all.push(read_one_series(field.message()?)?);
-        }
-    }
-    Ok(all)
+    ProtobufFields::new(message).with_number(1).map(|field| read_one_series(field?.message()?)).collect()
 }
 
 fn read_one_series(fields: ProtobufFields<'_>) -> Result<ChunkedSeries<'_>, DecodeError> {

@@ -103,9 +103,7 @@ fn remove_label_v2(series: &[u8], is_name: &[bool], out: &mut Vec<u8>, refs: &mu
                 refs.extend_from_slice(&from[..from.len() - packed.len()]);
             }
         }
-        put_varint(out, u64::from(LABELS) << 3 | 2);
-        put_varint(out, refs.len() as u64);
-        out.extend_from_slice(refs);
+        put_bytes(out, LABELS, refs);
     }
     Ok(())
 }

@@ -4,8 +4,7 @@ use super::histogram::{self, HistogramSample};
 use super::symbols::RequestSymbols;
 use super::type_name;
 use encoding::error::DecodeError;
-use encoding::protobuf::{ProtobufField, ProtobufFields, read_varint};
-use encoding::varint::put_varint;
+use encoding::protobuf::{ProtobufField, ProtobufFields, put_header, read_varint};
 use model::{Exemplar, LabelsBuilder};
 use std::sync::Arc;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
@@ -129,8 +128,7 @@ impl<'a> TimeSeries<'a> {
         for field in self.fields(LABELS) {
             let bytes = field?.bytes()?;
             prefix.clear();
-            put_varint(&mut prefix, u64::from(LABELS) << 3 | 2);
-            put_varint(&mut prefix, bytes.len() as u64);
+            put_header(&mut prefix, LABELS, bytes.len());
             hasher.update(&prefix);
             hasher.update(bytes);
         }

@@ -31,11 +31,8 @@ impl MetricTranslation<'_> {
         let mut service = String::new();
         let mut namespace = String::new();
         let mut instance = String::new();
-        for part in field.message()? {
+        for part in field.message()?.with_number(1) {
             let part = part?;
-            if part.number != 1 {
-                continue;
-            }
             let (key, value) = read_attribute(&part)?;
             let own = match key {
                 "service.name" => Some(&mut service),

@@ -7,6 +7,7 @@ use crate::otlp::value::{write_display, write_hex};
 use encoding::error::DecodeError;
 use encoding::protobuf::{ProtobufField, ProtobufFields, put_bytes, put_double, put_uint};
 use encoding::varint::put_varint;
+use model::CompactSort;
 use model::histogram::ResetHint;
 use model::rows::DELTA_START;
 use tenancy::DeltaPolicy;
@@ -91,7 +92,7 @@ impl MetricTranslation<'_> {
         }
         self.write_float_series(metric, "_count", None, &point, count as f64, f64::NEG_INFINITY);
         // Each exemplar belongs to the lowest bucket that contains it.
-        self.buffers.exemplars.sort_by(|a, b| b.0.total_cmp(&a.0));
+        self.buffers.exemplars.compact_sort_by(|a, b| b.0.total_cmp(&a.0));
         let mut below = 0u64;
         for (bound, count) in bounds.iter().zip(&counts) {
             below = below.saturating_add(*count);
@@ -246,17 +247,14 @@ impl MetricTranslation<'_> {
                 refs.extend([self.symbols.intern(id), self.symbols.intern(text)]);
             }
         }
-        for part in field.message()? {
-            let part = part?;
-            if part.number == 7 {
-                let label = self.attribute_label(&part, LabelRank::Attribute)?;
-                let len = |symbol| self.symbols.text(symbol).chars().count();
-                chars += len(label.name) + len(label.value);
-                if chars > MAX_EXEMPLAR_CHARS {
-                    break;
-                }
-                refs.extend([label.name, label.value]);
+        for part in field.message()?.with_number(7) {
+            let label = self.attribute_label(&part?, LabelRank::Attribute)?;
+            let len = |symbol| self.symbols.text(symbol).chars().count();
+            chars += len(label.name) + len(label.value);
+            if chars > MAX_EXEMPLAR_CHARS {
+                break;
             }
+            refs.extend([label.name, label.value]);
         }
         let mut message = Vec::new();
         let mut packed = Vec::new();

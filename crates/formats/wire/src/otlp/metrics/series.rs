@@ -89,11 +89,8 @@ impl MetricTranslation<'_> {
         }
         let start = own.len();
         self.labels = own;
-        for part in field.message()? {
+        for part in field.message()?.with_number(1) {
             let part = part?;
-            if part.number != 1 {
-                continue;
-            }
             let (key, _) = read_attribute(&part)?;
             let identifies = matches!(key, "service.name" | "service.namespace" | "service.instance.id");
             if !identifies || self.settings.keep_identifying_attributes {
