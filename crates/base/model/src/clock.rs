@@ -14,7 +14,7 @@ pub fn unix_seconds() -> u64 {
 }
 
 pub fn unix_millis() -> i64 {
-    i64::try_from(unix_time().as_millis()).unwrap_or(i64::MAX)
+    crate::duration::saturating_millis(unix_time())
 }
 
 pub fn unix_nanos() -> i64 {

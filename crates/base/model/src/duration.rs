@@ -168,5 +168,10 @@ fn format_terms(duration: Duration, units: &[&str]) -> String {
     if text.is_empty() { "0s".into() } else { text }
 }
 
+/// Returns the whole milliseconds, at most `i64::MAX`.
+pub fn saturating_millis(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+}
+
 #[cfg(test)]
 mod tests;

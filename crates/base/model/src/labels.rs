@@ -311,8 +311,10 @@ pub struct LabelsBuilder(Vec<(String, String)>);
 impl LabelsBuilder {
     /// Sets a label; an empty value removes it.
     pub fn set(&mut self, name: impl Into<String>, value: impl Into<String>) -> &mut LabelsBuilder {
-        let name = name.into();
-        let value = value.into();
+        self.set_owned(name.into(), value.into())
+    }
+
+    fn set_owned(&mut self, name: String, value: String) -> &mut LabelsBuilder {
         let at = self.0.binary_search_by(|(n, _)| n.as_str().cmp(&name));
         match (at, value.is_empty()) {
             (Ok(at), true) => drop(self.0.remove(at)),
