@@ -8,7 +8,7 @@ from affected import TIDY, read_tree
 CASES = [
     ("crates/query/promql/src/lib.rs", "format build tests real test:ouro-promql test:ouro-fuzz test:ouro-tests", "test:ouro-model"),
     ("crates/query/eval/tests/tables/format.rs", f"test:ouro-eval test:ouro-logql {TIDY}", "real test:ouro-tests"),
-    ("crates/agent/source_fixture/src/lib.rs", "test:ouro-file-logs", "real test:ouro"),
+    ("crates/agent/source_fixture/src/lib.rs", "test:ouro-agent-sources", "real test:ouro"),
     ("tests/fuzz/src/lib.rs", f"test:ouro-fuzz {TIDY}", "real test:ouro-tests"),
     ("tests/tests/cluster/access_routes.rs", "test:ouro-tests hostile_tenant", "real"),
     ("tests/real/senders/nginx.py", "python build nginx", "tests otlp"),

@@ -2,9 +2,9 @@
 
 use crate::args::PreviewArgs;
 use crate::plan::{AgentPlan, JobGroup};
+use agent_sources::scraper::{ScrapeJob, ScrapeTarget};
 use anyhow::{Context, ensure};
 use log_stages::{LogJob, PipelineLine};
-use metric_sources::scraper::{ScrapeJob, ScrapeTarget};
 use model::{Labels, TenantId};
 use std::io::{IsTerminal, Read};
 use wire::loki::label_text;

@@ -3,11 +3,11 @@
 use super::fingerprint::Fingerprinted;
 use agent_core::config::ConfigValue;
 use agent_core::context::{OutputRoute, TenantPolicy};
+use agent_sources::host_metrics::HostMetrics;
+use agent_sources::logs::SourceJob;
+use agent_sources::logs::files::FileJob;
+use agent_sources::scraper::{ScrapeDefaults, ScrapeJob};
 use discovery::{DiscoveryConfig, KubernetesAccess};
-use file_logs::FileJob;
-use log_sources::SourceJob;
-use metric_sources::host_metrics::HostMetrics;
-use metric_sources::scraper::{ScrapeDefaults, ScrapeJob};
 use model::Labels;
 
 pub struct JobGroup {

@@ -5,8 +5,8 @@ use super::own_file::read_label_names;
 use super::{AgentPlan, Fingerprinted, JobGroup, prometheus_file, promtail_file, switch_notes};
 use agent_core::config::ConfigValue;
 use agent_core::context::OutputRoute;
-use metric_sources::host_metrics::HostMetrics;
-use metric_sources::scraper::ScrapeDefaults;
+use agent_sources::host_metrics::HostMetrics;
+use agent_sources::scraper::ScrapeDefaults;
 use model::Labels;
 
 pub fn read(list: &ConfigValue<'_>, server: &MainServer, defaults: &ScrapeDefaults, plan: &mut AgentPlan) {

@@ -4,7 +4,7 @@ use super::destinations::{FileEndpoint, MAIN_DESTINATION, MainServer};
 use super::{AgentPlan, JobGroup, PlanReader, switch_notes};
 use agent_core::config::ConfigValue;
 use agent_core::context::OutputRoute;
-use metric_sources::scraper::ScrapeDefaults;
+use agent_sources::scraper::ScrapeDefaults;
 use model::Labels;
 
 const IGNORED_KEYS: [(&str, &str); 7] = [

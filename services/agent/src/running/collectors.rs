@@ -4,9 +4,9 @@ use super::planned_source::{CollectorWork, PlannedSource, SourceId, SourceInput}
 use super::source_tasks::{on_node, stop_nodes};
 use crate::status;
 use agent_core::context::SourceContext;
+use agent_sources::logs::files::{FileJob, FileJobs};
+use agent_sources::scraper::{RunningScrapeJob, ScrapeDefaults};
 use discovery::DiscoveryHub;
-use file_logs::{FileJob, FileJobs};
-use metric_sources::scraper::{RunningScrapeJob, ScrapeDefaults};
 use node::ProcessNode;
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -3,14 +3,14 @@
 use crate::plan::{BuiltinSources, Fingerprinted, JobGroup};
 use crate::status::{StatusServer, StatusSource};
 use agent_core::context::{OutputRoute, SourceContext, TenantPolicy};
+use agent_sources::host_metrics::HostMetrics;
+use agent_sources::logs::SourceJob;
+use agent_sources::logs::files::FileJob;
+use agent_sources::pod_metrics::PodMetrics;
+use agent_sources::receivers::{OtlpReceiver, StatsdReceiver};
+use agent_sources::scraper::ScrapeJob;
 use discovery::{DiscoveryHub, KubernetesAccess};
-use file_logs::FileJob;
-use log_sources::SourceJob;
-use metric_sources::host_metrics::HostMetrics;
-use metric_sources::pod_metrics::PodMetrics;
-use metric_sources::scraper::ScrapeJob;
 use model::Labels;
-use receivers::{OtlpReceiver, StatsdReceiver};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Reads arbitrary bytes as the body of an OTLP call over gRPC.
 
+use agent_sources::receivers::parsers::{RequestFormat, RouteContent, check_body};
 use encoding::compression::BodyEncoding;
 use http_server::otlp::OtlpProtocol;
-use receivers::parsers::{RequestFormat, RouteContent, check_body};
 use wire::otlp::OtlpSignal;
 
 pub const SEEDS: &[&[u8]] = &[b"\0\0\0\0\x0e\n\x0c\x12\n\x12\x08*\x06\n\x04line"];

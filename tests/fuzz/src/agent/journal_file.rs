@@ -7,5 +7,5 @@ pub const SEEDS: &[&[u8]] = &[&[0; 272]];
 pub fn run(data: &[u8]) {
     let mut file = tempfile::tempfile().expect("a temporary file");
     file.write_all(&[b"LPKSHHRH", data].concat()).expect("room for the file");
-    assert!(log_sources::count_journal_entries(file) <= data.len());
+    assert!(agent_sources::logs::count_journal_entries(file) <= data.len());
 }

@@ -1,6 +1,6 @@
 //! Splits arbitrary bytes into lines. Input in pieces must give the same lines as in one piece.
 
-use file_logs::parsers::LineSplitter;
+use agent_sources::logs::files::parsers::LineSplitter;
 
 pub const SEEDS: &[&[u8]] = &[b"a\r\nb\n\nc", b"\xff\xfea\0\n\0"];
 

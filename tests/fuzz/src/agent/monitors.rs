@@ -2,7 +2,7 @@
 //! must have the pod's address and tenant, and no credentials.
 
 use agent_core::config::ConfigFile;
-use metric_sources::pod_metrics::{TargetPolicy, targets_of_objects};
+use agent_sources::pod_metrics::{TargetPolicy, targets_of_objects};
 use serde_json::{Value, json};
 
 pub const SEEDS: &[&[u8]] = &[br#"{"port":"http"}"#, br#"{"prometheus.io/scrape":"true","prometheus.io/port":"80"}"#];

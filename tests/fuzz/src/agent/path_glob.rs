@@ -1,6 +1,6 @@
 //! Parses arbitrary text as a pattern of paths, and matches its second line against it.
 
-use file_logs::parsers::PathGlob;
+use agent_sources::logs::files::parsers::PathGlob;
 use std::path::Path;
 
 pub const SEEDS: &[&[u8]] = &[b"/var/**/{a,b}*.log\n/var/log/a1.log"];

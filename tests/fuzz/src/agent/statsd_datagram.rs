@@ -5,7 +5,7 @@ use wire::prometheus::{RemoteWriteVersion, series};
 pub const SEEDS: &[&[u8]] = &[b"a.b:1|c|@0.5|#c:d\ne:2|ms\nf:-3|g"];
 
 pub fn run(datagram: &[u8]) {
-    for request in receivers::parsers::aggregate_datagram(datagram) {
+    for request in agent_sources::receivers::parsers::aggregate_datagram(datagram) {
         for series in series(&request, RemoteWriteVersion::V1) {
             let series = series.expect("a valid series");
             assert!(series.labels().any(|label| label.expect("a valid label").0 == "__name__"));

@@ -1,6 +1,6 @@
 //! Splits arbitrary bytes into syslog messages. They must keep the limit, and not depend on the sizes of the pieces.
 
-use log_sources::{FrameSplitter, SyslogFrame};
+use agent_sources::logs::{FrameSplitter, SyslogFrame};
 
 pub const SEEDS: &[&[u8]] = &[b"\x025 <13>a<13>b\n"];
 

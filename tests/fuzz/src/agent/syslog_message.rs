@@ -1,6 +1,6 @@
 //! Parses arbitrary syslog messages. None may become empty, and all labels must be few and have valid internal names.
 
-use log_sources::ParsedMessage;
+use agent_sources::logs::ParsedMessage;
 use wire::lines::{LineOptions, SyslogParser};
 
 pub const SEEDS: &[&[u8]] =

@@ -1,0 +1,13 @@
+//! The agent's sources. Each reads its section of the configuration, and writes to a `SourceContext`.
+//!
+//! - [`logs`] reads files, containers, the journal, syslog and buckets.
+//! - [`scraper`] scrapes targets as Prometheus does.
+//! - [`pod_metrics`] has the built-in jobs for the pods of a Kubernetes node.
+//! - [`host_metrics`] measures the host.
+//! - [`receivers`] take StatsD, OTLP and Zipkin from applications.
+
+pub mod host_metrics;
+pub mod logs;
+pub mod pod_metrics;
+pub mod receivers;
+pub mod scraper;

@@ -1,0 +1,28 @@
+//! The sources of logs. [`files`] reads files, and the logs of pods and containers.
+//!
+//! A [`SourceJob`] is a job with one of these sections:
+//!
+//! - `journal`: `journald` reads systemd's journal files.
+//! - `syslog`: `syslog` listens on UDP, TCP or TLS.
+//! - `bucket`: `bucket` reads the log files that a service such as Fastly puts into an object store.
+//!
+//! All three pass their lines through the job's pipeline. `stream_cache` relabels for them, and `source_thread` runs
+//! the two that read blocks of data.
+
+mod bucket;
+pub mod files;
+mod job;
+mod journald;
+mod source_thread;
+mod stream_cache;
+mod syslog;
+
+pub use job::{SourceJob, SourceJobError};
+// For the fuzz targets.
+#[doc(hidden)]
+pub use journald::count_journal_entries;
+#[doc(hidden)]
+pub use syslog::{FrameSplitter, ParsedMessage, SyslogFrame};
+
+#[cfg(test)]
+mod tests;

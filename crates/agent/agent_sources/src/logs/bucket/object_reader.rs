@@ -1,0 +1,118 @@
+//! Passes the lines of one object to the pipeline.
+//!
+//! Compressed data cannot be entered in the middle. So an object that was partly read is decoded from its start, and
+//! the lines up to its position are passed over.
+
+use super::ledger::{ObjectId, ObjectLedger, ObjectProgress};
+use super::line_decoder::ObjectDecoder;
+use crate::logs::source_thread::{SourceStopped, SourceThread};
+use agent_core::context::{LogStream, LogWriter};
+use encoding::error::DecodeError;
+use log_stages::PipelineRun;
+use objects::{ForeignBucket, ListedObject, ObjectStorageError};
+use wire::lines::{LineEntry, LineNotices, LineOptions};
+
+const RANGE_BYTES: u64 = 1 << 20;
+/// The structured metadata with an object's key. It keeps equal lines of different objects distinct.
+const OBJECT_METADATA: &str = "object";
+
+#[derive(Debug)]
+pub enum ObjectFailure {
+    Stopped,
+    Store(ObjectStorageError),
+    Damaged(DecodeError),
+}
+
+impl From<SourceStopped> for ObjectFailure {
+    fn from(_: SourceStopped) -> ObjectFailure {
+        ObjectFailure::Stopped
+    }
+}
+
+pub struct ObjectReader<'r> {
+    pub object: &'r ListedObject,
+    pub stream: &'r LogStream,
+    pub progress: ObjectProgress,
+    pub run: PipelineRun,
+    pub writer: &'r mut LogWriter,
+    pub ledger: &'r mut ObjectLedger,
+    pub thread: &'r SourceThread,
+    pub rows: u64,
+    /// The bytes of the object that are not decoded yet.
+    pub unread_bytes: u64,
+    pub notices: LineNotices,
+}
+
+impl ObjectReader<'_> {
+    /// Afterwards, the caller must [`finish`](Self::finish) or [`suspend`](Self::suspend).
+    pub fn read(&mut self, store: &ForeignBucket, options: &LineOptions) -> Result<(), ObjectFailure> {
+        let mut decoder =
+            ObjectDecoder::new(self.object, options, self.progress.started).map_err(ObjectFailure::Damaged)?;
+        let mut entries = Vec::new();
+        let result = self.read_ranges(store, &mut decoder, &mut entries);
+        if let Err(ObjectFailure::Damaged(_)) = result {
+            decoder.salvage(&mut entries);
+        }
+        self.notices = decoder.take_notices();
+        self.push_entries(&mut decoder, &mut entries)?;
+        result
+    }
+
+    /// Records that the object is never read again.
+    pub fn finish(&mut self) {
+        self.run.finish(self.writer);
+        self.ledger.finish(ObjectId::of(&self.object.name), self.progress.period, self.writer);
+    }
+
+    /// Records where the next reading continues.
+    pub fn suspend(&mut self) {
+        if self.progress.line_number > 0 {
+            let progress = ObjectProgress { pipeline: Some(self.run.save()), ..self.progress };
+            self.ledger.set_progress(ObjectId::of(&self.object.name), progress, self.writer);
+        }
+    }
+
+    fn read_ranges(
+        &mut self,
+        store: &ForeignBucket,
+        decoder: &mut ObjectDecoder,
+        entries: &mut Vec<LineEntry>,
+    ) -> Result<(), ObjectFailure> {
+        for start in (0..self.object.bytes).step_by(RANGE_BYTES as usize) {
+            let end = self.object.bytes.min(start + RANGE_BYTES);
+            let range = self.thread.wait_for(store.get_range(self.object, start..end))?;
+            let mut input: &[u8] = &range.map_err(ObjectFailure::Store)?;
+            let mut has_more = true;
+            while has_more {
+                has_more = decoder.feed(&mut input, entries).map_err(ObjectFailure::Damaged)?;
+                self.unread_bytes = self.object.bytes - end + input.len() as u64;
+                self.push_entries(decoder, entries)?;
+                self.thread.check_stop()?;
+            }
+        }
+        decoder.finish(entries).map_err(ObjectFailure::Damaged)
+    }
+
+    fn push_entries(&mut self, decoder: &mut ObjectDecoder, entries: &mut Vec<LineEntry>) -> Result<(), SourceStopped> {
+        let key = self.object.key();
+        let mut metadata = Vec::new();
+        for entry in &std::mem::take(entries) {
+            let time = decoder.time_of(entry);
+            if entry.line_number <= self.progress.line_number {
+                continue;
+            }
+            metadata.clear();
+            metadata.extend(entry.metadata.iter().map(|(name, value)| (*name, value.as_str())));
+            metadata.push((OBJECT_METADATA, &key));
+            self.run.push(self.stream, time, &entry.line, &metadata, self.writer);
+            self.progress.line_number = entry.line_number;
+            self.rows += 1;
+            if self.writer.is_full() {
+                self.suspend();
+                self.writer.commit_blocking()?;
+                self.thread.wait_for_room(&self.run, self.writer)?;
+            }
+        }
+        Ok(())
+    }
+}

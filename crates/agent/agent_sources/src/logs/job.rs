@@ -1,0 +1,107 @@
+//! A job with its source and its pipeline.
+
+use crate::logs::bucket::BucketConfig;
+use crate::logs::journald::JournalConfig;
+use crate::logs::syslog::{ListenError, SyslogConfig};
+use agent_core::config::ConfigValue;
+use agent_core::context::SourceContext;
+use log_stages::LogJob;
+use model::Labels;
+use std::path::PathBuf;
+
+const SOURCE_KEYS: [&str; 3] = ["journal", "syslog", "bucket"];
+
+#[derive(Debug, Clone)]
+pub struct SourceJob {
+    job: LogJob,
+    source: SourceConfig,
+}
+
+#[derive(Debug, Clone)]
+enum SourceConfig {
+    Journal(JournalConfig),
+    Syslog(SyslogConfig),
+    Bucket(BucketConfig),
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("job {job}")]
+pub struct SourceJobError {
+    job: String,
+    source: ListenError,
+}
+
+impl SourceJob {
+    /// Returns `None` unless the job has a section `journal`, `syslog` or `bucket`.
+    pub fn read(job: &ConfigValue<'_>) -> Option<SourceJob> {
+        let key = SOURCE_KEYS.into_iter().find(|key| job.get(key).is_written())?;
+        for other in SOURCE_KEYS.into_iter().filter(|other| *other != key) {
+            job.get(other).refuse(format!("this job already has a section `{key}`; write a job for each"));
+        }
+        // Promtail passes over them too.
+        job.get("static_configs").ignore(format!("a job with `{key}` takes its labels from {key}.labels"));
+        let log_job = LogJob::read(job);
+        let section = job.get(key);
+        let source = match key {
+            "journal" => SourceConfig::Journal(JournalConfig::read(&section)),
+            "syslog" => SourceConfig::Syslog(SyslogConfig::read(&section, &log_job)),
+            _ => SourceConfig::Bucket(BucketConfig::read(&section)),
+        };
+        Some(SourceJob { job: log_job, source })
+    }
+
+    /// The built-in job for the journal of the host. `section` may be absent.
+    pub fn journal(section: &ConfigValue<'_>) -> SourceJob {
+        let job = LogJob::built_in("journal", "", section);
+        SourceJob { job, source: SourceConfig::Journal(JournalConfig::built_in(section)) }
+    }
+
+    /// Keeps equal lines of this job and of `others` apart, unless a fixed label does.
+    pub fn distinct_from<'j>(self, others: impl IntoIterator<Item = &'j SourceJob>) -> SourceJob {
+        let own = self.job.fixed_labels(self.labels());
+        let differs = |other: &SourceJob| {
+            let labels = other.job.fixed_labels(other.labels());
+            labels.iter().any(|(name, value)| own.get(name).is_some_and(|own| own != value))
+        };
+        if others.into_iter().all(differs) { self } else { SourceJob { job: self.job.sharing_streams(), ..self } }
+    }
+
+    pub fn log_job(&self) -> &LogJob {
+        &self.job
+    }
+
+    /// The key of the job's section. Jobs of one kind and name would share their position.
+    pub fn kind(&self) -> &'static str {
+        match self.source {
+            SourceConfig::Journal(_) => "journal",
+            SourceConfig::Syslog(_) => "syslog",
+            SourceConfig::Bucket(_) => "bucket",
+        }
+    }
+
+    /// The labels that all lines of the job have before relabeling.
+    pub fn labels(&self) -> &Labels {
+        match &self.source {
+            SourceConfig::Journal(config) => &config.labels,
+            SourceConfig::Syslog(config) => &config.labels,
+            SourceConfig::Bucket(config) => &config.labels,
+        }
+    }
+
+    /// Must be called within the runtime. A journal job without a position of its own takes its cursor from
+    /// `foreign_positions`.
+    ///
+    /// # Errors
+    /// If a syslog job cannot listen. All other failures appear in the status, and are retried.
+    pub fn start(self, context: &SourceContext, foreign_positions: &[PathBuf]) -> Result<(), SourceJobError> {
+        let SourceJob { job, source } = self;
+        match source {
+            SourceConfig::Journal(config) => config.start(job, context, foreign_positions),
+            SourceConfig::Bucket(config) => config.start(job, context),
+            SourceConfig::Syslog(config) => {
+                config.start(&job, context).map_err(|source| SourceJobError { job: job.name().to_owned(), source })?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,195 @@
+//! Takes a request from its sender to the queue on disk.
+
+use super::body_check::{CheckedBody, RequestFormat, RouteContent, RowCount, check_body};
+use super::budget::{BudgetClaim, OtlpBudget};
+use super::error::OtlpError;
+use crate::receivers::problems::TenantProblems;
+use crate::receivers::senders::{SenderAddress, SenderDirectory, SenderError};
+use agent_core::context::{SourceContext, TenantPolicyError};
+use agent_core::outbox::{BodyFormat, MAX_BODY_BYTES, OutboxCommit, OverflowPolicy, QueueKey, RequestBody};
+use axum::body::{Body, HttpBody};
+use encoding::compression::BodyEncoding;
+use http::HeaderMap;
+use http_body_util::BodyExt;
+use model::clock::unix_seconds;
+use model::{ByteSize, TenantId};
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout, timeout_at};
+
+/// SDKs give up after 10 s, retries included.
+const POD_WAIT: Duration = Duration::from_secs(3);
+const BODY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Further requests of unknown senders are refused at once.
+const MAX_WAITING_FOR_PODS: usize = 32;
+/// An uncompressed body up to this size takes well under a millisecond to check.
+const MAX_INLINE_CHECK_BYTES: usize = 32 << 10;
+
+pub struct OtlpIntake {
+    context: SourceContext,
+    directory: SenderDirectory,
+    trusts_tenant_header: bool,
+    budget: OtlpBudget,
+    waiting_for_pods: Semaphore,
+    pub problems: TenantProblems,
+}
+
+pub struct OtlpRequest<'r> {
+    pub content: RouteContent,
+    pub sender: SenderAddress,
+    pub headers: &'r HeaderMap,
+    pub body: &'r mut Body,
+}
+
+impl OtlpIntake {
+    pub fn new(context: &SourceContext, directory: SenderDirectory, trusts_tenant_header: bool) -> OtlpIntake {
+        OtlpIntake {
+            context: context.clone(),
+            directory,
+            trusts_tenant_header,
+            budget: OtlpBudget::default(),
+            waiting_for_pods: Semaphore::new(MAX_WAITING_FOR_PODS),
+            problems: TenantProblems::new(&context.status, "otlp"),
+        }
+    }
+
+    /// Returns when the rows are on disk. Counts and reports what it refuses.
+    pub async fn accept(&self, request: OtlpRequest<'_>) -> Result<RowCount, OtlpError> {
+        let declared_bytes = request.body.size_hint().lower().min(u32::MAX.into());
+        let tenant = self.find_tenant(request.sender, request.headers).await;
+        let tenant = tenant.inspect_err(|error| self.report(None, error, declared_bytes))?;
+        let tenant = tenant.as_ref();
+        let rows = self.store(tenant, request).await.inspect_err(|error| self.report(tenant, error, declared_bytes))?;
+        if let Some(error) = &rows.first_error {
+            self.context.status.count_lost_rows(tenant, "otlp_invalid", rows.invalid);
+            self.problems.report(tenant, format_args!("rows of an OTLP request were skipped: {error}"));
+        }
+        Ok(rows)
+    }
+
+    async fn find_tenant(&self, sender: SenderAddress, headers: &HeaderMap) -> Result<Option<TenantId>, OtlpError> {
+        let tenant = self.wait_for_sender(sender).await?;
+        let header = headers.get(tenancy::TENANT_HEADER).filter(|name| self.trusts_tenant_header && !name.is_empty());
+        match header.map(|name| TenantId::new(&String::from_utf8_lossy(name.as_bytes()))) {
+            None => Ok(tenant),
+            Some(Ok(tenant)) if tenant == TenantId::ouro() => Err(OtlpError::OwnTenant),
+            Some(Ok(tenant)) => Ok(Some(tenant)),
+            Some(Err(error)) => Err(OtlpError::TenantHeader(error.to_string())),
+        }
+    }
+
+    async fn wait_for_sender(&self, address: SenderAddress) -> Result<Option<TenantId>, SenderError> {
+        let arrival = unix_seconds() as i64;
+        let deadline = Instant::now() + POD_WAIT;
+        let mut directory = self.directory.clone();
+        loop {
+            let sender = directory.identify(address, arrival);
+            if matches!(sender, Err(SenderError::Unknown(_)))
+                && let Ok(_waiting) = self.waiting_for_pods.try_acquire()
+                && timeout_at(deadline, directory.changed()).await.is_ok()
+            {
+                continue;
+            }
+            return sender.map(|sender| sender.tenant);
+        }
+    }
+
+    async fn store(&self, tenant: Option<&TenantId>, request: OtlpRequest<'_>) -> Result<RowCount, OtlpError> {
+        let format = RequestFormat::read(request.headers, request.content)?;
+        let queues = self.find_queues(tenant, format.queued_format())?;
+        let mut claim = self.budget.claim(tenant)?;
+        let mut stop = self.context.node.stop_signal();
+        let body = tokio::select! {
+            body = timeout(BODY_TIMEOUT, read_body(request.body, &mut claim)) => {
+                body.unwrap_or(Err(OtlpError::SlowBody(BODY_TIMEOUT)))?
+            }
+            () = stop.wait() => return Err(OtlpError::Stopping),
+        };
+
+        let CheckedBody { body, encoding, rows } = check_in_turn(body, format, &claim).await?;
+        if rows.valid > 0 {
+            for (queue, bytes) in queues.iter().zip(std::iter::repeat_n(body, queues.len())) {
+                let bodies = vec![RequestBody { queue: queue.clone(), encoding, rows: rows.valid, bytes }];
+                let commit = OutboxCommit { bodies, positions: Vec::new() };
+                self.context.outbox.commit(commit).await.map_err(|_| OtlpError::Stopping)?;
+            }
+        }
+        Ok(rows)
+    }
+
+    /// One for each destination. Fails unless all have room.
+    fn find_queues(&self, tenant: Option<&TenantId>, format: BodyFormat) -> Result<Vec<QueueKey>, OtlpError> {
+        let queues = self.context.routes.iter().map(|route| route.queue(tenant, format, OverflowPolicy::PauseSource));
+        let with_room =
+            |queue| if self.context.outbox.has_room(&queue) { Ok(queue) } else { Err(OtlpError::QueueFull) };
+        queues.map(with_room).collect()
+    }
+
+    fn report(&self, tenant: Option<&TenantId>, error: &OtlpError, bytes: u64) {
+        if let Some(reason) = error.loss_reason() {
+            self.context.status.count_lost_bytes(tenant, reason, bytes);
+        }
+        if !matches!(error, OtlpError::Stopping | OtlpError::Sender(SenderError::NoTenant(TenantPolicyError::Dropped)))
+        {
+            self.problems.report(tenant, format_args!("an OTLP request was refused: {error}"));
+        }
+    }
+}
+
+/// Claims the bytes that have arrived. A sender that only declares a large body takes no memory.
+async fn read_body(body: &mut Body, claim: &mut BudgetClaim<'_>) -> Result<Vec<u8>, OtlpError> {
+    let mut bytes = Vec::new();
+    loop {
+        if body.size_hint().lower() > (MAX_BODY_BYTES - bytes.len()) as u64 {
+            break;
+        }
+        let Some(frame) = body.frame().await else { return Ok(bytes) };
+        let frame = frame.map_err(|error| OtlpError::Malformed(format!("it is incomplete: {error}")))?;
+        let Some(data) = frame.data_ref() else { continue };
+        if bytes.len() + data.len() > MAX_BODY_BYTES {
+            break;
+        }
+        claim.grow(data.len())?;
+        bytes.extend_from_slice(data);
+    }
+    Err(OtlpError::TooLarge { limit: ByteSize(MAX_BODY_BYTES as u64), state: "as it is sent" })
+}
+
+async fn check_in_turn(
+    body: Vec<u8>,
+    format: RequestFormat,
+    claim: &BudgetClaim<'_>,
+) -> Result<CheckedBody, OtlpError> {
+    if body.len() <= MAX_INLINE_CHECK_BYTES && format.encoding == BodyEncoding::None {
+        return check_body(body, format);
+    }
+    // The thread keeps the turn, because it continues if the sender disconnects.
+    let turn = claim.wait_for_check_turn().await;
+    let checking = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        check_body(body, format)
+    });
+    checking.await.unwrap_or(Err(OtlpError::Stopping))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::receivers::senders::HostSenders;
+    use axum::body::Bytes;
+    use http_body_util::Full;
+    use source_fixture::AgentFixture;
+    use wire::otlp::OtlpSignal;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_body_that_never_ends_is_refused_for_a_retry() {
+        let agent = AgentFixture::start().await;
+        let directory = SenderDirectory::new(None, agent.context.tenants.clone(), HostSenders::default());
+        let intake = OtlpIntake::new(&agent.context, directory, false);
+        let headers = HeaderMap::from_iter([(http::header::CONTENT_TYPE, "application/json".parse().unwrap())]);
+        let mut body = Body::new(Full::<Bytes>::from("{").with_trailers(std::future::pending()));
+        let content = RouteContent::Otlp(OtlpSignal::Logs);
+        let request = OtlpRequest { content, sender: SenderAddress::Socket, headers: &headers, body: &mut body };
+        assert_eq!(intake.accept(request).await, Err(OtlpError::SlowBody(BODY_TIMEOUT)));
+    }
+}

@@ -1,0 +1,101 @@
+//! The section `otlp`.
+
+use super::intake::OtlpIntake;
+use super::routes::router;
+use crate::receivers::listener::{ReceiverBindError, read_address};
+use crate::receivers::senders::{HostSenders, SenderDirectory};
+use agent_core::config::ConfigValue;
+use agent_core::context::SourceContext;
+use discovery::PodIndex;
+use http_server::{HttpServer, HttpSettings, is_origin};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+const DEFAULT_HTTP_PORT: u16 = 4318;
+const DEFAULT_GRPC_PORT: u16 = 4317;
+/// For each port. At the limit, idle connections are closed in favour of new ones.
+const MAX_CONNECTIONS: usize = 512;
+/// For a client that stops sending or reading. Above the time for a body, so that a slow sender still gets its answer.
+const STALL_TIMEOUT: Duration = Duration::from_secs(15);
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Clone)]
+pub struct OtlpReceiver {
+    listen: Option<SocketAddr>,
+    grpc_listen: Option<SocketAddr>,
+    host_senders: HostSenders,
+    trusts_tenant_header: bool,
+    allowed_origins: Vec<String>,
+}
+
+impl OtlpReceiver {
+    pub fn read(section: &ConfigValue<'_>) -> OtlpReceiver {
+        let listen = read_address(&section.get("listen"), DEFAULT_HTTP_PORT);
+        let grpc_listen = read_address(&section.get("grpc_listen"), DEFAULT_GRPC_PORT);
+        if listen.is_none() && grpc_listen.is_none() {
+            section.get("listen").error("is off, and so is otlp.grpc_listen");
+        }
+
+        let origins = section.get("allowed_origins");
+        let allowed_origins = origins.texts();
+        if let Some(origin) = allowed_origins.iter().find(|origin| !is_origin(origin)) {
+            origins.error(format!("{origin:?} is not an origin; write it as https://shop.example.org"));
+        }
+
+        OtlpReceiver {
+            listen,
+            grpc_listen: grpc_listen.filter(|address| Some(*address) != listen),
+            host_senders: HostSenders::read(&section.get("host_senders")),
+            trusts_tenant_header: section.get("trust_tenant_header").boolean().unwrap_or(false),
+            allowed_origins,
+        }
+    }
+
+    /// With `pods`, only they and `host_senders` may send. Without, every sender has the default tenant.
+    pub async fn start(
+        self,
+        context: &SourceContext,
+        pods: Option<watch::Receiver<PodIndex>>,
+    ) -> Result<(), ReceiverBindError> {
+        let directory = SenderDirectory::new(pods, context.tenants.clone(), self.host_senders);
+        let intake = Arc::new(OtlpIntake::new(context, directory, self.trusts_tenant_header));
+        for (key, address) in [("otlp.listen", self.listen), ("otlp.grpc_listen", self.grpc_listen)] {
+            if let Some(address) = address {
+                serve(address, &self.allowed_origins, &intake, context)
+                    .await
+                    .map_err(|error| ReceiverBindError::new(key, address, error))?;
+            }
+        }
+        context.node.spawn_until_stop("otlp problems", async move {
+            loop {
+                tokio::time::sleep(CLEANUP_INTERVAL).await;
+                intake.problems.remove_old();
+            }
+        });
+        Ok(())
+    }
+}
+
+async fn serve(
+    address: SocketAddr,
+    allowed_origins: &[String],
+    intake: &Arc<OtlpIntake>,
+    context: &SourceContext,
+) -> io::Result<()> {
+    let settings = HttpSettings {
+        max_connections: Some(MAX_CONNECTIONS),
+        stall_timeout: STALL_TIMEOUT,
+        compression: false,
+        allowed_origins: allowed_origins.to_vec(),
+        ..HttpSettings::default()
+    };
+    let server = HttpServer::bind(address, &settings).await?;
+    let status = context.status.register("otlp", "otlp", &server.local_addr()?.to_string(), None);
+    status.record_success(0);
+    let mut stop = context.node.stop_signal();
+    context.node.spawn("otlp", server.serve(router(Arc::clone(intake), status), async move { stop.wait().await }));
+    Ok(())
+}
