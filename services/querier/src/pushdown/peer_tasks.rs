@@ -19,9 +19,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use tonic::{Response, Status, Streaming};
+use tonic::{Response, Status};
 use tracing::Instrument;
 use transport::ServiceLink;
+use transport::Streaming;
 use transport::link::MAX_MESSAGE_BYTES;
 use transport::v1::PeerTaskReply;
 use transport::v1::slices_client::SlicesClient;
@@ -33,7 +34,7 @@ type TaskResult = Result<TaskAnswer, QueryError>;
 type TaskCall = Result<Response<Streaming<PeerTaskReply>>, Status>;
 type TaskEvaluator<P> = fn(&QueryBackends, &ServedTask<'_>, &P) -> Result<(), QueryError>;
 
-pub fn task_client(link: ServiceLink) -> SlicesClient<ServiceLink> {
+pub fn task_client(link: ServiceLink) -> SlicesClient {
     SlicesClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES)
 }
 

@@ -8,8 +8,9 @@ use model::{Reason, lock};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
-use tonic::{Code, Status, Streaming};
+use tonic::{Code, Status};
 use transport::ServiceLink;
+use transport::Streaming;
 use transport::link::MAX_MESSAGE_BYTES;
 use transport::status::{RetryAdvice, grpc_status, retry_advice};
 use transport::v1::control_plane_client::ControlPlaneClient;
@@ -110,7 +111,7 @@ impl ControlGroupClient {
         Ok(PartUpdate(UpdateProgress::Streaming { older, stream: Box::new(stream) }))
     }
 
-    fn service(&self) -> ControlPlaneClient<ServiceLink> {
+    fn service(&self) -> ControlPlaneClient {
         ControlPlaneClient::new(self.link.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES)
     }
 
