@@ -13,7 +13,7 @@ use crate::statistics::duration_quantile;
 use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval, sum_of, to_seconds};
 use crate::tally::ApplicationTally;
 use line_reading::is_host_refusal;
-use model::Labels;
+use model::{CompactSort, Labels};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -88,7 +88,7 @@ pub fn build_overview(
     };
     let fits = |report: &ApplicationReport| (input.reserve)(report.name.len() + report.selector.len());
     let mut applications: Vec<_> = verdicts.into_iter().map(describe).take_while(fits).collect();
-    applications.sort_by_key(|application| (application.health, application.last_seen < steps.start));
+    applications.compact_sort_by_key(|application| (application.health, application.last_seen < steps.start));
     let releases = input.new_releases(&tally);
     OverviewReport { steps, applications, releases, warnings: tally.warnings() }
 }

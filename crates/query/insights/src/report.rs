@@ -5,7 +5,7 @@ use crate::steps::{CountSteps, SecondsInterval, sum_of, to_seconds};
 use crate::summary::LogSummary;
 use crate::tally::{ApplicationTally, LogTally, MemoryReserver, PatternTally, TallySource};
 use line_reading::{LinePattern, LineSeverity, PatternKind, WILDCARD};
-use model::{Labels, Matcher};
+use model::{CompactSort, Labels, Matcher};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::ops::Range;
@@ -87,15 +87,16 @@ pub(crate) fn patterns_of<'t>(application: &'t ApplicationTally<'t>) -> impl Ite
 /// Returns the patterns with lines in some steps: errors first, and then the most frequent.
 pub(crate) fn largest_patterns<'t>(tally: &'t LogTally<'t>, steps: Range<usize>) -> Vec<CountedPattern<'t>> {
     let count = |found: &CountedPattern<'_>| sum_of(&found.tally.counts, steps.clone());
-    let mut all: Vec<_> = tally.applications.values().flat_map(patterns_of).filter(|found| count(found) > 0).collect();
-    all.sort_by_cached_key(|found| (!found.pattern.is_error(), Reverse(count(found)), found.pattern));
-    all
+    let all = tally.applications.values().flat_map(patterns_of).map(|found| (count(&found), found));
+    let mut all: Vec<_> = all.filter(|(lines, _)| *lines > 0).collect();
+    all.compact_sort_by_key(|(lines, found)| (!found.pattern.is_error(), Reverse(*lines), found.pattern));
+    all.into_iter().map(|(_, found)| found).collect()
 }
 
 /// Returns the releases of an application, oldest first.
 pub(crate) fn list_releases(application: &ApplicationTally<'_>) -> impl DoubleEndedIterator<Item = ReleaseReport> {
     let mut all: Vec<_> = application.releases.iter().map(|(name, times)| (times.min, *name)).collect();
-    all.sort_unstable();
+    all.compact_sort();
     let report = |(first_ns, name): (i64, &str)| ReleaseReport {
         application: application.name.to_owned(),
         name: name.to_owned(),

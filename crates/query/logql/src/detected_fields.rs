@@ -10,7 +10,7 @@ use crate::row::{extracted_name, sanitize_label_name};
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use hashbrown::{HashMap, HashSet};
-use model::Labels;
+use model::{CompactCollect, Labels};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -134,7 +134,7 @@ pub fn detect_fields(
     let fields = detector.fields.into_iter();
     Ok(fields
         .map(|(name, (field, values))| (name, DetectedField { values: values.into_iter().collect(), ..field }))
-        .collect())
+        .compact_collect())
 }
 
 struct FieldDetector<'b> {

@@ -4,6 +4,7 @@
 //! number of words that shares the most words with it, if the shared part is at least [`MIN_SIMILARITY`]; words that
 //! differ become `<_>`. Otherwise the line starts a new pattern, up to [`MAX_PATTERNS`].
 
+use model::CompactSort;
 use std::collections::{BTreeMap, HashMap};
 
 /// The least fraction of words that a line shares with its pattern.
@@ -80,7 +81,7 @@ impl PatternMiner {
     /// Returns the patterns with the most lines first.
     pub fn finish(mut self) -> Vec<MinedPattern> {
         self.patterns.retain(|template| !template.counts.is_empty());
-        self.patterns.sort_by(|a, b| b.line_count().cmp(&a.line_count()).then_with(|| a.words.cmp(&b.words)));
+        self.patterns.compact_sort_by(|a, b| b.line_count().cmp(&a.line_count()).then_with(|| a.words.cmp(&b.words)));
         self.patterns
     }
 }

@@ -16,7 +16,7 @@ use crate::pipeline::{LabelFormatter, LogPipeline, PipelineStep};
 use crate::row::is_error;
 use line_reading::{CLASSIFIED_LABELS, STORED_LABELS};
 use log_columns::{RowFilterFactory, ScanHints, TextCondition};
-use model::RegexBudget;
+use model::{CompactSort, RegexBudget};
 use std::sync::Arc;
 
 /// Queries of several tenants add this label to rows after they are read.
@@ -176,7 +176,7 @@ impl PlanDraft {
     /// A line filter can run as soon as the line has its form. The cheapest come first.
     fn move_line_filters_first(&mut self) {
         for same_line in self.kept.split_mut(|(stage, _)| changes_line(stage)) {
-            same_line.sort_by_key(|(stage, _)| match stage {
+            same_line.compact_sort_by_key(|(stage, _)| match stage {
                 PipelineStage::Line(filter) if filter.op == LineOp::Contains => 0,
                 PipelineStage::Line(filter) if filter.op == LineOp::NotContains => 1,
                 PipelineStage::Line(_) | PipelineStage::Search(_) => 2,

@@ -6,6 +6,7 @@ use super::recurring::{MAX_MESSAGES, count_by_minute, is_message};
 use super::wording::{MessageTone, quote_message, tone_of};
 use hashbrown::HashMap;
 use line_reading::{LinePattern, LineSeverity};
+use model::CompactSort;
 use std::cmp::Reverse;
 
 const COMPARED_MINUTES: usize = 180;
@@ -47,7 +48,7 @@ fn frequent_messages<'s>(streams: &[SummarizedStream<'s>], since: i64) -> Vec<&'
     }
 
     let mut frequent: Vec<_> = lines.into_iter().filter(|(_, lines)| *lines >= MIN_LINES).collect();
-    frequent.sort_unstable_by_key(|&(pattern, lines)| (Reverse(lines), pattern));
+    frequent.compact_sort_by_key(|&(pattern, lines)| (Reverse(lines), pattern));
     frequent.into_iter().take(MAX_MESSAGES).map(|(pattern, _)| pattern).collect()
 }
 

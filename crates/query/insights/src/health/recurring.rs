@@ -8,6 +8,7 @@ use crate::steps::{SECOND_NS, to_seconds};
 use crate::summary::{PatternRole, find_role};
 use hashbrown::{HashMap, HashSet};
 use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind};
+use model::CompactSort;
 use std::cmp::Reverse;
 
 /// The opening of an application is what it logs in this time.
@@ -56,7 +57,7 @@ pub fn find_recurring<'s>(
     telling.retain(|(tone, pattern)| {
         tone.0 != MessageTone::Neutral || opening.contains_key(pattern) || may_be_last_words(pattern)
     });
-    telling.sort_unstable();
+    telling.compact_sort();
     telling.truncate(MAX_MESSAGES);
 
     // The first start is no restart, and can lie on both sides of a minute's end.
@@ -101,7 +102,7 @@ fn find_opening<'s>(streams: &[SummarizedStream<'s>], first_ns: i64) -> HashMap<
     let lines = early.flat_map(|stream| stream.series_since(0)).map(|(pattern, series)| (series.times.min, pattern));
     let mut lines: Vec<_> =
         lines.filter(|(time, pattern)| *time <= end_ns && (is_message(pattern) || is_request(pattern))).collect();
-    lines.sort_unstable();
+    lines.compact_sort();
     if lines.first().is_some_and(|(_, pattern)| is_request(pattern)) {
         return HashMap::new();
     }
@@ -176,7 +177,7 @@ fn count_replicas(streams: &[SummarizedStream<'_>], since: i64) -> usize {
 fn usual_work(activity: &ApplicationActivity<'_>, chain: EventChain) -> Option<f32> {
     let before = activity.minutes[..chain.first].iter().rev().take(WORK_MINUTES);
     let mut lines: Vec<f32> = before.map(|minute| minute.routine_lines).collect();
-    lines.sort_unstable_by(f32::total_cmp);
+    lines.compact_sort_by(f32::total_cmp);
     lines.get(lines.len() / 3).copied().filter(|lines| *lines > 0.0)
 }
 

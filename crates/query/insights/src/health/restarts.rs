@@ -2,6 +2,7 @@
 
 use super::activity::{ApplicationActivity, DAY_MINUTES};
 use super::{HealthFinding, TroubleKind};
+use model::CompactSort;
 
 /// Kubernetes waits up to five minutes before it starts a container again.
 pub const MAX_PAUSE_MINUTES: usize = 6;
@@ -25,7 +26,7 @@ pub struct EventChain {
 impl EventChain {
     /// Returns the chain that goes on. Each event is a minute and a count.
     pub fn ongoing(activity: &ApplicationActivity<'_>, mut events: Vec<(usize, u32)>) -> Option<EventChain> {
-        events.sort_unstable();
+        events.compact_sort();
         let events = events.chunk_by(|a, b| b.0 - a.0 <= MAX_PAUSE_MINUTES).next_back()?;
         let chain = EventChain {
             first: events.first()?.0,

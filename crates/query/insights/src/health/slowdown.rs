@@ -8,6 +8,7 @@ use super::{DETAIL_SECONDS, HealthFinding, SummarizedStream, TroubleKind};
 use crate::statistics::{duration_bounds, g_squared};
 use crate::steps::DAY_SECONDS;
 use crate::summary::CountSeries;
+use model::CompactSort;
 use std::collections::BTreeMap;
 
 /// The present is the last three minutes with requests, or the last five requests, within half an hour.
@@ -47,8 +48,9 @@ pub fn find_slowdown(
     suspects.retain(|_, series| may_be_slow(&series.successful, now));
     // Only these few routes are worth a look at their history.
     let history = if suspects.is_empty() { &[] } else { streams };
-    let logged =
-        BTreeMap::from_iter(group_requests(history, now - DETAIL_SECONDS, |group| suspects.contains_key(group)));
+    let mut logged =
+        Vec::from_iter(group_requests(history, now - DETAIL_SECONDS, |group| suspects.contains_key(group)));
+    logged.compact_sort_by_key(|(group, _)| *group);
 
     // Of equal scores the last wins, which is then that of the most specific group.
     let logged = logged.into_iter().rev();

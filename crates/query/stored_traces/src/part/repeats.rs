@@ -10,7 +10,7 @@ use crate::budget::HeldBytes;
 use crate::cache::{FoundRepeats, PartRow, RepeatedRows};
 use crate::error::{ReadResult, column_error};
 use eval::source::SourceError;
-use model::TimeRange;
+use model::{CompactSort, TimeRange};
 use spans::{SpanTable, TraceId};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
@@ -63,7 +63,7 @@ impl TracePart {
 
         found.repeats.extend(self.compare_with(&older)?);
         found.compared.extend(older.iter().map(|part| part.id));
-        found.compared.sort_unstable();
+        found.compared.compact_sort();
         let found = Arc::new(found);
         if let Some(key) = &self.key {
             self.scope.cache.repeats.insert((key.clone(), self.id), found.clone());

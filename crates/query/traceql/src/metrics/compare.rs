@@ -6,7 +6,7 @@ use crate::{FieldValue, Intrinsic, RowSet, SpanField, SpanFieldReader, SpanFilte
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use hashbrown::HashMap;
-use model::lock;
+use model::{CompactCollect, CompactSort, lock};
 use spans::{NumberField, RowLevel, SpanTable};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -148,15 +148,19 @@ impl ComparedValues {
         for ((number, side, step), count) in counts.0 {
             by_value.entry((number, side)).or_default().push((step, count));
         }
-        let mut fields: Vec<_> =
-            self.0.into_inner().unwrap_or_else(PoisonError::into_inner).fields.into_iter().collect();
-        fields.sort_by_cached_key(|(field, _)| (matches!(field, SpanField::Attribute { .. }), field.to_string()));
+        let fields = self.0.into_inner().unwrap_or_else(PoisonError::into_inner).fields;
+        let mut fields: Vec<_> = fields
+            .into_iter()
+            .map(|(field, numbers)| ((matches!(field, SpanField::Attribute { .. }), field.to_string()), numbers))
+            .collect();
+        fields.compact_sort_by(|a, b| a.0.cmp(&b.0));
+
         let mut all: Vec<StepSeries> = Vec::new();
-        for (field, numbers) in fields {
+        for ((_, field), numbers) in fields {
             let earlier_series = all.len();
             let mut add = |kind: &str, name: &str, value: &TraceqlValue, values: Vec<f64>| {
                 let labels =
-                    vec![(kind.to_owned(), TraceqlValue::Text(name.to_owned())), (field.to_string(), value.clone())];
+                    vec![(kind.to_owned(), TraceqlValue::Text(name.to_owned())), (field.clone(), value.clone())];
                 StepSeries::new(labels, values, budget).map(|series| all.push(series))
             };
             let mut is_complete = true;
@@ -193,7 +197,7 @@ impl ComparedValues {
 
 fn compared_fields(table: &dyn SpanTable) -> Vec<SpanField> {
     let keys = table.attribute_keys().iter().filter(|key| matches!(key.level, RowLevel::Span | RowLevel::Resource));
-    let names: BTreeSet<(RowLevel, &str)> = keys.map(|key| (key.level, &*key.name)).collect();
+    let names: BTreeSet<(RowLevel, &str)> = keys.map(|key| (key.level, &*key.name)).compact_collect();
     let attributes = names.into_iter().map(|(level, name)| SpanField::attribute(Some(level), name));
     attributes.chain(INTRINSICS.map(SpanField::Intrinsic)).collect()
 }
