@@ -305,7 +305,7 @@ impl<'a> SeriesAggregator<'a> {
     /// of their groups.
     pub fn finish(mut self, annotate: AnnotationSink<'_>) -> Vec<SeriesColumn> {
         if self.op.selects_series() {
-            self.group_states.sort_by(|a, b| a.labels.cmp(&b.labels));
+            self.group_states.sort_unstable_by(|a, b| a.labels.cmp(&b.labels));
         }
         let mut out = Vec::with_capacity(self.group_states.len());
         for group in self.group_states {
@@ -329,7 +329,7 @@ impl<'a> SeriesAggregator<'a> {
                 }
                 AggregateState::Counts(counts) => {
                     let mut counts: Vec<SeriesColumn> = counts.into_values().collect();
-                    counts.sort_by(|a, b| a.labels.cmp(&b.labels));
+                    counts.sort_unstable_by(|a, b| a.labels.cmp(&b.labels));
                     out.extend(counts);
                 }
                 AggregateState::Selected(picked) => {

@@ -9,6 +9,7 @@
 //! An interrupted loop leaves an incomplete result. It is never returned, because cancellation is permanent and each
 //! engine checks it once more before it returns.
 
+use crate::column::SeriesColumn;
 use crate::error::EvalError;
 use crate::source::SourceError;
 use model::{MemoryError, QueryMemory};
@@ -187,6 +188,16 @@ impl<'a> EvalBudget<'a> {
         }
         *items = runs.pop().unwrap_or_default();
         Ok(())
+    }
+
+    /// Like [`Self::sort_by`], but compiled once for all orders and engines.
+    #[inline(never)]
+    pub fn sort_columns(
+        &self,
+        columns: &mut Vec<SeriesColumn>,
+        compare: &dyn Fn(&SeriesColumn, &SeriesColumn) -> Ordering,
+    ) -> Result<(), EvalError> {
+        self.sort_by(columns, compare)
     }
 
     fn merge_sorted<T>(

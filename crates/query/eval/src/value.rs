@@ -3,6 +3,7 @@
 use crate::column::{ColumnCell, SeriesColumn, StepGrid, is_absent};
 use model::{Histogram, Labels};
 use serde::{Deserialize, Serialize};
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 /// The value of a query. Times are Unix milliseconds.
@@ -63,6 +64,10 @@ impl SeriesPoints {
         let buckets = |h: &Histogram| 8 * (h.positive.len() + h.negative.len() + h.positive_spans.len());
         let histograms: usize = self.histograms.iter().map(|(_, h)| 208 + buckets(h)).sum();
         80 + 16 * self.points.len() + histograms
+    }
+
+    pub fn compare_labels(&self, other: &SeriesPoints) -> Ordering {
+        self.labels.cmp(&other.labels)
     }
 
     /// Converts the steps that have a value to points.

@@ -252,7 +252,10 @@ impl<'p> PipelineRow<'p> {
 
 /// Like [`Labels::from_pairs`], but copies each text only once.
 pub(crate) fn collect_labels<'t>(pairs: impl Iterator<Item = (&'t str, &'t str)>) -> Labels {
-    let mut pairs: Vec<_> = pairs.collect();
+    sort_into_labels(pairs.collect())
+}
+
+fn sort_into_labels(mut pairs: Vec<(&str, &str)>) -> Labels {
     pairs.sort_by_key(|(name, _)| *name);
     Labels::from_sorted(pairs.iter().copied()).unwrap_or_else(|| Labels::from_pairs(pairs))
 }

@@ -83,7 +83,7 @@ pub fn evaluate_instant(
         ValueType::Vector => {
             let mut columns = engine.collect_final(expr, grid)?;
             if !expr.any(&mut has_own_order) {
-                budget.sort_by(&mut columns, |a, b| a.labels.cmp(&b.labels))?;
+                budget.sort_columns(&mut columns, &|a, b| a.labels.cmp(&b.labels))?;
             }
             QueryValue::Vector(columns.iter().filter_map(|c| InstantSample::from_column(c, at_ms)).collect())
         }
@@ -143,7 +143,7 @@ pub fn range(
         budget.charge(points.size())?;
         series.push(points);
     }
-    budget.sort_by(&mut series, |a, b| a.labels.cmp(&b.labels))?;
+    budget.sort_by(&mut series, SeriesPoints::compare_labels)?;
     let value = QueryValue::Matrix(series);
     budget.hold_answer(value.size())?;
     Ok(engine.into_answer(value))

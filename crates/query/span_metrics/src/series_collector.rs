@@ -37,11 +37,15 @@ pub struct CountedSeries<K> {
 
 impl<K> CountedSeries<K> {
     fn compact(&mut self) {
-        let window = |span: &SlowestSpan| (interval_of(span.start) - 1).div_euclid(INTERVALS_PER_EXEMPLAR);
         self.cells.compact();
-        self.exemplars.sort_by_key(|span| (window(span), Reverse(*span)));
-        self.exemplars.dedup_by_key(|span| window(span));
+        keep_slowest_of_each_window(&mut self.exemplars);
     }
+}
+
+fn keep_slowest_of_each_window(exemplars: &mut Vec<SlowestSpan>) {
+    let window = |span: &SlowestSpan| (interval_of(span.start) - 1).div_euclid(INTERVALS_PER_EXEMPLAR);
+    exemplars.sort_by_key(|span| (window(span), Reverse(*span)));
+    exemplars.dedup_by_key(|span| window(span));
 }
 
 /// Where a span or a call is counted.

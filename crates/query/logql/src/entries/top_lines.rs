@@ -9,6 +9,7 @@ use hashbrown::HashMap;
 use hashbrown::hash_map::Entry as Slot;
 use model::{CompactSort, Labels, LogPage};
 use serde::{Deserialize, Serialize};
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 /// With more lines at one time than this, only those are kept that are needed if none of them is a duplicate.
@@ -178,7 +179,7 @@ impl<'b> TopLines<'b> {
 
     /// Sorts lines with equal times in query order.
     fn sort_lines(&self, mut same: Vec<LineCandidate>) -> Vec<LineCandidate> {
-        same.sort_unstable_by(|a, b| a.order.cmp(&b.order));
+        same.sort_unstable_by(compare_order);
         if !self.is_forward() {
             same.reverse();
         }
@@ -198,7 +199,7 @@ impl<'b> TopLines<'b> {
     /// Returns all candidates, page by page in the order received.
     pub fn into_stored_lines(self) -> Vec<StoredLine> {
         let mut all: Vec<LineCandidate> = self.by_time.into_values().flatten().collect();
-        all.sort_unstable_by(|a, b| a.order.cmp(&b.order));
+        all.sort_unstable_by(compare_order);
         let in_place = |line: LineCandidate| Some(StoredLine { receive_order: line.order.received, ..*line.stored? });
         all.into_iter().filter_map(in_place).collect()
     }
@@ -223,6 +224,10 @@ impl<'b> TopLines<'b> {
         });
         Some(group_by_labels(first.cloned().collect(), self.order))
     }
+}
+
+fn compare_order(a: &LineCandidate, b: &LineCandidate) -> Ordering {
+    a.order.cmp(&b.order)
 }
 
 /// Groups lines by labels and keeps the query order within each group.

@@ -55,7 +55,7 @@ impl MetricEvaluation<'_> {
         }
         self.budget.release(set.charged);
 
-        self.budget.sort_by(&mut columns, |a, b| a.labels.cmp(&b.labels))?;
+        self.budget.sort_columns(&mut columns, &|a, b| a.labels.cmp(&b.labels))?;
         Ok(columns)
     }
 

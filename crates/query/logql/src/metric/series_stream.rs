@@ -185,13 +185,8 @@ impl MetricEvaluation<'_> {
         mut reader: PointReader<'_>,
         mut visit: impl FnMut(usize, SeriesKey<'k>, &[StepPoint]) -> Result<(), LogqlError>,
     ) -> Result<SeriesKeys, LogqlError> {
-        let mut order: Vec<u32> = (0..keys.len() as u32).collect();
-        if plan.needs_order(outer.op) {
-            self.budget.sort_by(&mut order, |a, b| keys.get(*a as usize).cmp(&keys.get(*b as usize)))?;
-        }
-
         let mut groups = SeriesKeys::default();
-        for series in order {
+        for series in self.series_order(keys, plan.needs_order(outer.op))? {
             let points = reader.take_points(series as usize)?;
             for operation in &plan.operations {
                 points.retain_mut(|(_, value)| {
@@ -207,6 +202,14 @@ impl MetricEvaluation<'_> {
             }
         }
         Ok(groups)
+    }
+
+    fn series_order(&self, keys: &SeriesKeys, is_by_labels: bool) -> Result<Vec<u32>, LogqlError> {
+        let mut order: Vec<u32> = (0..keys.len() as u32).collect();
+        if is_by_labels {
+            self.budget.sort_by(&mut order, |a, b| keys.get(*a as usize).cmp(&keys.get(*b as usize)))?;
+        }
+        Ok(order)
     }
 
     fn find_or_add_group(

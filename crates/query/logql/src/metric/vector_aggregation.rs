@@ -55,7 +55,7 @@ impl MetricEvaluation<'_> {
     fn sort_columns(&self, mut columns: Vec<SeriesColumn>, descending: bool) -> Result<Vec<SeriesColumn>, LogqlError> {
         if self.grid.steps == 1 {
             columns.retain(|column| column.has_value(0));
-            self.budget.sort_by(&mut columns, |a, b| {
+            self.budget.sort_columns(&mut columns, &|a, b| {
                 let a = a.float(0).unwrap_or(f64::NAN);
                 let b = b.float(0).unwrap_or(f64::NAN);
                 // NaN comes last in both directions.

@@ -376,11 +376,11 @@ impl PromqlEngine<'_> {
                     let order = order.then_with(|| a.labels.cmp(&b.labels));
                     if down { order.reverse() } else { order }
                 };
-                self.budget.sort_by(&mut columns, by_label)?;
+                self.budget.sort_columns(&mut columns, &by_label)?;
             } else {
                 // Histograms have no order and are removed. NaN comes last in both directions.
                 columns.retain(|column| column.float(0).is_some());
-                self.budget.sort_by(&mut columns, |a, b| {
+                self.budget.sort_columns(&mut columns, &|a, b| {
                     let a = a.float(0).unwrap_or(f64::NAN);
                     let b = b.float(0).unwrap_or(f64::NAN);
                     match (a.is_nan(), b.is_nan()) {

@@ -312,7 +312,7 @@ impl PromqlEngine<'_> {
             }
             Ok(())
         })?;
-        self.budget.sort_by(&mut out, |a, b| a.labels.cmp(&b.labels))?;
+        self.budget.sort_by(&mut out, SeriesPoints::compare_labels)?;
         if out.windows(2).any(|pair| pair[0].labels == pair[1].labels) {
             return Err(EvalError::execution("vector cannot contain metrics with the same labelset"));
         }

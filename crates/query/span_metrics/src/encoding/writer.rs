@@ -2,7 +2,7 @@
 
 use super::{INT_VALUE_TAG, end_code};
 use crate::call_counter::CallSpan;
-use crate::cells::{CountCell, write_stored_cells};
+use crate::cells::{CellList, CountCell, write_stored_cells};
 use crate::counts::{CountSet, SpanCounts};
 use crate::keys::{CallCountKey, CountKey, DimensionValue, GraphNode, KeyFolding, LAG_DIMENSION, SpanCountKey};
 use crate::open_ends::{CalleeEnd, CalleeParent, CallerEnd, CallerState};
@@ -59,8 +59,7 @@ impl CountsWriter {
         let before = std::mem::take(&mut self.out);
         let mut written = 0;
         for series in all {
-            let mut cells: Vec<CountCell<'_>> = series.cells.iter().collect();
-            cells.sort_by_key(|cell| cell.lag);
+            let cells = cells_by_lag(&series.cells);
             let mut exemplars = &series.exemplars[..];
             for of_lag in cells.chunk_by(|a, b| a.lag == b.lag) {
                 put_key(self, &series.key, of_lag[0].lag);
@@ -146,4 +145,10 @@ impl CountsWriter {
             }
         }
     }
+}
+
+fn cells_by_lag(list: &CellList) -> Vec<CountCell<'_>> {
+    let mut cells: Vec<_> = list.iter().collect();
+    cells.sort_by_key(|cell| cell.lag);
+    cells
 }
