@@ -21,15 +21,29 @@ pub fn run_parallel<R: Send, T: Send, E>(
 ) -> Result<Vec<T>, E> {
     let work = &work;
     let mut threads: Vec<_> = std::iter::from_fn(spare).take(MAX_EXTRA_THREADS).collect();
-    let mut runs = split(1 + threads.len())?.into_iter();
-    let Some(first) = runs.next() else { return Ok(Vec::new()) };
-    threads.truncate(runs.len());
-    Ok(thread::scope(|scope| {
-        let others: Vec<_> = runs.map(|run| scope.spawn(move || work(run))).collect();
-        let first = work(first);
-        let others = others.into_iter().map(|other| other.join().unwrap_or_else(|panic| resume_unwind(panic)));
-        std::iter::once(first).chain(others).collect()
-    }))
+    let runs = split(1 + threads.len())?;
+    threads.truncate(runs.len().saturating_sub(1));
+
+    let mut results: Vec<Option<T>> = runs.iter().map(|_| None).collect();
+    let mut jobs: Vec<ThreadJob<'_>> = Vec::new();
+    for (run, result) in runs.into_iter().zip(&mut results) {
+        jobs.push(Box::new(move || *result = Some(work(run))));
+    }
+    run_jobs(jobs);
+    Ok(results.into_iter().flatten().collect())
+}
+
+type ThreadJob<'j> = Box<dyn FnOnce() + Send + 'j>;
+
+/// Runs the first job on this thread, and each other one on a new thread.
+fn run_jobs(jobs: Vec<ThreadJob<'_>>) {
+    let mut jobs = jobs.into_iter();
+    let Some(first) = jobs.next() else { return };
+    thread::scope(|scope| {
+        let others: Vec<_> = jobs.map(|job| scope.spawn(job)).collect();
+        first();
+        others.into_iter().for_each(|other| other.join().unwrap_or_else(|panic| resume_unwind(panic)));
+    });
 }
 
 #[cfg(test)]

@@ -108,8 +108,7 @@ impl<'s> FoundTrace<'s> {
                 let table = self.parts.open(*group)?;
                 let writer = OtlpWriter::new(&*table).map_err(column_error)?.separating(&self.shared_ids);
                 for rows in rows.chunks(MAX_PIECE_SPANS) {
-                    let mut piece = Vec::new();
-                    writer.write_request(&mut piece, rows.iter().map(|row| (self.id, *row)));
+                    let piece = self.encode_rows(&writer, rows);
                     let memory = self.parts.new_charge();
                     memory.add(piece.len())?;
                     visit(piece)?;
@@ -117,6 +116,12 @@ impl<'s> FoundTrace<'s> {
             }
         }
         Ok(())
+    }
+
+    fn encode_rows(&self, writer: &OtlpWriter<'_>, rows: &[u32]) -> Vec<u8> {
+        let mut piece = Vec::new();
+        writer.write_request(&mut piece, rows.iter().map(|row| (self.id, *row)));
+        piece
     }
 
     fn read(&mut self, groups: &[SpanGroupId], spans: usize, filter: Option<&TraceSpanFilter<'_>>) -> ReadResult<()> {
@@ -129,11 +134,10 @@ impl<'s> FoundTrace<'s> {
     }
 
     fn read_small(&mut self, groups: &[SpanGroupId], filter: Option<&TraceSpanFilter<'_>>) -> ReadResult<()> {
-        let id = self.id;
-        let joined = JoinedFragments::copy(&self.parts, &choose_fragments(groups, id))?;
+        let joined = JoinedFragments::copy(&self.parts, &choose_fragments(groups, self.id))?;
         let rows = self.select_spans(&joined.table, filter)?;
         let writer = OtlpWriter::new(&joined.table).map_err(column_error)?.separating(&self.shared_ids);
-        writer.write_request(&mut self.encoded, rows.iter().map(|row| (id, *row)));
+        self.encoded = self.encode_rows(&writer, &rows);
         self.otlp_bytes = self.encoded.len();
         self.memory.add(self.otlp_bytes)
     }

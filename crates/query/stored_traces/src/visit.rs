@@ -71,7 +71,7 @@ pub fn visit_rare_matches<S: Send>(
     with_states(new_state, visit, |visit| {
         let visit_traces = match_visitor(&parts, pipeline, range, visit);
         let scan = WholeTraceScan::new(&parts, Some(pipeline), range, &visit_traces);
-        scan.run_on(|meta| meta.starts.overlaps(range) && may_match(meta.starts))
+        scan.run_on(&|meta| meta.starts.overlaps(range) && may_match(meta.starts))
     })
 }
 
@@ -116,7 +116,7 @@ pub(crate) fn scan_spans(
     visit: &SpanVisitor<'_>,
 ) -> ReadResult<()> {
     let pipeline = pipeline.filter(|pipeline| !pipeline.matches_all());
-    let groups = parts.newest_groups(|meta| meta.starts.overlaps(range));
+    let groups = parts.newest_groups(&|meta| meta.starts.overlaps(range));
     for groups in parts.batches(&groups) {
         parts.run_tasks(groups.len(), &|task| {
             let starts = parts.meta(groups[task]).starts;

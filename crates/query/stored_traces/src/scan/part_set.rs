@@ -121,7 +121,7 @@ impl<'s> PartSet<'s> {
     }
 
     /// Returns the chosen row groups that the cutoff admits, those with the latest start first.
-    pub fn newest_groups(&self, is_chosen: impl Fn(&SpanGroupMeta) -> bool) -> Vec<SpanGroupId> {
+    pub fn newest_groups(&self, is_chosen: &dyn Fn(&SpanGroupMeta) -> bool) -> Vec<SpanGroupId> {
         let mut groups = Vec::new();
         for (part, opened) in (0..).zip(&self.parts) {
             let all = (0..).zip(opened.row_groups());

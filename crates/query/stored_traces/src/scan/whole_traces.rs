@@ -91,7 +91,7 @@ impl<'s> WholeTraceScan<'s> {
             let groups = self.parts.locate(&[id], TimeRange::ALL)?.concat();
             return self.visit_located(Vec::from_iter((!groups.is_empty()).then_some(LocatedTrace { id, groups })));
         }
-        self.scan(&self.parts.newest_groups(|meta| meta.times.overlaps(range)), CandidateRule::Filtered)?;
+        self.scan(&self.parts.newest_groups(&|meta| meta.times.overlaps(range)), CandidateRule::Filtered)?;
         if self.pipeline.is_some() {
             self.scan_outside()?;
         }
@@ -99,7 +99,7 @@ impl<'s> WholeTraceScan<'s> {
     }
 
     /// Like [`Self::run`], for the traces that have a candidate in the chosen row groups.
-    pub fn run_on(mut self, is_chosen: impl Fn(&SpanGroupMeta) -> bool) -> ReadResult<()> {
+    pub fn run_on(mut self, is_chosen: &dyn Fn(&SpanGroupMeta) -> bool) -> ReadResult<()> {
         self.scan(&self.parts.newest_groups(is_chosen), CandidateRule::Filtered)
     }
 
@@ -108,8 +108,8 @@ impl<'s> WholeTraceScan<'s> {
         let parts = self.parts;
         let range = self.range;
         let window = parts.trace_window(range);
-        let inside = parts.newest_groups(|meta| meta.times.overlaps(range));
-        let outside = parts.newest_groups(|meta| !meta.times.overlaps(range) && meta.times.overlaps(window));
+        let inside = parts.newest_groups(&|meta| meta.times.overlaps(range));
+        let outside = parts.newest_groups(&|meta| !meta.times.overlaps(range) && meta.times.overlaps(window));
         let lookup_cost = if self.has_candidates { FILTERED_GROUPS_PER_LOOKUP } else { SKIPPED_GROUPS_PER_LOOKUP };
         match parts.count_spans(&outside) <= parts.count_spans(&inside) * lookup_cost {
             true => self.scan(&outside, CandidateRule::Filtered),
