@@ -114,10 +114,15 @@ pub struct SeriesGrouping {
 }
 
 impl SeriesGrouping {
+    #[inline]
+    pub fn keeps_label(&self, name: &str) -> bool {
+        let is_named = || self.labels.iter().any(|label| label == name);
+        if self.without { !is_reserved(name) && !is_named() } else { is_named() }
+    }
+
     /// Returns the labels of the group that a series belongs to.
     pub fn group_labels(&self, labels: &Labels) -> Labels {
-        let named = |name: &str| self.labels.iter().any(|l| l == name);
-        let is_kept = |name: &str| if self.without { !is_reserved(name) && !named(name) } else { named(name) };
+        let is_kept = |name: &str| self.keeps_label(name);
         // A source that follows hints has dropped the other labels already.
         if labels.iter().all(|(name, _)| is_kept(name)) { labels.clone() } else { labels.keep(is_kept) }
     }

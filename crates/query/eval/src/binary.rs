@@ -30,7 +30,35 @@ pub enum BinaryOperator {
     TrimLower,
 }
 
+/// The precedence of `^`, which is the highest.
+pub const POWER_PRECEDENCE: u8 = 6;
+
 impl BinaryOperator {
+    /// Returns the operator with this symbol, and its precedence.
+    pub fn parse(symbol: &str) -> Option<(BinaryOperator, u8)> {
+        Some(match symbol {
+            "or" => (BinaryOperator::Or, 1),
+            "and" => (BinaryOperator::And, 2),
+            "unless" => (BinaryOperator::Unless, 2),
+            "==" => (BinaryOperator::Equal, 3),
+            "!=" => (BinaryOperator::NotEqual, 3),
+            "<" => (BinaryOperator::Less, 3),
+            "<=" => (BinaryOperator::LessEqual, 3),
+            ">" => (BinaryOperator::Greater, 3),
+            ">=" => (BinaryOperator::GreaterEqual, 3),
+            "+" => (BinaryOperator::Add, 4),
+            "-" => (BinaryOperator::Sub, 4),
+            "*" => (BinaryOperator::Mul, 5),
+            "/" => (BinaryOperator::Div, 5),
+            "%" => (BinaryOperator::Mod, 5),
+            "atan2" => (BinaryOperator::Atan2, 5),
+            "</" => (BinaryOperator::TrimUpper, 5),
+            ">/" => (BinaryOperator::TrimLower, 5),
+            "^" => (BinaryOperator::Pow, POWER_PRECEDENCE),
+            _ => return None,
+        })
+    }
+
     pub fn symbol(self) -> &'static str {
         match self {
             BinaryOperator::Add => "+",
@@ -122,6 +150,17 @@ pub enum MatchCardinality {
     OneToMany,
     /// Set operators.
     ManyToMany,
+}
+
+impl MatchCardinality {
+    /// Returns the modifier that a query has for it, if it needs one.
+    pub fn group_keyword(self) -> Option<&'static str> {
+        match self {
+            MatchCardinality::ManyToOne => Some("group_left"),
+            MatchCardinality::OneToMany => Some("group_right"),
+            MatchCardinality::OneToOne | MatchCardinality::ManyToMany => None,
+        }
+    }
 }
 
 /// How the series of two vectors are matched.

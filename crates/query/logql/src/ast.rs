@@ -1,8 +1,8 @@
 //! The syntax tree of a LogQL query.
 
-use eval::binary::BinaryOperator;
+use eval::aggregate::SeriesGrouping;
+use eval::binary::{BinaryOperator, VectorMatching};
 use model::Matcher;
-use serde::{Deserialize, Serialize};
 
 /// A parsed query. `Display` gives its canonical text.
 #[derive(Debug, Clone, PartialEq)]
@@ -309,7 +309,7 @@ pub struct RangeAggregation {
     pub range: i64,
     /// Nanoseconds.
     pub offset: i64,
-    pub grouping: Option<GroupingClause>,
+    pub grouping: Option<SeriesGrouping>,
 }
 
 /// Uses the value of a label as the sample of a line.
@@ -326,12 +326,6 @@ pub enum UnwrapConversion {
     Bytes,
     Duration,
     DurationSeconds,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct GroupingClause {
-    pub without: bool,
-    pub labels: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -393,7 +387,7 @@ pub struct VectorAggregation {
     pub op: VectorOp,
     /// The `k` of `topk`, `bottomk` and `approx_topk`.
     pub param: Option<u64>,
-    pub grouping: Option<GroupingClause>,
+    pub grouping: Option<SeriesGrouping>,
     pub inner: MetricExpr,
 }
 
@@ -410,25 +404,9 @@ pub struct BinaryExpr {
     pub op: BinaryOperator,
     /// Whether a comparison returns 1 or 0 instead of dropping series.
     pub returns_bool: bool,
-    pub matching: Option<MatchingClause>,
+    pub matching: Option<VectorMatching>,
     pub left: MetricExpr,
     pub right: MetricExpr,
-}
-
-#[derive(Debug, Clone, PartialEq)]
-pub struct MatchingClause {
-    /// True for `on`, false for `ignoring`.
-    pub on: bool,
-    pub labels: Vec<String>,
-    pub group: Option<GroupModifier>,
-}
-
-/// `group_left` or `group_right`: the side that may have several series for one series of the other side.
-#[derive(Debug, Clone, PartialEq)]
-pub struct GroupModifier {
-    pub left: bool,
-    /// Labels to copy from the "one" side.
-    pub include: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq)]

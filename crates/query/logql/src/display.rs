@@ -3,6 +3,7 @@
 
 use crate::ast::*;
 use crate::quantity::{format_bytes, format_prometheus_duration};
+use eval::aggregate::SeriesGrouping;
 use eval::number::format_float;
 use go_template::quote::quote;
 use go_template::time_layout::format_go_duration;
@@ -169,10 +170,10 @@ impl Display for UnwrapExpr {
     }
 }
 
-impl Display for GroupingClause {
-    fn fmt(&self, f: &mut Formatter<'_>) -> Result {
-        write!(f, "{} ({})", if self.without { "without" } else { "by" }, self.labels.join(","))
-    }
+/// Returns the clause with a space before it, or nothing. `comma` separates labels.
+pub(crate) fn format_grouping(grouping: Option<&SeriesGrouping>, comma: &str) -> String {
+    let Some(grouping) = grouping else { return String::new() };
+    format!(" {} ({})", if grouping.without { "without" } else { "by" }, grouping.labels.join(comma))
 }
 
 impl Display for MetricExpr {
@@ -182,7 +183,9 @@ impl Display for MetricExpr {
             MetricExpr::Vector(value) => write!(f, "vector({value:.6})"),
             MetricExpr::Range(range) => range.fmt(f),
             MetricExpr::Aggregation(aggregation) => aggregation.fmt(f),
-            MetricExpr::Binary(binary) => binary.fmt(f),
+            MetricExpr::Binary(binary) => {
+                write!(f, "({} {} {})", binary.left, binary.format_operator(","), binary.right)
+            }
             MetricExpr::LabelReplace(replace) => write!(
                 f,
                 "label_replace({},{},{},{},{})",
@@ -211,20 +214,21 @@ impl Display for RangeAggregation {
         if self.offset != 0 {
             write!(f, " offset {}", format_go_duration(self.offset))?;
         }
-        f.write_str(")")?;
-        match &self.grouping {
-            Some(grouping) => write!(f, " {grouping}"),
-            None => Ok(()),
-        }
+        write!(f, "){}", format_grouping(self.grouping.as_ref(), ","))
+    }
+}
+
+impl VectorAggregation {
+    /// Returns the operator with its grouping. `comma` separates labels.
+    pub(crate) fn format_head(&self, comma: &str) -> String {
+        let grouping = self.grouping.as_ref().filter(|grouping| grouping.without || !grouping.labels.is_empty());
+        format!("{}{}", self.op.name(), format_grouping(grouping, comma))
     }
 }
 
 impl Display for VectorAggregation {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
-        f.write_str(self.op.name())?;
-        if let Some(grouping) = self.grouping.as_ref().filter(|g| g.without || !g.labels.is_empty()) {
-            write!(f, " {grouping}")?;
-        }
+        f.write_str(&self.format_head(","))?;
         match self.param {
             Some(param) => write!(f, "({param},{})", self.inner),
             None => write!(f, "({})", self.inner),
@@ -232,21 +236,20 @@ impl Display for VectorAggregation {
     }
 }
 
-impl Display for BinaryExpr {
-    fn fmt(&self, f: &mut Formatter<'_>) -> Result {
-        write!(f, "({} {}", self.left, self.op.symbol())?;
+impl BinaryExpr {
+    /// Returns the operator with its modifiers. `comma` separates labels.
+    pub(crate) fn format_operator(&self, comma: &str) -> String {
+        let mut out = self.op.symbol().to_owned();
         if self.returns_bool {
-            f.write_str(" bool")?;
+            out += " bool";
         }
         if let Some(matching) = &self.matching {
-            write!(f, " {} ({}) ", if matching.on { "on" } else { "ignoring" }, matching.labels.join(","))?;
-            if let Some(group) = &matching.group {
-                f.write_str(if group.left { "group_left" } else { "group_right" })?;
-                if !group.include.is_empty() {
-                    write!(f, " ({})", group.include.join(","))?;
-                }
+            out += &format!(" {} ({}) ", if matching.on { "on" } else { "ignoring" }, matching.labels.join(comma));
+            out.extend(matching.cardinality.group_keyword());
+            if !matching.include.is_empty() {
+                out += &format!(" ({})", matching.include.join(comma));
             }
         }
-        write!(f, " {})", self.right)
+        out
     }
 }

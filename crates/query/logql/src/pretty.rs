@@ -1,6 +1,7 @@
 //! Formats queries over several lines, for the API `format_query`.
 
 use crate::ast::*;
+use crate::display::format_grouping;
 use crate::quantity::format_prometheus_duration;
 use eval::number::format_float;
 use go_template::quote::quote;
@@ -48,15 +49,14 @@ fn metric_lines(metric: &MetricExpr, level: usize) -> String {
         MetricExpr::Literal(_) | MetricExpr::Vector(_) => format!("{}{whole}", indent(level)),
         MetricExpr::Range(range) => range_lines(range, level),
         MetricExpr::Aggregation(aggregation) => {
-            let grouping = aggregation.grouping.as_ref().filter(|g| g.without || !g.labels.is_empty());
-            let head = format!("{}{}", aggregation.op.name(), grouping.map(grouping_text).unwrap_or_default());
+            let head = aggregation.format_head(", ");
             let param = aggregation.param.map(|param| param.to_string());
             format_call(&head, param, &metric_lines(&aggregation.inner, level + 1), level)
         }
         MetricExpr::Binary(binary) => {
             let left = metric_lines(&binary.left, level + 1);
             let right = metric_lines(&binary.right, level + 1);
-            format!("{left}\n{}{}\n{right}", indent(level), operator_text(binary))
+            format!("{left}\n{}{}\n{right}", indent(level), binary.format_operator(", "))
         }
         MetricExpr::LabelReplace(replace) => {
             let texts = [&replace.destination, &replace.replacement, &replace.source, &replace.regex];
@@ -82,34 +82,13 @@ fn range_lines(range: &RangeAggregation, level: usize) -> String {
         inner.push_str(&format!(" offset {sign}{}", format_prometheus_duration(range.offset)));
     }
     let text = format_call(range.op.name(), range.param.map(format_float), &inner, level);
-    format!("{text}{}", range.grouping.as_ref().map(grouping_text).unwrap_or_default())
+    format!("{text}{}", format_grouping(range.grouping.as_ref(), ", "))
 }
 
 /// Formats `head(`, the parameter and the inner expression on lines of their own, and `)`.
 fn format_call(head: &str, param: Option<String>, inner: &str, level: usize) -> String {
     let param = param.map(|param| format!("{}{param},\n", indent(level + 1))).unwrap_or_default();
     format!("{}{head}(\n{param}{inner}\n{})", indent(level), indent(level))
-}
-
-fn grouping_text(grouping: &GroupingClause) -> String {
-    format!(" {} ({})", if grouping.without { "without" } else { "by" }, grouping.labels.join(", "))
-}
-
-fn operator_text(binary: &BinaryExpr) -> String {
-    let mut out = binary.op.symbol().to_owned();
-    if binary.returns_bool {
-        out.push_str(" bool");
-    }
-    if let Some(matching) = &binary.matching {
-        out.push_str(&format!(" {} ({}) ", if matching.on { "on" } else { "ignoring" }, matching.labels.join(", ")));
-        if let Some(group) = &matching.group {
-            out.push_str(if group.left { "group_left" } else { "group_right" });
-            if !group.include.is_empty() {
-                out.push_str(&format!(" ({})", group.include.join(", ")));
-            }
-        }
-    }
-    out
 }
 
 #[cfg(test)]

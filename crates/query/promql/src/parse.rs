@@ -13,6 +13,7 @@ use crate::{
     signature::FunctionSignature,
 };
 use eval::aggregate::AggregateOperator;
+use eval::binary::POWER_PRECEDENCE;
 use model::{Matcher, RegexBudget};
 
 /// The maximum depth of a tree. A chain of n operators has depth n. Together with [`MAX_NESTING`] it bounds the stack
@@ -156,7 +157,7 @@ impl PromqlParser<'_> {
             }
             self.take();
             // A sign binds weaker than `^` and stronger than `*`.
-            let inner = self.parse_nested(|p| p.parse_binary(binary::POWER_PRECEDENCE))?;
+            let inner = self.parse_nested(|p| p.parse_binary(POWER_PRECEDENCE))?;
             let kind = match inner.kind {
                 ExprKind::Number(value) if negate => ExprKind::Number(-value),
                 ExprKind::Number(value) => ExprKind::Number(value),

@@ -9,7 +9,7 @@ use crate::{
 };
 use eval::{
     aggregate::{AggregateOperator, SeriesGrouping},
-    binary::{self, MatchCardinality, VectorMatching},
+    binary::{self, VectorMatching},
     number::format_float,
 };
 use model::{CompactSort, MatchOp, Matcher, labels::METRIC_NAME};
@@ -124,18 +124,14 @@ impl Display for OperatorText<'_> {
             return Ok(());
         }
         let VectorMatching { cardinality, on, labels, include, fill_left, fill_right } = matching;
-        let grouped = match cardinality {
-            MatchCardinality::ManyToOne => Some("left"),
-            MatchCardinality::OneToMany => Some("right"),
-            MatchCardinality::OneToOne | MatchCardinality::ManyToMany => None,
-        };
+        let grouped = cardinality.group_keyword();
         if *on || !labels.is_empty() || grouped.is_some() {
             f.write_str(if *on { " on (" } else { " ignoring (" })?;
             write_label_names(f, labels)?;
             f.write_char(')')?;
         }
-        if let Some(side) = grouped {
-            write!(f, " group_{side} (")?;
+        if let Some(keyword) = grouped {
+            write!(f, " {keyword} (")?;
             write_label_names(f, include)?;
             f.write_char(')')?;
         }

@@ -225,8 +225,7 @@ fn adds_label(expr: &MetricExpr, name: &str) -> bool {
         MetricExpr::LabelReplace(replace) => replace.destination == name || adds_label(&replace.inner, name),
         MetricExpr::Aggregation(aggregation) => adds_label(&aggregation.inner, name),
         MetricExpr::Binary(binary) => {
-            let mut joined =
-                binary.matching.iter().flat_map(|matching| &matching.group).flat_map(|group| &group.include);
+            let mut joined = binary.matching.iter().flat_map(|matching| &matching.include);
             joined.any(|joined| joined == name) || adds_label(&binary.left, name) || adds_label(&binary.right, name)
         }
         MetricExpr::Literal(_) | MetricExpr::Vector(_) | MetricExpr::Range(_) => false,

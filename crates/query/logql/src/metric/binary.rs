@@ -1,12 +1,12 @@
 //! Evaluates binary operators.
 
 use super::{MetricEvaluation, MetricOutput};
-use crate::ast::{BinaryExpr, MatchingClause, apply_to_numbers};
+use crate::ast::{BinaryExpr, apply_to_numbers};
 use crate::error::LogqlError;
 use eval::EvalError;
 use eval::binary::set_operators::SignatureSteps;
 use eval::binary::vector_join::{JoinOptions, VectorJoin};
-use eval::binary::{self, BinaryOperator, MatchCardinality};
+use eval::binary::{self, BinaryOperator};
 use eval::column::SeriesColumn;
 use eval::merged_columns::MergedColumns;
 
@@ -63,13 +63,10 @@ impl MetricEvaluation<'_> {
         left: Vec<SeriesColumn>,
         right: Vec<SeriesColumn>,
     ) -> Result<Vec<SeriesColumn>, LogqlError> {
-        let matching = to_eval_matching(binary.matching.as_ref(), true);
+        let matching = binary.matching.clone().unwrap_or_default();
         let mut present = SignatureSteps::new(&matching, self.budget);
-        let (recorded, mut filtered, op) = match binary.op {
-            BinaryOperator::And => (right, left, BinaryOperator::And),
-            BinaryOperator::Unless => (right, left, BinaryOperator::Unless),
-            _ => (left, right, BinaryOperator::Or),
-        };
+        let op = binary.op;
+        let (recorded, mut filtered) = if op == BinaryOperator::Or { (left, right) } else { (right, left) };
         for column in &recorded {
             present.add(column)?;
         }
@@ -102,7 +99,7 @@ impl MetricEvaluation<'_> {
                 column.map_floats(|value| if value == 0.0 { f64::NAN } else { value });
             }
         }
-        let matching = to_eval_matching(binary.matching.as_ref(), false);
+        let matching = binary.matching.clone().unwrap_or_default();
         let style = JoinOptions { op: binary.op, return_bool: binary.returns_bool, delay_names: false };
         let mut join = VectorJoin::new(style, &matching, self.grid.steps, self.budget);
         let mut merged = MergedColumns::new(self.budget);
@@ -148,25 +145,5 @@ fn map_join_error(error: EvalError, matching: &binary::VectorMatching) -> EvalEr
             ))
         }
         other => other,
-    }
-}
-
-fn to_eval_matching(matching: Option<&MatchingClause>, set: bool) -> binary::VectorMatching {
-    let Some(matching) = matching else {
-        let cardinality = if set { MatchCardinality::ManyToMany } else { MatchCardinality::OneToOne };
-        return binary::VectorMatching { cardinality, ..binary::VectorMatching::default() };
-    };
-    let cardinality = match &matching.group {
-        _ if set => MatchCardinality::ManyToMany,
-        None => MatchCardinality::OneToOne,
-        Some(group) if group.left => MatchCardinality::ManyToOne,
-        Some(_) => MatchCardinality::OneToMany,
-    };
-    binary::VectorMatching {
-        cardinality,
-        on: matching.on,
-        labels: matching.labels.clone(),
-        include: matching.group.as_ref().map(|group| group.include.clone()).unwrap_or_default(),
-        ..binary::VectorMatching::default()
     }
 }

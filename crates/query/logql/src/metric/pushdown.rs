@@ -6,11 +6,12 @@ use super::accumulator::SampleAccumulator;
 use super::range_aggregation::RangeSampler;
 use super::sample_collector::SampleCollector;
 use super::series_set::{SeriesLimit, SeriesSet};
-use crate::ast::{GroupingClause, LogqlExpr, MetricExpr};
+use crate::ast::{LogqlExpr, MetricExpr};
 use crate::error::LogqlError;
 use crate::options::{ALIGNMENT_STEPS, LogqlOptions};
 use crate::parse;
 use eval::EvalError;
+use eval::aggregate::SeriesGrouping;
 use eval::budget::EvalBudget;
 use eval::column::StepGrid;
 use eval::source::{LogSource, PartialResult, SourceError};
@@ -26,7 +27,7 @@ struct PushdownTask {
     /// The text of the range aggregation.
     query: String,
     /// The grouping of an outer `sum`.
-    pushed: Option<GroupingClause>,
+    pushed: Option<SeriesGrouping>,
     grid: StepGrid,
     max_series: usize,
     now: i64,

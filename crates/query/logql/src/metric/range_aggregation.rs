@@ -4,7 +4,7 @@ use super::MetricEvaluation;
 use super::sample_collector::{SampleCollector, StepWindows};
 use super::series_set::{SeriesLimit, SeriesSet};
 use super::series_states::PointReader;
-use crate::ast::{GroupingClause, RangeAggregation, RangeOp, UnwrapConversion, UnwrapExpr};
+use crate::ast::{RangeAggregation, RangeOp, UnwrapConversion, UnwrapExpr};
 use crate::columns::{BatchStop, RowTable};
 use crate::error::LogqlError;
 use crate::label_filter::CompiledLabelFilter;
@@ -12,6 +12,7 @@ use crate::options::LogqlOptions;
 use crate::plan::{LogPlan, PlanOutput};
 use crate::quantity;
 use crate::row::{EXTRACTED_SUFFIX, PRESERVE_ERROR, PipelineRow, is_error};
+use eval::aggregate::SeriesGrouping;
 use eval::column::{SeriesColumn, StepGrid};
 use eval::source::{LogDirection, LogSelection};
 use log_columns::{CountedLabels, ScanHints};
@@ -25,9 +26,9 @@ pub(crate) struct RangeSampler<'q> {
     pub plan: LogPlan,
     /// Filters after `unwrap`.
     unwrap_filters: Vec<CompiledLabelFilter>,
-    grouping: Option<GroupingClause>,
+    grouping: Option<SeriesGrouping>,
     /// The grouping of an outer `sum`.
-    pub outer_grouping: Option<&'q GroupingClause>,
+    pub outer_grouping: Option<&'q SeriesGrouping>,
 }
 
 impl MetricEvaluation<'_> {
@@ -36,7 +37,7 @@ impl MetricEvaluation<'_> {
     pub(super) fn eval_range(
         &self,
         aggregation: &RangeAggregation,
-        pushed: Option<&GroupingClause>,
+        pushed: Option<&SeriesGrouping>,
     ) -> Result<Vec<SeriesColumn>, LogqlError> {
         let set =
             self.collect_series(&RangeSampler::new(aggregation, pushed, self.options.now)?, self.column_limit())?;
@@ -154,7 +155,7 @@ impl<'q> RangeSampler<'q> {
 
     pub(crate) fn new(
         aggregation: &'q RangeAggregation,
-        outer_grouping: Option<&'q GroupingClause>,
+        outer_grouping: Option<&'q SeriesGrouping>,
         now: i64,
     ) -> Result<RangeSampler<'q>, LogqlError> {
         let filters = aggregation.unwrap.iter().flat_map(|unwrap| &unwrap.filters);
@@ -162,7 +163,7 @@ impl<'q> RangeSampler<'q> {
         let unwrap_filters = after.map_err(crate::LogqlParseError::without_position)?;
         let mut grouping = outer_grouping.or(aggregation.grouping.as_ref()).cloned();
         if aggregation.op == RangeOp::Absent {
-            grouping = Some(GroupingClause { without: false, labels: Vec::new() });
+            grouping = Some(SeriesGrouping::default());
         }
 
         let labels = grouping.as_ref().filter(|grouping| !grouping.without).map(|grouping| {
@@ -205,7 +206,7 @@ impl<'q> RangeSampler<'q> {
 
     /// Returns whether series keep the label.
     pub(super) fn keeps_label(&self, name: &str) -> bool {
-        let named = |grouping: &GroupingClause| grouping.labels.iter().any(|label| label == name);
+        let named = |grouping: &SeriesGrouping| grouping.labels.iter().any(|label| label == name);
         match &self.grouping {
             Some(grouping) if !grouping.without => named(grouping),
             grouping => {

@@ -9,9 +9,9 @@ use super::series_keys::{SeriesKey, SeriesKeys};
 use super::series_set::{SeriesLimit, SeriesSet};
 use super::series_states::{PointReader, StepPoint};
 use super::vector_aggregation::as_pushed_sum;
-use crate::ast::{GroupingClause, MetricExpr, RangeAggregation, RangeOp, VectorAggregation, VectorOp};
+use crate::ast::{MetricExpr, RangeAggregation, RangeOp, VectorAggregation, VectorOp};
 use crate::error::LogqlError;
-use eval::aggregate::is_reserved;
+use eval::aggregate::SeriesGrouping;
 use eval::column::SeriesColumn;
 use std::collections::BinaryHeap;
 
@@ -19,7 +19,7 @@ use std::collections::BinaryHeap;
 pub(super) struct StreamPlan<'q> {
     range: &'q RangeAggregation,
     /// The grouping of a `sum` around `range`.
-    pushed: Option<GroupingClause>,
+    pushed: Option<SeriesGrouping>,
     /// Innermost first.
     operations: Vec<NumberOperation<'q>>,
 }
@@ -214,7 +214,7 @@ impl MetricEvaluation<'_> {
 
     fn find_or_add_group(
         &self,
-        grouping: Option<&GroupingClause>,
+        grouping: Option<&SeriesGrouping>,
         key: SeriesKey<'_>,
         groups: &mut SeriesKeys,
     ) -> Result<usize, LogqlError> {
@@ -222,10 +222,7 @@ impl MetricEvaluation<'_> {
         let group = match grouping {
             None if groups.len() == 1 => return Ok(0),
             None => groups.intern_pairs(std::iter::empty()),
-            Some(grouping) => groups.intern_pairs(key.pairs().filter(|&(name, _)| {
-                let is_named = grouping.labels.iter().any(|label| label == name);
-                if grouping.without { !is_named && !is_reserved(name) } else { is_named }
-            })),
+            Some(grouping) => groups.intern_pairs(key.pairs().filter(|(name, _)| grouping.keeps_label(name))),
         };
         self.column_limit().check(groups.len())?;
         self.budget.charge(groups.memory_bytes() - bytes_before)?;

@@ -2,9 +2,9 @@
 
 use super::MetricEvaluation;
 use super::series_stream::StreamPlan;
-use crate::ast::{GroupingClause, LabelReplace, MetricExpr, RangeAggregation, RangeOp, VectorAggregation, VectorOp};
+use crate::ast::{LabelReplace, MetricExpr, RangeAggregation, RangeOp, VectorAggregation, VectorOp};
 use crate::error::{LogqlError, LogqlParseError};
-use eval::aggregate::{self, AggregateParam, SeriesAggregator};
+use eval::aggregate::{self, AggregateParam, SeriesAggregator, SeriesGrouping};
 use eval::column::SeriesColumn;
 use eval::merged_columns::{MAX_LABEL_VALUE_BYTES, MergedColumns};
 use model::GoRegex;
@@ -35,11 +35,7 @@ impl MetricEvaluation<'_> {
                 return self.sort_columns(columns, aggregation.op == VectorOp::SortDesc);
             }
         };
-        let grouping = aggregation.grouping.as_ref();
-        let grouping = aggregate::SeriesGrouping {
-            without: grouping.is_some_and(|g| g.without),
-            labels: grouping.map(|g| g.labels.clone()).unwrap_or_default(),
-        };
+        let grouping = aggregation.grouping.clone().unwrap_or_default();
         let param = aggregation
             .param
             .map_or(AggregateParam::None, |k| AggregateParam::Numbers(vec![k as f64; self.grid.steps]));
@@ -86,9 +82,9 @@ impl MetricEvaluation<'_> {
 
 /// Returns the operand and the grouping of a `sum by (…)` that can group rows directly, without one series for each
 /// label set.
-pub(crate) fn as_pushed_sum(aggregation: &VectorAggregation) -> Option<(&RangeAggregation, GroupingClause)> {
+pub(crate) fn as_pushed_sum(aggregation: &VectorAggregation) -> Option<(&RangeAggregation, SeriesGrouping)> {
     let MetricExpr::Range(range) = &aggregation.inner else { return None };
-    let grouping = aggregation.grouping.clone().unwrap_or(GroupingClause { without: false, labels: Vec::new() });
+    let grouping = aggregation.grouping.clone().unwrap_or_default();
     let is_additive = match range.unwrap {
         None => matches!(range.op, RangeOp::Count | RangeOp::Rate | RangeOp::Bytes | RangeOp::BytesRate),
         Some(_) => matches!(range.op, RangeOp::Sum | RangeOp::Rate),

@@ -5,7 +5,8 @@ use super::{LogqlParseResult, LogqlParser};
 use crate::ast::*;
 use crate::error::LogqlParseError;
 use crate::lexer::LogqlToken;
-use eval::binary::BinaryOperator;
+use eval::aggregate::SeriesGrouping;
+use eval::binary::{BinaryOperator, MatchCardinality, VectorMatching};
 use eval::number::format_float;
 
 impl LogqlParser<'_> {
@@ -157,13 +158,13 @@ impl LogqlParser<'_> {
     }
 
     /// Parses `by (…)` or `without (…)`, if present.
-    fn grouping(&mut self) -> LogqlParseResult<Option<GroupingClause>> {
+    fn grouping(&mut self) -> LogqlParseResult<Option<SeriesGrouping>> {
         let without = self.is_next("without");
         if !without && !self.is_next("by") {
             return Ok(None);
         }
         self.next();
-        Ok(Some(GroupingClause { without, labels: self.label_list()? }))
+        Ok(Some(SeriesGrouping { without, labels: self.label_list()? }))
     }
 
     /// `(a, b)`
@@ -183,24 +184,26 @@ impl LogqlParser<'_> {
     }
 
     /// Parses the modifiers of a binary operator: `bool`, `on`, `ignoring`, `group_left`, `group_right`.
-    fn binary_modifiers(&mut self) -> LogqlParseResult<(bool, Option<MatchingClause>)> {
+    fn binary_modifiers(&mut self) -> LogqlParseResult<(bool, Option<VectorMatching>)> {
         let returns_bool = self.eat("bool");
         let on = self.is_next("on");
         if !on && !self.is_next("ignoring") {
             return Ok((returns_bool, None));
         }
         self.next();
-        let labels = self.label_list()?;
+        let mut matching = VectorMatching { on, labels: self.label_list()?, ..VectorMatching::default() };
+
         let left = self.is_next("group_left");
-        let mut group = None;
         if left || self.is_next("group_right") {
             self.next();
+            matching.cardinality = if left { MatchCardinality::ManyToOne } else { MatchCardinality::OneToMany };
             let names_labels =
                 self.is_next("(") && matches!(self.peek_second(), LogqlToken::Ident(_) | LogqlToken::Sym(")"));
-            let include = if names_labels { self.label_list()? } else { Vec::new() };
-            group = Some(GroupModifier { left, include });
+            if names_labels {
+                matching.include = self.label_list()?;
+            }
         }
-        Ok((returns_bool, Some(MatchingClause { on, labels, group })))
+        Ok((returns_bool, Some(matching)))
     }
 }
 
@@ -222,32 +225,18 @@ fn vector_param(op: VectorOp, text: Option<String>) -> LogqlParseResult<Option<u
     }
 }
 
-fn binary_op(tok: &LogqlToken) -> Option<(BinaryOperator, u8)> {
-    Some(match tok {
-        LogqlToken::Keyword("or") => (BinaryOperator::Or, 1),
-        LogqlToken::Keyword("and") => (BinaryOperator::And, 2),
-        LogqlToken::Keyword("unless") => (BinaryOperator::Unless, 2),
-        LogqlToken::Sym("==") => (BinaryOperator::Equal, 3),
-        LogqlToken::Sym("!=") => (BinaryOperator::NotEqual, 3),
-        LogqlToken::Sym(">") => (BinaryOperator::Greater, 3),
-        LogqlToken::Sym(">=") => (BinaryOperator::GreaterEqual, 3),
-        LogqlToken::Sym("<") => (BinaryOperator::Less, 3),
-        LogqlToken::Sym("<=") => (BinaryOperator::LessEqual, 3),
-        LogqlToken::Sym("+") => (BinaryOperator::Add, 4),
-        LogqlToken::Sym("-") => (BinaryOperator::Sub, 4),
-        LogqlToken::Sym("*") => (BinaryOperator::Mul, 5),
-        LogqlToken::Sym("/") => (BinaryOperator::Div, 5),
-        LogqlToken::Sym("%") => (BinaryOperator::Mod, 5),
-        LogqlToken::Sym("^") => (BinaryOperator::Pow, 6),
-        _ => return None,
-    })
+fn binary_op(token: &LogqlToken) -> Option<(BinaryOperator, u8)> {
+    match token {
+        LogqlToken::Keyword(symbol) | LogqlToken::Sym(symbol) => BinaryOperator::parse(symbol),
+        _ => None,
+    }
 }
 
 /// Builds a binary expression. Two literals are evaluated.
 fn build_binary(
     op: BinaryOperator,
     returns_bool: bool,
-    matching: Option<MatchingClause>,
+    matching: Option<VectorMatching>,
     left: LogqlExpr,
     right: LogqlExpr,
 ) -> LogqlParseResult<MetricExpr> {

@@ -1,9 +1,10 @@
 //! Describes the plans of a query for its user.
 
 use super::{LogPlan, PlanOutput};
-use crate::ast::{GroupingClause, LogExpr, LogqlExpr, MetricExpr, PipelineStage};
+use crate::ast::{LogExpr, LogqlExpr, MetricExpr, PipelineStage};
 use crate::error::LogqlError;
 use crate::metric::{RangeSampler, as_pushed_sum};
+use eval::aggregate::SeriesGrouping;
 use serde::Serialize;
 
 /// How the rows of one stream selector are read.
@@ -31,7 +32,7 @@ pub fn explain(expr: &LogqlExpr) -> Result<Vec<PlanDescription>, LogqlError> {
     }
 }
 
-fn explain_metric(metric: &MetricExpr, pushed: Option<&GroupingClause>) -> Result<Vec<PlanDescription>, LogqlError> {
+fn explain_metric(metric: &MetricExpr, pushed: Option<&SeriesGrouping>) -> Result<Vec<PlanDescription>, LogqlError> {
     Ok(match metric {
         MetricExpr::Literal(_) | MetricExpr::Vector(_) => Vec::new(),
         MetricExpr::Range(range) => vec![describe(&range.log, &RangeSampler::new(range, pushed, 0)?.plan)],

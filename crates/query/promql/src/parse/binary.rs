@@ -7,37 +7,13 @@ use crate::{
 };
 use eval::binary::{BinaryOperator, MatchCardinality, VectorMatching};
 
-/// The precedence of `^`.
-pub const POWER_PRECEDENCE: u8 = 6;
-
 /// Returns the operator of a token and its precedence.
 fn binary_operator(token: &PromqlToken) -> Option<(BinaryOperator, u8)> {
-    let word = match token.kind {
-        PromqlTokenKind::Operator => token.text.clone(),
-        PromqlTokenKind::Identifier => token.text.to_ascii_lowercase(),
-        _ => return None,
-    };
-    Some(match word.as_str() {
-        "or" => (BinaryOperator::Or, 1),
-        "and" => (BinaryOperator::And, 2),
-        "unless" => (BinaryOperator::Unless, 2),
-        "==" => (BinaryOperator::Equal, 3),
-        "!=" => (BinaryOperator::NotEqual, 3),
-        "<" => (BinaryOperator::Less, 3),
-        "<=" => (BinaryOperator::LessEqual, 3),
-        ">" => (BinaryOperator::Greater, 3),
-        ">=" => (BinaryOperator::GreaterEqual, 3),
-        "+" => (BinaryOperator::Add, 4),
-        "-" => (BinaryOperator::Sub, 4),
-        "*" => (BinaryOperator::Mul, 5),
-        "/" => (BinaryOperator::Div, 5),
-        "%" => (BinaryOperator::Mod, 5),
-        "atan2" => (BinaryOperator::Atan2, 5),
-        "</" => (BinaryOperator::TrimUpper, 5),
-        ">/" => (BinaryOperator::TrimLower, 5),
-        "^" => (BinaryOperator::Pow, POWER_PRECEDENCE),
-        _ => return None,
-    })
+    match token.kind {
+        PromqlTokenKind::Operator => BinaryOperator::parse(&token.text),
+        PromqlTokenKind::Identifier => BinaryOperator::parse(&token.text.to_ascii_lowercase()),
+        _ => None,
+    }
 }
 
 impl PromqlParser<'_> {

@@ -1,11 +1,12 @@
 //! Determines which labels a range aggregation needs. Parsers stop once they have found these.
 
 use crate::agreement::obvious::ERROR;
-use ouro_logql::ast::{FormatValue, GroupingClause, LabelFilterExpr, PipelineStage, RangeAggregation, RangeOp};
+use eval::aggregate::SeriesGrouping;
+use ouro_logql::ast::{FormatValue, LabelFilterExpr, PipelineStage, RangeAggregation, RangeOp};
 use regex::Regex;
 
 /// Returns `None` if any label may be needed.
-pub fn needed_labels(range: &RangeAggregation, grouping: Option<&GroupingClause>) -> Option<Vec<String>> {
+pub fn needed_labels(range: &RangeAggregation, grouping: Option<&SeriesGrouping>) -> Option<Vec<String>> {
     let by = match grouping {
         _ if range.op == RangeOp::Absent => Vec::new(),
         Some(grouping) if !grouping.without => grouping.labels.clone(),

@@ -4,11 +4,11 @@ use crate::agreement::needed::needed_labels;
 use crate::agreement::obvious::{ERROR, LabelMap, PRESERVE, label_filter, run};
 use crate::agreement::quantities::{bytes, duration};
 use crate::agreement::random::Row;
-use eval::binary::BinaryOperator;
+use eval::aggregate::SeriesGrouping;
+use eval::binary::{BinaryOperator, MatchCardinality, VectorMatching};
 use model::MatchOp;
 use ouro_logql::ast::{
-    BinaryExpr, GroupingClause, LabelReplace, MatchingClause, MetricExpr, RangeAggregation, RangeOp, UnwrapConversion,
-    VectorAggregation, VectorOp,
+    BinaryExpr, LabelReplace, MetricExpr, RangeAggregation, RangeOp, UnwrapConversion, VectorAggregation, VectorOp,
 };
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +33,7 @@ pub fn eval_vector(rows: &[Row], metric: &MetricExpr, time: i64) -> Result<Label
 }
 
 fn aggregate(rows: &[Row], fold: &VectorAggregation, time: i64) -> Result<LabeledValues, QueryFailed> {
-    let none = GroupingClause { without: false, labels: Vec::new() };
+    let none = SeriesGrouping { without: false, labels: Vec::new() };
     let by = fold.grouping.as_ref().unwrap_or(&none);
     // As in Loki, sums group the rows directly, so `by` may contain the unwrapped label.
     let inner = match &fold.inner {
@@ -106,7 +106,7 @@ fn eval_binary(rows: &[Row], binary: &BinaryExpr, time: i64) -> Result<LabeledVa
 }
 
 /// Returns the labels that two series must have in common.
-fn signature(labels: &LabelMap, matching: Option<&MatchingClause>) -> LabelMap {
+fn signature(labels: &LabelMap, matching: Option<&VectorMatching>) -> LabelMap {
     let counts = |name: &String| matching.is_none_or(|m| m.labels.contains(name) == m.on);
     labels.iter().filter(|(name, _)| counts(name)).map(|(n, v)| (n.clone(), v.clone())).collect()
 }
@@ -119,8 +119,8 @@ fn join_vectors(
     right: &LabeledValues,
 ) -> Result<LabeledValues, QueryFailed> {
     let matching = binary.matching.as_ref();
-    let group = matching.and_then(|matching| matching.group.as_ref());
-    let many_is_left = group.is_none_or(|group| group.left);
+    let group = matching.filter(|matching| matching.cardinality != MatchCardinality::OneToOne);
+    let many_is_left = group.is_none_or(|group| group.cardinality == MatchCardinality::ManyToOne);
     let (many, one) = if many_is_left { (left, right) } else { (right, left) };
     if many.is_empty() || one.is_empty() {
         return Ok(LabeledValues::new());
@@ -199,7 +199,7 @@ fn replace_labels(vector: LabeledValues, replace: &LabelReplace) -> Result<Label
     Ok(out)
 }
 
-fn group_labels(labels: &LabelMap, grouping: &GroupingClause) -> LabelMap {
+fn group_labels(labels: &LabelMap, grouping: &SeriesGrouping) -> LabelMap {
     let named = |name: &String| grouping.labels.contains(name) != grouping.without;
     labels.iter().filter(|(name, _)| named(name)).map(|(n, v)| (n.clone(), v.clone())).collect()
 }
@@ -228,7 +228,7 @@ fn variance(values: &[f64]) -> f64 {
 fn eval_window(
     rows: &[Row],
     range: &RangeAggregation,
-    summed: Option<&GroupingClause>,
+    summed: Option<&SeriesGrouping>,
     time: i64,
 ) -> Result<LabeledValues, QueryFailed> {
     let end = time - range.offset;
