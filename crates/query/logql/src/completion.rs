@@ -1,6 +1,6 @@
 //! What can follow the start of a query. Each token is tried with the parser itself, so the two cannot disagree.
 
-use crate::lexer::{FUNCTIONS, KEYWORDS, LogqlToken, PositionedToken, SYMBOLS, tokenize};
+use crate::lexer::{KEYWORDS, LogqlToken, PositionedToken, SYMBOLS, function_names, tokenize};
 use crate::parse::is_query_start;
 use model::RegexBudget;
 use serde::Serialize;
@@ -60,7 +60,7 @@ pub fn complete(text: &str) -> LogqlCompletion {
 
 fn candidates() -> impl Iterator<Item = (&'static str, LogqlToken)> {
     let words = KEYWORDS.map(|word| (word, LogqlToken::Keyword(word))).into_iter();
-    let functions = FUNCTIONS.map(|name| (name, LogqlToken::Function(name)));
+    let functions = function_names().map(|name| (name, LogqlToken::Function(name)));
     let symbols = SYMBOLS.map(|symbol| (symbol, LogqlToken::Sym(symbol)));
     // These stages have no token of their own. They fit wherever another stage does.
     let own_stages = ["classify", "search", "where"].map(|name| (name, LogqlToken::Keyword("decolorize")));
@@ -72,7 +72,7 @@ fn can_follow(tokens: &[LogqlToken], next: &LogqlToken, regexes: &mut RegexBudge
     // The lexer takes a function for a name until it sees the call.
     if let [.., last, LogqlToken::Sym("(") | LogqlToken::Keyword("by" | "without"), _] = &mut *all
         && let Some(function) =
-            FUNCTIONS.iter().find(|function| matches!(last, LogqlToken::Ident(name) if name == *function))
+            function_names().find(|function| matches!(last, LogqlToken::Ident(name) if name == *function))
     {
         *last = LogqlToken::Function(function);
     }

@@ -1,5 +1,6 @@
 //! Splits a query into tokens with their positions.
 
+use crate::ast::{RangeOp, VectorOp};
 use crate::quantity;
 use go_template::quote;
 
@@ -54,40 +55,12 @@ impl LogqlToken {
     }
 }
 
-pub(crate) const FUNCTIONS: [&str; 32] = [
-    "rate",
-    "rate_counter",
-    "count_over_time",
-    "bytes_over_time",
-    "bytes_rate",
-    "sum_over_time",
-    "avg_over_time",
-    "max_over_time",
-    "min_over_time",
-    "stdvar_over_time",
-    "stddev_over_time",
-    "quantile_over_time",
-    "first_over_time",
-    "last_over_time",
-    "absent_over_time",
-    "vector",
-    "sum",
-    "avg",
-    "max",
-    "min",
-    "count",
-    "stddev",
-    "stdvar",
-    "bottomk",
-    "topk",
-    "approx_topk",
-    "sort",
-    "sort_desc",
-    "label_replace",
-    "bytes",
-    "duration",
-    "duration_seconds",
-];
+/// In the order in which they are offered as completions.
+pub(crate) fn function_names() -> impl Iterator<Item = &'static str> {
+    let of_ranges = RangeOp::ALL.into_iter().map(RangeOp::name);
+    let of_vectors = VectorOp::ALL.into_iter().map(VectorOp::name);
+    of_ranges.chain(["vector"]).chain(of_vectors).chain(["label_replace", "bytes", "duration", "duration_seconds"])
+}
 
 pub(crate) const KEYWORDS: [&str; 22] = [
     "by",
@@ -259,8 +232,7 @@ impl<'a> LogqlLexer<'a> {
         if let Some(keyword) = KEYWORDS.iter().find(|keyword| **keyword == lower) {
             return LogqlToken::Keyword(keyword);
         }
-        let ip = (lower == "ip").then_some(&"ip");
-        if let Some(function) = FUNCTIONS.iter().find(|name| **name == lower).or(ip)
+        if let Some(function) = function_names().chain(["ip"]).find(|name| *name == lower)
             && is_call(self.rest)
         {
             return LogqlToken::Function(function);

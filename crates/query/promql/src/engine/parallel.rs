@@ -1,10 +1,11 @@
 //! Evaluates expressions on several threads if each series can be evaluated alone. Each thread reads one run of the
 //! series.
 
+use crate::signature::FunctionSignature;
 use crate::{
     ast::{DurationExpr, ExprKind, PromqlExpr, RangeEdges, SeriesSelector, ValueType},
     engine::{PromqlEngine, QueryTimes, histogram_totals::is_totals_function, shared_exprs::SharedExprs},
-    functions::{dates, math, over_time},
+    functions::{dates, math},
     options::PromqlOptions,
 };
 use eval::{
@@ -226,7 +227,7 @@ fn only_selector(expr: &PromqlExpr) -> Option<(&SeriesSelector, Option<&Duration
         ExprKind::Paren(inner) | ExprKind::Plus(inner) | ExprKind::Negate(inner) => only_selector(inner),
         ExprKind::Selector(selector) => Some((selector, None)),
         ExprKind::Range(selector, range) => Some((selector, Some(range))),
-        ExprKind::Call { function, args } if is_per_series(function.name) => only_selecting_part(args.iter()),
+        ExprKind::Call { function, args } if is_per_series(function) => only_selecting_part(args.iter()),
         ExprKind::Binary { op, left, right, .. } if !op.is_set_operator() => {
             only_selecting_part([&**left, &**right].into_iter())
         }
@@ -246,34 +247,13 @@ fn only_selecting_part<'e>(
 }
 
 /// Whether a function converts each series independently of the others.
-fn is_per_series(name: &str) -> bool {
-    const OTHERS: [&str; 22] = [
-        "clamp",
-        "clamp_max",
-        "clamp_min",
-        "round",
-        "timestamp",
-        "rate",
-        "increase",
-        "delta",
-        "irate",
-        "idelta",
-        "changes",
-        "resets",
-        "deriv",
-        "predict_linear",
-        "quantile_over_time",
-        "double_exponential_smoothing",
-        "min_over_time",
-        "max_over_time",
-        "sum_over_time",
-        "avg_over_time",
-        "stddev_over_time",
-        "stdvar_over_time",
-    ];
+fn is_per_series(function: &FunctionSignature) -> bool {
+    let name = function.name;
+    if function.args.contains(&ValueType::Matrix) {
+        return name != "absent_over_time";
+    }
     math::by_name(name).is_some()
         || dates::by_name(name).is_some()
-        || over_time::FUNCTION_NAMES.contains(&name)
         || is_totals_function(name)
-        || OTHERS.contains(&name)
+        || matches!(name, "clamp" | "clamp_max" | "clamp_min" | "round" | "timestamp")
 }
