@@ -119,8 +119,7 @@ pub fn detect_fields(
     found: &[StreamEntries],
     options: &LogqlOptions,
 ) -> Result<BTreeMap<String, DetectedField>, LogqlError> {
-    let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
-        .with_shared_memory(options.shared_memory.as_deref());
+    let budget = options.new_budget();
     let mut detector = FieldDetector { fields: HashMap::new(), budget };
     for entry in found.iter().flat_map(|stream| &stream.entries) {
         detector.budget.check_cancelled()?;

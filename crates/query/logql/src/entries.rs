@@ -12,7 +12,6 @@ use crate::error::LogqlError;
 use crate::log_entry::StreamEntries;
 use crate::options::LogqlOptions;
 use crate::plan::{LogPlan, PlanOutput};
-use eval::budget::EvalBudget;
 use eval::source::{LogDirection, LogSource};
 use log_columns::TextCondition;
 use model::TimeRange;
@@ -46,8 +45,7 @@ pub fn select_entries(
     // Filters may drop lines, so the source must not stop at `limit`.
     selection.limit = plan.pipeline.is_empty().then_some(limit);
     loop {
-        let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
-            .with_shared_memory(options.shared_memory.as_deref());
+        let budget = options.new_budget();
         let best =
             find_top_lines(source, &selection, &plan.pipeline, TopLines::new(limit, direction, &budget), options)?;
         // The source may have counted duplicates towards the limit, so lines may be missing. Read again without the

@@ -97,8 +97,7 @@ fn evaluate_metric(
     let LogqlExpr::Metric(metric) = expr else {
         return Err(LogqlError::WrongQueryType("expected a metric query, got a log query"));
     };
-    let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
-        .with_shared_memory(options.shared_memory.as_deref());
+    let budget = options.new_budget();
     let output = MetricEvaluation { source, grid, options, budget: &budget }.eval(metric)?;
     // The points of the result need twice the memory of the columns.
     let answer = match &output {

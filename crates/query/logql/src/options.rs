@@ -1,6 +1,7 @@
 //! Limits and cancellation of a query.
 
 use crate::log_entry::StreamEntries;
+use eval::budget::EvalBudget;
 use eval::threads::SpareThreads;
 use log_columns::ScanStats;
 use model::QueryMemory;
@@ -50,6 +51,12 @@ pub struct LogqlOptions {
     pub now: i64,
     /// Counts what the scans of this process read and skip.
     pub scan_stats: Arc<ScanStats>,
+}
+
+impl LogqlOptions {
+    pub(crate) fn new_budget(&self) -> EvalBudget<'_> {
+        EvalBudget::new(self.max_memory, &*self.is_cancelled).with_shared_memory(self.shared_memory.as_deref())
+    }
 }
 
 impl Default for LogqlOptions {

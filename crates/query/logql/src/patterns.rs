@@ -48,8 +48,7 @@ pub fn mine_patterns(
     }
     let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, options.now)?;
     let pipeline = plan.pipeline.clone();
-    let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
-        .with_shared_memory(options.shared_memory.as_deref());
+    let budget = options.new_budget();
     let range = TimeRange::new(start_ns, end_ns - 1);
     let selection = LogSelection {
         matchers: log.matchers.clone(),

@@ -68,8 +68,7 @@ pub fn evaluate_instant(
     at_ms: i64,
     options: &PromqlOptions,
 ) -> Result<QueryAnswer, EvalError> {
-    let cancelled = &*options.is_cancelled;
-    let budget = EvalBudget::new(options.max_memory, &cancelled).with_shared_memory(options.shared_memory.as_deref());
+    let budget = options.new_budget();
     let engine = PromqlEngine::new(source, options, expr, QueryTimes { start: at_ms, end: at_ms, step: 0 }, &budget)?;
     let grid = StepGrid::instant(at_ms);
     let value = match expr.value_type() {
@@ -115,8 +114,7 @@ pub fn range(
     if steps > options.max_steps {
         return Err(EvalError::Steps { limit: options.max_steps });
     }
-    let cancelled = &*options.is_cancelled;
-    let budget = EvalBudget::new(options.max_memory, &cancelled).with_shared_memory(options.shared_memory.as_deref());
+    let budget = options.new_budget();
     let engine =
         PromqlEngine::new(source, options, expr, QueryTimes { start: start_ms, end: end_ms, step: step_ms }, &budget)?;
     let grid = StepGrid::range(start_ms, end_ms, step_ms);

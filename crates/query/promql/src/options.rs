@@ -1,6 +1,7 @@
 //! Options and limits of evaluations.
 
 use crate::sample_stats::SampleStats;
+use eval::budget::EvalBudget;
 use eval::threads::SpareThreads;
 use model::QueryMemory;
 use std::{fmt, sync::Arc, time::Duration};
@@ -33,6 +34,12 @@ pub struct PromqlOptions {
     pub sample_stats: Option<Arc<SampleStats>>,
     /// Called often. The query ends once it returns true.
     pub is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
+}
+
+impl PromqlOptions {
+    pub(crate) fn new_budget(&self) -> EvalBudget<'_> {
+        EvalBudget::new(self.max_memory, &*self.is_cancelled).with_shared_memory(self.shared_memory.as_deref())
+    }
 }
 
 impl Default for PromqlOptions {

@@ -8,7 +8,6 @@ use crate::error::LogqlError;
 use crate::options::LogqlOptions;
 use crate::parse::parse;
 use eval::EvalError;
-use eval::budget::EvalBudget;
 use eval::source::{LogDirection, LogSource, SourceError};
 use model::{LogPage, Reason, TimeRange};
 use serde::{Deserialize, Serialize};
@@ -51,8 +50,7 @@ pub fn evaluate_search_task(
     let direction = if wants_newest { LogDirection::Backward } else { LogDirection::Forward };
     let options = LogqlOptions { now, ..options.clone() };
 
-    let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
-        .with_shared_memory(options.shared_memory.as_deref());
+    let budget = options.new_budget();
     let (plan, selection) = plan_search(&log, range, direction, &options)?;
     let best = TopLines::new(limit, direction, &budget).keeping_stored();
     let best = find_top_lines(source, &selection, &plan.pipeline, best, &options)?;

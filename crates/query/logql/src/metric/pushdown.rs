@@ -12,7 +12,6 @@ use crate::options::{ALIGNMENT_STEPS, LogqlOptions};
 use crate::parse;
 use eval::EvalError;
 use eval::aggregate::SeriesGrouping;
-use eval::budget::EvalBudget;
 use eval::column::StepGrid;
 use eval::source::{LogSource, PartialResult, SourceError};
 use model::{Labels, Reason};
@@ -99,8 +98,7 @@ pub fn evaluate_task(
     }
 
     let options = LogqlOptions { now, caches_partials, ..options.clone() };
-    let budget = EvalBudget::new(options.max_memory, &*options.is_cancelled)
-        .with_shared_memory(options.shared_memory.as_deref());
+    let budget = options.new_budget();
     let evaluation = MetricEvaluation { source, grid, options: &options, budget: &budget };
     let mut set = evaluation.collect_series(&RangeSampler::new(&aggregation, pushed.as_ref(), now)?, limit)?;
 

@@ -12,7 +12,6 @@ use crate::{
 use eval::{
     EvalError,
     aggregate::SeriesAggregator,
-    budget::EvalBudget,
     column::StepGrid,
     source::{PushdownPlan, SeriesSource, SourceError},
     value::QueryAnnotations,
@@ -178,8 +177,7 @@ pub fn evaluate_task(
         sample_stats: None,
         ..options.clone()
     };
-    let cancelled = &*options.is_cancelled;
-    let budget = EvalBudget::new(options.max_memory, &cancelled).with_shared_memory(options.shared_memory.as_deref());
+    let budget = options.new_budget();
     let engine = PromqlEngine::new(source, &options, &root, task.times, &budget)?;
     // An expression that occurs twice in the query is evaluated only once here.
     let engine =
