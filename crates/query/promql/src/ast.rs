@@ -117,25 +117,24 @@ pub enum DurationKind {
 }
 
 impl DurationExpr {
-    /// Returns the seconds, for a query with the given step and range in seconds. Returns `None` if the expression
+    /// Returns the seconds, for a query with the given step and range in seconds. The error is the part that
     /// needs one that is not given, or divides by zero.
-    pub fn seconds(&self, step: Option<f64>, range: Option<f64>) -> Option<f64> {
-        let seconds = |span: &DurationExpr| span.seconds(step, range);
-        Some(match &self.kind {
+    pub fn seconds(&self, step: Option<f64>, range: Option<f64>) -> Result<f64, &DurationExpr> {
+        Ok(match &self.kind {
             DurationKind::Fixed(seconds) => *seconds,
-            DurationKind::Step => step?,
-            DurationKind::Range => range?,
-            DurationKind::Negate(inner) => -seconds(inner)?,
+            DurationKind::Step => step.ok_or(self)?,
+            DurationKind::Range => range.ok_or(self)?,
+            DurationKind::Negate(inner) => -inner.seconds(step, range)?,
             DurationKind::Binary(op, a, b) => {
-                let a = seconds(a)?;
-                let b = seconds(b)?;
+                let a = a.seconds(step, range)?;
+                let b = b.seconds(step, range)?;
                 if b == 0.0 && matches!(op, binary::BinaryOperator::Div | binary::BinaryOperator::Mod) {
-                    return None;
+                    return Err(self);
                 }
                 op.apply_to_floats(a, b)
             }
-            DurationKind::Min(a, b) => seconds(a)?.min(seconds(b)?),
-            DurationKind::Max(a, b) => seconds(a)?.max(seconds(b)?),
+            DurationKind::Min(a, b) => a.seconds(step, range)?.min(b.seconds(step, range)?),
+            DurationKind::Max(a, b) => a.seconds(step, range)?.max(b.seconds(step, range)?),
         })
     }
 
@@ -150,7 +149,7 @@ impl DurationExpr {
 
     /// Returns the seconds if they do not depend on the query.
     pub fn constant_seconds(&self) -> Option<f64> {
-        self.seconds(None, None)
+        self.seconds(None, None).ok()
     }
 }
 

@@ -42,6 +42,7 @@ pub use pushdown::evaluate_task;
 use crate::{
     ast::{DurationExpr, DurationKind, ExprKind, PromqlExpr, QueryPosition, RangeEdges, ValueType},
     engine::{parallel::RetainedData, shared_exprs::SharedExprs},
+    error::ParseError,
     functions::window::WindowAnnotation,
     options::PromqlOptions,
 };
@@ -344,10 +345,7 @@ impl<'a> PromqlEngine<'a> {
     fn millis(&self, span: &DurationExpr) -> Result<i64, EvalError> {
         let millis = (self.seconds(span)? * 1000.0).round();
         if !millis.is_finite() || millis.abs() > MAX_TIME_MS as f64 / 1e6 {
-            return Err(EvalError::bad_input(format!(
-                "{}:{}: parse error: duration out of range",
-                span.position.line, span.position.column
-            )));
+            return Err(invalid_duration(span, "duration out of range"));
         }
         Ok(millis as i64)
     }
@@ -356,33 +354,15 @@ impl<'a> PromqlEngine<'a> {
     fn positive_millis(&self, span: &DurationExpr) -> Result<i64, EvalError> {
         match self.millis(span)? {
             millis if millis > 0 => Ok(millis),
-            _ => Err(EvalError::bad_input(format!(
-                "{}:{}: parse error: duration must be greater than 0",
-                span.position.line, span.position.column
-            ))),
+            _ => Err(invalid_duration(span, "duration must be greater than 0")),
         }
     }
 
     fn seconds(&self, span: &DurationExpr) -> Result<f64, EvalError> {
-        Ok(match &span.kind {
-            DurationKind::Fixed(seconds) => *seconds,
-            DurationKind::Step => self.query_times.step as f64 / 1000.0,
-            DurationKind::Range => (self.query_times.end - self.query_times.start) as f64 / 1000.0,
-            DurationKind::Negate(inner) => -self.seconds(inner)?,
-            DurationKind::Binary(op, a, b) => {
-                let a = self.seconds(a)?;
-                let b = self.seconds(b)?;
-                if b == 0.0 && matches!(op, BinaryOperator::Div | BinaryOperator::Mod) {
-                    let what = if *op == BinaryOperator::Div { "division" } else { "modulo" };
-                    return Err(EvalError::bad_input(format!(
-                        "{}:{}: parse error: {what} by zero",
-                        span.position.line, span.position.column
-                    )));
-                }
-                op.apply_to_floats(a, b)
-            }
-            DurationKind::Min(a, b) => self.seconds(a)?.min(self.seconds(b)?),
-            DurationKind::Max(a, b) => self.seconds(a)?.max(self.seconds(b)?),
+        let QueryTimes { start, end, step } = self.query_times;
+        span.seconds(Some(step as f64 / 1000.0), Some((end - start) as f64 / 1000.0)).map_err(|part| match part.kind {
+            DurationKind::Binary(BinaryOperator::Div, ..) => invalid_duration(part, "division by zero"),
+            _ => invalid_duration(part, "modulo by zero"),
         })
     }
 
@@ -395,7 +375,7 @@ impl<'a> PromqlEngine<'a> {
         &self,
         expr: &PromqlExpr,
         grid: StepGrid,
-        change: impl Fn(&mut SeriesColumn) + Sync,
+        change: fn(&mut SeriesColumn),
     ) -> Result<Vec<SeriesColumn>, EvalError> {
         let budget = self.budget;
         let evaluate = |engine: &PromqlEngine<'_>| {
@@ -450,4 +430,8 @@ impl<'a> PromqlEngine<'a> {
             }
         }
     }
+}
+
+fn invalid_duration(span: &DurationExpr, text: &str) -> EvalError {
+    EvalError::bad_input(ParseError { position: span.position, text: text.into() }.to_string())
 }

@@ -174,11 +174,8 @@ impl SeriesSelector {
 }
 
 fn format_matcher(matcher: &Matcher) -> String {
-    let mut text = String::new();
     let name = if is_label_name(&matcher.name) { matcher.name.clone() } else { go_quote(matcher.name.as_bytes()) };
-    write!(text, "{name}{}{}", matcher.op.symbol(), go_quote(matcher.value.as_bytes()))
-        .expect("writing to a string does not fail");
-    text
+    format!("{name}{}{}", matcher.op.symbol(), go_quote(matcher.value.as_bytes()))
 }
 
 /// Displays the range of a subquery with its modifiers: `[1h:5m] offset 1m`.

@@ -106,7 +106,7 @@ impl<'e> RangeCollector<'e> {
 
     /// Also returns `None` if the evaluation would fail.
     fn millis(&self, span: &DurationExpr) -> Option<i64> {
-        let millis = (span.seconds(Some(self.step as f64 / 1000.0), None)? * 1000.0).round();
+        let millis = (span.seconds(Some(self.step as f64 / 1000.0), None).ok()? * 1000.0).round();
         (millis.abs() < i64::MAX as f64 / 4.0).then_some(millis as i64)
     }
 }

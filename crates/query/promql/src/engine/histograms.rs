@@ -68,7 +68,7 @@ impl PromqlEngine<'_> {
                 let numbers = qs.iter().map(|q| self.quantile_params(q, grid)).collect::<Result<Vec<_>, _>>()?;
                 for family in self.collect_families(vector, grid)? {
                     if family.labels.get(&label).is_some() {
-                        let text = format!("the label {} is already on a series", super::labels::quote(&label));
+                        let text = format!("the label {} is already on a series", model::quoted(&label));
                         return Err(EvalError::execution(text));
                     }
                     for numbers in &numbers {
@@ -148,7 +148,7 @@ impl PromqlEngine<'_> {
             if has_floats && bound.is_none() {
                 let text = format!(
                     "bucket label \"le\" is missing or has a malformed value of {}",
-                    super::labels::quote(column.labels.value(BUCKET_LABEL))
+                    model::quoted(column.labels.value(BUCKET_LABEL))
                 );
                 self.warn_about_metric(vector.position, &text, column.labels.metric_name());
             }
@@ -311,11 +311,7 @@ enum FamilyKind<'f> {
 
 /// Parses the value of a label `le`.
 fn parse_bound(text: &str) -> Option<f64> {
-    match text {
-        "+Inf" | "Inf" | "+inf" | "inf" => Some(f64::INFINITY),
-        "-Inf" | "-inf" => Some(f64::NEG_INFINITY),
-        _ => text.parse::<f64>().ok().filter(|bound| !bound.is_nan()),
-    }
+    text.parse::<f64>().ok().filter(|bound| !bound.is_nan())
 }
 
 /// Formats a number as OpenMetrics does in labels: whole numbers end with `.0`.

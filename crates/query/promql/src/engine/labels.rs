@@ -3,7 +3,6 @@
 use crate::{
     ast::{ExprKind, PromqlExpr},
     engine::{PromqlEngine, SeriesSink},
-    lexer::go_quote,
 };
 use eval::{
     EvalError,
@@ -105,9 +104,7 @@ impl PromqlEngine<'_> {
 }
 
 /// Compares texts in natural order: `a2` comes before `a10`.
-pub(super) fn compare_natural(a: &str, b: &str) -> Ordering {
-    let mut a = a;
-    let mut b = b;
+pub(super) fn compare_natural(mut a: &str, mut b: &str) -> Ordering {
     loop {
         match (a.chars().next(), b.chars().next()) {
             (None, None) => return Ordering::Equal,
@@ -133,9 +130,4 @@ pub(super) fn compare_natural(a: &str, b: &str) -> Ordering {
             }
         }
     }
-}
-
-/// Quotes a text for messages.
-pub(super) fn quote(text: &str) -> String {
-    go_quote(text.as_bytes())
 }

@@ -1,12 +1,12 @@
 //! Evaluates expressions on several threads if each series can be evaluated alone. Each thread reads one run of the
 //! series.
 
-use crate::signature::FunctionSignature;
 use crate::{
     ast::{DurationExpr, ExprKind, PromqlExpr, RangeEdges, SeriesSelector, ValueType},
     engine::{PromqlEngine, QueryTimes, histogram_totals::is_totals_function, shared_exprs::SharedExprs},
     functions::{dates, math},
     options::PromqlOptions,
+    signature::FunctionSignature,
 };
 use eval::{
     EvalError,

@@ -3,6 +3,7 @@
 use crate::{
     ast::{ExprKind, PromqlExpr},
     engine::PromqlEngine,
+    functions::math,
 };
 use eval::{EvalError, column::StepGrid};
 
@@ -29,14 +30,9 @@ impl PromqlEngine<'_> {
                 ("step", _) => constant(self.query_times.step as f64 / 1000.0),
                 ("range", _) => constant((self.query_times.end - self.query_times.start) as f64 / 1000.0),
                 ("min_of" | "max_of", [a, b]) => {
-                    let pick = if function.name == "min_of" { f64::min } else { f64::max };
-                    let either = |(a, b): (f64, f64)| if a.is_nan() || b.is_nan() { f64::NAN } else { pick(a, b) };
-                    Ok(self
-                        .evaluate_scalar(a, grid)?
-                        .into_iter()
-                        .zip(self.evaluate_scalar(b, grid)?)
-                        .map(either)
-                        .collect())
+                    let pick = if function.name == "min_of" { math::min } else { math::max };
+                    let pairs = self.evaluate_scalar(a, grid)?.into_iter().zip(self.evaluate_scalar(b, grid)?);
+                    Ok(pairs.map(|(a, b)| pick(a, b)).collect())
                 }
                 ("scalar", [vector]) => self.single_series_values(vector, grid),
                 _ => Err(EvalError::unsupported(format!("function {:?}", function.name))),

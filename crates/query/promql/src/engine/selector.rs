@@ -143,17 +143,15 @@ impl PromqlEngine<'_> {
             let series = restore_at(series, (0..grid.steps).map(time_of));
             self.budget.charge(cells)?;
             let mut column = SeriesColumn::new(series.labels(), grid.steps);
-            let mut picker = SamplePicker::new(&series, self.lookback_ms);
             if what == SampleField::Value && !fixed && series.histograms.is_empty() {
                 pick_floats(&series, first, self.lookback_ms, grid, &mut column);
-                self.count_instants(&column, what, grid);
-                let outcome = if column.is_empty() { Ok(()) } else { sink(column) };
-                self.budget.release(cells);
-                return outcome;
+            } else {
+                let mut picker = SamplePicker::new(&series, self.lookback_ms);
+                for step in self.budget.steps(0..grid.steps) {
+                    picker.pick(time_of(step), step, what, &mut column);
+                }
             }
-            for step in self.budget.steps(0..grid.steps) {
-                picker.pick(time_of(step), step, what, &mut column);
-            }
+
             self.count_instants(&column, what, grid);
             let outcome = if column.is_empty() { Ok(()) } else { sink(column) };
             self.budget.release(cells);

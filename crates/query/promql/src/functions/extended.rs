@@ -61,19 +61,12 @@ pub fn smoothed_value(
         }
     }
     let Some((at, point)) = before else { return OwnedCell::Absent };
-    let Some(after) = after.filter(|_| at != time) else { return cell_of_point(point) };
+    let Some(after) = after.filter(|_| at != time) else { return point.to_cell() };
     interpolate((at, point), after, time, None, annotations).unwrap_or_else(|| {
         let is_mixed = matches!(point, SamplePoint::Float(_)) != matches!(after.1, SamplePoint::Float(_));
         annotations.warn_about_metric(if is_mixed { MIXED_SAMPLES } else { MIXED_SCHEMAS });
         OwnedCell::Absent
     })
-}
-
-fn cell_of_point(point: SamplePoint<'_>) -> OwnedCell {
-    match point {
-        SamplePoint::Float(value) => OwnedCell::Float(value),
-        SamplePoint::Histogram(histogram) => OwnedCell::Histogram(Arc::clone(histogram)),
-    }
 }
 
 /// Which edge of a window is interpolated.
@@ -216,7 +209,7 @@ pub fn extended_difference(
         true => {
             interpolate(time_and_value(used, 0), time_and_value(used, 1), start, counter(WindowEdge::Left), annotations)
         }
-        false => Some(cell_of_point(used[0].2)),
+        false => Some(used[0].2.to_cell()),
     };
     // If the same two samples are used for both edges, a reset between them counts as before the window.
     let edge = if cuts_left && used.len() == 2 { WindowEdge::Left } else { WindowEdge::Right };
@@ -228,7 +221,7 @@ pub fn extended_difference(
             counter(edge),
             annotations,
         ),
-        false => Some(cell_of_point(used[used.len() - 1].2)),
+        false => Some(used[used.len() - 1].2.to_cell()),
     };
     let (Some(left), Some(right)) = (left, right) else {
         annotations.warn_about_metric(MIXED_SCHEMAS);

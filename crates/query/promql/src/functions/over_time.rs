@@ -1,8 +1,6 @@
 //! The `…_over_time` functions.
 
-use crate::functions::window::{
-    IGNORED_HISTOGRAMS, MIXED_SAMPLES, MIXED_SCHEMAS, SamplePoint, SampleWindow, WindowAnnotations,
-};
+use crate::functions::window::{IGNORED_HISTOGRAMS, MIXED_SAMPLES, MIXED_SCHEMAS, SampleWindow, WindowAnnotations};
 use eval::{
     annotation::EvalAnnotation,
     binary::OwnedCell,
@@ -26,8 +24,8 @@ pub fn apply_function(
     Some(match name {
         "count_over_time" => OwnedCell::Float(window.sample_count() as f64),
         "present_over_time" => OwnedCell::Float(1.0),
-        "last_over_time" => cell_of_point(window.last().map(|p| p.2)),
-        "first_over_time" => cell_of_point(window.first().map(|p| p.2)),
+        "last_over_time" => window.last().map_or(OwnedCell::Absent, |p| p.2.to_cell()),
+        "first_over_time" => window.first().map_or(OwnedCell::Absent, |p| p.2.to_cell()),
         "ts_of_first_over_time" => window.first().map_or(OwnedCell::Absent, |p| seconds(p.0)),
         "ts_of_last_over_time" => window.last().map_or(OwnedCell::Absent, |p| seconds(p.0)),
         // The last one of equal extremes.
@@ -137,14 +135,6 @@ pub fn map_floats(
         annotations.inform_about_metric(IGNORED_HISTOGRAMS);
     }
     OwnedCell::Float(f(window.times, window.values))
-}
-
-fn cell_of_point(point: Option<SamplePoint<'_>>) -> OwnedCell {
-    match point {
-        None => OwnedCell::Absent,
-        Some(SamplePoint::Float(value)) => OwnedCell::Float(value),
-        Some(SamplePoint::Histogram(histogram)) => OwnedCell::Histogram(Arc::clone(histogram)),
-    }
 }
 
 /// Returns the index and value of the best value. The result is NaN only if all values are.

@@ -1,6 +1,6 @@
 //! A window of samples, and the annotations of functions.
 
-use eval::{annotation::with_metric_name, histogram::NativeHistogram};
+use eval::{annotation::with_metric_name, binary::OwnedCell, histogram::NativeHistogram};
 use std::sync::Arc;
 
 /// The samples of one series in one window. Floats and histograms are separate, both ascending, without duplicate
@@ -41,6 +41,15 @@ pub struct HistogramPoint {
 pub enum SamplePoint<'a> {
     Float(f64),
     Histogram(&'a Arc<NativeHistogram>),
+}
+
+impl SamplePoint<'_> {
+    pub fn to_cell(self) -> OwnedCell {
+        match self {
+            SamplePoint::Float(value) => OwnedCell::Float(value),
+            SamplePoint::Histogram(histogram) => OwnedCell::Histogram(Arc::clone(histogram)),
+        }
+    }
 }
 
 impl<'a> SampleWindow<'a> {
