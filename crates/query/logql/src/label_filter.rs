@@ -55,11 +55,9 @@ impl CompiledLabelFilter {
             CompiledLabelFilter::And(left, right) => left.keeps(row) && right.keeps(row),
             CompiledLabelFilter::Or(left, right) => left.keeps(row) || right.keeps(row),
             CompiledLabelFilter::Text(test) => test.matches(row.get(&test.name).unwrap_or("")),
-            CompiledLabelFilter::Number(name, op, value) => compare_value(row, name, *op, *value, |text| {
-                quantity::parse_float(text).ok_or_else(|| {
-                    format!("strconv.ParseFloat: parsing {}: invalid syntax", go_template::quote::quote(text))
-                })
-            }),
+            CompiledLabelFilter::Number(name, op, value) => {
+                compare_value(row, name, *op, *value, quantity::parse_number)
+            }
             CompiledLabelFilter::Duration(name, op, value) => {
                 compare_value(row, name, *op, *value, quantity::parse_go_duration)
             }

@@ -41,7 +41,8 @@ pub(crate) fn parse_bytes(text: &str) -> Result<u64, String> {
     if size >= u64::MAX as f64 { Err(format!("too large: {text}")) } else { Ok(size as u64) }
 }
 
-fn parse_number(text: &str) -> Result<f64, String> {
+/// Like [`parse_float`], with Go's error message.
+pub(crate) fn parse_number(text: &str) -> Result<f64, String> {
     parse_float(text).ok_or_else(|| format!("strconv.ParseFloat: parsing {}: invalid syntax", quote(text)))
 }
 

@@ -255,8 +255,7 @@ impl<'q> RangeSampler<'q> {
 /// Parses the value of the unwrapped label.
 pub(super) fn parse_unwrapped(text: &str, unwrap: &UnwrapExpr) -> Result<f64, String> {
     match unwrap.conversion {
-        None => quantity::parse_float(text)
-            .ok_or_else(|| format!("strconv.ParseFloat: parsing {}: invalid syntax", go_template::quote::quote(text))),
+        None => quantity::parse_number(text),
         Some(UnwrapConversion::Bytes) => quantity::parse_bytes(text).map(|size| size as f64),
         Some(UnwrapConversion::Duration | UnwrapConversion::DurationSeconds) => {
             quantity::parse_go_duration(text).map(|ns| ns as f64 / 1e9)
