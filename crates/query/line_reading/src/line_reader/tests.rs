@@ -122,6 +122,16 @@ fn exceptions_have_names() {
     }
 }
 
+/// Lines of the pieces that readers look for. A regular expression as the strategy would be slow for so many.
+fn any_line() -> impl Strategy<Value = String> {
+    const WORDS: &str =
+        r#"{"|msg|path|status|level|500|GET /|2 stdout F|AError|12|ms|µs|http:/|host|Completed |<_>| [|] ""#;
+    const SIGNS: [&str; 11] = [" ", "=", "\"", ":", ",", "\\", "\n", "\x1b", "/", "é", "}"];
+    // All signs together are as likely as one word.
+    let pieces = Vec::from_iter(WORDS.split('|').flat_map(|word| [word; SIGNS.len()]).chain(SIGNS));
+    prop::collection::vec(prop::sample::select(pieces), 0..=400).prop_map(|pieces| pieces.concat())
+}
+
 proptest! {
     #[test]
     fn requests_are_read_in_formats_that_no_program_has(
@@ -149,7 +159,7 @@ proptest! {
     }
 
     #[test]
-    fn titles_of_any_line_are_short(line in r#"(\{"|msg|path|status|level|500|GET /|2 stdout F|AError|12|ms|µs|http:/|host|Completed |<_>| \[|\] "|[ =":,\\\n\x1b/é}]){0,400}"#) {
+    fn titles_of_any_line_are_short(line in any_line()) {
         prop_assert!(describe(&line, None).len() < 400);
         crate::LineClassifier::default().classify(&line, None, &Labels::empty(), |_, value| assert!(!value.is_empty()));
         let mut page = LogPage::new(Labels::empty());

@@ -1,5 +1,6 @@
 //! Runs recorded LogQL cases. `OURO_CONFORMANCE` names the folder with the case files.
 
+use crate::cached_regex;
 use crate::memory::Memory;
 use eval::source::LogDirection;
 use eval::value::{QueryValue, SampleValue};
@@ -341,7 +342,7 @@ fn line_filter_cases(document: &Value, report: &mut ConformanceReport) {
 /// `None` if that is not possible.
 fn stage_prefix(case: &Value) -> Option<(String, bool)> {
     let stage = text_field(case, "stage");
-    let matches = |pattern: &str, text: &str| regex::Regex::new(pattern).expect("a pattern").is_match(text);
+    let matches = |pattern: &str, text: &str| cached_regex(pattern).is_match(text);
     let stream = case["stream"].to_string();
     if matches(r"^\|\s*(keep|drop)\s*$", stage) || matches(r"\bbool\s*=", stage) {
         return None;
@@ -350,7 +351,7 @@ fn stage_prefix(case: &Value) -> Option<(String, bool)> {
         return None;
     }
     // Address ranges with the wrong order are rejected by the parser.
-    let spans = regex::Regex::new(r#"\bip\("([^"/-]+)-([^"]+)"\)"#).expect("a pattern");
+    let spans = cached_regex(r#"\bip\("([^"/-]+)-([^"]+)"\)"#);
     let address = |text: &str| text.parse::<std::net::IpAddr>().ok();
     if spans.captures(stage).is_some_and(|span| address(&span[1]) > address(&span[2])) {
         return None;
@@ -438,7 +439,7 @@ fn pattern_cases(document: &Value, report: &mut ConformanceReport) {
         let line = case["line"].as_str().unwrap_or("x");
         memory.push(&case_stream(index, &Value::Null), BASE_TIME_NS, line, &BTreeMap::new());
     }
-    let unnamed = regex::Regex::new(r"<[A-Za-z_]\w*>").expect("a pattern");
+    let unnamed = cached_regex(r"<[A-Za-z_]\w*>");
     for (index, case) in list_field(document, "cases").iter().enumerate() {
         if case.get("captures").is_some() {
             let expr = text_field(case, "expr");

@@ -94,29 +94,29 @@ const STAGES: [&str; 17] = [
 ];
 
 fn line() -> impl Strategy<Value = String> {
-    let pieces = prop_oneof![
-        Just("{".to_owned()),
-        Just("}".to_owned()),
-        Just("[".to_owned()),
-        Just("]".to_owned()),
-        Just("\"".to_owned()),
-        Just("\\".to_owned()),
-        Just("\\u12".to_owned()),
-        Just("\\ud83d".to_owned()),
-        Just(":".to_owned()),
-        Just(",".to_owned()),
-        Just("\"a\":".to_owned()),
-        Just("a=".to_owned()),
-        Just("_entry".to_owned()),
-        Just("null".to_owned()),
-        Just("1.5e3".to_owned()),
-        Just("\u{1b}[31m".to_owned()),
-        Just("10.0.0.1".to_owned()),
-        Just("::1".to_owned()),
-        Just("é\u{fffd}".to_owned()),
-        Just(" ".to_owned()),
-        ".{0,6}",
+    const FRAGMENTS: &[&str] = &[
+        "{",
+        "}",
+        "[",
+        "]",
+        "\"",
+        "\\",
+        "\\u12",
+        "\\ud83d",
+        ":",
+        ",",
+        "\"a\":",
+        "a=",
+        "_entry",
+        "null",
+        "1.5e3",
+        "\u{1b}[31m",
+        "10.0.0.1",
+        "::1",
+        "é\u{fffd}",
+        " ",
     ];
+    let pieces = prop_oneof![20 => proptest::sample::select(FRAGMENTS).prop_map(str::to_owned), 1 => ".{0,6}"];
     proptest::collection::vec(pieces, 0..24).prop_map(|pieces| pieces.concat())
 }
 

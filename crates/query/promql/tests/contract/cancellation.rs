@@ -5,25 +5,30 @@ use eval::source::{PushdownPlan, SeriesIter, SeriesSource, SourceError};
 use model::{Labels, Matcher, Reason, SeriesSamples, TimeRange};
 use ouro_promql::{PromqlOptions, evaluate_task, parse, range};
 use std::cell::RefCell;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, LazyLock};
 
 const HOUR_MS: i64 = 3_600_000;
 /// Series per metric.
 const SERIES_PER_METRIC: usize = 300;
+
+static LABEL_SETS: LazyLock<Vec<Labels>> = LazyLock::new(|| {
+    let all = ["m", "n", "b"].into_iter().flat_map(|name| (0..SERIES_PER_METRIC).map(move |number| (name, number)));
+    let labelled = all.map(|(name, number)| {
+        let instance = (number / 10).to_string();
+        let bound = (number % 10).to_string();
+        Labels::from_pairs([("__name__", name), ("instance", &instance), ("le", &bound)])
+    });
+    labelled.collect()
+});
 
 /// The metrics `m` and `n`, and the buckets `b`, with a sample per minute for an hour.
 struct MinuteSource;
 
 impl SeriesSource for MinuteSource {
     fn select(&self, matchers: &[Matcher], _: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
-        let all = ["m", "n", "b"].into_iter().flat_map(|name| (0..SERIES_PER_METRIC).map(move |number| (name, number)));
-        let labelled = all.map(|(name, number)| {
-            let instance = (number / 10).to_string();
-            let bound = (number % 10).to_string();
-            Labels::from_pairs([("__name__", name), ("instance", &instance), ("le", &bound)])
-        });
-        let found: Vec<Labels> = labelled.filter(|labels| Matcher::all_match(matchers, labels)).collect();
+        let found: Vec<Labels> =
+            LABEL_SETS.iter().filter(|labels| Matcher::all_match(matchers, *labels)).cloned().collect();
         Ok(Box::new(found.into_iter().enumerate().map(|(number, labels)| {
             let times = (0..60).map(|minute| minute * 60_000).collect();
             let values = (0..60).map(|minute| (minute * 7 + number) as f64 % 50.0).collect();

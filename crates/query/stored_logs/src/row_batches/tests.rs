@@ -148,11 +148,12 @@ fn what_changes_no_answer_at_most_doubles_the_work() {
             rows.iter_mut().for_each(|row| row.3 = Labels::from_pairs([(name, dice.expand(value))]));
             StoredSource::new(&rows)
         });
+        let plain = sources[0].to_plain();
 
         for form in ["sum by (status) (count_over_time(LOG [20s]))", "sum(count_over_time(LOG | status>=300 [20s]))"] {
             let query =
                 |before: &str, after: &str| form.replace("LOG", &format!(r#"{{app="a"}} {before} {parser} {after}"#));
-            let (expected, _) = ask(&sources[0].to_plain(), &query("", ""));
+            let (expected, _) = ask(&plain, &query("", ""));
             let (_, usual) = ask(&sources[0], &query("", ""));
             assert_eq!(usual.lines_built, 0, "{format}");
 

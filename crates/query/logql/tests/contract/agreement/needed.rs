@@ -1,9 +1,9 @@
 //! Determines which labels a range aggregation needs. Parsers stop once they have found these.
 
 use crate::agreement::obvious::ERROR;
+use crate::cached_regex;
 use eval::aggregate::SeriesGrouping;
 use ouro_logql::ast::{FormatValue, LabelFilterExpr, PipelineStage, RangeAggregation, RangeOp};
-use regex::Regex;
 
 /// Returns `None` if any label may be needed.
 pub fn needed_labels(range: &RangeAggregation, grouping: Option<&SeriesGrouping>) -> Option<Vec<String>> {
@@ -67,7 +67,7 @@ fn collect_filter_labels(filter: &LabelFilterExpr, names: &mut Vec<String>) {
 
 /// The dot may have any value within a block.
 fn template_labels(template: &str) -> Option<Vec<String>> {
-    let field = Regex::new(r"[ {]\.([a-z_]+)").expect("good");
+    let field = cached_regex(r"[ {]\.([a-z_]+)");
     let names = field.captures_iter(template).map(|found| found[1].to_owned());
     (!template.contains("with")).then(|| names.collect())
 }

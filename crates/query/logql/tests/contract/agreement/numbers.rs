@@ -4,13 +4,13 @@ use crate::agreement::needed::needed_labels;
 use crate::agreement::obvious::{ERROR, LabelMap, PRESERVE, label_filter, run};
 use crate::agreement::quantities::{bytes, duration};
 use crate::agreement::random::Row;
+use crate::cached_regex;
 use eval::aggregate::SeriesGrouping;
 use eval::binary::{BinaryOperator, MatchCardinality, VectorMatching};
 use model::MatchOp;
 use ouro_logql::ast::{
     BinaryExpr, LabelReplace, MetricExpr, RangeAggregation, RangeOp, UnwrapConversion, VectorAggregation, VectorOp,
 };
-use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub type LabeledValues = BTreeMap<LabelMap, f64>;
@@ -180,7 +180,7 @@ fn apply_operator(binary: &BinaryExpr, left: f64, right: f64, kept: f64) -> Opti
 
 /// Sets a label from the captures of a regular expression that matches the whole source label.
 fn replace_labels(vector: LabeledValues, replace: &LabelReplace) -> Result<LabeledValues, QueryFailed> {
-    let regex = Regex::new(&format!("^(?:{})$", replace.regex)).expect("good");
+    let regex = cached_regex(&format!("^(?:{})$", replace.regex));
     let mut out = LabeledValues::new();
     for (mut labels, value) in vector {
         let source = labels.get(&replace.source).cloned().unwrap_or_default();

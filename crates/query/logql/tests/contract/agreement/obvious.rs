@@ -4,12 +4,12 @@
 use crate::agreement::quantities::{bytes, duration};
 use crate::agreement::random::templates::{Scope, render};
 use crate::agreement::random::{Row, STREAMS};
+use crate::cached_regex;
 use model::{MatchOp, Matcher};
 use ouro_logql::ast::{
     ComparisonOp, FormatValue, LabelExtraction, LabelFilterExpr, LabelSelector, LineFilterExpr, LineMatch, LineOp,
     LogExpr, PipelineStage,
 };
-use regex::Regex;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -75,7 +75,7 @@ pub fn run(row: &Row, log: &LogExpr, wanted: Option<&[String]>) -> Option<Refere
 }
 
 fn matches_value(matcher: &Matcher, value: &str) -> bool {
-    let regex = || Regex::new(&format!("^(?s:{})$", matcher.value)).expect("a regular expression").is_match(value);
+    let regex = || cached_regex(&format!("^(?s:{})$", matcher.value)).is_match(value);
     match matcher.op {
         MatchOp::Equal => value == matcher.value,
         MatchOp::NotEqual => value != matcher.value,
@@ -121,7 +121,7 @@ fn run_stage(
             add_labels(seen, initial, pairs, search);
         }
         PipelineStage::Regexp(regex) => {
-            let regex = Regex::new(regex).expect("good");
+            let regex = cached_regex(regex);
             let names = || regex.capture_names().flatten();
             let found = regex.captures(&seen.line);
             let pairs = found.iter().flat_map(|found| names().map(|name| (name.to_owned(), found[name].to_owned())));
@@ -145,7 +145,7 @@ fn run_stage(
         }
         PipelineStage::Decolorize => {
             // Random lines have no other escape sequences than colors.
-            let color = Regex::new("\u{1b}\\[[0-9;]*m").expect("good");
+            let color = cached_regex("\u{1b}\\[[0-9;]*m");
             seen.line = color.replace_all(&seen.line, "").into_owned();
         }
         PipelineStage::Classify | PipelineStage::Search(_) | PipelineStage::Where(_) => {
@@ -190,7 +190,7 @@ fn selects_label(selector: &LabelSelector, name: &str, value: &str) -> bool {
 fn line_filter(line: &str, filter: &LineFilterExpr) -> bool {
     let found = |one: &LineMatch| match (one, filter.op) {
         (LineMatch::Text(text), LineOp::Contains | LineOp::NotContains) => line.contains(text.as_str()),
-        (LineMatch::Text(text), LineOp::Matches | LineOp::NotMatches) => Regex::new(text).expect("good").is_match(line),
+        (LineMatch::Text(text), LineOp::Matches | LineOp::NotMatches) => cached_regex(text).is_match(line),
         (LineMatch::Text(text), LineOp::Pattern | LineOp::NotPattern) => matches_pattern(text, line),
         (LineMatch::Ip(wanted), _) => addresses(line).into_iter().any(|address| is_within(wanted, address)),
     };
@@ -339,7 +339,7 @@ fn choose_fields(all: &LabelMap, wanted: &[LabelExtraction]) -> LabelMap {
 
 /// Parses unquoted values without spaces, and quoted values whose only escape is `\"`.
 fn logfmt(line: &str) -> LabelMap {
-    let pair = Regex::new(r#"(\w+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))"#).expect("good");
+    let pair = cached_regex(r#"(\w+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))"#);
     let value = |c: &regex::Captures<'_>| c.get(2).or(c.get(3)).map_or("", |m| m.as_str()).replace("\\\"", "\"");
     pair.captures_iter(line).map(|c| (c[1].to_owned(), value(&c))).collect()
 }

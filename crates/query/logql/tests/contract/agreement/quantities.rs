@@ -1,6 +1,6 @@
 //! Parses the durations and sizes of random lines.
 
-use regex::Regex;
+use crate::cached_regex;
 
 /// Returns seconds.
 pub fn duration(text: &str) -> Option<f64> {
@@ -15,8 +15,8 @@ pub fn bytes(text: &str) -> Option<f64> {
 }
 
 fn units_of(text: &str, units: &[(&str, f64)]) -> Option<f64> {
-    let all = Regex::new("^(?:[0-9]+(?:[.][0-9]+)?[a-zA-Z]*)+$").expect("good");
-    let part = Regex::new("([0-9]+(?:[.][0-9]+)?)([a-zA-Z]*)").expect("good");
+    let all = cached_regex("^(?:[0-9]+(?:[.][0-9]+)?[a-zA-Z]*)+$");
+    let part = cached_regex("([0-9]+(?:[.][0-9]+)?)([a-zA-Z]*)");
     if !all.is_match(text) {
         return None;
     }
