@@ -4,6 +4,7 @@
 //! specifications. Unknown and reserved fields are skipped.
 
 pub mod chunk;
+pub mod chunk_writer;
 pub mod chunked_read;
 mod histogram;
 mod label_edits;

@@ -3,9 +3,7 @@
 //!
 //! Formats: Prometheus' `prompb/remote.proto` and `prompb/types.proto`.
 
-mod bit_writer;
 mod chunk_stream;
-mod chunks;
 mod read_query;
 mod samples;
 

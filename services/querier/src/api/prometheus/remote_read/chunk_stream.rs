@@ -2,7 +2,6 @@
 //!
 //! A frame is the length of its message as a varint, the CRC32C of the message in big-endian order, and the message.
 
-use crate::api::prometheus::remote_read::chunks::encode_chunks;
 use crate::api::prometheus::remote_read::read_query::RemoteReadQuery;
 use crate::error::QueryError;
 use crate::execution::QueryOptions;
@@ -21,6 +20,7 @@ use tenancy::{ReadAccess, TenantAccess};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::SendTimeoutError;
+use wire::prometheus::chunk_writer::encode_chunks;
 pub use wire::prometheus::chunked_read::CHUNKED_READ_TYPE;
 use wire::prometheus::write::put_labels;
 

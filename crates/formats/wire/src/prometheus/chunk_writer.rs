@@ -3,14 +3,16 @@
 //!
 //! Format: Prometheus' `tsdb/docs/format/chunks.md`.
 
-use super::bit_writer::{BitWriter, XorEncoder};
+mod bit_writer;
+
+use bit_writer::{BitWriter, XorEncoder};
 use encoding::protobuf::{put_bytes, put_uint};
 use model::histogram::{BucketSpan, CUSTOM_BUCKETS, Histogram, ResetHint};
 use model::rows::HistogramSample;
 use model::{SeriesSamples, TimeRange};
 
 /// The maximum number of samples in a chunk.
-pub const MAX_CHUNK_SAMPLES: usize = 120;
+const MAX_CHUNK_SAMPLES: usize = 120;
 /// Values of `prometheus.Chunk.Encoding`.
 const XOR_ENCODING: u64 = 1;
 const FLOAT_HISTOGRAM_ENCODING: u64 = 3;

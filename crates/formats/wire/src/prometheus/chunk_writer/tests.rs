@@ -1,10 +1,10 @@
 //! A decoder written for Prometheus' format reads the chunks back.
 
 use super::*;
+use crate::prometheus::chunk::{self, ChunkSamples};
 use encoding::protobuf::ProtobufFields;
 use model::Labels;
 use proptest::prelude::*;
-use wire::prometheus::chunk::{self, ChunkSamples};
 
 /// Returns the encoding, first time, last time and data of a message.
 fn decode_message(message: &[u8]) -> (u64, i64, i64, Vec<u8>) {
