@@ -5,7 +5,6 @@ mod delete_requests;
 mod dialect;
 pub mod insight_api;
 mod jaeger;
-mod json;
 mod label_counts;
 mod loki;
 mod loki_json;

@@ -14,6 +14,14 @@ pub fn write_string(out: &mut String, text: &str) {
     out.push('"');
 }
 
+/// Returns the most bytes that a text takes as a JSON string with a separator.
+pub fn max_string_bytes(text: &str) -> usize {
+    let added = |byte: &u8| 5 * u16::from(*byte < 0x20) + u16::from(*byte == b'"' || *byte == b'\\');
+    // Narrow sums let the compiler use vector instructions.
+    let chunks = text.as_bytes().chunks(usize::from(u16::MAX / 5));
+    text.len() + 3 + chunks.map(|chunk| usize::from(chunk.iter().map(added).sum::<u16>())).sum::<usize>()
+}
+
 /// Whether no byte needs an escape. Tests eight bytes at a time.
 fn is_plain(text: &[u8]) -> bool {
     const ONES: u64 = u64::from_ne_bytes([1; 8]);

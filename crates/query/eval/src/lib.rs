@@ -7,7 +7,7 @@
 //! - [`column`] holds a series with one value per step, and [`histogram`] the arithmetic of native histograms;
 //! - [`merged_columns`] merges series with equal labels;
 //! - [`aggregate`] and [`binary`] are the operators;
-//! - [`value`] and [`annotation`] are the result of a query and its warnings;
+//! - [`value`] and [`annotation`] are the result of a query and its warnings, which [`json`] writes;
 //! - [`budget`] limits memory and time, [`threads`] runs work in parallel, and [`label_pointer_cache`] saves lookups by
 //!   labels.
 
@@ -18,6 +18,7 @@ pub mod budget;
 pub mod column;
 pub mod error;
 pub mod histogram;
+pub mod json;
 pub mod label_pointer_cache;
 pub mod merged_columns;
 pub mod number;

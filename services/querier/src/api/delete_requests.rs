@@ -3,8 +3,8 @@
 
 use crate::api::api_request::{ApiRequest, GET, endpoint};
 use crate::api::dialect::{ApiDialect, LOKI_API, PROMETHEUS_API};
+use crate::api::loki_json;
 use crate::api::request_params::RequestParams;
-use crate::api::{json, loki_json};
 use crate::error::QueryError;
 use crate::querier::Querier;
 use axum::Router;
@@ -12,6 +12,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use control::deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
+use eval::json;
 use model::{Reason, Signal, TenantId};
 use tenancy::RequestCaller;
 

@@ -19,7 +19,6 @@ use self::request::{
     rows_for,
 };
 use crate::api::api_request::{GET, GET_OR_POST, endpoint};
-use crate::api::json;
 use crate::api::loki_json::{self, LokiStats};
 use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
@@ -30,6 +29,8 @@ use axum::Router;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use encoding::json_string::max_string_bytes;
+use eval::json;
 use eval::source::LogSource;
 use eval::value::QueryValue;
 use futures::FutureExt;
@@ -144,7 +145,7 @@ async fn answer_label_values(request: LokiRequest, name: String) -> Result<DataW
     request
         .run_query(move |context| {
             let values = context.logs.label_values(&name, &selectors, TimeRange::new(start, end))?;
-            context.reserve_answer(values.iter().map(|value| answer_size::text_bytes(value)).sum())?;
+            context.reserve_answer(values.iter().map(|value| max_string_bytes(value)).sum())?;
             let mut out = String::new();
             json::write_strings(&mut out, values.iter().map(|value| &**value));
             Ok(out)

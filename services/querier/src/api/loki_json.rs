@@ -1,11 +1,11 @@
 //! Responses in Loki's JSON format.
 
-use crate::api::json;
 use crate::execution::query_context::QueryContext;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use eval::json;
 use eval::source::LogDirection;
-use eval::value::{QueryValue, SampleValue};
+use eval::value::QueryValue;
 use logql::{LogEntry, StreamEntries};
 use model::Labels;
 use std::collections::BTreeMap;
@@ -69,15 +69,7 @@ pub fn metric_data(value: &QueryValue, stats: LokiStats) -> String {
         }
         QueryValue::Vector(samples) => {
             out.push_str("{\"resultType\":\"vector\",\"result\":");
-            json::write_list(&mut out, samples, |out, sample| {
-                out.push_str("{\"metric\":");
-                json::write_labels(out, &sample.labels);
-                out.push_str(",\"value\":");
-                // LogQL returns only floats.
-                let value = if let SampleValue::Float(value) = sample.value { value } else { f64::NAN };
-                json::write_point(out, sample.time_ms, value);
-                out.push('}');
-            });
+            json::write_list(&mut out, samples, json::write_instant_sample);
         }
         QueryValue::Matrix(series) => {
             out.push_str("{\"resultType\":\"matrix\",\"result\":");
@@ -85,7 +77,7 @@ pub fn metric_data(value: &QueryValue, stats: LokiStats) -> String {
                 out.push_str("{\"metric\":");
                 json::write_labels(out, &series.labels());
                 out.push_str(",\"values\":");
-                json::write_list(out, &series.points, |out, (time, value)| json::write_point(out, *time, *value));
+                json::write_points(out, &series.points);
                 out.push('}');
             });
         }

@@ -10,7 +10,6 @@ mod status;
 
 use self::request::{PrometheusRequest, parse_limit, parse_promql, respond};
 use crate::api::api_request::{GET, GET_OR_POST, endpoint};
-use crate::api::json;
 use crate::api::prometheus_json::{self, PrometheusStats};
 use crate::api::query_result;
 use crate::api::request_params::{
@@ -24,6 +23,7 @@ use crate::querier::Querier;
 use axum::Router;
 use axum::response::Response;
 use axum::routing::{MethodFilter, get};
+use eval::json;
 use eval::value::{QueryAnnotations, QueryAnswer};
 use model::clock::unix_millis;
 use model::{Matcher, Reason};

@@ -1,11 +1,11 @@
 //! Responses in Prometheus' JSON format, byte by byte.
 
-use crate::api::json;
 use crate::api::response_data::ResponseData;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use eval::json;
 use eval::value::{QueryAnnotations, QueryValue};
 use model::Reason;
 use promql::SampleStats;

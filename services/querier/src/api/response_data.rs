@@ -1,10 +1,10 @@
 //! The `data` field of a JSON response. A matrix or vector is written while it is sent, because its points take less
 //! memory than their text.
 
-use crate::api::json;
 use axum::body::Body;
 use bytes::Bytes;
-use eval::value::{InstantSample, SampleValue, SeriesPoints};
+use eval::json;
+use eval::value::{InstantSample, SeriesPoints};
 use futures::{Stream, StreamExt, stream};
 use std::convert::Infallible;
 
@@ -110,7 +110,7 @@ impl Iterator for BodyPieces {
         let mut out = std::mem::take(&mut self.text);
         out.reserve(self.capacity.saturating_sub(out.len()));
         while let Some((series, at)) = &mut self.current {
-            if !write_series(&mut out, series, at) {
+            if !json::write_series(&mut out, series, at, BODY_PIECE_BYTES) {
                 return Some(out.into());
             }
             self.current = self.series.next().map(|series| (series, 0));
@@ -119,7 +119,7 @@ impl Iterator for BodyPieces {
             }
         }
         while let Some(sample) = self.samples.next() {
-            write_instant_sample(&mut out, &sample);
+            json::write_instant_sample(&mut out, &sample);
             if self.samples.len() > 0 {
                 out.push(',');
                 if out.len() >= BODY_PIECE_BYTES {
@@ -132,65 +132,11 @@ impl Iterator for BodyPieces {
     }
 }
 
-fn write_instant_sample(out: &mut String, sample: &InstantSample) {
-    out.push_str("{\"metric\":");
-    json::write_labels(out, &sample.labels);
-    match &sample.value {
-        SampleValue::Float(value) => {
-            out.push_str(",\"value\":");
-            json::write_point(out, sample.time_ms, *value);
-        }
-        SampleValue::Histogram(histogram) => {
-            out.push_str(",\"histogram\":[");
-            json::write_seconds(out, sample.time_ms);
-            out.push(',');
-            json::write_histogram(out, histogram);
-            out.push(']');
-        }
-    }
-    out.push('}');
-}
-
-/// Writes a series, starting with sample `at`. Returns false if the piece is full before the end of the series.
-fn write_series(out: &mut String, series: &SeriesPoints, at: &mut usize) -> bool {
-    let floats = series.points.len();
-    if *at == 0 {
-        out.push_str("{\"metric\":");
-        json::write_labels(out, &series.labels());
-    }
-    while *at < floats + series.histograms.len() {
-        if *at > 0 && out.len() >= BODY_PIECE_BYTES {
-            return false;
-        }
-        match *at {
-            0 if floats > 0 => out.push_str(",\"values\":["),
-            first if first == floats => out.push_str(",\"histograms\":["),
-            _ => out.push(','),
-        }
-        match series.points.get(*at) {
-            Some((time, value)) => json::write_point(out, *time, *value),
-            None => {
-                let (time, histogram) = &series.histograms[*at - floats];
-                out.push('[');
-                json::write_seconds(out, *time);
-                out.push(',');
-                json::write_histogram(out, histogram);
-                out.push(']');
-            }
-        }
-        *at += 1;
-        if *at == floats || *at == floats + series.histograms.len() {
-            out.push(']');
-        }
-    }
-    out.push('}');
-    true
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use axum::body::HttpBody;
+    use eval::value::SampleValue;
     use model::{Histogram, Labels};
     use std::sync::Arc;
 

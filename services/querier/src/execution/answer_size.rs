@@ -1,6 +1,7 @@
 //! Estimates the JSON of an answer, so that its memory is charged before it is written. Escapes can make it six times as
 //! long as its rows.
 
+use encoding::json_string::max_string_bytes;
 use eval::value::{QueryValue, SeriesPoints};
 use logql::{LogEntry, StreamEntries};
 use model::Labels;
@@ -8,19 +9,12 @@ use model::Labels;
 /// A time with a number, or the punctuation around an entry or a label set.
 const ITEM_BYTES: usize = 40;
 
-pub fn text_bytes(text: &str) -> usize {
-    let added = |byte: &u8| 5 * u16::from(*byte < 0x20) + u16::from(*byte == b'"' || *byte == b'\\');
-    // Narrow sums let the compiler use vector instructions.
-    let chunks = text.as_bytes().chunks(usize::from(u16::MAX / 5));
-    text.len() + 3 + chunks.map(|chunk| usize::from(chunk.iter().map(added).sum::<u16>())).sum::<usize>()
-}
-
 pub fn labels_bytes(labels: &Labels) -> usize {
-    ITEM_BYTES + labels.iter().map(|(name, value)| text_bytes(name) + text_bytes(value)).sum::<usize>()
+    ITEM_BYTES + labels.iter().map(|(name, value)| max_string_bytes(name) + max_string_bytes(value)).sum::<usize>()
 }
 
 pub fn entry_bytes(entry: &LogEntry) -> usize {
-    text_bytes(&entry.line) + labels_bytes(&entry.structured_metadata) + labels_bytes(&entry.parsed)
+    max_string_bytes(&entry.line) + labels_bytes(&entry.structured_metadata) + labels_bytes(&entry.parsed)
 }
 
 pub fn streams_bytes(streams: &[StreamEntries]) -> usize {
@@ -45,7 +39,7 @@ mod tests {
     fn no_text_is_longer_than_its_estimate() {
         for text in ["", "plain é", "\"quoted\" \\", "\u{1}\u{2}\n"] {
             let written = serde_json::to_string(text).expect("JSON").len();
-            assert!((written..written + 6).contains(&text_bytes(text)), "{text:?}");
+            assert!((written..written + 6).contains(&max_string_bytes(text)), "{text:?}");
         }
     }
 }

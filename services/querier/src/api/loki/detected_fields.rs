@@ -1,6 +1,5 @@
 //! The labels and fields of log lines, for Logs Drilldown.
 
-use crate::api::json;
 use crate::api::label_counts::count_series_by_value;
 use crate::api::loki::request::{
     DataWithWarnings, LokiRequest, check_query_range, failure, parse_logql, parse_selector, query_options,
@@ -12,6 +11,7 @@ use crate::execution::query_context::QueryContext;
 use crate::federation::combined_limits::combine_limits;
 use crate::log_rows::detected_levels;
 use axum::response::Response;
+use eval::json;
 use eval::source::LogDirection;
 use logql::detected_fields::{self, DetectedField};
 use model::TimeRange;

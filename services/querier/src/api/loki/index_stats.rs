@@ -4,13 +4,13 @@
 //! month does not read a month of lines. The mean comes from a sample of the newest lines; for a stream without lines
 //! in the sample it is the mean over all streams.
 
-use crate::api::json;
 use crate::api::loki::request::{DataWithWarnings, LokiRequest, align_to_step, failure, parse_selector, respond};
 use crate::api::loki_json;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use crate::log_rows::line_counts::count_lines;
 use axum::response::Response;
+use eval::json;
 use eval::source::{LogDirection, LogSelection, LogSource};
 use model::{Labels, Matcher, TimeRange};
 use std::cmp::Reverse;

@@ -1,11 +1,11 @@
 //! Patterns of log lines with the number of lines over time, for Loki's `/patterns`.
 
-use crate::api::json;
 use crate::api::loki::request::{
     DataWithWarnings, LokiRequest, check_query_range, parse_logql, query_options, respond, rows_for,
 };
 use crate::error::QueryError;
 use axum::response::Response;
+use eval::json;
 use std::fmt::Write;
 
 pub async fn patterns(request: LokiRequest) -> Response {

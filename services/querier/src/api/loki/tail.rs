@@ -1,7 +1,6 @@
 //! `tail`: sends new lines over a WebSocket in Loki's format, or as a stream of plain text or JSON lines.
 
 use crate::api::api_request::ApiRequest;
-use crate::api::json;
 use crate::api::loki::request::{LokiRequest, check_query_range, failure, parse_logql};
 use crate::api::loki_json;
 use crate::api::request_params::parse_loki_time;
@@ -12,6 +11,7 @@ use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use eval::json;
 use eval::source::LogDirection;
 use futures::{SinkExt, StreamExt, stream};
 use model::TenantId;

@@ -1,6 +1,5 @@
 //! The number of series and label values per label, with Mimir's cardinality API.
 
-use crate::api::json;
 use crate::api::label_counts::count_series_by_value;
 use crate::api::prometheus::request::PrometheusRequest;
 use crate::api::prometheus_json;
@@ -9,6 +8,7 @@ use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use eval::json;
 use eval::value::QueryAnnotations;
 use model::clock::unix_millis;
 use model::{Labels, Matcher, TimeRange};

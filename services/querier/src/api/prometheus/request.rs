@@ -1,7 +1,6 @@
 //! Parameters and responses that Prometheus' endpoints have in common.
 
 use crate::api::api_request::ApiRequest;
-use crate::api::json;
 use crate::api::response_data::ResponseData;
 use crate::api::{prometheus_json, request_params};
 use crate::error::QueryError;
@@ -9,6 +8,7 @@ use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryContext;
 use crate::execution::request_scope::parse_in_scope;
 use axum::response::Response;
+use eval::json;
 use eval::value::QueryAnnotations;
 use std::ops::Deref;
 use std::time::Duration;

@@ -1,11 +1,12 @@
 //! Lists of series, label names and label values.
 
-use crate::api::json;
 use crate::api::prometheus::request::{PrometheusRequest, parse_limit, respond, write_limited_list};
 use crate::api::request_params::{self, parse_metadata_range, parse_selectors};
 use crate::error::QueryError;
 use crate::execution::answer_size;
 use axum::response::Response;
+use encoding::json_string::max_string_bytes;
+use eval::json;
 use eval::value::QueryAnnotations;
 
 pub async fn labels(request: PrometheusRequest) -> Response {
@@ -16,7 +17,7 @@ pub async fn labels(request: PrometheusRequest) -> Response {
         request
             .run_query(move |context| {
                 let names = context.metrics.label_values("", &selectors, range)?;
-                context.reserve_answer(names.iter().map(|name| answer_size::text_bytes(name)).sum())?;
+                context.reserve_answer(names.iter().map(|name| max_string_bytes(name)).sum())?;
                 Ok(write_limited_list(names.iter().map(|name| &**name), limit))
             })
             .await
@@ -37,7 +38,7 @@ pub async fn label_values(request: PrometheusRequest) -> Response {
         request
             .run_query(move |context| {
                 let values = context.metrics.label_values(&name, &selectors, range)?;
-                context.reserve_answer(values.iter().map(|value| answer_size::text_bytes(value)).sum())?;
+                context.reserve_answer(values.iter().map(|value| max_string_bytes(value)).sum())?;
                 Ok(write_limited_list(values.iter().map(|value| &**value), limit))
             })
             .await

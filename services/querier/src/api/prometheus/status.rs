@@ -2,7 +2,6 @@
 
 use crate::api::api_request::ApiRequest;
 use crate::api::dialect::PROMETHEUS_API;
-use crate::api::json;
 use crate::api::label_counts::{LabelCounts, count_series_by_value};
 use crate::api::prometheus::request::{PrometheusRequest, parse_limit, respond};
 use crate::api::prometheus_json;
@@ -11,6 +10,7 @@ use crate::error::QueryError;
 use crate::federation::combined_limits::combine_limits;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use eval::json;
 use eval::value::QueryAnnotations;
 use model::clock::unix_millis;
 use model::labels::METRIC_NAME;

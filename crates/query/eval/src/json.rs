@@ -1,6 +1,7 @@
 //! Writes JSON directly into a buffer, because responses can have millions of points.
 
-use eval::histogram::buckets::HistogramBucket;
+use crate::histogram::buckets::HistogramBucket;
+use crate::value::{InstantSample, SampleValue, SeriesPoints};
 use model::{Histogram, Labels, MemoryError, QueryMemory};
 use std::fmt::Write;
 
@@ -94,7 +95,7 @@ pub fn write_seconds(out: &mut String, millis: i64) {
 /// Writes a float like Prometheus writes sample values: the shortest exact text in quotes, never with an exponent.
 pub fn write_float(out: &mut String, value: f64) {
     out.push('"');
-    eval::number::push_float(out, value);
+    crate::number::push_float(out, value);
     out.push('"');
 }
 
@@ -107,14 +108,74 @@ pub fn write_point(out: &mut String, millis: i64, value: f64) {
     out.push(']');
 }
 
+/// `[[seconds,"value"],…]`.
+pub fn write_points(out: &mut String, points: &[(i64, f64)]) {
+    write_list(out, points, |out, (time, value)| write_point(out, *time, *value));
+}
+
+pub fn write_instant_sample(out: &mut String, sample: &InstantSample) {
+    out.push_str("{\"metric\":");
+    write_labels(out, &sample.labels);
+    match &sample.value {
+        SampleValue::Float(value) => {
+            out.push_str(",\"value\":");
+            write_point(out, sample.time_ms, *value);
+        }
+        SampleValue::Histogram(histogram) => {
+            out.push_str(",\"histogram\":[");
+            write_seconds(out, sample.time_ms);
+            out.push(',');
+            write_histogram(out, histogram);
+            out.push(']');
+        }
+    }
+    out.push('}');
+}
+
+/// Writes a series, starting with sample `at`. Returns false if `out` reaches `max_bytes` before the end of the series.
+pub fn write_series(out: &mut String, series: &SeriesPoints, at: &mut usize, max_bytes: usize) -> bool {
+    let floats = series.points.len();
+    if *at == 0 {
+        out.push_str("{\"metric\":");
+        write_labels(out, &series.labels());
+    }
+    while *at < floats + series.histograms.len() {
+        if *at > 0 && out.len() >= max_bytes {
+            return false;
+        }
+        match *at {
+            0 if floats > 0 => out.push_str(",\"values\":["),
+            first if first == floats => out.push_str(",\"histograms\":["),
+            _ => out.push(','),
+        }
+        match series.points.get(*at) {
+            Some((time, value)) => write_point(out, *time, *value),
+            None => {
+                let (time, histogram) = &series.histograms[*at - floats];
+                out.push('[');
+                write_seconds(out, *time);
+                out.push(',');
+                write_histogram(out, histogram);
+                out.push(']');
+            }
+        }
+        *at += 1;
+        if *at == floats || *at == floats + series.histograms.len() {
+            out.push(']');
+        }
+    }
+    out.push('}');
+    true
+}
+
 /// Writes a native histogram like Prometheus: count, sum, and the non-empty buckets as `[boundary rule, lower, upper,
 /// count]`.
-pub fn write_histogram(out: &mut String, h: &Histogram) {
+fn write_histogram(out: &mut String, h: &Histogram) {
     out.push_str("{\"count\":");
     write_float(out, h.count);
     out.push_str(",\"sum\":");
     write_float(out, h.sum);
-    let native = eval::histogram::NativeHistogram::from_model(h);
+    let native = crate::histogram::NativeHistogram::from_model(h);
     let buckets = native.buckets();
     if !buckets.is_empty() {
         out.push_str(",\"buckets\":");
