@@ -85,7 +85,7 @@ impl<'t> LogqlParser<'t> {
 
     /// Consumes a symbol or keyword if it comes next.
     fn eat(&mut self, text: &str) -> bool {
-        let found = matches!(self.peek(), LogqlToken::Sym(t) | LogqlToken::Keyword(t) if *t == text);
+        let found = self.is_next(text);
         if found {
             self.next();
         }

@@ -130,21 +130,8 @@ impl LogqlParser<'_> {
         let LogqlToken::Keyword(keyword) = self.peek() else {
             return Ok(Some(PipelineStage::Label(self.label_filter()?)));
         };
-        if !matches!(
-            *keyword,
-            "json"
-                | "logfmt"
-                | "regexp"
-                | "pattern"
-                | "unpack"
-                | "label_format"
-                | "line_format"
-                | "decolorize"
-                | "drop"
-                | "keep"
-        ) {
-            return Err(self.unexpected(&[]));
-        }
+
+        let not_a_stage = self.unexpected(&[]);
         self.next();
         Ok(Some(match *keyword {
             "json" => PipelineStage::Json(self.extractions()?),
@@ -156,7 +143,8 @@ impl LogqlParser<'_> {
             "label_format" => PipelineStage::LabelFormat(self.label_formats()?),
             "drop" => PipelineStage::Drop(self.label_selectors()?),
             "keep" => PipelineStage::Keep(self.label_selectors()?),
-            _ => PipelineStage::Decolorize,
+            "decolorize" => PipelineStage::Decolorize,
+            _ => return Err(not_a_stage),
         }))
     }
 
