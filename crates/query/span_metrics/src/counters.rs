@@ -87,14 +87,14 @@ impl<'m> SpanCounterSelector<'m> {
         if !of_spans.is_empty() {
             charge(sets().map(|set| set.spans.len() * SOURCE_BYTES).sum())?;
             let sources = sources::span_sources(parts, intervals, self.dimensions.attributes);
-            let labeled = sources.into_iter().map(|(key, sources)| (self.dimensions.span_labels(&key), sources));
-            families.extend(self.families(&of_spans, labeled, range, charge)?);
+            let mut labeled = sources.into_iter().map(|(key, sources)| (self.dimensions.span_labels(&key), sources));
+            families.extend(self.families(&of_spans, &mut labeled, range, charge)?);
         }
         if !of_calls.is_empty() {
             charge(sets().map(|set| (set.calls.len() + set.ends.count()) * SOURCE_BYTES).sum())?;
             let sources = sources::call_sources(parts, intervals);
-            let labeled = sources.into_iter().map(|(key, sources)| (labels::call_labels(&key), sources));
-            families.extend(self.families(&of_calls, labeled, range, charge)?);
+            let mut labeled = sources.into_iter().map(|(key, sources)| (labels::call_labels(&key), sources));
+            families.extend(self.families(&of_calls, &mut labeled, range, charge)?);
         }
         Ok(families)
     }
@@ -102,7 +102,7 @@ impl<'m> SpanCounterSelector<'m> {
     fn families(
         &self,
         metrics: &[&'static SpanMetric],
-        labeled: impl Iterator<Item = (Labels, Vec<CellSource>)>,
+        labeled: &mut dyn Iterator<Item = (Labels, Vec<CellSource>)>,
         range: SampleRange,
         charge: &mut ChargeBytes<'_>,
     ) -> Result<Vec<CounterFamily>, SourceError> {
