@@ -1,6 +1,7 @@
 //! The query APIs of Loki, Prometheus, Tempo and Jaeger, compatible with their clients.
 
 mod api_request;
+mod body_pieces;
 mod delete_requests;
 mod dialect;
 pub mod insight_api;

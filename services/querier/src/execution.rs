@@ -7,7 +7,7 @@ pub mod request_scope;
 
 use crate::backends::QueryBackends;
 use crate::error::QueryError;
-use crate::execution::query_context::QueryContext;
+use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::execution::query_log::QueryLog;
 use crate::execution::request_scope::RequestKind;
 use crate::federation::FederatedRows;
@@ -79,9 +79,6 @@ const MAX_UNREADABLE_OBJECTS: usize = 20;
 /// waits for a peer may check less often, and the client does not wait for that.
 const CANCEL_GRACE: Duration = Duration::from_millis(500);
 
-/// A query without the type of its result, so that the code around it is compiled only once.
-type QueryWork = Box<dyn FnOnce(&QueryContext) -> Result<(), QueryError> + Send>;
-
 /// Runs the queries of one querier.
 pub struct QueryExecutor {
     pub backends: Arc<QueryBackends>,
@@ -96,32 +93,29 @@ impl QueryExecutor {
         &self,
         admitted: Vec<TenantAccess<ReadAccess>>,
         options: QueryOptions,
-        work: impl FnOnce(&QueryContext) -> Result<T, QueryError> + Clone + Send + 'static,
+        work: QueryWork<T>,
     ) -> Result<(T, Vec<String>), QueryError> {
         let answer = Arc::new(Mutex::new(None));
         let slot = answer.clone();
-        let repeatable = move || -> QueryWork {
-            let work = work.clone();
-            let slot = slot.clone();
-            Box::new(move |context| {
-                let answer = work(context)?;
-                *lock(&slot) = Some(answer);
-                Ok(())
-            })
+        let store_answer = move |context: &QueryContext| {
+            let answer = work(context)?;
+            *lock(&slot) = Some(answer);
+            Ok(())
         };
-        let warnings = self.run_query_work(admitted, options, Box::new(repeatable)).await?;
+
+        let warnings = self.run_query_work(admitted, options, Arc::new(store_answer)).await?;
         let answer = lock(&answer).take();
         answer
             .map(|answer| (answer, warnings))
             .ok_or_else(|| QueryError::new(Reason::Internal, "the query returned no result"))
     }
 
-    /// `work` creates the closure for each attempt.
+    /// Does not know the type of the result, so that it is compiled only once.
     async fn run_query_work(
         &self,
         admitted: Vec<TenantAccess<ReadAccess>>,
         options: QueryOptions,
-        mut work: Box<dyn FnMut() -> QueryWork + Send>,
+        work: QueryWork<()>,
     ) -> Result<Vec<String>, QueryError> {
         let started = Instant::now();
         let limits = combine_limits(&admitted);
@@ -133,7 +127,7 @@ impl QueryExecutor {
         let context = Arc::new(self.new_context(&admitted, &partials, limits, &deadline));
         let holder = permit_holder(&admitted);
         let mut query = self.query_log.start(&context);
-        let mut attempt = async |work: QueryWork| {
+        let mut attempt = async |work: QueryWork<()>| {
             let left = timeout.saturating_sub(started.elapsed());
             let Ok(permit) = tokio::time::timeout(left, self.compute.read_permits().acquire(&holder)).await else {
                 return Err(QueryError::new(Reason::Timeout, "timeout while waiting for a read permit"));
@@ -143,14 +137,14 @@ impl QueryExecutor {
                 .instrument(query.span.clone())
                 .await
         };
-        let mut result = attempt(work()).await;
+        let mut result = attempt(work.clone()).await;
         for _ in 0..if options.no_retry { 0 } else { MAX_UNREADABLE_OBJECTS } {
             let Some(object) = result.as_ref().err().and_then(QueryError::unreadable_object) else { break };
             let damaged = self.is_stored(object).await.then(|| object.to_owned());
             context.traces.forget_parts();
             result = attempt(match damaged {
-                Some(object) => self.salvage_before(work(), object, partials.clone()),
-                None => work(),
+                Some(object) => self.salvage_before(work.clone(), object, partials.clone()),
+                None => work.clone(),
             })
             .await;
         }
@@ -235,7 +229,7 @@ impl QueryExecutor {
         &self,
         permit: ReadPermit,
         left: Duration,
-        work: QueryWork,
+        work: QueryWork<()>,
         context: Arc<QueryContext>,
     ) -> Result<(), QueryError> {
         let span = child_span!("evaluate");
@@ -251,9 +245,14 @@ impl QueryExecutor {
     }
 
     /// Returns work that first salvages an object for each tenant of the query.
-    fn salvage_before(&self, work: QueryWork, object: String, partials: Vec<Arc<PartialResponse>>) -> QueryWork {
+    fn salvage_before(
+        &self,
+        work: QueryWork<()>,
+        object: String,
+        partials: Vec<Arc<PartialResponse>>,
+    ) -> QueryWork<()> {
         let backends = self.backends.clone();
-        Box::new(move |context| {
+        Arc::new(move |context| {
             for (tenant, partial) in context.tenants.iter().zip(&partials) {
                 backends.object_readers.salvage(&object, tenant, partial)?;
             }

@@ -140,7 +140,7 @@ impl LogTail {
             Ok(found)
         };
         let options = QueryOptions { require_complete: true, ..QueryOptions::default() };
-        let (found, _) = executor.run_query(vec![admitted.clone()], options, work).await?;
+        let (found, _) = executor.run_query(vec![admitted.clone()], options, Arc::new(work)).await?;
         let is_closed = Arc::default();
         let reader = new_reader(&executor, &admitted, &is_closed);
         let (log_positions, seen_rows) = tail_start.finish(start, &reader.rows().retention);

@@ -33,7 +33,7 @@ pub const GET_OR_POST: MethodFilter = GET.or(MethodFilter::POST);
 
 /// Routes `methods` to a handler. All handlers are boxed into one type, because axum's machinery is compiled again for
 /// each type of handler.
-pub fn endpoint<R, F>(methods: MethodFilter, handler: fn(R) -> F) -> MethodRouter<Querier>
+pub fn endpoint<R, F>(methods: MethodFilter, handler: impl Fn(R) -> F + Send + Sync + 'static) -> MethodRouter<Querier>
 where
     R: From<ApiRequest> + 'static,
     F: Future<Output = Response> + Send + 'static,

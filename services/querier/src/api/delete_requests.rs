@@ -10,7 +10,7 @@ use crate::querier::Querier;
 use axum::Router;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use axum::routing::MethodFilter;
+use axum::routing::{MethodFilter, MethodRouter};
 use control::deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
 use eval::json;
 use model::{Reason, Signal, TenantId};
@@ -23,20 +23,16 @@ const MAX_SELECTORS: usize = 20;
 const SPAN_API: ApiDialect = ApiDialect { signal: Signal::Traces, requires_start: false, ..LOKI_API };
 
 pub fn routes() -> Router<Querier> {
-    let create = MethodFilter::POST.or(MethodFilter::PUT);
-    let logs = endpoint(GET, |request| list_requests(request, &LOKI_API))
-        .merge(endpoint(create, |request| create_requests(request, &LOKI_API)))
-        .merge(endpoint(MethodFilter::DELETE, |request| cancel_request(request, &LOKI_API)));
-    let series = endpoint(GET, |request| list_requests(request, &PROMETHEUS_API))
-        .merge(endpoint(create, |request| create_requests(request, &PROMETHEUS_API)))
-        .merge(endpoint(MethodFilter::DELETE, |request| cancel_request(request, &PROMETHEUS_API)));
-    let spans = endpoint(GET, |request| list_requests(request, &SPAN_API))
-        .merge(endpoint(create, |request| create_requests(request, &SPAN_API)))
-        .merge(endpoint(MethodFilter::DELETE, |request| cancel_request(request, &SPAN_API)));
     Router::new()
-        .route("/loki/api/v1/delete", logs)
-        .route("/prometheus/api/v1/admin/tsdb/delete_series", series)
-        .route("/tempo/api/delete", spans)
+        .route("/loki/api/v1/delete", endpoints(&LOKI_API))
+        .route("/prometheus/api/v1/admin/tsdb/delete_series", endpoints(&PROMETHEUS_API))
+        .route("/tempo/api/delete", endpoints(&SPAN_API))
+}
+
+fn endpoints(api: &'static ApiDialect) -> MethodRouter<Querier> {
+    endpoint(GET, move |request| list_requests(request, api))
+        .merge(endpoint(MethodFilter::POST.or(MethodFilter::PUT), move |request| create_requests(request, api)))
+        .merge(endpoint(MethodFilter::DELETE, move |request| cancel_request(request, api)))
 }
 
 fn empty_response(api: &ApiDialect, result: Result<(), QueryError>) -> Response {

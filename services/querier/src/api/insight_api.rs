@@ -91,7 +91,8 @@ async fn run_handler(insight: Arc<InsightRequest>, handler: InsightHandler) -> R
     let admitted = insight.request.admit_tenants()?;
     let missing_marks = insight.marked.warning.clone();
     let work = move |context: &QueryContext| handler(&insight, context);
-    let (mut answer, missing_rows) = querier.executor().run_query(admitted, QueryOptions::default(), work).await?;
+    let (mut answer, missing_rows) =
+        querier.executor().run_query(admitted, QueryOptions::default(), Arc::new(work)).await?;
     if let Some(Value::Array(warnings)) = answer.get_mut("warnings") {
         warnings.extend(missing_rows.into_iter().chain(missing_marks).map(Value::String));
     }

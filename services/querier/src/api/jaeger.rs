@@ -6,39 +6,49 @@ mod monitor;
 mod search;
 mod services;
 
-use self::list_body::JaegerAnswer;
 use crate::api::api_request::{GET, boxed_endpoint};
 use crate::api::tempo::request::{TempoAnswer, TempoRequest};
 use crate::api::tempo::response::{JSON_TYPE, add_warnings, failure_status, typed_response};
+use crate::api::tempo::streamed_body::{BodyWriter, stream_answer};
+use crate::api::tempo::whole_trace::require_trace;
+use crate::error::QueryError;
 use crate::querier::Querier;
 use axum::Router;
+use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use futures::FutureExt;
+use list_body::DATA_LIST;
 use serde_json::json;
 use std::sync::Arc;
 
 pub fn routes() -> Router<Querier> {
     Router::new()
-        .route("/jaeger/api/services", endpoint(services::services))
+        .route("/jaeger/api/services", endpoint(|_| Ok(services::list_services(DATA_LIST))))
         .route("/jaeger/api/services/{name}/operations", endpoint(services::operation_names))
-        .route("/jaeger/api/operations", endpoint(services::operations))
+        .route("/jaeger/api/operations", endpoint(|request| services::list_operations(request, DATA_LIST)))
         .route("/jaeger/api/dependencies", endpoint(services::dependencies))
         .route("/jaeger/api/metrics/{name}", endpoint(monitor::metrics))
         .route("/jaeger/api/traces", endpoint(search::traces))
         .route("/jaeger/api/traces/{id}", endpoint(search::trace))
-        .route("/jaeger/api/v3/services", endpoint(services::services_v3))
-        .route("/jaeger/api/v3/operations", endpoint(services::operations_v3))
+        .route("/jaeger/api/v3/services", endpoint(|_| Ok(services::list_services("services"))))
+        .route("/jaeger/api/v3/operations", endpoint(|request| services::list_operations(request, "operations")))
         .route("/jaeger/api/v3/trace-summaries", endpoint(search::summaries))
 }
 
-fn endpoint<F: Future<Output = JaegerAnswer> + Send + 'static>(
-    handler: fn(TempoRequest) -> F,
-) -> MethodRouter<Querier> {
-    boxed_endpoint(GET, Arc::new(move |request| handler(TempoRequest::over_http(request)).map(respond).boxed()))
+type PrepareBody = fn(&TempoRequest) -> Result<BodyWriter, QueryError>;
+
+fn endpoint(prepare: PrepareBody) -> MethodRouter<Querier> {
+    boxed_endpoint(GET, Arc::new(move |request| answer(TempoRequest::over_http(request), prepare).map(respond).boxed()))
 }
 
-fn respond(answer: JaegerAnswer) -> Response {
+async fn answer(request: TempoRequest, prepare: PrepareBody) -> Result<TempoAnswer<Body>, QueryError> {
+    let write = prepare(&request)?;
+    // Only the lookup of an unknown trace writes nothing.
+    require_trace(stream_answer(request, write).await?)
+}
+
+fn respond(answer: Result<TempoAnswer<Body>, QueryError>) -> Response {
     match answer {
         Ok(TempoAnswer { value, warnings }) => add_warnings(typed_response(JSON_TYPE, value), &warnings),
         Err(error) => {

@@ -12,23 +12,23 @@ mod status;
 mod tail;
 
 use self::explain::{RowsWithoutPushdown, add_explanation};
-use self::line_query::answer_lines;
+use self::line_query::prepare_lines;
 use self::progress::{SearchProgress, respond_with_progress};
 use self::request::{
     DataWithWarnings, LokiRequest, check_query_range, failure, parse_logql, parse_selector, query_options, respond,
-    rows_for,
+    respond_bare, rows_for,
 };
 use crate::api::api_request::{GET, GET_OR_POST, endpoint};
 use crate::api::loki_json::{self, LokiStats};
 use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
 use crate::execution::answer_size;
-use crate::execution::query_context::QueryContext;
+use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::querier::Querier;
 use axum::Router;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
+use axum::routing::{MethodRouter, get};
 use encoding::json_string::max_string_bytes;
 use eval::json;
 use eval::source::LogSource;
@@ -42,31 +42,40 @@ use std::time::Instant;
 
 pub fn routes() -> Router<Querier> {
     let api = Router::new()
-        .route("/query", endpoint(GET_OR_POST, query))
+        .route("/query", query_endpoint(query, respond))
         .route("/query_range", endpoint(GET_OR_POST, query_range))
         .route("/tail", get(tail::tail))
-        .route("/labels", endpoint(GET_OR_POST, labels))
-        .route("/label", endpoint(GET_OR_POST, labels))
-        .route("/label/{name}/values", endpoint(GET_OR_POST, label_values))
-        .route("/series", endpoint(GET_OR_POST, series))
+        .route("/labels", query_endpoint(label_values, respond))
+        .route("/label", query_endpoint(label_values, respond))
+        .route("/label/{name}/values", query_endpoint(label_values, respond))
+        .route("/series", query_endpoint(series, respond))
         .route("/format_query", endpoint(GET_OR_POST, format_query))
-        .route("/index/stats", endpoint(GET_OR_POST, index_stats::stats))
-        .route("/index/volume", endpoint(GET_OR_POST, index_stats::volume))
-        .route("/index/volume_range", endpoint(GET_OR_POST, index_stats::volume_range))
-        .route("/detected_labels", endpoint(GET_OR_POST, detected_fields::labels))
-        .route("/detected_fields", endpoint(GET_OR_POST, detected_fields::fields))
-        .route("/detected_field/{name}/values", endpoint(GET_OR_POST, detected_fields::values))
-        .route("/patterns", endpoint(GET_OR_POST, patterns::patterns))
+        .route("/index/stats", query_endpoint(index_stats::stats, respond_bare))
+        .route("/index/volume", query_endpoint(index_stats::volume, respond))
+        .route("/index/volume_range", query_endpoint(index_stats::volume_range, respond))
+        .route("/detected_labels", query_endpoint(detected_fields::labels, respond_bare))
+        .route("/detected_fields", query_endpoint(detected_fields::fields, respond_bare))
+        .route("/detected_field/{name}/values", query_endpoint(detected_fields::values, respond_bare))
+        .route("/patterns", query_endpoint(patterns::patterns, respond))
         .route("/drilldown-limits", endpoint(GET, status::drilldown_limits))
         .route("/status/buildinfo", get(status::build_info));
     Router::new().nest("/loki/api/v1", api).route("/config/tenant/v1/limits", endpoint(GET, status::limits))
 }
 
-async fn query(request: LokiRequest) -> Response {
-    respond(answer_instant(&request).await)
+/// Routes to the query that `prepare` parses from a request.
+fn query_endpoint(
+    prepare: fn(&LokiRequest) -> Result<QueryWork<String>, QueryError>,
+    respond: fn(Result<DataWithWarnings, QueryError>) -> Response,
+) -> MethodRouter<Querier> {
+    endpoint(GET_OR_POST, move |request: LokiRequest| async move {
+        match prepare(&request) {
+            Ok(work) => respond(request.run_query(work).await),
+            Err(error) => failure(&error),
+        }
+    })
 }
 
-async fn answer_instant(request: &LokiRequest) -> Result<DataWithWarnings, QueryError> {
+fn query(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
     let time = request.params.get_parsed("time", parse_loki_time)?.unwrap_or_else(unix_nanos);
     let expr = parse_logql(request.params.get("query").unwrap_or(""))?;
     if !expr.is_metric() {
@@ -74,15 +83,14 @@ async fn answer_instant(request: &LokiRequest) -> Result<DataWithWarnings, Query
             "log queries are not supported as an instant query type, please change your query to a range query type",
         ));
     }
-    answer_metric(request, expr, move |_, rows, expr, options| Ok(logql::evaluate_instant(rows, expr, time, options)?))
-        .await
+    prepare_metric(request, expr, move |_, rows, expr, options| Ok(logql::evaluate_instant(rows, expr, time, options)?))
 }
 
-async fn answer_metric<F>(request: &LokiRequest, expr: LogqlExpr, evaluate: F) -> Result<DataWithWarnings, QueryError>
+fn prepare_metric<F>(request: &LokiRequest, expr: LogqlExpr, evaluate: F) -> Result<QueryWork<String>, QueryError>
 where
     F: Fn(&QueryContext, &dyn LogSource, &LogqlExpr, &LogqlOptions) -> Result<QueryValue, QueryError>
-        + Clone
         + Send
+        + Sync
         + 'static,
 {
     let begun = Instant::now();
@@ -90,20 +98,18 @@ where
     // Cached results would be missing from the counts of an explanation.
     let caches_partials = !is_explained && !request.forbids_cached_results();
 
-    request
-        .run_query(move |context| {
-            let options = LogqlOptions { caches_partials, ..query_options(context) };
-            let rows = rows_for(context, &expr);
-            let answer = match is_explained {
-                true => evaluate(context, &RowsWithoutPushdown(rows), &expr, &options)?,
-                false => evaluate(context, &rows, &expr, &options)?,
-            };
+    Ok(Arc::new(move |context| {
+        let options = LogqlOptions { caches_partials, ..query_options(context) };
+        let rows = rows_for(context, &expr);
+        let answer = match is_explained {
+            true => evaluate(context, &RowsWithoutPushdown(rows), &expr, &options)?,
+            false => evaluate(context, &rows, &expr, &options)?,
+        };
 
-            context.reserve_answer(answer_size::value_bytes(&answer))?;
-            let data = loki_json::metric_data(&answer, LokiStats::new(context, begun, 0));
-            if is_explained { add_explanation(data, context, &expr) } else { Ok(data) }
-        })
-        .await
+        context.reserve_answer(answer_size::value_bytes(&answer))?;
+        let data = loki_json::metric_data(&answer, LokiStats::new(context, begun, 0));
+        if is_explained { add_explanation(data, context, &expr) } else { Ok(data) }
+    }))
 }
 
 async fn query_range(request: LokiRequest) -> Response {
@@ -122,63 +128,57 @@ async fn answer_range(
     request: &LokiRequest,
     progress: Option<Arc<SearchProgress>>,
 ) -> Result<DataWithWarnings, QueryError> {
+    let work = prepare_range(request, progress)?;
+    request.run_query(work).await
+}
+
+fn prepare_range(
+    request: &LokiRequest,
+    progress: Option<Arc<SearchProgress>>,
+) -> Result<QueryWork<String>, QueryError> {
     let (start, end) = request.time_range()?;
     let expr = parse_logql(request.params.get("query").unwrap_or(""))?;
     if !expr.is_metric() {
-        return answer_lines(request, expr, (start, end), progress).await;
+        return prepare_lines(request, expr, (start, end), progress);
     }
 
     let (first, last, step) = request.steps(start, end)?;
-    answer_metric(request, expr, move |context, rows, expr, options| {
+    prepare_metric(request, expr, move |context, rows, expr, options| {
         check_query_range(&context.limits, start, end)?;
         progress.iter().for_each(|progress| progress.follow(context));
         Ok(logql::evaluate_range(rows, expr, first, last, step, options)?)
     })
-    .await
 }
 
-/// Answers with the values of a label. An empty `name` answers with the names of all labels.
-async fn answer_label_values(request: LokiRequest, name: String) -> Result<DataWithWarnings, QueryError> {
+/// Answers with the values of a label. A route without `{name}` answers with the names of all labels.
+fn label_values(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
+    let name = request.path_name.clone();
     let (start, end) = request.time_range()?;
     let selectors: Vec<Vec<Matcher>> =
         request.params.get("query").map(parse_selector).transpose()?.into_iter().collect();
-    request
-        .run_query(move |context| {
-            let values = context.logs.label_values(&name, &selectors, TimeRange::new(start, end))?;
-            context.reserve_answer(values.iter().map(|value| max_string_bytes(value)).sum())?;
-            let mut out = String::new();
-            json::write_strings(&mut out, values.iter().map(|value| &**value));
-            Ok(out)
-        })
-        .await
+
+    Ok(Arc::new(move |context| {
+        let values = context.logs.label_values(&name, &selectors, TimeRange::new(start, end))?;
+        context.reserve_answer(values.iter().map(|value| max_string_bytes(value)).sum())?;
+        let mut out = String::new();
+        json::write_strings(&mut out, values.iter().map(|value| &**value));
+        Ok(out)
+    }))
 }
 
-async fn labels(request: LokiRequest) -> Response {
-    respond(answer_label_values(request, String::new()).await)
-}
+fn series(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
+    let (start, end) = request.time_range()?;
+    let given =
+        request.params.get_all("match[]").chain(request.params.get_all("match")).filter(|text| !text.is_empty());
+    let selectors = given.map(parse_selector).collect::<Result<Vec<_>, _>>()?;
 
-async fn label_values(request: LokiRequest) -> Response {
-    let name = request.path_name.clone();
-    respond(answer_label_values(request, name).await)
-}
-
-async fn series(request: LokiRequest) -> Response {
-    let result = async {
-        let (start, end) = request.time_range()?;
-        let given =
-            request.params.get_all("match[]").chain(request.params.get_all("match")).filter(|text| !text.is_empty());
-        let selectors = given.map(parse_selector).collect::<Result<Vec<_>, _>>()?;
-        request
-            .run_query(move |context| {
-                let found = context.logs.matching_series(&selectors, TimeRange::new(start, end))?;
-                context.reserve_answer(found.iter().map(answer_size::labels_bytes).sum())?;
-                let mut out = String::new();
-                json::write_list(&mut out, &request_params::sort_label_sets(found), json::write_labels);
-                Ok(out)
-            })
-            .await
-    };
-    respond(result.await)
+    Ok(Arc::new(move |context| {
+        let found = context.logs.matching_series(&selectors, TimeRange::new(start, end))?;
+        context.reserve_answer(found.iter().map(answer_size::labels_bytes).sum())?;
+        let mut out = String::new();
+        json::write_list(&mut out, &request_params::sort_label_sets(found), json::write_labels);
+        Ok(out)
+    }))
 }
 
 /// Answers with the canonical text of a query, or with its parse error.

@@ -8,7 +8,7 @@ pub mod rule_batch;
 mod series_metadata;
 mod status;
 
-use self::request::{PrometheusRequest, parse_limit, parse_promql, respond};
+use self::request::{PreparedQuery, PrometheusRequest, parse_limit, parse_promql, respond};
 use crate::api::api_request::{GET, GET_OR_POST, endpoint};
 use crate::api::prometheus_json::{self, PrometheusStats};
 use crate::api::query_result;
@@ -22,7 +22,8 @@ use crate::promql_range_query::{RangeAnswer, RangeQuery, align_range};
 use crate::querier::Querier;
 use axum::Router;
 use axum::response::Response;
-use axum::routing::{MethodFilter, get};
+use axum::routing::{MethodFilter, MethodRouter, get};
+use cardinality::respond_bare;
 use eval::json;
 use eval::value::{QueryAnnotations, QueryAnswer};
 use model::clock::unix_millis;
@@ -37,24 +38,33 @@ const MAX_STEPS: i64 = 11_000;
 pub fn routes() -> Router<Querier> {
     let api = Router::new()
         .route("/query", endpoint(GET_OR_POST, query))
-        .route("/query_range", endpoint(GET_OR_POST, query_range))
+        .route("/query_range", query_endpoint(GET_OR_POST, query_range, respond))
         .route("/format_query", endpoint(GET_OR_POST, format_query))
         .route("/parse_query", endpoint(GET_OR_POST, parse_query))
-        .route("/query_exemplars", endpoint(GET_OR_POST, exemplars))
-        .route("/labels", endpoint(GET_OR_POST, series_metadata::labels))
-        .route("/label/{name}/values", endpoint(GET, series_metadata::label_values))
-        .route("/series", endpoint(GET_OR_POST, series_metadata::series))
-        .route("/metadata", endpoint(GET, metadata))
+        .route("/query_exemplars", query_endpoint(GET_OR_POST, exemplars, respond))
+        .route("/labels", query_endpoint(GET_OR_POST, series_metadata::labels, respond))
+        .route("/label/{name}/values", query_endpoint(GET, series_metadata::label_values, respond))
+        .route("/series", query_endpoint(GET_OR_POST, series_metadata::series, respond))
+        .route("/metadata", query_endpoint(GET, metadata, respond))
         .route("/read", endpoint(MethodFilter::POST, remote_read::remote_read))
-        .route("/cardinality/label_names", endpoint(GET_OR_POST, cardinality::label_names))
-        .route("/cardinality/label_values", endpoint(GET_OR_POST, cardinality::label_values))
-        .route("/cardinality/active_series", endpoint(GET_OR_POST, cardinality::active_series))
+        .route("/cardinality/label_names", query_endpoint(GET_OR_POST, cardinality::label_names, respond_bare))
+        .route("/cardinality/label_values", query_endpoint(GET_OR_POST, cardinality::label_values, respond_bare))
+        .route("/cardinality/active_series", query_endpoint(GET_OR_POST, cardinality::active_series, respond_bare))
         .route("/features", endpoint(GET, features::features))
-        .route("/status/tsdb", endpoint(GET, status::tsdb))
+        .route("/status/tsdb", query_endpoint(GET, status::tsdb, respond))
         .route("/status/config", endpoint(GET, status::config))
         .route("/status/flags", endpoint(GET, status::flags))
         .route("/status/buildinfo", get(status::build_info));
     Router::new().nest("/prometheus/api/v1", api)
+}
+
+/// Routes to the query that `prepare` parses from a request.
+fn query_endpoint<T: Send + 'static>(
+    methods: MethodFilter,
+    prepare: fn(&PrometheusRequest) -> PreparedQuery<T>,
+    respond: fn(Result<(T, QueryAnnotations), QueryError>) -> Response,
+) -> MethodRouter<Querier> {
+    endpoint(methods, move |request: PrometheusRequest| async move { respond(request.run_query(prepare).await) })
 }
 
 /// Returns evaluation options from the tenant's limits and the request's parameters.
@@ -78,7 +88,7 @@ pub fn query_options(context: &QueryContext, text: &str, lookback: Option<i64>) 
 
 async fn query(request: PrometheusRequest) -> Response {
     if !query_result::is_accepted(&request.headers) {
-        return respond(answer_instant(request).await);
+        return respond(request.run_query(prepare_instant).await);
     }
     match answer_query_result(request).await {
         Ok(body) => query_result::success(body),
@@ -87,7 +97,6 @@ async fn query(request: PrometheusRequest) -> Response {
 }
 
 /// The parameters of an instant query.
-#[derive(Clone)]
 struct InstantQuery {
     /// The query as the client wrote it.
     text: String,
@@ -123,30 +132,30 @@ impl InstantQuery {
     }
 }
 
-async fn answer_instant(request: request::PrometheusRequest) -> Result<(ResponseData, QueryAnnotations), QueryError> {
+fn prepare_instant(request: &PrometheusRequest) -> PreparedQuery<ResponseData> {
     let begun = Instant::now();
     let instant_query = InstantQuery::from_params(&request.params)?;
     let stats = request.params.get("stats").map(str::to_owned);
     let ready = Instant::now();
-    request
-        .run_query(move |context| {
-            let stats = PrometheusStats::from_param(
-                stats.as_deref(),
-                begun,
-                ready,
-                SampleStats::new(instant_query.time, instant_query.time, 0),
-            );
-            let answer = instant_query.evaluate(context, stats.as_ref().map(PrometheusStats::tally))?;
-            let mut data = prometheus_json::answer_data(answer.value);
-            stats.iter().for_each(|stats| stats.write_to(&mut data, context, 0));
-            Ok((data, answer.annotations))
-        })
-        .await
+
+    Ok(Arc::new(move |context| {
+        let stats = PrometheusStats::from_param(
+            stats.as_deref(),
+            begun,
+            ready,
+            SampleStats::new(instant_query.time, instant_query.time, 0),
+        );
+        let answer = instant_query.evaluate(context, stats.as_ref().map(PrometheusStats::tally))?;
+        let mut data = prometheus_json::answer_data(answer.value);
+        stats.iter().for_each(|stats| stats.write_to(&mut data, context, 0));
+        Ok((data, answer.annotations))
+    }))
 }
 
-async fn answer_query_result(request: request::PrometheusRequest) -> Result<Vec<u8>, QueryError> {
+async fn answer_query_result(request: PrometheusRequest) -> Result<Vec<u8>, QueryError> {
     let instant_query = InstantQuery::from_params(&request.params)?;
-    request.run_complete(move |context| query_result::encode_answer(&instant_query.evaluate(context, None)?)).await
+    let work = move |context: &QueryContext| query_result::encode_answer(&instant_query.evaluate(context, None)?);
+    request.run_complete(Arc::new(work)).await
 }
 
 /// Answers with the query as Prometheus formats it. Reads no rows.
@@ -166,15 +175,11 @@ async fn parse_query(request: PrometheusRequest) -> Response {
     )
 }
 
-fn parse_query_param(request: request::PrometheusRequest) -> Result<promql::PromqlExpr, QueryError> {
+fn parse_query_param(request: PrometheusRequest) -> Result<promql::PromqlExpr, QueryError> {
     parse_promql(request.params.get("query").unwrap_or(""))
 }
 
-async fn query_range(request: PrometheusRequest) -> Response {
-    respond(answer_range(request).await)
-}
-
-async fn answer_range(request: request::PrometheusRequest) -> Result<(ResponseData, QueryAnnotations), QueryError> {
+fn query_range(request: &PrometheusRequest) -> PreparedQuery<ResponseData> {
     let begun = Instant::now();
     let params = &request.params;
     let required = |name| params.get_required(name).map(drop);
@@ -202,35 +207,33 @@ async fn answer_range(request: request::PrometheusRequest) -> Result<(ResponseDa
     let stats = params.get("stats").map(str::to_owned);
     let ready = Instant::now();
     let results = request.querier.backends().results.clone().filter(|_| !request.forbids_cached_results());
-    request
-        .run_query(move |context| {
-            check_query_range(context, start, end)?;
-            let is_aligned = results.as_ref().is_some_and(|results| results.aligns_steps);
-            let (start, end) = if is_aligned { align_range(start, end, step) } else { (start, end) };
-            let stats = PrometheusStats::from_param(stats.as_deref(), begun, ready, SampleStats::new(start, end, step));
-            let mut options = query_options(context, &text, lookback);
-            // Alignment can add a step.
-            options.max_steps = MAX_STEPS as u64 + 1 + u64::from(is_aligned);
-            options.sample_stats = stats.as_ref().map(PrometheusStats::tally);
-            let tenants = context.tenant_names();
-            let now = unix_millis();
-            let range =
-                RangeQuery { expr: &expr, query_text: &text, tenants, start, end, step, options: &options, now };
-            // Objects of metrics say nothing about the spans of a day.
-            let close = |past| match context.metrics.may_have_span_series(&expr.selectors(), past)? {
-                true => Ok(None),
-                false => context.metrics.restrict_to_closed(past),
-            };
-            let RangeAnswer { mut answer, cached_steps } = match &results {
-                Some(results) => range.evaluate_by_period(&context.metrics, results, close)?,
-                None => range.evaluate_uncached(&context.metrics)?,
-            };
-            truncate_series(&mut answer, limit);
-            let mut data = prometheus_json::answer_data(answer.value);
-            stats.iter().for_each(|stats| stats.write_to(&mut data, context, cached_steps));
-            Ok((data, answer.annotations))
-        })
-        .await
+
+    Ok(Arc::new(move |context| {
+        check_query_range(context, start, end)?;
+        let is_aligned = results.as_ref().is_some_and(|results| results.aligns_steps);
+        let (start, end) = if is_aligned { align_range(start, end, step) } else { (start, end) };
+        let stats = PrometheusStats::from_param(stats.as_deref(), begun, ready, SampleStats::new(start, end, step));
+        let mut options = query_options(context, &text, lookback);
+        // Alignment can add a step.
+        options.max_steps = MAX_STEPS as u64 + 1 + u64::from(is_aligned);
+        options.sample_stats = stats.as_ref().map(PrometheusStats::tally);
+        let tenants = context.tenant_names();
+        let now = unix_millis();
+        let range = RangeQuery { expr: &expr, query_text: &text, tenants, start, end, step, options: &options, now };
+        // Objects of metrics say nothing about the spans of a day.
+        let close = |past| match context.metrics.may_have_span_series(&expr.selectors(), past)? {
+            true => Ok(None),
+            false => context.metrics.restrict_to_closed(past),
+        };
+        let RangeAnswer { mut answer, cached_steps } = match &results {
+            Some(results) => range.evaluate_by_period(&context.metrics, results, close)?,
+            None => range.evaluate_uncached(&context.metrics)?,
+        };
+        truncate_series(&mut answer, limit);
+        let mut data = prometheus_json::answer_data(answer.value);
+        stats.iter().for_each(|stats| stats.write_to(&mut data, context, cached_steps));
+        Ok((data, answer.annotations))
+    }))
 }
 
 fn check_query_range(context: &QueryContext, start: i64, end: i64) -> Result<(), QueryError> {
@@ -264,70 +267,62 @@ fn truncate_series(answer: &mut QueryAnswer, limit: Option<usize>) {
     }
 }
 
-async fn metadata(request: PrometheusRequest) -> Response {
-    let result = async {
-        let wanted = request.params.get("metric").map(str::to_owned);
-        let limit = request.params.get_parsed("limit", parse_limit)?.filter(|l| *l > 0).unwrap_or(usize::MAX);
-        let each = request.params.get_parsed("limit_per_metric", parse_limit)?.filter(|l| *l > 0).unwrap_or(usize::MAX);
-        request
-            .run_query(move |context| {
-                let all = context.metrics.metadata()?;
-                let named = all.iter().filter(|(family, _)| wanted.as_ref().is_none_or(|wanted| wanted == *family));
-                let mut out = String::from("{");
-                for (at, (family, entries)) in named.take(limit).enumerate() {
-                    if at > 0 {
-                        out.push(',');
-                    }
-                    json::write_string(&mut out, family);
-                    out.push(':');
-                    json::write_charged_list(&mut out, &context.memory, entries.iter().take(each), |out, entry| {
-                        for (name, text) in
-                            [("{\"type\":", &entry.kind), (",\"help\":", &entry.help), (",\"unit\":", &entry.unit)]
-                        {
-                            out.push_str(name);
-                            json::write_string(out, text);
-                        }
-                        out.push('}');
-                    })?;
+fn metadata(request: &PrometheusRequest) -> PreparedQuery {
+    let wanted = request.params.get("metric").map(str::to_owned);
+    let limit = request.params.get_parsed("limit", parse_limit)?.filter(|l| *l > 0).unwrap_or(usize::MAX);
+    let each = request.params.get_parsed("limit_per_metric", parse_limit)?.filter(|l| *l > 0).unwrap_or(usize::MAX);
+
+    Ok(Arc::new(move |context| {
+        let all = context.metrics.metadata()?;
+        let named = all.iter().filter(|(family, _)| wanted.as_ref().is_none_or(|wanted| wanted == *family));
+        let mut out = String::from("{");
+        for (at, (family, entries)) in named.take(limit).enumerate() {
+            if at > 0 {
+                out.push(',');
+            }
+            json::write_string(&mut out, family);
+            out.push(':');
+            json::write_charged_list(&mut out, &context.memory, entries.iter().take(each), |out, entry| {
+                for (name, text) in
+                    [("{\"type\":", &entry.kind), (",\"help\":", &entry.help), (",\"unit\":", &entry.unit)]
+                {
+                    out.push_str(name);
+                    json::write_string(out, text);
                 }
                 out.push('}');
-                Ok((out, QueryAnnotations::default()))
-            })
-            .await
-    };
-    respond(result.await)
+            })?;
+        }
+        out.push('}');
+        Ok((out, QueryAnnotations::default()))
+    }))
 }
 
-async fn exemplars(request: PrometheusRequest) -> Response {
-    let result = async {
-        let range = parse_metadata_range(&request.params)?;
-        let expr = parse_promql(request.params.get("query").unwrap_or(""))?;
-        let selectors: Vec<Vec<Matcher>> = expr.selectors().into_iter().map(<[Matcher]>::to_vec).collect();
-        request
-            .run_query(move |context| {
-                let mut out = String::new();
-                let mut all = std::collections::BTreeMap::new();
-                for matchers in &selectors {
-                    all.extend(context.metrics.exemplars(matchers, range)?);
-                }
-                json::write_charged_list(&mut out, &context.memory, &all, |out, (labels, exemplars)| {
-                    out.push_str("{\"seriesLabels\":");
-                    json::write_labels(out, labels);
-                    out.push_str(",\"exemplars\":");
-                    json::write_list(out, exemplars, |out, exemplar| {
-                        out.push_str("{\"labels\":");
-                        json::write_labels(out, &exemplar.labels);
-                        out.push_str(",\"value\":");
-                        json::write_float(out, exemplar.value);
-                        out.push_str(",\"timestamp\":");
-                        json::write_seconds(out, exemplar.time);
-                        out.push('}');
-                    });
-                    out.push('}');
-                })?;
-                Ok((out, QueryAnnotations::default()))
-            })
-            .await
-    };
-    respond(result.await)
+fn exemplars(request: &PrometheusRequest) -> PreparedQuery {
+    let range = parse_metadata_range(&request.params)?;
+    let expr = parse_promql(request.params.get("query").unwrap_or(""))?;
+    let selectors: Vec<Vec<Matcher>> = expr.selectors().into_iter().map(<[Matcher]>::to_vec).collect();
+
+    Ok(Arc::new(move |context| {
+        let mut out = String::new();
+        let mut all = std::collections::BTreeMap::new();
+        for matchers in &selectors {
+            all.extend(context.metrics.exemplars(matchers, range)?);
+        }
+        json::write_charged_list(&mut out, &context.memory, &all, |out, (labels, exemplars)| {
+            out.push_str("{\"seriesLabels\":");
+            json::write_labels(out, labels);
+            out.push_str(",\"exemplars\":");
+            json::write_list(out, exemplars, |out, exemplar| {
+                out.push_str("{\"labels\":");
+                json::write_labels(out, &exemplar.labels);
+                out.push_str(",\"value\":");
+                json::write_float(out, exemplar.value);
+                out.push_str(",\"timestamp\":");
+                json::write_seconds(out, exemplar.time);
+                out.push('}');
+            });
+            out.push('}');
+        })?;
+        Ok((out, QueryAnnotations::default()))
+    }))
 }

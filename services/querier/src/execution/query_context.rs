@@ -12,6 +12,9 @@ use model::{QueryMemory, TenantId};
 use std::sync::Arc;
 use tenancy::TenantLimits;
 
+/// Evaluates a parsed query on the read pool. It runs again if an object cannot be read.
+pub type QueryWork<T> = Arc<dyn Fn(&QueryContext) -> Result<T, QueryError> + Send + Sync>;
+
 /// The rows and limits of a query's tenants, and a check for cancellation.
 pub struct QueryContext {
     pub logs: FederatedRows<LogReader>,

@@ -83,7 +83,7 @@ fn a_query_runs_again_if_a_part_is_gone() {
     };
     let options = QueryOptions { require_complete: true, ..QueryOptions::default() };
     assert_eq!(
-        RUNTIME.block_on(querier.executor().run_query(admitted, options, count)),
+        RUNTIME.block_on(querier.executor().run_query(admitted, options, Arc::new(count))),
         Ok(((true, true), Vec::new()))
     );
 }

@@ -103,6 +103,6 @@ fn a_query_of_two_tenants_runs_again_if_a_part_is_gone() {
         Ok((search_names(&context.traces, "{}")?, was_second))
     };
     let options = QueryOptions { require_complete: true, ..QueryOptions::default() };
-    let answer = RUNTIME.block_on(querier.executor().run_query(admitted, options, search));
+    let answer = RUNTIME.block_on(querier.executor().run_query(admitted, options, Arc::new(search)));
     assert_eq!(answer, Ok((("abcd".to_owned(), true), Vec::new())));
 }

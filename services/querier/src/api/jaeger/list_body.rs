@@ -1,13 +1,8 @@
 //! Every response of Jaeger's API is an object with one list.
 
-use crate::api::tempo::request::TempoAnswer;
 use crate::api::tempo::streamed_body::StreamedBody;
 use crate::error::QueryError;
-use axum::body::Body;
 use serde_json::Value;
-
-/// The JSON of a response.
-pub type JaegerAnswer = Result<TempoAnswer<Body>, QueryError>;
 
 /// The name of the list in the first version of the API. Its responses have further fields.
 pub const DATA_LIST: &str = "data";

@@ -1,12 +1,11 @@
 //! The Monitor tab: the rate, the errors and the latency of a service's operations, from the span metrics.
 
-use super::list_body::JaegerAnswer;
 use super::lookback::{JaegerLookback, MAX_TIME_MS};
 use crate::api::prometheus::query_options;
 use crate::api::request_params::{RequestParams, parse_flag};
 use crate::api::tempo::params::parse_count;
 use crate::api::tempo::request::TempoRequest;
-use crate::api::tempo::streamed_body::{StreamedBody, stream_answer};
+use crate::api::tempo::streamed_body::{BodyWriter, StreamedBody};
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use eval::value::{QueryValue, SeriesPoints};
@@ -158,9 +157,9 @@ fn describe_series(series: &SeriesPoints) -> Value {
     })
 }
 
-pub async fn metrics(request: TempoRequest) -> JaegerAnswer {
+pub fn metrics(request: &TempoRequest) -> Result<BodyWriter, QueryError> {
     let query = MonitorQuery::parse(&request.path_name, &request.params)?;
-    stream_answer(request, move |context, body| query.write_answer(context, body)).await
+    Ok(Box::new(move |context, body| query.write_answer(context, body)))
 }
 
 #[cfg(test)]

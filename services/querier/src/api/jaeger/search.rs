@@ -1,14 +1,13 @@
 //! Traces by their id, and searches that answer with whole traces or with their summaries.
 
-use super::list_body::{DATA_LIST, JaegerAnswer, JaegerListBody};
+use super::list_body::{DATA_LIST, JaegerListBody};
 use crate::api::request_params::{RequestParams, parse_loki_time};
 use crate::api::tempo::params::{
     DEFAULT_LOOKBACK_NS, checked_range, parse_count, parse_duration_bounds, parse_spanset_query, range_or_recent,
 };
 use crate::api::tempo::request::TempoRequest;
-use crate::api::tempo::streamed_body::stream_answer;
+use crate::api::tempo::streamed_body::BodyWriter;
 use crate::api::tempo::trace_body::walk_trace;
-use crate::api::tempo::whole_trace::require_trace;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use model::TimeRange;
@@ -55,7 +54,6 @@ const THIRD_VERSION: JaegerSearchParams = JaegerSearchParams {
     parse_time: parse_loki_time,
 };
 
-#[derive(Clone)]
 struct JaegerSearch {
     pipeline: SpansetPipeline,
     range: Option<TimeRange>,
@@ -122,41 +120,38 @@ fn add_trace(
     Ok(true)
 }
 
-pub async fn trace(request: TempoRequest) -> JaegerAnswer {
+pub fn trace(request: &TempoRequest) -> Result<BodyWriter, QueryError> {
     let id = parse_trace_id(&request.path_name)?;
-    let answer = stream_answer(request, move |context, body| {
+    Ok(Box::new(move |context, body| {
         let mut list = JaegerListBody::new(body, DATA_LIST);
         if add_trace(context, &mut list, id, TimeRange::ALL)? {
             return list.finish();
         }
         body.buffer.clear();
         Ok(())
-    });
-    require_trace(answer.await?)
+    }))
 }
 
 /// Takes a search, or the ids of several traces.
-pub async fn traces(request: TempoRequest) -> JaegerAnswer {
+pub fn traces(request: &TempoRequest) -> Result<BodyWriter, QueryError> {
     let ids = request.params.get_all("traceID").map(parse_trace_id).collect::<Result<Vec<_>, _>>()?;
     let search = ids.is_empty().then(|| JaegerSearch::parse(&request.params, &FIRST_VERSION)).transpose()?;
-    let answer = stream_answer(request, move |context, body| {
-        let found = search.map(|search| search.run(context)).transpose()?.unwrap_or_default();
+    Ok(Box::new(move |context, body| {
+        let found = search.as_ref().map(|search| search.run(context)).transpose()?.unwrap_or_default();
         let found = found.into_iter().map(|summary| (summary.id, summary.times));
         let mut list = JaegerListBody::new(body, DATA_LIST);
-        for (id, range) in ids.into_iter().map(|id| (id, TimeRange::ALL)).chain(found) {
+        for (id, range) in ids.iter().map(|id| (*id, TimeRange::ALL)).chain(found) {
             add_trace(context, &mut list, id, range)?;
         }
         list.finish()
-    });
-    answer.await
+    }))
 }
 
-pub async fn summaries(request: TempoRequest) -> JaegerAnswer {
+pub fn summaries(request: &TempoRequest) -> Result<BodyWriter, QueryError> {
     let search = JaegerSearch::parse(&request.params, &THIRD_VERSION)?;
-    let answer = stream_answer(request, move |context, body| {
+    Ok(Box::new(move |context, body| {
         JaegerListBody::new(body, "summaries").with_items(search.run(context)?.iter().map(describe_summary))
-    });
-    answer.await
+    }))
 }
 
 fn describe_summary(summary: &TraceSummary) -> Value {

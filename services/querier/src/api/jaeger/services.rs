@@ -1,11 +1,11 @@
 //! Services, their operations, and the calls between them.
 
-use super::list_body::{DATA_LIST, JaegerAnswer, JaegerListBody};
+use super::list_body::{DATA_LIST, JaegerListBody};
 use super::lookback::JaegerLookback;
 use crate::api::prometheus::query_options;
 use crate::api::tempo::params::{SECOND_NS, parse_spanset_query, range_or_recent};
 use crate::api::tempo::request::TempoRequest;
-use crate::api::tempo::streamed_body::stream_answer;
+use crate::api::tempo::streamed_body::BodyWriter;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use eval::value::{InstantSample, QueryValue, SampleValue};
@@ -23,50 +23,31 @@ const DEFAULT_DEPENDENCY_LOOKBACK_MS: usize = 86_400_000;
 
 type ServiceOperations = BTreeSet<(String, SpanKind)>;
 
-pub async fn services(request: TempoRequest) -> JaegerAnswer {
-    list_services(request, DATA_LIST).await
-}
-
-pub async fn services_v3(request: TempoRequest) -> JaegerAnswer {
-    list_services(request, "services").await
-}
-
-async fn list_services(request: TempoRequest, list: &'static str) -> JaegerAnswer {
-    let answer = stream_answer(request, move |context, body| {
+pub fn list_services(list: &'static str) -> BodyWriter {
+    Box::new(move |context, body| {
         let range = range_or_recent(context, None, NAMES_LOOKBACK_NS)?;
         let field = SpanField::attribute(Some(RowLevel::Resource), SERVICE_NAME);
         let options = TagOptions { filter: None, range, limit: MAX_NAMES };
         let names = stored_traces::tag_values(&context.traces, &field, &options)?;
         JaegerListBody::new(body, list).with_items(names.into_iter().map(|name| name.text.into()))
-    });
-    answer.await
+    })
 }
 
-pub async fn operation_names(request: TempoRequest) -> JaegerAnswer {
+pub fn operation_names(request: &TempoRequest) -> Result<BodyWriter, QueryError> {
     let pipeline = select_service(&request.path_name, None)?;
-    let answer = stream_answer(request, move |context, body| {
+    Ok(Box::new(move |context, body| {
         let names: BTreeSet<String> = find_operations(context, &pipeline)?.into_iter().map(|(name, _)| name).collect();
         JaegerListBody::new(body, DATA_LIST).with_items(names.into_iter().map(Value::from))
-    });
-    answer.await
+    }))
 }
 
-pub async fn operations(request: TempoRequest) -> JaegerAnswer {
-    list_operations(request, DATA_LIST).await
-}
-
-pub async fn operations_v3(request: TempoRequest) -> JaegerAnswer {
-    list_operations(request, "operations").await
-}
-
-async fn list_operations(request: TempoRequest, list: &'static str) -> JaegerAnswer {
+pub fn list_operations(request: &TempoRequest, list: &'static str) -> Result<BodyWriter, QueryError> {
     let params = &request.params;
     let pipeline = select_service(params.get_required("service")?, params.get("spanKind").or(params.get("span_kind")))?;
-    let answer = stream_answer(request, move |context, body| {
+    Ok(Box::new(move |context, body| {
         let describe = |(name, kind): (String, SpanKind)| json!({"name": name, "spanKind": kind.name()});
         JaegerListBody::new(body, list).with_items(find_operations(context, &pipeline)?.into_iter().map(describe))
-    });
-    answer.await
+    }))
 }
 
 fn select_service(service: &str, kind: Option<&str>) -> Result<SpansetPipeline, QueryError> {
@@ -109,19 +90,18 @@ fn add_operation(
 }
 
 /// Answers from the counts of the service graph.
-pub async fn dependencies(request: TempoRequest) -> JaegerAnswer {
+pub fn dependencies(request: &TempoRequest) -> Result<BodyWriter, QueryError> {
     let lookback = JaegerLookback::parse(&request.params, DEFAULT_DEPENDENCY_LOOKBACK_MS)?;
     let JaegerLookback { end_ms, length_ms } = lookback;
     let calls = "traces_service_graph_request_total{connection_type!=\"virtual_node\"}";
     let query = format!("round(sum by (client, server) (increase({calls}[{length_ms}ms]))) > 0");
-    let answer = stream_answer(request, move |context, body| {
+    Ok(Box::new(move |context, body| {
         lookback.check_length(context)?;
         let expr = promql::parse(&query).map_err(|error| QueryError::bad_input(error.to_string()))?;
         let answer = promql::evaluate_instant(&context.metrics, &expr, end_ms, &query_options(context, &query, None))?;
         let samples = if let QueryValue::Vector(samples) = answer.value { samples } else { Vec::new() };
         JaegerListBody::new(body, DATA_LIST).with_items(samples.iter().filter_map(describe_dependency))
-    });
-    answer.await
+    }))
 }
 
 fn describe_dependency(sample: &InstantSample) -> Option<Value> {

@@ -4,17 +4,16 @@
 //! month does not read a month of lines. The mean comes from a sample of the newest lines; for a stream without lines
 //! in the sample it is the mean over all streams.
 
-use crate::api::loki::request::{DataWithWarnings, LokiRequest, align_to_step, failure, parse_selector, respond};
-use crate::api::loki_json;
+use crate::api::loki::request::{LokiRequest, align_to_step, parse_selector};
 use crate::error::QueryError;
-use crate::execution::query_context::QueryContext;
+use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::log_rows::line_counts::count_lines;
-use axum::response::Response;
 use eval::json;
 use eval::source::{LogDirection, LogSelection, LogSource};
 use model::{Labels, Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 /// The number of newest lines from which the mean length is computed.
 const LENGTH_SAMPLE_LINES: usize = 2000;
@@ -82,33 +81,25 @@ impl LineLengths {
     }
 }
 
-pub async fn stats(request: LokiRequest) -> Response {
-    match answer_stats(&request).await {
-        Ok((text, warnings)) => loki_json::object_response(text, &warnings),
-        Err(error) => failure(&error),
-    }
-}
-
-async fn answer_stats(request: &LokiRequest) -> Result<DataWithWarnings, QueryError> {
+pub fn stats(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
     let (start, end) = request.time_range()?;
     let matchers = parse_selector(request.params.get("query").unwrap_or(""))?;
-    request
-        .run_query(move |context| {
-            let range = TimeRange::new(start, end.saturating_sub(1));
-            let mut streams: HashMap<Labels, u64> = HashMap::new();
-            count_lines(&context.logs, &matchers, range, None, |labels, counts| {
-                *streams.entry(labels.clone()).or_default() += counts.iter().map(|(_, lines)| lines).sum::<u64>();
-            })?;
 
-            let chunks: u64 = streams.values().map(|lines| lines.div_ceil(LINES_PER_CHUNK)).sum();
-            let lengths = LineLengths::sample(context, &matchers, range)?;
-            let entries: u64 = streams.values().sum();
-            let bytes: f64 = streams.iter().map(|(stream, lines)| lengths.estimate_bytes(stream, *lines)).sum();
-            let streams = streams.len();
-            let bytes = bytes.round() as u64;
-            Ok(format!("{{\"streams\":{streams},\"chunks\":{chunks},\"entries\":{entries},\"bytes\":{bytes}}}"))
-        })
-        .await
+    Ok(Arc::new(move |context| {
+        let range = TimeRange::new(start, end.saturating_sub(1));
+        let mut streams: HashMap<Labels, u64> = HashMap::new();
+        count_lines(&context.logs, &matchers, range, None, |labels, counts| {
+            *streams.entry(labels.clone()).or_default() += counts.iter().map(|(_, lines)| lines).sum::<u64>();
+        })?;
+
+        let chunks: u64 = streams.values().map(|lines| lines.div_ceil(LINES_PER_CHUNK)).sum();
+        let lengths = LineLengths::sample(context, &matchers, range)?;
+        let entries: u64 = streams.values().sum();
+        let bytes: f64 = streams.iter().map(|(stream, lines)| lengths.estimate_bytes(stream, *lines)).sum();
+        let streams = streams.len();
+        let bytes = bytes.round() as u64;
+        Ok(format!("{{\"streams\":{streams},\"chunks\":{chunks},\"entries\":{entries},\"bytes\":{bytes}}}"))
+    }))
 }
 
 /// How streams are grouped in volume requests.
@@ -216,70 +207,52 @@ fn keep_largest(steps: BTreeMap<usize, HashMap<VolumeGroup, f64>>, limit: usize)
 }
 
 fn write_group_labels(out: &mut String, group: &[(String, String)]) {
-    out.push_str("{\"metric\":{");
-    for (at, (name, value)) in group.iter().enumerate() {
-        if at > 0 {
-            out.push(',');
-        }
-        json::write_string(out, name);
-        out.push(':');
-        json::write_string(out, value);
-    }
-    out.push('}');
+    out.push_str("{\"metric\":");
+    json::write_pairs(out, group.iter().map(|(name, value)| (name.as_str(), value.as_str())));
 }
 
-pub async fn volume(request: LokiRequest) -> Response {
-    respond(answer_volume(&request).await)
-}
-
-async fn answer_volume(request: &LokiRequest) -> Result<DataWithWarnings, QueryError> {
+pub fn volume(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
     let (start, end) = request.time_range()?;
     let matchers = parse_selector(request.params.get("query").unwrap_or(""))?;
     let grouping = VolumeGrouping::from_request(request, &matchers)?;
-    request
-        .run_query(move |context| {
-            let range = TimeRange::new(start, end.saturating_sub(1));
-            let found = compute_volumes(context, &matchers, range, &grouping, None)?;
-            let mut out = String::from("{\"resultType\":\"vector\",\"result\":");
-            json::write_list(&mut out, &found, |out, (group, steps)| {
-                write_group_labels(out, group);
-                out.push_str(",\"value\":");
-                json::write_point(out, end / 1_000_000, steps.values().sum::<u64>() as f64);
-                out.push('}');
-            });
+
+    Ok(Arc::new(move |context| {
+        let range = TimeRange::new(start, end.saturating_sub(1));
+        let found = compute_volumes(context, &matchers, range, &grouping, None)?;
+        let mut out = String::from("{\"resultType\":\"vector\",\"result\":");
+        json::write_list(&mut out, &found, |out, (group, steps)| {
+            write_group_labels(out, group);
+            out.push_str(",\"value\":");
+            json::write_point(out, end / 1_000_000, steps.values().sum::<u64>() as f64);
             out.push('}');
-            Ok(out)
-        })
-        .await
+        });
+        out.push('}');
+        Ok(out)
+    }))
 }
 
-pub async fn volume_range(request: LokiRequest) -> Response {
-    respond(answer_volume_range(&request).await)
-}
-
-async fn answer_volume_range(request: &LokiRequest) -> Result<DataWithWarnings, QueryError> {
+pub fn volume_range(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
     let (start, end) = request.time_range()?;
     let step = request.step(start, end)?;
     let (first, _) = align_to_step(start, end, step);
     let matchers = parse_selector(request.params.get("query").unwrap_or(""))?;
     let grouping = VolumeGrouping::from_request(request, &matchers)?;
-    request
-        .run_query(move |context| {
-            let range = TimeRange::new(start, end.saturating_sub(1));
-            let found = compute_volumes(context, &matchers, range, &grouping, Some(step))?;
-            let mut out = String::from("{\"resultType\":\"matrix\",\"result\":");
-            json::write_list(&mut out, &found, |out, (group, steps)| {
-                write_group_labels(out, group);
-                out.push_str(",\"values\":");
-                json::write_list(out, steps, |out, (at, bytes)| {
-                    json::write_point(out, step_end(first, end, step, *at) / 1_000_000, *bytes as f64);
-                });
-                out.push('}');
+
+    Ok(Arc::new(move |context| {
+        let range = TimeRange::new(start, end.saturating_sub(1));
+        let found = compute_volumes(context, &matchers, range, &grouping, Some(step))?;
+        let mut out = String::from("{\"resultType\":\"matrix\",\"result\":");
+        json::write_list(&mut out, &found, |out, (group, steps)| {
+            write_group_labels(out, group);
+            out.push_str(",\"values\":");
+            json::write_list(out, steps, |out, (at, bytes)| {
+                json::write_point(out, step_end(first, end, step, *at) / 1_000_000, *bytes as f64);
             });
             out.push('}');
-            Ok(out)
-        })
-        .await
+        });
+        out.push('}');
+        Ok(out)
+    }))
 }
 
 /// Returns the timestamp of a step's volume: the last millisecond of the step, or the end of the range for the last

@@ -3,11 +3,11 @@
 use super::explain::add_explanation;
 use super::interval::entries_at_interval;
 use super::progress::SearchProgress;
-use super::request::{DataWithWarnings, LokiRequest, check_query_range, query_options, rows_for, rows_for_entries};
+use super::request::{LokiRequest, check_query_range, query_options, rows_for, rows_for_entries};
 use crate::api::loki_json::{self, LokiStats};
 use crate::error::QueryError;
 use crate::execution::answer_size;
-use crate::execution::query_context::QueryContext;
+use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::federation::combined_limits::combine_limits;
 use crate::log_rows::detected_levels;
 use crate::log_rows::shared_search::SearchQuery;
@@ -16,7 +16,6 @@ use logql::{LogqlExpr, LogqlOptions, StreamEntries};
 use std::sync::Arc;
 use std::time::Instant;
 
-#[derive(Clone)]
 struct LineQuery {
     expr: LogqlExpr,
     range_ns: (i64, i64),
@@ -29,12 +28,12 @@ struct LineQuery {
     progress: Option<Arc<SearchProgress>>,
 }
 
-pub async fn answer_lines(
+pub fn prepare_lines(
     request: &LokiRequest,
     expr: LogqlExpr,
     range_ns: (i64, i64),
     progress: Option<Arc<SearchProgress>>,
-) -> Result<DataWithWarnings, QueryError> {
+) -> Result<QueryWork<String>, QueryError> {
     let query = LineQuery {
         expr,
         range_ns,
@@ -46,7 +45,7 @@ pub async fn answer_lines(
         begun: Instant::now(),
         progress,
     };
-    request.run_query(move |context| query.answer(context)).await
+    Ok(Arc::new(move |context| query.answer(context)))
 }
 
 impl LineQuery {

@@ -1,41 +1,35 @@
 //! Patterns of log lines with the number of lines over time, for Loki's `/patterns`.
 
-use crate::api::loki::request::{
-    DataWithWarnings, LokiRequest, check_query_range, parse_logql, query_options, respond, rows_for,
-};
+use crate::api::loki::request::{LokiRequest, check_query_range, parse_logql, query_options, rows_for};
 use crate::error::QueryError;
-use axum::response::Response;
+use crate::execution::query_context::QueryWork;
 use eval::json;
 use std::fmt::Write;
+use std::sync::Arc;
 
-pub async fn patterns(request: LokiRequest) -> Response {
-    respond(answer_patterns(&request).await)
-}
-
-async fn answer_patterns(request: &LokiRequest) -> Result<DataWithWarnings, QueryError> {
+pub fn patterns(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
     let (start, end) = request.time_range()?;
     let step = request.step(start, end)?;
     let expr = parse_logql(request.params.get("query").unwrap_or(""))?;
     if expr.is_metric() {
         return Err(QueryError::bad_input("only log queries have patterns, this is a metric query"));
     }
-    request
-        .run_query(move |context| {
-            check_query_range(&context.limits, start, end)?;
-            let rows = rows_for(context, &expr);
-            let found = logql::mine_patterns(&rows, &expr, (start, end), step, &query_options(context))?;
-            let mut out = String::new();
-            json::write_charged_list(&mut out, &context.memory, &found, |out, template| {
-                out.push_str("{\"pattern\":");
-                json::write_string(out, &template.text());
-                out.push_str(",\"samples\":");
-                json::write_list(out, &template.counts, |out, (time, lines)| {
-                    // Loki's format has whole seconds. Writing to a string cannot fail.
-                    let _ = write!(out, "[{},{lines}]", time / 1_000_000_000);
-                });
-                out.push('}');
-            })?;
-            Ok(out)
-        })
-        .await
+
+    Ok(Arc::new(move |context| {
+        check_query_range(&context.limits, start, end)?;
+        let rows = rows_for(context, &expr);
+        let found = logql::mine_patterns(&rows, &expr, (start, end), step, &query_options(context))?;
+        let mut out = String::new();
+        json::write_charged_list(&mut out, &context.memory, &found, |out, template| {
+            out.push_str("{\"pattern\":");
+            json::write_string(out, &template.text());
+            out.push_str(",\"samples\":");
+            json::write_list(out, &template.counts, |out, (time, lines)| {
+                // Loki's format has whole seconds. Writing to a string cannot fail.
+                let _ = write!(out, "[{},{lines}]", time / 1_000_000_000);
+            });
+            out.push('}');
+        })?;
+        Ok(out)
+    }))
 }

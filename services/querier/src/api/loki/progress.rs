@@ -4,6 +4,7 @@
 //! its error. The body drives the query, so closing the connection cancels it.
 
 use super::request::{DataWithWarnings, failure, respond};
+use crate::api::body_pieces::charged_piece;
 use crate::api::loki_json;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
@@ -64,18 +65,6 @@ impl SearchProgress {
     }
 }
 
-/// The last line stays charged until it is written to the socket.
-struct ChargedLine {
-    text: String,
-    _progress: Arc<SearchProgress>,
-}
-
-impl AsRef<[u8]> for ChargedLine {
-    fn as_ref(&self) -> &[u8] {
-        self.text.as_bytes()
-    }
-}
-
 type QueryAnswer = Result<DataWithWarnings, QueryError>;
 
 pub async fn respond_with_progress(
@@ -90,7 +79,7 @@ pub async fn respond_with_progress(
     let rest = stream::unfold(Some((query, progress)), |running| async move {
         let (mut query, progress) = running?;
         Some(match timeout(REPORT_INTERVAL, &mut query).await {
-            Ok(answer) => (Bytes::from_owner(ChargedLine { text: last_line(answer), _progress: progress }), None),
+            Ok(answer) => (charged_piece(last_line(answer).into(), progress.budget.get().cloned()), None),
             Err(_) => (Bytes::from(progress.take_report()), Some((query, progress))),
         })
     });

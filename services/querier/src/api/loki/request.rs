@@ -5,7 +5,7 @@ use crate::api::loki_json;
 use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
 use crate::execution::QueryOptions;
-use crate::execution::query_context::QueryContext;
+use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::execution::request_scope::parse_in_scope;
 use crate::federation::FederatedRows;
 use crate::log_rows::detected_levels;
@@ -45,10 +45,7 @@ impl Deref for LokiRequest {
 }
 
 impl LokiRequest {
-    pub async fn run_query(
-        &self,
-        work: impl FnOnce(&QueryContext) -> Result<String, QueryError> + Clone + Send + 'static,
-    ) -> Result<DataWithWarnings, QueryError> {
+    pub async fn run_query(&self, work: QueryWork<String>) -> Result<DataWithWarnings, QueryError> {
         let admitted = self.admit_tenants()?;
         let options = QueryOptions { require_complete: self.params.requires_complete()?, ..QueryOptions::default() };
         self.querier.executor().run_query(admitted, options, work).await
@@ -156,6 +153,14 @@ pub fn align_to_step(start: i64, end: i64, step: i64) -> (i64, i64) {
 pub fn respond(result: Result<DataWithWarnings, QueryError>) -> Response {
     match result {
         Ok((data, warnings)) => loki_json::success(data, &warnings),
+        Err(error) => failure(&error),
+    }
+}
+
+/// Like [`respond`], without the usual envelope.
+pub fn respond_bare(result: Result<DataWithWarnings, QueryError>) -> Response {
+    match result {
+        Ok((text, warnings)) => loki_json::object_response(text, &warnings),
         Err(error) => failure(&error),
     }
 }

@@ -1,7 +1,7 @@
 //! The number of series and label values per label, with Mimir's cardinality API.
 
 use crate::api::label_counts::count_series_by_value;
-use crate::api::prometheus::request::PrometheusRequest;
+use crate::api::prometheus::request::{PreparedQuery, PrometheusRequest};
 use crate::api::prometheus_json;
 use crate::api::request_params::RequestParams;
 use crate::error::QueryError;
@@ -14,6 +14,7 @@ use model::clock::unix_millis;
 use model::{Labels, Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 
 const DEFAULT_LIMIT: usize = 20;
 const MAX_LIMIT: usize = 500;
@@ -21,7 +22,7 @@ const MAX_LIMIT: usize = 500;
 const ACTIVE_WINDOW_MS: i64 = 20 * 60_000;
 
 /// Returns JSON without Prometheus' envelope. Warnings are a field of the object.
-fn respond_bare(result: Result<(String, QueryAnnotations), QueryError>) -> Response {
+pub fn respond_bare(result: Result<(String, QueryAnnotations), QueryError>) -> Response {
     match result {
         Ok((mut data, warnings)) => {
             json::add_warnings(&mut data, &warnings.warnings);
@@ -59,95 +60,85 @@ fn check_method(params: &RequestParams) -> Result<(), QueryError> {
     }
 }
 
-/// Writes a response with `write` from the recent series that a selector matches.
-async fn answer_from_recent_series(
+/// Writes a response with `write` from the recent series that `selector` matches.
+fn query_recent_series(
     request: &PrometheusRequest,
-    matchers: Vec<Matcher>,
-    write: impl FnOnce(&QueryContext, &HashSet<Labels>) -> Result<String, QueryError> + Clone + Send + 'static,
-) -> Result<(String, QueryAnnotations), QueryError> {
+    write: impl Fn(&QueryContext, &HashSet<Labels>) -> Result<String, QueryError> + Send + Sync + 'static,
+) -> PreparedQuery {
+    let matchers = parse_selector_param(&request.params)?;
     let now = unix_millis();
-    request
-        .run_query(move |context| {
-            let range = TimeRange::new(now.saturating_sub(ACTIVE_WINDOW_MS), i64::MAX);
-            let found = context.metrics.without_span_series().series(&matchers, range)?;
-            Ok((write(context, &found)?, QueryAnnotations::default()))
-        })
-        .await
+
+    Ok(Arc::new(move |context| {
+        let range = TimeRange::new(now.saturating_sub(ACTIVE_WINDOW_MS), i64::MAX);
+        let found = context.metrics.without_span_series().series(&matchers, range)?;
+        Ok((write(context, &found)?, QueryAnnotations::default()))
+    }))
 }
 
-pub async fn label_names(request: PrometheusRequest) -> Response {
-    let result = async {
-        check_method(&request.params)?;
-        let limit = parse_cardinality_limit(&request.params)?;
-        answer_from_recent_series(&request, parse_selector_param(&request.params)?, move |context, found| {
-            let counts = count_series_by_value(found, |_| true, &context.budget)?;
-            let total: usize = counts.values().map(BTreeMap::len).sum();
-            let mut sorted: Vec<(&str, usize)> = counts.iter().map(|(name, values)| (*name, values.len())).collect();
-            sorted.sort_by_key(|(name, values)| (Reverse(*values), *name));
-            let mut out = format!("{{\"label_values_count_total\":{total},\"label_names_count\":{}", counts.len());
+pub fn label_names(request: &PrometheusRequest) -> PreparedQuery {
+    check_method(&request.params)?;
+    let limit = parse_cardinality_limit(&request.params)?;
+
+    query_recent_series(request, move |context, found| {
+        let counts = count_series_by_value(found, |_| true, &context.budget)?;
+        let total: usize = counts.values().map(BTreeMap::len).sum();
+        let mut sorted: Vec<(&str, usize)> = counts.iter().map(|(name, values)| (*name, values.len())).collect();
+        sorted.sort_by_key(|(name, values)| (Reverse(*values), *name));
+        let mut out = format!("{{\"label_values_count_total\":{total},\"label_names_count\":{}", counts.len());
+        out.push_str(",\"cardinality\":");
+        json::write_list(&mut out, sorted.iter().take(limit), |out, (name, values)| {
+            out.push_str("{\"label_name\":");
+            json::write_string(out, name);
+            out.push_str(&format!(",\"label_values_count\":{values}}}"));
+        });
+        out.push('}');
+        Ok(out)
+    })
+}
+
+pub fn label_values(request: &PrometheusRequest) -> PreparedQuery {
+    check_method(&request.params)?;
+    let limit = parse_cardinality_limit(&request.params)?;
+    let wanted: Vec<String> = request.params.get_all("label_names[]").map(str::to_owned).collect();
+    if wanted.is_empty() {
+        return Err(QueryError::bad_input("'label_names[]' param is required"));
+    }
+
+    query_recent_series(request, move |context, found| {
+        let names: HashSet<&str> = wanted.iter().map(String::as_str).collect();
+        let counts = count_series_by_value(found, |name| names.contains(name), &context.budget)?;
+        let mut out = format!("{{\"series_count_total\":{},\"labels\":", found.len());
+        json::write_charged_list(&mut out, &context.memory, &wanted, |out, name| {
+            let none = BTreeMap::new();
+            let values = counts.get(name.as_str()).unwrap_or(&none);
+            out.push_str("{\"label_name\":");
+            json::write_string(out, name);
+            let series: u64 = values.values().sum();
+            out.push_str(&format!(",\"label_values_count\":{},\"series_count\":{series}", values.len()));
             out.push_str(",\"cardinality\":");
-            json::write_list(&mut out, sorted.iter().take(limit), |out, (name, values)| {
-                out.push_str("{\"label_name\":");
-                json::write_string(out, name);
-                out.push_str(&format!(",\"label_values_count\":{values}}}"));
+            let mut sorted: Vec<(&str, u64)> = values.iter().map(|(value, series)| (*value, *series)).collect();
+            sorted.sort_by_key(|(value, series)| (Reverse(*series), *value));
+            json::write_list(out, sorted.iter().take(limit), |out, (value, series)| {
+                out.push_str("{\"label_value\":");
+                json::write_string(out, value);
+                out.push_str(&format!(",\"series_count\":{series}}}"));
             });
             out.push('}');
-            Ok(out)
-        })
-        .await
-    };
-    respond_bare(result.await)
+        })?;
+        out.push('}');
+        Ok(out)
+    })
 }
 
-pub async fn label_values(request: PrometheusRequest) -> Response {
-    let result = async {
-        check_method(&request.params)?;
-        let limit = parse_cardinality_limit(&request.params)?;
-        let wanted: Vec<String> = request.params.get_all("label_names[]").map(str::to_owned).collect();
-        if wanted.is_empty() {
-            return Err(QueryError::bad_input("'label_names[]' param is required"));
-        }
-        answer_from_recent_series(&request, parse_selector_param(&request.params)?, move |context, found| {
-            let names: HashSet<&str> = wanted.iter().map(String::as_str).collect();
-            let counts = count_series_by_value(found, |name| names.contains(name), &context.budget)?;
-            let mut out = format!("{{\"series_count_total\":{},\"labels\":", found.len());
-            json::write_charged_list(&mut out, &context.memory, &wanted, |out, name| {
-                let none = BTreeMap::new();
-                let values = counts.get(name.as_str()).unwrap_or(&none);
-                out.push_str("{\"label_name\":");
-                json::write_string(out, name);
-                let series: u64 = values.values().sum();
-                out.push_str(&format!(",\"label_values_count\":{},\"series_count\":{series}", values.len()));
-                out.push_str(",\"cardinality\":");
-                let mut sorted: Vec<(&str, u64)> = values.iter().map(|(value, series)| (*value, *series)).collect();
-                sorted.sort_by_key(|(value, series)| (Reverse(*series), *value));
-                json::write_list(out, sorted.iter().take(limit), |out, (value, series)| {
-                    out.push_str("{\"label_value\":");
-                    json::write_string(out, value);
-                    out.push_str(&format!(",\"series_count\":{series}}}"));
-                });
-                out.push('}');
-            })?;
-            out.push('}');
-            Ok(out)
-        })
-        .await
-    };
-    respond_bare(result.await)
-}
+pub fn active_series(request: &PrometheusRequest) -> PreparedQuery {
+    request.params.get_required("selector")?;
 
-pub async fn active_series(request: PrometheusRequest) -> Response {
-    let result = async {
-        request.params.get_required("selector")?;
-        answer_from_recent_series(&request, parse_selector_param(&request.params)?, |context, found| {
-            let mut sorted: Vec<&Labels> = found.iter().collect();
-            sorted.sort();
-            let mut out = String::from("{\"data\":");
-            json::write_charged_list(&mut out, &context.memory, sorted, json::write_labels)?;
-            out.push('}');
-            Ok(out)
-        })
-        .await
-    };
-    respond_bare(result.await)
+    query_recent_series(request, |context, found| {
+        let mut sorted: Vec<&Labels> = found.iter().collect();
+        sorted.sort();
+        let mut out = String::from("{\"data\":");
+        json::write_charged_list(&mut out, &context.memory, sorted, json::write_labels)?;
+        out.push('}');
+        Ok(out)
+    })
 }

@@ -19,6 +19,7 @@ use encoding::error::DecodeError;
 use encoding::protobuf::ProtobufFields;
 use encoding::snappy;
 use model::{MatchOp, Matcher, Reason, RegexBudget, TimeRange};
+use std::sync::Arc;
 
 /// The maximum size of a request after decompression.
 const MAX_REQUEST_BYTES: usize = 1 << 20;
@@ -60,7 +61,7 @@ async fn answer_request(request: &ApiRequest) -> Result<Response, QueryError> {
         return Ok(([(header::CONTENT_TYPE, chunk_stream::CHUNKED_READ_TYPE)], body).into_response());
     }
     let work = move |context: &QueryContext| samples::answer_samples(context, &queries);
-    let (body, _) = request.querier.executor().run_query(admitted, options, work).await?;
+    let (body, _) = request.querier.executor().run_query(admitted, options, Arc::new(work)).await?;
     let headers = [(header::CONTENT_TYPE, "application/x-protobuf"), (header::CONTENT_ENCODING, "snappy")];
     Ok((headers, body).into_response())
 }

@@ -5,13 +5,16 @@ use crate::api::response_data::ResponseData;
 use crate::api::{prometheus_json, request_params};
 use crate::error::QueryError;
 use crate::execution::QueryOptions;
-use crate::execution::query_context::QueryContext;
+use crate::execution::query_context::QueryWork;
 use crate::execution::request_scope::parse_in_scope;
 use axum::response::Response;
 use eval::json;
 use eval::value::QueryAnnotations;
 use std::ops::Deref;
 use std::time::Duration;
+
+/// A query for the data and the annotations of a response, unless the request is invalid.
+pub type PreparedQuery<T = String> = Result<QueryWork<(T, QueryAnnotations)>, QueryError>;
 
 /// A parsed request to Prometheus' API.
 pub struct PrometheusRequest(ApiRequest);
@@ -35,32 +38,29 @@ impl PrometheusRequest {
     /// `partial_response=false`.
     pub async fn run_query<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&QueryContext) -> Result<(T, QueryAnnotations), QueryError> + Clone + Send + 'static,
+        prepare: fn(&PrometheusRequest) -> PreparedQuery<T>,
     ) -> Result<(T, QueryAnnotations), QueryError> {
-        self.evaluate(self.params.requires_complete()?, work).await
+        let work = prepare(self)?;
+        let ((answer, mut warnings), missing) = self.evaluate(self.params.requires_complete()?, work).await?;
+        missing.into_iter().for_each(|text| warnings.add_warning(text));
+        Ok((answer, warnings))
     }
 
     /// Runs a query that fails if rows are missing, for responses without a place for warnings.
-    pub async fn run_complete<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&QueryContext) -> Result<T, QueryError> + Clone + Send + 'static,
-    ) -> Result<T, QueryError> {
-        let work = |context: &QueryContext| Ok((work(context)?, QueryAnnotations::default()));
+    pub async fn run_complete<T: Send + 'static>(&self, work: QueryWork<T>) -> Result<T, QueryError> {
         self.evaluate(true, work).await.map(|(answer, _)| answer)
     }
 
     async fn evaluate<T: Send + 'static>(
         &self,
         require_complete: bool,
-        work: impl FnOnce(&QueryContext) -> Result<(T, QueryAnnotations), QueryError> + Clone + Send + 'static,
-    ) -> Result<(T, QueryAnnotations), QueryError> {
+        work: QueryWork<T>,
+    ) -> Result<(T, Vec<String>), QueryError> {
         let admitted = self.admit_tenants()?;
         let timeout = self.params.get_parsed("timeout", request_params::parse_prometheus_duration)?;
         let timeout = timeout.map(|millis| Duration::from_millis(millis.max(0) as u64));
         let options = QueryOptions { require_complete, timeout, no_retry: false };
-        let ((answer, mut warnings), missing) = self.querier.executor().run_query(admitted, options, work).await?;
-        missing.into_iter().for_each(|text| warnings.add_warning(text));
-        Ok((answer, warnings))
+        self.querier.executor().run_query(admitted, options, work).await
     }
 }
 

@@ -26,8 +26,7 @@ pub async fn evaluate_rules(request: PrometheusRequest) -> Response {
 async fn answer_batch(request: PrometheusRequest) -> Result<BatchAnswer, QueryError> {
     let batch = RuleBatch::decode(&request.body).ok_or_else(|| QueryError::bad_input("invalid batch of rules"))?;
     let exprs: Vec<PromqlExpr> = batch.rules.iter().map_while(|rule| parse_promql(&rule.query).ok()).collect();
-    let parsed = Arc::new((batch, exprs));
-    request.run_complete(move |context| Ok(evaluate_batch(context, &parsed.0, &parsed.1))).await
+    request.run_complete(Arc::new(move |context| Ok(evaluate_batch(context, &batch, &exprs)))).await
 }
 
 fn evaluate_batch(context: &QueryContext, batch: &RuleBatch, exprs: &[PromqlExpr]) -> BatchAnswer {

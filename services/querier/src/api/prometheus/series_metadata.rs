@@ -1,74 +1,56 @@
 //! Lists of series, label names and label values.
 
-use crate::api::prometheus::request::{PrometheusRequest, parse_limit, respond, write_limited_list};
+use crate::api::prometheus::request::{PreparedQuery, PrometheusRequest, parse_limit, write_limited_list};
 use crate::api::request_params::{self, parse_metadata_range, parse_selectors};
 use crate::error::QueryError;
 use crate::execution::answer_size;
-use axum::response::Response;
 use encoding::json_string::max_string_bytes;
 use eval::json;
 use eval::value::QueryAnnotations;
+use std::sync::Arc;
 
-pub async fn labels(request: PrometheusRequest) -> Response {
-    let result = async {
-        let range = parse_metadata_range(&request.params)?;
-        let selectors = parse_selectors(&request.params)?;
-        let limit = request.params.get_parsed("limit", parse_limit)?;
-        request
-            .run_query(move |context| {
-                let names = context.metrics.label_values("", &selectors, range)?;
-                context.reserve_answer(names.iter().map(|name| max_string_bytes(name)).sum())?;
-                Ok(write_limited_list(names.iter().map(|name| &**name), limit))
-            })
-            .await
-    };
-    respond(result.await)
+pub fn labels(request: &PrometheusRequest) -> PreparedQuery {
+    list_values(request, String::new())
 }
 
-pub async fn label_values(request: PrometheusRequest) -> Response {
-    let name = request.path_name.clone();
-    let result = async {
-        let range = parse_metadata_range(&request.params)?;
-        let selectors = parse_selectors(&request.params)?;
-        let limit = request.params.get_parsed("limit", parse_limit)?;
-        let name = unescape_label_name(&name);
-        if name.is_empty() {
-            return Err(QueryError::bad_input("invalid label name: \"\""));
-        }
-        request
-            .run_query(move |context| {
-                let values = context.metrics.label_values(&name, &selectors, range)?;
-                context.reserve_answer(values.iter().map(|value| max_string_bytes(value)).sum())?;
-                Ok(write_limited_list(values.iter().map(|value| &**value), limit))
-            })
-            .await
-    };
-    respond(result.await)
+/// An empty `name` lists the names of labels.
+fn list_values(request: &PrometheusRequest, name: String) -> PreparedQuery {
+    let range = parse_metadata_range(&request.params)?;
+    let selectors = parse_selectors(&request.params)?;
+    let limit = request.params.get_parsed("limit", parse_limit)?;
+
+    Ok(Arc::new(move |context| {
+        let values = context.metrics.label_values(&name, &selectors, range)?;
+        context.reserve_answer(values.iter().map(|value| max_string_bytes(value)).sum())?;
+        Ok(write_limited_list(values.iter().map(|value| &**value), limit))
+    }))
 }
 
-pub async fn series(request: PrometheusRequest) -> Response {
-    let result = async {
-        let range = parse_metadata_range(&request.params)?;
-        let selectors = parse_selectors(&request.params)?;
-        if selectors.is_empty() {
-            return Err(QueryError::bad_input("no match[] parameter provided"));
+pub fn label_values(request: &PrometheusRequest) -> PreparedQuery {
+    let name = unescape_label_name(&request.path_name);
+    let work = list_values(request, name.clone())?;
+    if name.is_empty() { Err(QueryError::bad_input("invalid label name: \"\"")) } else { Ok(work) }
+}
+
+pub fn series(request: &PrometheusRequest) -> PreparedQuery {
+    let range = parse_metadata_range(&request.params)?;
+    let selectors = parse_selectors(&request.params)?;
+    if selectors.is_empty() {
+        return Err(QueryError::bad_input("no match[] parameter provided"));
+    }
+    let limit = request.params.get_parsed("limit", parse_limit)?.filter(|l| *l > 0).unwrap_or(usize::MAX);
+
+    Ok(Arc::new(move |context| {
+        let found = request_params::sort_label_sets(context.metrics.matching_series(&selectors, range)?);
+        context.reserve_answer(found.iter().take(limit).map(answer_size::labels_bytes).sum())?;
+        let mut out = String::new();
+        let mut warnings = QueryAnnotations::default();
+        json::write_list(&mut out, found.iter().take(limit), json::write_labels);
+        if found.len() > limit {
+            warnings.add_warning("results truncated due to limit".into());
         }
-        let limit = request.params.get_parsed("limit", parse_limit)?.filter(|l| *l > 0).unwrap_or(usize::MAX);
-        request
-            .run_query(move |context| {
-                let found = request_params::sort_label_sets(context.metrics.matching_series(&selectors, range)?);
-                context.reserve_answer(found.iter().take(limit).map(answer_size::labels_bytes).sum())?;
-                let mut out = String::new();
-                let mut warnings = QueryAnnotations::default();
-                json::write_list(&mut out, found.iter().take(limit), json::write_labels);
-                if found.len() > limit {
-                    warnings.add_warning("results truncated due to limit".into());
-                }
-                Ok((out, warnings))
-            })
-            .await
-    };
-    respond(result.await)
+        Ok((out, warnings))
+    }))
 }
 
 /// Decodes a label name from a path. After the prefix `U__`, `_HEX_` is the character with that code and `__` is an

@@ -3,7 +3,7 @@
 use crate::api::api_request::ApiRequest;
 use crate::api::dialect::PROMETHEUS_API;
 use crate::api::label_counts::{LabelCounts, count_series_by_value};
-use crate::api::prometheus::request::{PrometheusRequest, parse_limit, respond};
+use crate::api::prometheus::request::{PreparedQuery, PrometheusRequest, parse_limit, respond};
 use crate::api::prometheus_json;
 use crate::api::request_params::parse_metadata_range;
 use crate::error::QueryError;
@@ -17,6 +17,7 @@ use model::labels::METRIC_NAME;
 use model::{QueryMemory, TimeRange};
 use serde_json::json;
 use std::cmp::Ordering;
+use std::sync::Arc;
 
 /// The default number of entries in each list.
 const DEFAULT_LIMIT: usize = 10;
@@ -57,33 +58,30 @@ pub async fn flags(request: ApiRequest) -> Response {
 }
 
 /// Answers with statistics about the series of the last hour, or between `start` and `end`.
-pub async fn tsdb(request: PrometheusRequest) -> Response {
-    let result = async {
-        let limit = request.params.get_parsed("limit", parse_limit)?.unwrap_or(DEFAULT_LIMIT);
-        if limit == 0 {
-            return Err(QueryError::bad_input("invalid parameter \"limit\": limit must be a positive number"));
-        }
-        let mut range = parse_metadata_range(&request.params)?;
-        if request.params.get("start").is_none() {
-            range = TimeRange::new(range.max.min(unix_millis()).saturating_sub(RECENT_WINDOW_MS), range.max);
-        }
-        request.run_query(move |context| {
-            let found = context.metrics.without_span_series().matching_series(&[], range)?;
-            let counts = count_series_by_value(&found, |_| true, &context.budget)?;
-            let series = found.len();
-            let label_pairs: usize = counts.values().map(|values| values.len()).sum();
-            let min = range.min;
-            let max = range.max.min(unix_millis());
-            let mut out = format!(
-                "{{\"headStats\":{{\"numSeries\":{series},\"numLabelPairs\":{label_pairs},\"minTime\":{min},\"maxTime\":{max}}}"
-            );
-            write_rankings(&mut out, &context.memory, &counts, limit)?;
-            out.push('}');
-            Ok((out, QueryAnnotations::default()))
-        })
-        .await
-    };
-    respond(result.await)
+pub fn tsdb(request: &PrometheusRequest) -> PreparedQuery {
+    let limit = request.params.get_parsed("limit", parse_limit)?.unwrap_or(DEFAULT_LIMIT);
+    if limit == 0 {
+        return Err(QueryError::bad_input("invalid parameter \"limit\": limit must be a positive number"));
+    }
+    let mut range = parse_metadata_range(&request.params)?;
+    if request.params.get("start").is_none() {
+        range = TimeRange::new(range.max.min(unix_millis()).saturating_sub(RECENT_WINDOW_MS), range.max);
+    }
+
+    Ok(Arc::new(move |context| {
+        let found = context.metrics.without_span_series().matching_series(&[], range)?;
+        let counts = count_series_by_value(&found, |_| true, &context.budget)?;
+        let series = found.len();
+        let label_pairs: usize = counts.values().map(|values| values.len()).sum();
+        let min = range.min;
+        let max = range.max.min(unix_millis());
+        let mut out = format!(
+            "{{\"headStats\":{{\"numSeries\":{series},\"numLabelPairs\":{label_pairs},\"minTime\":{min},\"maxTime\":{max}}}"
+        );
+        write_rankings(&mut out, &context.memory, &counts, limit)?;
+        out.push('}');
+        Ok((out, QueryAnnotations::default()))
+    }))
 }
 
 /// A name, the value that follows it after `=`, and a count.

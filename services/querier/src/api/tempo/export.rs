@@ -3,12 +3,12 @@
 use super::params::{checked_range, parse_spanset_query};
 use super::request::TempoRequest;
 use super::response::typed_response;
+use crate::api::body_pieces::charged_piece;
 use crate::api::loki::request::check_query_range;
 use crate::api::request_params::parse_loki_time;
 use crate::error::QueryError;
 use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryContext;
-use crate::read_control::read_budget::ReadBudget;
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
@@ -22,18 +22,6 @@ use stored_traces::column_error;
 
 /// Memory is charged after this many spans. A span can repeat long values that its table has once.
 const SPANS_PER_PIECE: usize = 64;
-
-/// Keeps what the query holds charged until these bytes are sent.
-struct BudgetedBytes {
-    bytes: Vec<u8>,
-    _budget: Arc<ReadBudget>,
-}
-
-impl AsRef<[u8]> for BudgetedBytes {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
 
 /// `end` is exclusive. The answer has no place for warnings, so it must be complete.
 pub async fn export_spans(request: TempoRequest) -> Result<Response, QueryError> {
@@ -49,7 +37,7 @@ pub async fn export_spans(request: TempoRequest) -> Result<Response, QueryError>
         Ok(stored_traces::visit_matches(&context.traces, Some(&pipeline), starts, Vec::new, write)?.concat())
     };
     let options = QueryOptions { require_complete: true, ..QueryOptions::default() };
-    let (pieces, _) = request.querier.executor().run_query(request.admit_tenants()?, options, work).await?;
+    let (pieces, _) = request.querier.executor().run_query(request.admit_tenants()?, options, Arc::new(work)).await?;
     Ok(typed_response("application/x-protobuf", Body::from_stream(stream::iter(pieces).map(Ok::<_, Infallible>))))
 }
 
@@ -69,7 +57,7 @@ fn write_spans(
         writer.write_request(&mut request, rows.iter().map(with_trace_id));
         request.shrink_to_fit();
         context.budget.hold(request.len())?;
-        pieces.push(Bytes::from_owner(BudgetedBytes { bytes: request, _budget: context.budget.clone() }));
+        pieces.push(charged_piece(request, Some(context.budget.clone())));
     }
     Ok(())
 }

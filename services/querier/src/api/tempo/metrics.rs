@@ -17,6 +17,7 @@ use spans::api::tempo::{
     TempoExemplar, TempoInstantResponse, TempoInstantSeries, TempoQueryStats, TempoRangeResponse, TempoRangeSeries,
     TempoSample,
 };
+use std::sync::Arc;
 use traceql::metrics::{DEFAULT_MAX_SERIES, MetricsExemplar, MetricsOptions, MetricsSeries, MetricsSteps};
 use traceql::{MetricsExpr, TraceqlBody};
 
@@ -69,7 +70,7 @@ impl MetricsCall {
         convert: fn(MetricsSeries) -> S,
     ) -> Result<TempoAnswer<(Vec<S>, TempoQueryStats)>, QueryError> {
         let MetricsCall { expr, range, steps, max_exemplars, max_series } = self;
-        let answer = request.run_query(move |context| {
+        let answer = request.run_query(Arc::new(move |context| {
             check_query_range(&context.limits, range.min, range.max)?;
             let answer =
                 run_metrics_query(&context.traces, &expr, &MetricsOptions { steps, max_exemplars, max_series })?;
@@ -77,7 +78,7 @@ impl MetricsCall {
             let stats = TempoQueryStats { inspected_spans: answer.inspected_spans, ..query_stats(context) };
             context.reserve_answer(json_bytes(&series)?)?;
             Ok(((series, stats), answer.is_truncated))
-        });
+        }));
         let TempoAnswer { value: (value, is_truncated), mut warnings } = answer.await?;
         warnings.extend(is_truncated.then(|| format!("the answer has only {max_series} series, which is the limit")));
         Ok(TempoAnswer { value, warnings })

@@ -4,7 +4,7 @@ use super::response::{TempoFormat, add_warnings};
 use crate::api::api_request::ApiRequest;
 use crate::error::QueryError;
 use crate::execution::QueryOptions;
-use crate::execution::query_context::QueryContext;
+use crate::execution::query_context::QueryWork;
 use axum::response::Response;
 use serde::Serialize;
 use spans::api::Message;
@@ -38,10 +38,7 @@ impl TempoRequest {
         TempoRequest { format: TempoFormat::accepted_by(&request.headers), request }
     }
 
-    pub async fn run_query<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&QueryContext) -> Result<T, QueryError> + Clone + Send + 'static,
-    ) -> Result<TempoAnswer<T>, QueryError> {
+    pub async fn run_query<T: Send + 'static>(&self, work: QueryWork<T>) -> Result<TempoAnswer<T>, QueryError> {
         let admitted = self.admit_tenants()?;
         let options = QueryOptions { require_complete: self.params.requires_complete()?, ..QueryOptions::default() };
         let (value, warnings) = self.querier.executor().run_query(admitted, options, work).await?;

@@ -9,11 +9,13 @@ use super::request::TempoRequest;
 use super::response::query_stats;
 use crate::api::request_params::RequestParams;
 use crate::error::QueryError;
+use crate::execution::query_context::QueryContext;
 use axum::response::Response;
 use spans::api::tag_search::{SearchTags, parse_logfmt_tags, tempo_query};
 use spans::api::tempo::{
     TempoQueryStats, TempoSearchResponse, TempoServiceStats, TempoSpan, TempoSpanSet, TempoTraceMatch,
 };
+use std::sync::Arc;
 use stored_traces::{MatchedSpan, MatchedSpanset, TraceMatch, TraceSearchOptions, TraceSearchResult};
 
 const DEFAULT_LIMIT: usize = 20;
@@ -32,21 +34,21 @@ pub async fn search(request: TempoRequest) -> Result<Response, QueryError> {
         count => count.unwrap_or(DEFAULT_SPANS_PER_SPANSET),
     };
     let format = request.format;
-    let mut answer = request
-        .run_query(move |context| {
-            let range = range_or_recent(context, range, DEFAULT_LOOKBACK_NS)?;
-            let options = TraceSearchOptions { range, limit, spans_per_spanset };
-            let TraceSearchResult { traces, stats } = stored_traces::search(&context.traces, &pipeline, &options)?;
-            let metrics = TempoQueryStats {
-                inspected_traces: saturate(stats.traces),
-                inspected_spans: stats.spans,
-                total_blocks: saturate(stats.parts),
-                ..query_stats(context)
-            };
-            let traces = traces.into_iter().map(to_trace_match).collect();
-            format.reserve(context, TempoSearchResponse { traces, metrics: Some(metrics) })
-        })
-        .await?;
+    let work = move |context: &QueryContext| {
+        let range = range_or_recent(context, range, DEFAULT_LOOKBACK_NS)?;
+        let options = TraceSearchOptions { range, limit, spans_per_spanset };
+        let TraceSearchResult { traces, stats } = stored_traces::search(&context.traces, &pipeline, &options)?;
+        let metrics = TempoQueryStats {
+            inspected_traces: saturate(stats.traces),
+            inspected_spans: stats.spans,
+            total_blocks: saturate(stats.parts),
+            ..query_stats(context)
+        };
+        let traces = traces.into_iter().map(to_trace_match).collect();
+        format.reserve(context, TempoSearchResponse { traces, metrics: Some(metrics) })
+    };
+
+    let mut answer = request.run_query(Arc::new(work)).await?;
     if let Some(metrics) = &mut answer.value.metrics {
         metrics.total_jobs += saturate(answer.warnings.len());
     }

@@ -4,18 +4,19 @@
 //! pieces: its query waits for the client until its deadline, and a failure aborts the response.
 
 use super::request::{TempoAnswer, TempoRequest};
+use crate::api::body_pieces::receive_while_running;
 use crate::error::QueryError;
-use crate::execution::query_context::QueryContext;
+use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::read_control::read_budget::MemoryCharge;
 use crate::trace_rows::TraceRows;
 use axum::body::Body;
 use bytes::Bytes;
-use futures::future::{self, BoxFuture};
+use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use model::Reason;
+use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 
 /// A shorter body is sent at once.
 const MAX_BUFFERED_BYTES: usize = 8 << 20;
@@ -88,19 +89,19 @@ impl StreamedBody {
     }
 }
 
+pub type BodyWriter = Box<dyn Fn(&QueryContext, &mut StreamedBody) -> Result<(), QueryError> + Send + Sync>;
+
 /// Runs a query that writes a body. Dropping the body cancels the query.
-pub async fn stream_answer(
-    request: TempoRequest,
-    write: impl FnOnce(&QueryContext, &mut StreamedBody) -> Result<(), QueryError> + Clone + Send + 'static,
-) -> Result<TempoAnswer<Body>, QueryError> {
+pub async fn stream_answer(request: TempoRequest, write: BodyWriter) -> Result<TempoAnswer<Body>, QueryError> {
     let (sender, receiver) = mpsc::channel(MAX_PENDING_PIECES);
     let body_sender: PieceSender = sender.clone();
     let runtime = Handle::current();
-    let work = move |context: &QueryContext| {
-        let mut body = StreamedBody::new(context.budget.charge(), context.traces.clone(), body_sender, runtime);
+    let work: QueryWork<Vec<u8>> = Arc::new(move |context| {
+        let mut body =
+            StreamedBody::new(context.budget.charge(), context.traces.clone(), body_sender.clone(), runtime.clone());
         let written = write(context, &mut body);
         body.finish(written)
-    };
+    });
     let query = async move { request.run_query(work).await };
     relay_pieces(query.boxed(), sender, receiver).await
 }
@@ -116,10 +117,8 @@ async fn relay_pieces(
             query.await.map(|rest| BodyPiece { bytes: rest.value.into(), warnings: rest.warnings, is_last: true });
         // It takes the same channel, so that it stays behind the other pieces.
         let _ = sender.send(last).await;
-        None::<Result<BodyPiece, QueryError>>
     };
-    let without_items = stream::once(ending).filter_map(future::ready);
-    let mut pieces = stream::select(ReceiverStream::new(receiver), without_items).boxed();
+    let mut pieces = receive_while_running(receiver, ending.boxed());
     let first = pieces.next().await.ok_or_else(|| QueryError::new(Reason::Internal, "the query returned no result"))?;
     let BodyPiece { bytes, warnings, is_last } = first?;
     if is_last {
@@ -135,7 +134,6 @@ mod tests {
     use crate::read_control::read_budget::ReadBudget;
     use axum::body::HttpBody;
     use model::ByteSize;
-    use std::sync::Arc;
 
     /// Returns the answer of a query that writes `text` with little memory, and then may find an object missing.
     async fn answer(text: Vec<u8>, is_complete: bool) -> Result<TempoAnswer<Body>, QueryError> {

@@ -15,6 +15,7 @@ use spans::api::tempo::{
     TempoTypedTagValues,
 };
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use stored_traces::{TagOptions, TagValue};
 use traceql::{Intrinsic, SpanField, SpansetPipeline};
 
@@ -30,7 +31,6 @@ const ATTRIBUTE_SCOPES: [(&str, RowLevel); 5] = [
 const NO_STATS: Option<TempoEmptyStats> = Some(TempoEmptyStats {});
 
 /// The spans whose tags are listed.
-#[derive(Clone)]
 struct TagSelection {
     filter: Option<SpansetPipeline>,
     range: Option<TimeRange>,
@@ -98,13 +98,13 @@ pub async fn names_v1(request: TempoRequest) -> Result<Response, QueryError> {
     let selection = TagSelection::parse(&request.params)?;
     let scope = parse_scope(&request.params)?;
     let format = request.format;
-    let answer = request.run_query(move |context| {
+    let answer = request.run_query(Arc::new(move |context| {
         let mut scopes = selection.attribute_names(context, scope)?;
         scopes.extend((scope == Some(INTRINSIC_SCOPE)).then(intrinsic_names));
         let names: BTreeSet<String> = scopes.into_iter().flat_map(|scope| scope.tags).collect();
         let tag_names = names.into_iter().take(selection.limit).collect();
         format.reserve(context, TempoTagNames { tag_names, metrics: NO_STATS })
-    });
+    }));
     request.respond(answer.await?)
 }
 
@@ -112,11 +112,11 @@ pub async fn names_v2(request: TempoRequest) -> Result<Response, QueryError> {
     let selection = TagSelection::parse(&request.params)?;
     let scope = parse_scope(&request.params)?;
     let format = request.format;
-    let answer = request.run_query(move |context| {
+    let answer = request.run_query(Arc::new(move |context| {
         let mut scopes = selection.attribute_names(context, scope)?;
         scopes.extend(scope.is_none_or(|scope| scope == INTRINSIC_SCOPE).then(intrinsic_names));
         format.reserve(context, TempoScopedTagNames { scopes, metrics: NO_STATS })
-    });
+    }));
     request.respond(answer.await?)
 }
 
@@ -124,10 +124,10 @@ pub async fn values_v1(request: TempoRequest) -> Result<Response, QueryError> {
     let selection = TagSelection::parse(&request.params)?;
     let field = parse_tag_name(&tempo_tag_field(&request.path_name))?;
     let format = request.format;
-    let answer = request.run_query(move |context| {
+    let answer = request.run_query(Arc::new(move |context| {
         let texts: BTreeSet<String> = selection.values(context, &field)?.into_iter().map(|value| value.text).collect();
         format.reserve(context, TempoTagValues { tag_values: texts.into_iter().collect(), metrics: NO_STATS })
-    });
+    }));
     request.respond(answer.await?)
 }
 
@@ -135,11 +135,11 @@ pub async fn values_v2(request: TempoRequest) -> Result<Response, QueryError> {
     let selection = TagSelection::parse(&request.params)?;
     let field = parse_tag_name(&request.path_name)?;
     let format = request.format;
-    let answer = request.run_query(move |context| {
+    let answer = request.run_query(Arc::new(move |context| {
         let typed = |value: TagValue| TempoTagValue { value_type: value.value_type.to_owned(), value: value.text };
         let tag_values = selection.values(context, &field)?.into_iter().map(typed).collect();
         format.reserve(context, TempoTypedTagValues { tag_values, metrics: NO_STATS })
-    });
+    }));
     request.respond(answer.await?)
 }
 

@@ -6,6 +6,7 @@ use super::response::{JSON_TYPE, PROTOBUF_TYPE, TempoFormat, add_warnings, parti
 use super::streamed_body::stream_answer;
 use super::trace_body::{write_json, write_protobuf};
 use crate::api::request_params::{RequestParams, parse_flag};
+use crate::api::tempo::streamed_body::BodyWriter;
 use crate::error::QueryError;
 use axum::body::{Body, HttpBody};
 use axum::response::Response;
@@ -79,7 +80,7 @@ fn respond(format: TempoFormat, answer: TempoAnswer<Body>) -> Response {
 pub async fn trace_v1(request: TempoRequest) -> Result<Response, QueryError> {
     let (id, range) = parse_lookup(&request)?;
     let format = request.format;
-    let answer = stream_answer(request, move |context, body| {
+    let write: BodyWriter = Box::new(move |context, body| {
         let trace = find_trace(&context.traces, id, range, None)?;
         if trace.total_spans == 0 {
             return Ok(());
@@ -91,7 +92,7 @@ pub async fn trace_v1(request: TempoRequest) -> Result<Response, QueryError> {
         write_json(context, trace, body)?;
         body.write(b"]}")
     });
-    Ok(respond(format, require_trace(answer.await?)?))
+    Ok(respond(format, require_trace(stream_answer(request, write).await?)?))
 }
 
 /// The query for an unknown trace writes nothing, so that it does not count as failed.
@@ -115,7 +116,7 @@ pub async fn trace_v2(request: TempoRequest) -> Result<Response, QueryError> {
     let choice = SpanChoice::parse(&request.params)?;
     let (id, range) = parse_lookup(&request)?;
     let format = request.format;
-    let answer = stream_answer(request, move |context, body| {
+    let write: BodyWriter = Box::new(move |context, body| {
         let filter = choice.as_ref().map(SpanChoice::filter);
         let trace = find_trace(&context.traces, id, range, filter.as_ref())?;
         let mut reasons = context.traces.warnings();
@@ -135,7 +136,7 @@ pub async fn trace_v2(request: TempoRequest) -> Result<Response, QueryError> {
         write_json(context, trace, body)?;
         body.write(rest.replacen('{', "]},", 1).as_bytes())
     });
-    Ok(respond(format, answer.await?))
+    Ok(respond(format, stream_answer(request, write).await?))
 }
 
 #[cfg(test)]

@@ -2,19 +2,21 @@
 //!
 //! A frame is the length of its message as a varint, the CRC32C of the message in big-endian order, and the message.
 
+use crate::api::body_pieces::receive_while_running;
 use crate::api::prometheus::remote_read::read_query::RemoteReadQuery;
 use crate::error::QueryError;
 use crate::execution::QueryOptions;
-use crate::execution::query_context::QueryContext;
+use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::querier::Querier;
 use axum::body::{Body, Bytes};
 use encoding::protobuf::{put_bytes, put_uint};
 use encoding::varint::put_varint;
 use eval::source::SeriesSource;
-use futures::{StreamExt, stream};
+use futures::{FutureExt, StreamExt, stream};
 use model::labels::METRIC_NAME;
 use model::{Labels, Reason};
 use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 use std::time::Duration;
 use tenancy::{ReadAccess, TenantAccess};
 use tokio::runtime::Handle;
@@ -39,52 +41,33 @@ pub async fn stream_body(
     options: QueryOptions,
     queries: Vec<RemoteReadQuery>,
 ) -> Result<Body, QueryError> {
-    let (sender, mut frames) = mpsc::channel::<Bytes>(MAX_PENDING_FRAMES);
+    let (sender, frames) = mpsc::channel(MAX_PENDING_FRAMES);
+    let frame_sender = sender.clone();
     let runtime = Handle::current();
-    let work = async move {
-        querier
-            .executor()
-            .run_query(admitted, options, move |context| {
-                let mut send = |frame: Vec<u8>| send_frame(&sender, frame.into(), context, &runtime);
-                (0..).zip(&queries).try_for_each(|(number, query)| answer_query(context, query, number, &mut send))
-            })
-            .await
-    };
-    let mut work = Box::pin(work);
-    let first = tokio::select! {
-        biased;
-        frame = frames.recv() => frame,
-        done = &mut work => {
-            done?;
-            let mut rest = Vec::new();
-            while let Some(frame) = frames.recv().await {
-                rest.push(Ok::<_, QueryError>(frame));
-            }
-            return Ok(Body::from_stream(stream::iter(rest)));
-        }
-    };
-    let rest = stream::unfold((frames, Some(work)), |(mut frames, work)| async move {
-        let Some(mut work) = work else { return frames.recv().await.map(|frame| (Ok(frame), (frames, None))) };
-        tokio::select! {
-            biased;
-            Some(frame) = frames.recv() => Some((Ok(frame), (frames, Some(work)))),
-            done = &mut work => match done {
-                Ok(_) => frames.recv().await.map(|frame| (Ok(frame), (frames, None))),
-                Err(error) => Some((Err(error), (frames, None))),
-            },
-        }
+    let work: QueryWork<()> = Arc::new(move |context| {
+        let mut send = |frame: Vec<u8>| send_frame(&frame_sender, frame.into(), context, &runtime);
+        (0..).zip(&queries).try_for_each(|(number, query)| answer_query(context, query, number, &mut send))
     });
-    Ok(Body::from_stream(stream::iter(first.map(Ok)).chain(rest)))
+    let query = async move {
+        if let Err(error) = querier.executor().run_query(admitted, options, work).await {
+            // It takes the same channel, so that it stays behind the frames.
+            let _ = sender.send(Err(error)).await;
+        }
+    };
+
+    let mut frames = receive_while_running(frames, query.boxed());
+    let first = frames.next().await.transpose()?;
+    Ok(Body::from_stream(stream::iter(first.map(Ok)).chain(frames)))
 }
 
 /// Waits until the client accepts a frame, or the query is cancelled.
 fn send_frame(
-    sender: &mpsc::Sender<Bytes>,
+    sender: &mpsc::Sender<Result<Bytes, QueryError>>,
     frame: Bytes,
     context: &QueryContext,
     runtime: &Handle,
 ) -> Result<(), QueryError> {
-    let mut frame = frame;
+    let mut frame = Ok(frame);
     loop {
         match runtime.block_on(sender.send_timeout(frame, CANCEL_CHECK_INTERVAL)) {
             Ok(()) => return Ok(()),
