@@ -11,13 +11,13 @@ mod tenant_label;
 
 use crate::error::QueryError;
 use crate::federation::tenant_label::{ORIGINAL_TENANT_LABEL, SplitMatchers, TENANT_LABEL};
-use crate::read_control::parallel_reads::{ItemSender, ParallelReads};
+use crate::read_control::parallel_reads::{ItemSender, MAX_PARALLEL_SOURCES, ParallelReads, map_in_parallel};
 use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
 use crate::rows::signal_reader::SignalReader;
 use crate::rows::tenant_rows::TenantScope;
 use eval::source::SourceError;
-use model::{Labels, Matcher, TimeRange};
+use model::{Labels, Matcher, TenantId, TimeRange};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -64,15 +64,23 @@ impl<R: SignalReader> FederatedRows<R> {
         ParallelReads::new(runtime, tenants.into_iter().cloned(), read)
     }
 
-    /// Returns the result of `read` for each tenant, computed concurrently.
-    fn query_tenants<T: Send + 'static>(
+    /// Calls `read` for a few tenants at a time, and passes the results to `add` in their order.
+    fn query_tenants<T: Send>(
         &self,
         tenants: Vec<&R>,
-        read: impl Fn(&R) -> Result<T, QueryError> + Send + Sync + 'static,
-    ) -> ParallelReads<R, T> {
-        self.read_tenants(tenants, move |reader, sender| {
-            sender.send(read(reader));
-        })
+        read: impl Fn(&R) -> Result<T, QueryError> + Sync,
+        mut add: impl FnMut(&TenantId, T),
+    ) -> Result<(), QueryError> {
+        let read_in_runtime = |reader: &&R| {
+            let _within = self.runtime.enter();
+            Ok(read(reader))
+        };
+        for round in tenants.chunks(MAX_PARALLEL_SOURCES) {
+            for (reader, found) in round.iter().zip(map_in_parallel(round, |_| true, read_in_runtime)?) {
+                add(&reader.rows().tenant, found?);
+            }
+        }
+        Ok(())
     }
 
     /// Returns the label sets that match any of the selectors and have rows within the range. Without selectors, all
@@ -92,12 +100,11 @@ impl<R: SignalReader> FederatedRows<R> {
             return only.series(matchers, range);
         }
         let split = SplitMatchers::new(matchers);
-        let stored = split.stored.clone();
+        let read = |reader: &R| reader.series(&split.stored, range);
         let mut all = HashSet::new();
-        for found in self.query_tenants(self.matching_tenants(&split), move |reader| reader.series(&stored, range)) {
-            let (reader, found) = found?;
-            all.extend(found.into_iter().filter_map(|labels| split.label_if_matching(&labels, &reader.rows().tenant)));
-        }
+        self.query_tenants(self.matching_tenants(&split), read, |tenant, found| {
+            all.extend(found.iter().filter_map(|labels| split.label_if_matching(labels, tenant)));
+        })?;
         Ok(all)
     }
 
@@ -128,11 +135,11 @@ impl<R: SignalReader> FederatedRows<R> {
             let found = self.series(matchers, range)?;
             return Ok(merge_values(vec![found.iter().filter_map(|labels| labels.get(name).map(Box::from)).collect()]));
         }
-        let name = name.to_owned();
-        let stored = split.stored.clone();
-        let found =
-            self.query_tenants(self.matching_tenants(&split), move |reader| reader.label_values(&name, &stored, range));
-        Ok(merge_values(found.map(|found| found.map(|(_, values)| values)).collect::<Result<_, _>>()?))
+
+        let read = |reader: &R| reader.label_values(name, &split.stored, range);
+        let mut lists = Vec::new();
+        self.query_tenants(self.matching_tenants(&split), read, |_, values| lists.push(values))?;
+        Ok(merge_values(lists))
     }
 }
 

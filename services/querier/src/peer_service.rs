@@ -25,6 +25,8 @@ const MAX_PENDING_REPLIES: usize = 8;
 
 type TaskReplies = ReceiverStream<Result<PeerTaskReply, Status>>;
 
+type TaskEvaluation = Box<dyn FnOnce(&QueryBackends, &ServedTask<'_>) -> Result<(), QueryError> + Send>;
+
 #[derive(Clone)]
 pub struct PeerTaskService {
     pub backends: Arc<QueryBackends>,
@@ -39,7 +41,7 @@ impl PeerTaskService {
         tenant: String,
         max_held: ByteSize,
         max_read: ByteSize,
-        evaluate: impl FnOnce(&QueryBackends, &ServedTask<'_>) -> Result<(), QueryError> + Send + 'static,
+        evaluate: TaskEvaluation,
     ) -> Result<Response<TaskReplies>, Status> {
         let Some(permit) = self.compute.read_permits().try_acquire(&tenant) else {
             return Err(status::grpc_status(Reason::Unavailable, "this querier has no free read permit"));
@@ -89,7 +91,7 @@ impl Slices for PeerTaskService {
             request.tenant.clone(),
             ByteSize(request.max_bytes),
             ByteSize(request.max_read),
-            move |backends, task| evaluate_series_task(backends, task, &request),
+            Box::new(move |backends, task| evaluate_series_task(backends, task, &request)),
         )
     }
 
@@ -100,7 +102,7 @@ impl Slices for PeerTaskService {
             request.tenant.clone(),
             ByteSize(request.max_bytes),
             ByteSize(request.max_read),
-            move |backends, task| evaluate_log_task(backends, task, &request),
+            Box::new(move |backends, task| evaluate_log_task(backends, task, &request)),
         )
     }
 
@@ -111,10 +113,10 @@ impl Slices for PeerTaskService {
             request.tenant.clone(),
             ByteSize(request.max_bytes),
             ByteSize(request.max_read),
-            move |backends, task| match logql::is_metric_task(&request.task) {
+            Box::new(move |backends, task| match logql::is_metric_task(&request.task) {
                 true => evaluate_slice_task(backends, task, &request),
                 false => evaluate_search_task(backends, task, &request),
-            },
+            }),
         )
     }
 }

@@ -51,11 +51,11 @@ impl FederatedRows<SeriesReader> {
     /// Returns the metadata of metric families, merged over all tenants.
     pub fn metadata(&self) -> Result<BTreeMap<String, BTreeSet<MetricMetadata>>, QueryError> {
         let mut all: BTreeMap<String, BTreeSet<MetricMetadata>> = BTreeMap::new();
-        for found in self.query_tenants(self.tenants.iter().collect(), SeriesReader::metadata) {
-            for (family, entries) in found?.1 {
+        self.query_tenants(self.tenants.iter().collect(), SeriesReader::metadata, |_, found| {
+            for (family, entries) in found {
                 all.entry(family).or_default().extend(entries);
             }
-        }
+        })?;
         Ok(all)
     }
 
@@ -68,16 +68,13 @@ impl FederatedRows<SeriesReader> {
             return only.exemplars(matchers, range);
         }
         let split = SplitMatchers::new(matchers);
-        let stored = split.stored.clone();
+        let read = |reader: &SeriesReader| reader.exemplars(&split.stored, range);
         let mut all = BTreeMap::new();
-        for found in self.query_tenants(self.matching_tenants(&split), move |reader| reader.exemplars(&stored, range)) {
-            let (reader, found) = found?;
+        self.query_tenants(self.matching_tenants(&split), read, |tenant, found| {
             all.extend(
-                found
-                    .into_iter()
-                    .filter_map(|(labels, of)| Some((split.label_if_matching(&labels, &reader.rows().tenant)?, of))),
+                found.into_iter().filter_map(|(labels, of)| Some((split.label_if_matching(&labels, tenant)?, of))),
             );
-        }
+        })?;
         Ok(all)
     }
 

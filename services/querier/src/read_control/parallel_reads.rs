@@ -1,12 +1,12 @@
 //! Reads several sources concurrently and returns their items in order.
 
 use crate::error::QueryError;
-use model::Reason;
-use std::collections::{HashMap, VecDeque};
+use model::{Reason, lock};
+use std::collections::VecDeque;
 use std::panic::resume_unwind;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use tokio::runtime::Handle;
 use tracing::Span;
@@ -112,23 +112,31 @@ pub fn map_on_threads<I: Sync, T: Send>(
     work: impl Fn(&I) -> Result<T, QueryError> + Sync,
 ) -> Result<Vec<T>, QueryError> {
     let long: Vec<usize> = (0..items.len()).filter(|at| takes_long(&items[*at])).collect();
+    let results: Vec<Mutex<Option<T>>> = items.iter().map(|_| Mutex::new(None)).collect();
+    run_on_threads(max_threads, &long, &|at| work(&items[at]).map(|result| *lock(&results[at]) = Some(result)))?;
+
+    items.iter().zip(&results).map(|(item, result)| lock(result).take().map_or_else(|| work(item), Ok)).collect()
+}
+
+/// Calls `work` for each position. It is not generic, because starting threads takes much code.
+fn run_on_threads(
+    max_threads: usize,
+    positions: &[usize],
+    work: &(dyn Fn(usize) -> Result<(), QueryError> + Sync),
+) -> Result<(), QueryError> {
     let next = AtomicUsize::new(0);
-    let take = || long.get(next.fetch_add(1, Relaxed)).copied();
-    let some =
-        || std::iter::from_fn(take).map(|at| Ok((at, work(&items[at])?))).collect::<Result<Vec<_>, QueryError>>();
+    let take = || positions.get(next.fetch_add(1, Relaxed)).copied();
+    let some = || std::iter::from_fn(take).try_for_each(work);
     let span = Span::current();
-    let done = thread::scope(|scope| {
+
+    thread::scope(|scope| {
         // If the system refuses a thread, the others do its work.
-        let threads: Vec<_> = (1..long.len().min(max_threads))
+        let threads: Vec<_> = (1..positions.len().min(max_threads))
             .map_while(|_| thread::Builder::new().spawn_scoped(scope, || span.in_scope(some)).ok())
             .collect();
-        let own = some();
-        let others = threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)));
-        std::iter::once(own).chain(others).collect::<Result<Vec<_>, _>>()
-    })?;
-    let mut done: HashMap<usize, T> = done.into_iter().flatten().collect();
-    let all = items.iter().enumerate().map(|(at, item)| done.remove(&at).map_or_else(|| work(item), Ok));
-    all.collect()
+        some()?;
+        threads.into_iter().try_for_each(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    })
 }
 
 #[cfg(test)]
