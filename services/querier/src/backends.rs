@@ -74,7 +74,7 @@ impl QueryBackends {
     pub fn forget_replaced_objects(&self, catalog: &Catalog) {
         let parts = self.object_readers.head_parts.listed_names();
         let exists = |name: &str| parts.contains(name) || catalog.contains(stored_name(name));
-        self.object_readers.retain_objects(exists);
+        self.object_readers.retain_objects(&exists);
         self.summaries.retain(|key, _| exists(&key.object));
         self.results.iter().for_each(|results| results.retain_partials(exists));
     }

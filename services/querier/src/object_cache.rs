@@ -6,5 +6,6 @@ pub mod object_alias;
 pub mod object_readers;
 pub mod peer_queriers;
 pub mod prefetch;
+mod reader_cache;
 pub mod salvaged_parts;
 pub mod subrange_cache;

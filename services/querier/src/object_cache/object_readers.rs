@@ -4,18 +4,18 @@ use crate::error::{QueryError, in_object};
 use crate::object_cache::catalog_copy::CatalogCopy;
 use crate::object_cache::head_parts::{HeadPartClient, HeadPartName, ListedPart};
 use crate::object_cache::object_alias::{is_alias, stored_name};
+use crate::object_cache::reader_cache::ReaderCache;
 use crate::object_cache::salvaged_parts::{SalvagedPart, SalvagedParts, StoredPartKey};
 use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::object_cache::subrange_cache::cached_object::CachedObject;
 use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
 use crate::settings::QuerierSettings;
-use block::{BlockError, ObjectSource, SegmentReader};
+use block::{BlockError, ObjectSource, PartSections, SegmentReader};
 use control::catalog::DerivedEntry;
 use model::{ByteSize, ShardId, TenantId, TimeRange};
 use objects::ObjectStorageError;
-use quick_cache::sync::{Cache, DefaultLifecycle};
-use quick_cache::{OptionsBuilder, Weighter};
+use quick_cache::sync::Cache;
 use span_metrics::SpanCounts;
 use std::sync::Arc;
 use stored_traces::TraceCache;
@@ -31,19 +31,13 @@ pub struct ObjectReaders {
     logs: ReaderCache<logs::LogPartReader>,
     /// The encodings of log row groups.
     layouts: Arc<logs::LayoutCache>,
-    metrics: ReaderCache<WeighedMetrics>,
+    metrics: ReaderCache<metrics::MetricPartReader>,
     metric_pages: Arc<metrics::MetricPageCache>,
     traces: ReaderCache<traces::TracePartReader>,
     pub decoded_spans: Arc<TraceCache>,
     pub span_counts: ReaderCache<VisibleSpanCounts>,
     /// Pairs of runs of log streams without common rows; see `log_rows::duplicate_rows`.
     pub disjoint_runs: Cache<u64, ()>,
-}
-
-/// A reader grows while queries decode its labels, but its weight in the cache must stay the same.
-struct WeighedMetrics {
-    reader: Arc<metrics::MetricPartReader>,
-    bytes: usize,
 }
 
 /// The counts of the spans of a part that no request hides.
@@ -57,41 +51,10 @@ pub struct VisibleSpanCounts {
     pub conditions: Option<String>,
 }
 
-type ReaderCache<R> = Cache<(String, TenantId), Arc<R>, ReaderWeighter<R>>;
-
 /// How many directories of opened objects are cached.
 const MAX_OPEN_DIRECTORIES: usize = 512;
 /// How many pairs of runs without common rows are remembered.
 const MAX_DISJOINT_RUNS: usize = 1 << 17;
-/// The typical size of an index.
-const TYPICAL_INDEX_BYTES: u64 = 64 << 10;
-
-fn new_reader_cache<R>(bytes: u64, held: fn(&R) -> usize) -> ReaderCache<R> {
-    let items = (bytes / TYPICAL_INDEX_BYTES) as usize + 1;
-    // One index may take most of the cache, so the cache must have a single shard.
-    let options = OptionsBuilder::new().shards(1).estimated_items_capacity(items).weight_capacity(bytes).build();
-    match options {
-        Ok(options) => {
-            Cache::with_options(options, ReaderWeighter(held), Default::default(), DefaultLifecycle::default())
-        }
-        Err(_) => Cache::with_weighter(items, bytes, ReaderWeighter(held)),
-    }
-}
-
-/// Weighs a reader by the memory that it holds.
-pub struct ReaderWeighter<R>(fn(&R) -> usize);
-
-impl<R> Clone for ReaderWeighter<R> {
-    fn clone(&self) -> ReaderWeighter<R> {
-        ReaderWeighter(self.0)
-    }
-}
-
-impl<R> Weighter<(String, TenantId), Arc<R>> for ReaderWeighter<R> {
-    fn weight(&self, (name, _): &(String, TenantId), reader: &Arc<R>) -> u64 {
-        (name.len() + (self.0)(reader) + 256) as u64
-    }
-}
 
 impl ObjectReaders {
     /// Logs and metrics each get half of `querier.indexes`; a quarter of the half for logs is for the encodings of row
@@ -105,13 +68,13 @@ impl ObjectReaders {
     ) -> ObjectReaders {
         let half = settings.indexes.0 / 2;
         let layouts = half / 4;
-        let logs = new_reader_cache(half - layouts, logs::LogPartReader::memory_bytes);
+        let logs = ReaderCache::new(half - layouts, logs::LogPartReader::memory_bytes);
         let metric_pages = Arc::new(metrics::MetricPageCache::new(half / 4));
-        let metrics = new_reader_cache(half - half / 4, |weighed: &WeighedMetrics| weighed.bytes);
+        let metrics = ReaderCache::new(half - half / 4, metrics::MetricPartReader::max_memory_bytes);
         let layouts = Arc::new(logs::LayoutCache::new(layouts));
         let sixth = settings.spans.0 / 6;
-        let traces = new_reader_cache(sixth, traces::TracePartReader::memory_bytes);
-        let span_counts = new_reader_cache(2 * sixth, |visible: &VisibleSpanCounts| visible.counts.memory_bytes());
+        let traces = ReaderCache::new(sixth, traces::TracePartReader::memory_bytes);
+        let span_counts = ReaderCache::new(2 * sixth, |visible: &VisibleSpanCounts| visible.counts.memory_bytes());
         let decoded_spans = Arc::new(TraceCache::new(ByteSize(settings.spans.0 - 3 * sixth)));
         let directories = Cache::new(MAX_OPEN_DIRECTORIES);
         let disjoint_runs = Cache::new(MAX_DISJOINT_RUNS);
@@ -141,18 +104,9 @@ impl ObjectReaders {
         tenant: &TenantId,
         budget: &Arc<ReadBudget>,
     ) -> Result<Option<logs::LogPartReader>, QueryError> {
-        let key = (name.to_owned(), tenant.clone());
-        let reader = match self.logs.get(&key) {
-            Some(reader) => reader,
-            None => {
-                let Some(part) = self.open_directory(name, budget)?.tenant_sections(tenant) else { return Ok(None) };
-                let reader = logs::LogPartReader::open(part.with_costs(budget.tally())).map_err(in_object(name))?;
-                let reader = Arc::new(reader.with_layout_cache(&self.layouts));
-                self.logs.insert(key, reader.clone());
-                reader
-            }
-        };
-        Ok(Some(reader.with_sections(|sections| budget.track_reads(sections))))
+        let open = |part| logs::LogPartReader::open(part).map(|reader| reader.with_layout_cache(&self.layouts));
+        let reader = self.cached_reader(&self.logs, name, tenant, budget, open)?;
+        Ok(reader.map(|reader| reader.with_sections(|sections| budget.track_reads(sections))))
     }
 
     /// Opens a derived object without I/O. The caller counts the bytes that it reads against `budget`.
@@ -163,21 +117,21 @@ impl ObjectReaders {
     /// Drops the readers of parts that a leader no longer lists. They would fill the cache, since parts live briefly.
     pub fn forget_dropped_parts(&self, tenant: &TenantId, shard: ShardId, listed: &[ListedPart]) {
         for name in self.head_parts.replace_listing(tenant, shard, listed) {
-            let key = (name.to_string(), tenant.clone());
-            self.logs.remove(&key);
-            self.traces.remove(&key);
-            self.span_counts.remove(&key);
+            let name = name.to_string();
+            self.logs.remove(&name, tenant);
+            self.traces.remove(&name, tenant);
+            self.span_counts.remove(&name, tenant);
         }
     }
 
     /// Drops the readers and subranges of other objects than those for which `keeps` is true.
-    pub fn retain_objects(&self, keeps: impl Fn(&str) -> bool) {
+    pub fn retain_objects(&self, keeps: &dyn Fn(&str) -> bool) {
         self.directories.retain(|name, _| keeps(name));
-        self.logs.retain(|(name, _), _| keeps(name));
-        self.metrics.retain(|(name, _), _| keeps(name));
-        self.traces.retain(|(name, _), _| keeps(name));
-        self.span_counts.retain(|(name, _), _| keeps(name));
-        self.decoded_spans.retain_objects(&keeps);
+        self.logs.retain_objects(keeps);
+        self.metrics.retain_objects(keeps);
+        self.traces.retain_objects(keeps);
+        self.span_counts.retain_objects(keeps);
+        self.decoded_spans.retain_objects(keeps);
         self.subranges.retain_objects(keeps);
     }
 
@@ -194,12 +148,12 @@ impl ObjectReaders {
 
     /// Whether the reader for a tenant's logs in an object is cached.
     pub fn has_logs(&self, name: &str, tenant: &TenantId) -> bool {
-        self.logs.peek(&(name.to_owned(), tenant.clone())).is_some()
+        self.logs.contains(name, tenant)
     }
 
     /// Whether the reader for a tenant's metrics in an object is cached.
     pub fn has_metrics(&self, name: &str, tenant: &TenantId) -> bool {
-        self.metrics.peek(&(name.to_owned(), tenant.clone())).is_some()
+        self.metrics.contains(name, tenant)
     }
 
     /// Returns a reader for a tenant's metrics in an object, or `None` if the object has none. Blocks.
@@ -209,35 +163,20 @@ impl ObjectReaders {
         tenant: &TenantId,
         budget: &Arc<ReadBudget>,
     ) -> Result<Option<Arc<metrics::MetricPartReader>>, QueryError> {
-        let key = (name.to_owned(), tenant.clone());
-        let reader = match self.metrics.get(&key) {
-            Some(weighed) => weighed.reader.clone(),
-            None => {
-                let Some(part) = self.open_directory(name, budget)?.tenant_sections(tenant) else { return Ok(None) };
-                let reader =
-                    metrics::MetricPartReader::open(part.with_costs(budget.tally())).map_err(in_object(name))?;
-                let reader = Arc::new(reader.with_page_cache(&self.metric_pages));
-                let bytes = reader.max_memory_bytes();
-                self.metrics.insert(key, Arc::new(WeighedMetrics { reader: reader.clone(), bytes }));
-                reader
-            }
-        };
-        Ok(Some(Arc::new(reader.with_sections(|sections| sections.with_costs(budget.tally())))))
+        let open =
+            |part| metrics::MetricPartReader::open(part).map(|reader| reader.with_page_cache(&self.metric_pages));
+        let reader = self.cached_reader(&self.metrics, name, tenant, budget, open)?;
+        Ok(reader.map(|reader| Arc::new(reader.with_sections(|sections| sections.with_costs(budget.tally())))))
     }
 
     /// Corrects the weight of a reader whose labels have turned out larger than estimated.
     pub fn reweigh_metrics(&self, name: &str, tenant: &TenantId) {
-        let key = (name.to_owned(), tenant.clone());
-        let Some(weighed) = self.metrics.peek(&key) else { return };
-        let bytes = weighed.reader.max_memory_bytes();
-        if bytes > weighed.bytes {
-            self.metrics.insert(key, Arc::new(WeighedMetrics { reader: weighed.reader.clone(), bytes }));
-        }
+        self.metrics.reweigh(name, tenant);
     }
 
     /// Whether the reader for a tenant's spans in an object is cached.
     pub fn has_traces(&self, name: &str, tenant: &TenantId) -> bool {
-        self.traces.peek(&(name.to_owned(), tenant.clone())).is_some()
+        self.traces.contains(name, tenant)
     }
 
     /// Returns a reader for a tenant's spans in an object, or `None` if the object has none. Reads count against
@@ -248,18 +187,8 @@ impl ObjectReaders {
         tenant: &TenantId,
         budget: &Arc<ReadBudget>,
     ) -> Result<Option<traces::TracePartReader>, QueryError> {
-        let key = (name.to_owned(), tenant.clone());
-        let reader = match self.traces.get(&key) {
-            Some(reader) => reader,
-            None => {
-                let Some(part) = self.open_directory(name, budget)?.tenant_sections(tenant) else { return Ok(None) };
-                let reader = traces::TracePartReader::open(part.with_costs(budget.tally()));
-                let reader = Arc::new(reader.map_err(in_object(name))?);
-                self.traces.insert(key, reader.clone());
-                reader
-            }
-        };
-        Ok(Some(reader.with_sections(|sections| budget.track_reads(sections))))
+        let reader = self.cached_reader(&self.traces, name, tenant, budget, traces::TracePartReader::open)?;
+        Ok(reader.map(|reader| reader.with_sections(|sections| budget.track_reads(sections))))
     }
 
     /// Makes the next attempt of a query read what is left of an object that it could not read. Blocks.
@@ -291,9 +220,27 @@ impl ObjectReaders {
     pub fn examine(&self, key: &StoredPartKey) -> Result<Option<SalvagedPart>, QueryError> {
         let part = self.salvaged.examine(&self.catalog.last_fetched(), key)?;
         if let Some(part) = &part {
-            self.retain_objects(|name| stored_name(name) != key.0 || name == part.alias);
+            self.retain_objects(&|name| stored_name(name) != key.0 || name == part.alias);
         }
         Ok(part)
+    }
+
+    fn cached_reader<R: Send + Sync + 'static, E: Into<QueryError>>(
+        &self,
+        cache: &ReaderCache<R>,
+        name: &str,
+        tenant: &TenantId,
+        budget: &ReadBudget,
+        open: impl FnOnce(Arc<dyn PartSections>) -> Result<R, E>,
+    ) -> Result<Option<Arc<R>>, QueryError> {
+        if let Some(reader) = cache.get(name, tenant) {
+            return Ok(Some(reader));
+        }
+
+        let Some(part) = self.open_directory(name, budget)?.tenant_sections(tenant) else { return Ok(None) };
+        let reader = Arc::new(open(part.with_costs(budget.tally())).map_err(in_object(name))?);
+        cache.insert(name, tenant, reader.clone());
+        Ok(Some(reader))
     }
 
     fn open_directory(&self, name: &str, budget: &ReadBudget) -> Result<Arc<SegmentReader>, QueryError> {
@@ -325,22 +272,5 @@ impl ObjectReaders {
         let segment = Arc::new(opened.map_err(in_object(name))?);
         self.directories.insert(name.to_owned(), segment.clone());
         Ok(segment)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_single_index_can_use_most_of_the_cache() {
-        let kept = new_reader_cache::<u64>(1 << 20, |bytes| *bytes as usize);
-        let key = |name: &str| (name.to_owned(), TenantId::new("t").expect("a name"));
-        kept.insert(key("large"), Arc::new(900_000));
-        assert!(kept.get(&key("large")).is_some());
-        kept.insert(key("larger"), Arc::new(2_000_000));
-        assert!(kept.get(&key("larger")).is_none());
-        (0..100).for_each(|n| kept.insert(key(&n.to_string()), Arc::new(50_000)));
-        assert!(kept.weight() <= 1 << 20, "{}", kept.weight());
     }
 }

@@ -73,7 +73,7 @@ pub fn load_span_counts(rows: &TenantRows, parts: &[Arc<TracePart>]) -> Result<L
 }
 
 fn cached_counts(rows: &TenantRows, part: &TracePart) -> Option<Arc<VisibleSpanCounts>> {
-    let cached = rows.backends.object_readers.span_counts.get(&(part.name()?.to_owned(), rows.tenant.clone()))?;
+    let cached = rows.backends.object_readers.span_counts.get(part.name()?, &rows.tenant)?;
     let is_valid = match &cached.conditions {
         Some(conditions) => *conditions == counting_conditions(rows, part, cached.times),
         None => shows_all_spans(part, cached.times),
@@ -96,7 +96,7 @@ fn read_into_cache(rows: &TenantRows, part: &Arc<TracePart>) -> Result<Arc<Visib
     visible.thinned_ends = Arc::make_mut(&mut visible.counts).thin_backlog();
     let visible = Arc::new(visible);
     if let Some(name) = part.name() {
-        rows.backends.object_readers.span_counts.insert((name.to_owned(), rows.tenant.clone()), visible.clone());
+        rows.backends.object_readers.span_counts.insert(name, &rows.tenant, visible.clone());
     }
     Ok(visible)
 }
