@@ -24,7 +24,7 @@ use insights::{
     MutedFailures, SecondsInterval,
 };
 use logql::ast::{LogExpr, LogqlExpr};
-use model::{Labels, LogPage, Matcher, Reason, TimeRange};
+use model::{CompactSort, Labels, LogPage, Matcher, Reason, TimeRange};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::cell::{Cell, OnceCell};
@@ -309,7 +309,7 @@ fn read_event(
     let after = read(time_ns, time_ns.saturating_add(EVENT_SPAN_NS), LogDirection::Forward)?;
     let before = before.into_iter().flat_map(|stream| stream.entries.into_iter().rev());
     let mut entries: Vec<_> = before.chain(after.into_iter().flat_map(|stream| stream.entries)).collect();
-    entries.sort_by_key(|entry| entry.time_ns);
+    entries.compact_sort_by_key(|entry| entry.time_ns);
     let mut page = LogPage::new(Labels::empty());
     entries.into_iter().for_each(|entry| page.push(entry.time_ns, &entry.line, entry.structured_metadata));
     Ok(insights::fold_event(&page, time_ns, title))

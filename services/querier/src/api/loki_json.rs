@@ -169,14 +169,12 @@ pub fn group_by_stream(found: Vec<StreamEntries>, order: LogDirection) -> Vec<St
             known.entries.push(entry.clone());
         }
     }
-    for stream in streams.values_mut() {
-        match order {
-            LogDirection::Forward => stream.entries.sort_by_key(|entry| (entry.time_ns, entry.position)),
-            LogDirection::Backward => {
-                stream.entries.sort_by_key(|entry| std::cmp::Reverse((entry.time_ns, entry.position)))
-            }
-        }
-    }
+
+    let key = |entry: &LogEntry| match order {
+        LogDirection::Forward => (entry.time_ns, entry.position),
+        LogDirection::Backward => (!entry.time_ns, !entry.position),
+    };
+    streams.values_mut().for_each(|stream| stream.entries.sort_by_key(key));
     streams.into_values().collect()
 }
 

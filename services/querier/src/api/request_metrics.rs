@@ -14,7 +14,7 @@ use crate::execution::query_context::QueryContext;
 use conventions::{REQUEST_CONVENTIONS, RequestConvention, RequestReporter};
 use insights::{HABIT_SECONDS, MeasuredApplication, RequestFigures, SecondsInterval};
 use job_names::{JobNames, MAX_NAMES_WITH_SLASH};
-use model::Labels;
+use model::{CompactCollect, Labels};
 use reader::{HISTORY_SECONDS, MetricReader, list_requests};
 use std::collections::BTreeMap;
 
@@ -151,7 +151,7 @@ impl<'c> RequestReader<'c> {
             };
             (name, figures)
         });
-        Ok(figures.collect())
+        Ok(figures.compact_collect())
     }
 
     /// Returns the applications that follow the convention.

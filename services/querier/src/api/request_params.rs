@@ -153,7 +153,7 @@ pub fn parse_metadata_range(params: &RequestParams) -> Result<TimeRange, QueryEr
 /// Sorts label sets in the order of responses.
 pub fn sort_label_sets(found: HashSet<Labels>) -> Vec<Labels> {
     let mut sorted: Vec<Labels> = found.into_iter().collect();
-    sorted.sort();
+    sorted.sort_unstable();
     sorted
 }
 

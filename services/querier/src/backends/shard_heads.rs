@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use mesh::ShardDirectory;
-use model::{LogPage, Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
+use model::{CompactCollect, LogPage, Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
 use quick_cache::sync::Cache;
 use shard_selection::ShardSelection;
 use std::collections::{BTreeMap, BTreeSet};
@@ -254,7 +254,7 @@ impl ShardHeads {
             }
         });
         let names = futures::future::join_all(asked).await.into_iter().flatten().flatten();
-        names.filter_map(|name| TenantId::new(&name).ok()).collect()
+        names.filter_map(|name| TenantId::new(&name).ok()).compact_collect()
     }
 
     /// See [`ShardDirectory::agreed_time_ms`].

@@ -9,7 +9,7 @@ use crate::log_rows::ordered_pages::{ObjectOpener, PendingObject};
 use crate::log_rows::row_group_view::{RowGroupView, split_into_producers};
 use crate::read_control::parallel_reads::map_in_parallel;
 use eval::source::{RowProducer, chain_producers, produce_pages};
-use model::TimeRange;
+use model::{CompactSort, TimeRange};
 use std::cmp::Reverse;
 
 /// Both slices open an object that a cut crosses. A slice has at least this many objects for each of those.
@@ -27,7 +27,7 @@ impl TimeSlice {
     pub fn split_off_older(&mut self, min_objects: usize) -> Vec<TimeSlice> {
         let mut objects = std::mem::take(&mut self.objects);
         objects.retain(|object| !object.times.intersect(self.range).is_empty());
-        objects.sort_by_key(|object| Reverse(object.times.max));
+        objects.compact_sort_by_key(|object| Reverse(object.times.max));
 
         let mut slices = Vec::new();
         let mut current = TimeSlice { range: self.range, objects: Vec::new() };
@@ -44,7 +44,7 @@ impl TimeSlice {
         }
         slices.push(current);
 
-        slices.iter_mut().for_each(|slice| slice.objects.sort_by_key(|object| object.ordinal));
+        slices.iter_mut().for_each(|slice| slice.objects.compact_sort_by_key(|object| object.ordinal));
         *self = slices.remove(0);
         slices
     }
@@ -53,7 +53,7 @@ impl TimeSlice {
     pub fn join(slices: &[TimeSlice]) -> TimeSlice {
         let range = slices.iter().fold(TimeRange::EMPTY, |all, slice| all.union(slice.range));
         let mut objects: Vec<PendingObject> = slices.iter().flat_map(|slice| &slice.objects).cloned().collect();
-        objects.sort_by_key(|object| object.ordinal);
+        objects.compact_sort_by_key(|object| object.ordinal);
         objects.dedup_by_key(|object| object.ordinal);
         TimeSlice { range, objects }
     }

@@ -21,7 +21,7 @@ use crate::rows::retention_filter::RetentionFilter;
 use control::catalog::{Catalog, StaleHead};
 use control::deletes::DeleteRequest;
 use delete_filter::HiddenRows;
-use model::{Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
+use model::{CompactCollect, Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -80,7 +80,7 @@ impl RowSnapshot {
     /// Returns the log index of each shard up to which the snapshot has the tenant's rows.
     pub fn log_positions(&self) -> BTreeMap<ShardId, u64> {
         let mut positions: BTreeMap<_, _> =
-            self.catalog.shards().map(|(shard, entry)| (shard, entry.through)).collect();
+            self.catalog.shards().map(|(shard, entry)| (shard, entry.through)).compact_collect();
         positions.extend(self.heads.heads.iter().map(|head| (head.shard, head.applied)));
         positions
     }

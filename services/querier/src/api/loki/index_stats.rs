@@ -10,7 +10,7 @@ use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::log_rows::line_counts::count_lines;
 use eval::json;
 use eval::source::{LogDirection, LogSelection, LogSource};
-use model::{Labels, Matcher, TimeRange};
+use model::{CompactSort, Labels, Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -136,7 +136,7 @@ impl VolumeGrouping {
         if !needs_all && !by_name {
             targets = matchers.iter().map(|m| m.name.clone()).collect();
         }
-        targets.sort();
+        targets.compact_sort();
         targets.dedup();
         let limit = match request.params.get("limit") {
             None => DEFAULT_VOLUME_LIMIT,
@@ -196,13 +196,13 @@ fn keep_largest(steps: BTreeMap<usize, HashMap<VolumeGroup, f64>>, limit: usize)
     for (step, groups) in steps {
         let mut groups: Vec<_> =
             groups.into_iter().map(|(group, bytes)| (Reverse(bytes.round() as u64), group)).collect();
-        groups.sort();
+        groups.sort_unstable();
         for (Reverse(bytes), group) in groups.into_iter().take(limit) {
             found.entry(group).or_default().insert(step, bytes);
         }
     }
     let mut found: GroupVolumes = found.into_iter().collect();
-    found.sort_by_key(|(_, steps)| Reverse(steps.values().sum::<u64>()));
+    found.compact_sort_by_key(|(_, steps)| Reverse(steps.values().sum::<u64>()));
     found
 }
 

@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use eval::json;
 use eval::value::QueryAnnotations;
 use model::clock::unix_millis;
-use model::{Labels, Matcher, TimeRange};
+use model::{CompactSort, Labels, Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -83,7 +83,7 @@ pub fn label_names(request: &PrometheusRequest) -> PreparedQuery {
         let counts = count_series_by_value(found, |_| true, &context.budget)?;
         let total: usize = counts.values().map(BTreeMap::len).sum();
         let mut sorted: Vec<(&str, usize)> = counts.iter().map(|(name, values)| (*name, values.len())).collect();
-        sorted.sort_by_key(|(name, values)| (Reverse(*values), *name));
+        sorted.compact_sort_by_key(|(name, values)| (Reverse(*values), *name));
         let mut out = format!("{{\"label_values_count_total\":{total},\"label_names_count\":{}", counts.len());
         out.push_str(",\"cardinality\":");
         json::write_list(&mut out, sorted.iter().take(limit), |out, (name, values)| {
@@ -117,7 +117,7 @@ pub fn label_values(request: &PrometheusRequest) -> PreparedQuery {
             out.push_str(&format!(",\"label_values_count\":{},\"series_count\":{series}", values.len()));
             out.push_str(",\"cardinality\":");
             let mut sorted: Vec<(&str, u64)> = values.iter().map(|(value, series)| (*value, *series)).collect();
-            sorted.sort_by_key(|(value, series)| (Reverse(*series), *value));
+            sorted.sort_unstable_by_key(|(value, series)| (Reverse(*series), *value));
             json::write_list(out, sorted.iter().take(limit), |out, (value, series)| {
                 out.push_str("{\"label_value\":");
                 json::write_string(out, value);
@@ -135,7 +135,7 @@ pub fn active_series(request: &PrometheusRequest) -> PreparedQuery {
 
     query_recent_series(request, |context, found| {
         let mut sorted: Vec<&Labels> = found.iter().collect();
-        sorted.sort();
+        sorted.sort_unstable();
         let mut out = String::from("{\"data\":");
         json::write_charged_list(&mut out, &context.memory, sorted, json::write_labels)?;
         out.push('}');
