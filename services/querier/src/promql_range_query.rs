@@ -110,7 +110,7 @@ impl RangeQuery<'_> {
             }
         }
 
-        let mut made = AnswerBuilder::new(self.options.max_memory);
+        let mut made = AnswerBuilder { limit_bytes: self.options.max_memory, ..AnswerBuilder::default() };
         for group in groups {
             match group {
                 PeriodGroup::Uncached(steps) => {
@@ -244,6 +244,7 @@ fn values_between<T>(all: &[(i64, T)], first: i64, last: i64) -> &[(i64, T)] {
 }
 
 /// Collects an answer in the order of its steps.
+#[derive(Default)]
 struct AnswerBuilder {
     series: BTreeMap<Labels, SeriesPoints>,
     warnings: QueryAnnotations,
@@ -253,16 +254,6 @@ struct AnswerBuilder {
 }
 
 impl AnswerBuilder {
-    fn new(limit_bytes: usize) -> AnswerBuilder {
-        AnswerBuilder {
-            series: BTreeMap::new(),
-            warnings: QueryAnnotations::default(),
-            cached_steps: 0,
-            size_bytes: 0,
-            limit_bytes,
-        }
-    }
-
     /// Returns how many bytes the remaining steps may take.
     fn remaining_bytes(&self) -> usize {
         self.limit_bytes.saturating_sub(self.size_bytes)
@@ -271,28 +262,25 @@ impl AnswerBuilder {
     fn add_answer(&mut self, QueryAnswer { value, annotations }: QueryAnswer) -> Result<(), QueryError> {
         self.add_annotations(&annotations);
         let QueryValue::Matrix(series) = value else { return Ok(()) };
-        series.into_iter().try_for_each(|series| {
-            let labels = series.labels();
-            self.extend_series(labels, series.points.into_iter(), series.histograms.into_iter())
-        })
+        series.into_iter().try_for_each(|series| self.extend_series(series.labels(), series.points, series.histograms))
     }
 
     /// Adds the requested steps of a cached period.
     fn add_cached_period(&mut self, part: &CachedPeriod, (first, last): (i64, i64)) -> Result<(), QueryError> {
         self.add_annotations(&part.warnings);
         part.series.iter().try_for_each(|series| {
-            let points = values_between(&series.points, first, last).iter().copied();
-            self.extend_series(series.labels(), points, values_between(&series.histograms, first, last).iter().cloned())
+            let points = values_between(&series.points, first, last).to_vec();
+            self.extend_series(series.labels(), points, values_between(&series.histograms, first, last).to_vec())
         })
     }
 
     fn extend_series(
         &mut self,
         labels: Labels,
-        points: impl Iterator<Item = (i64, f64)>,
-        histograms: impl Iterator<Item = (i64, Arc<model::Histogram>)>,
+        points: Vec<(i64, f64)>,
+        histograms: Vec<(i64, Arc<model::Histogram>)>,
     ) -> Result<(), QueryError> {
-        let more = SeriesPoints { labels: None, points: points.collect(), histograms: histograms.collect() };
+        let more = SeriesPoints { labels: None, points, histograms };
         if more.points.is_empty() && more.histograms.is_empty() {
             return Ok(());
         }

@@ -251,20 +251,12 @@ fn check_query_range(context: &QueryContext, start: i64, end: i64) -> Result<(),
 fn truncate_series(answer: &mut QueryAnswer, limit: Option<usize>) {
     use eval::value::QueryValue;
     let Some(limit) = limit.filter(|limit| *limit > 0) else { return };
-    let cut = match &mut answer.value {
-        QueryValue::Vector(samples) if samples.len() > limit => {
-            samples.truncate(limit);
-            true
-        }
-        QueryValue::Matrix(series) if series.len() > limit => {
-            series.truncate(limit);
-            true
-        }
-        _ => false,
-    };
-    if cut {
-        answer.annotations.add_warning("results truncated due to limit".into());
+    match &mut answer.value {
+        QueryValue::Vector(samples) if samples.len() > limit => samples.truncate(limit),
+        QueryValue::Matrix(series) if series.len() > limit => series.truncate(limit),
+        _ => return,
     }
+    answer.annotations.add_warning("results truncated due to limit".into());
 }
 
 fn metadata(request: &PrometheusRequest) -> PreparedQuery {

@@ -112,7 +112,7 @@ pub fn parse_prometheus_duration(text: &str) -> Result<i64, QueryError> {
 /// - A number with decimals is Unix seconds, rounded to milliseconds.
 /// - Anything else must be RFC 3339.
 pub fn parse_loki_time(text: &str) -> Result<i64, QueryError> {
-    let unreadable = || QueryError::bad_input(format!("cannot parse \"{text}\" to a valid timestamp"));
+    let unreadable = || invalid_time(text);
     if text.contains('.')
         && let Ok(seconds) = text.parse::<f64>()
     {

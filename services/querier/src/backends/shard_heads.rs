@@ -162,8 +162,7 @@ impl ShardHeads {
         query: &HeadQuery<'_>,
         partial: &PartialResponse,
     ) -> Result<Vec<HeadStream>, QueryError> {
-        let count = self.directory.table().readable();
-        if count.count(query.signal) == 0 {
+        if !self.has_shards(query.signal) {
             let text = format!("no shard of {} is known yet, because no ingester has answered", query.signal);
             return Err(QueryError::new(Reason::Unavailable, text));
         }

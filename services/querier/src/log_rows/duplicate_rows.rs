@@ -7,15 +7,15 @@
 //! whole objects show; only the others are indexed by row group.
 
 use crate::error::{QueryError, in_object};
-use crate::log_rows::ordered_pages::{ObjectOpener, PendingObject};
+use crate::log_rows::ordered_pages::PendingObject;
 use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
 use crate::log_rows::stream_index::StreamIndex;
-use crate::object_cache::object_readers::ObjectReaders;
-use crate::read_control::read_budget::{MemoryCharge, ReadBudget};
+use crate::object_cache::object_readers::ObjectOpener;
+use crate::read_control::read_budget::MemoryCharge;
 use eval::source::{PageIter, SourceError};
 use hashbrown::HashMap;
 use logs::{GroupTimes, LineSelection, StreamRun};
-use model::{LogPage, Matcher, TenantId, TimeRange};
+use model::{LogPage, Matcher, TimeRange};
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -40,9 +40,7 @@ pub type SummedObjects = Arc<[(String, TimeRange)]>;
 
 /// An index of the objects in which streams have rows.
 pub struct StoredStreams<'s> {
-    tenant: TenantId,
-    object_readers: &'s ObjectReaders,
-    budget: Arc<ReadBudget>,
+    opener: ObjectOpener<'s>,
     row_groups: Vec<RowGroupRange>,
     range: TimeRange,
     spans: StreamIndex<StoredStream>,
@@ -79,17 +77,15 @@ fn row_fingerprint(stream: u128, page: &LogPage, row: usize) -> RowFingerprint {
 
 impl<'s> StoredStreams<'s> {
     /// Indexes all rows of `group_ranges` within a range.
-    pub fn new(
-        tenant: &TenantId,
-        object_readers: &'s ObjectReaders,
-        budget: &Arc<ReadBudget>,
+    fn new(
+        opener: ObjectOpener<'s>,
         row_groups: Vec<RowGroupRange>,
         range: TimeRange,
     ) -> Result<StoredStreams<'s>, QueryError> {
         let mut spans = StreamIndex::new();
         let mut unordered: BTreeMap<usize, HashMap<u32, u64>> = BTreeMap::new();
         let mut newest = i64::MIN;
-        let mut charge = budget.charge();
+        let mut charge = opener.budget.charge();
         for (range_index, group_range) in row_groups.iter().enumerate() {
             for (stream, span) in
                 group_range.reader.stream_spans(&group_range.selected_streams, range, group_range.groups())
@@ -106,12 +102,10 @@ impl<'s> StoredStreams<'s> {
                 newest = newest.max(span.times.max);
             }
             charge.resize(spans.memory_bytes())?;
-            budget.check()?;
+            opener.budget.check()?;
         }
         Ok(StoredStreams {
-            tenant: tenant.clone(),
-            object_readers,
-            budget: budget.clone(),
+            opener,
             row_groups,
             range,
             spans,
@@ -126,14 +120,12 @@ impl<'s> StoredStreams<'s> {
 
     /// Opens objects, and indexes their selected rows. Blocks.
     pub fn open(
-        tenant: &TenantId,
-        object_readers: &'s ObjectReaders,
-        budget: &Arc<ReadBudget>,
+        opener: ObjectOpener<'s>,
         objects: &[String],
         selection: &LineSelection,
     ) -> Result<StoredStreams<'s>, QueryError> {
-        let row_groups = select_row_groups(object_readers, tenant, objects, selection, budget)?;
-        StoredStreams::new(tenant, object_readers, budget, row_groups, selection.range)
+        let row_groups = select_row_groups(opener, objects, selection)?;
+        StoredStreams::new(opener, row_groups, selection.range)
     }
 
     /// Like [`Self::open`], for the row groups that period indexes have left. Charges the memory of the readers.
@@ -142,13 +134,12 @@ impl<'s> StoredStreams<'s> {
         objects: &[PendingObject],
         selection: &LineSelection,
     ) -> Result<StoredStreams<'s>, QueryError> {
-        let ObjectOpener { readers, tenant, budget } = opener;
         let mut row_groups = Vec::new();
         let mut reader_bytes = 0usize;
-        let mut charge = budget.charge();
+        let mut charge = opener.budget.charge();
         for some in objects.chunks(OBJECTS_PER_CHARGE) {
             let names: Vec<String> = some.iter().map(|object| object.name.clone()).collect();
-            for opened in select_row_groups(readers, tenant, &names, selection, budget)? {
+            for opened in select_row_groups(opener, &names, selection)? {
                 reader_bytes += opened.reader.memory_bytes();
                 let object = some.iter().find(|object| *object.name == *opened.name);
                 row_groups.extend(opened.keep_groups(object.and_then(|object| object.groups.as_deref())));
@@ -156,7 +147,7 @@ impl<'s> StoredStreams<'s> {
             charge.resize(reader_bytes.saturating_sub(UNCHARGED_READER_BYTES))?;
         }
 
-        let mut stored = StoredStreams::new(tenant, readers, budget, row_groups, selection.range)?;
+        let mut stored = StoredStreams::new(opener, row_groups, selection.range)?;
         charge.release();
         stored.charge.add(reader_bytes.saturating_sub(UNCHARGED_READER_BYTES))?;
         Ok(stored)
@@ -176,7 +167,7 @@ impl<'s> StoredStreams<'s> {
     fn find_duplicates(&mut self) -> Result<BTreeMap<(usize, usize), HashSet<RowFingerprint>>, QueryError> {
         let mut repeats: BTreeMap<(usize, usize), HashSet<RowFingerprint>> = BTreeMap::new();
         let mut runs = StreamIndex::new();
-        let mut charge = self.budget.charge();
+        let mut charge = self.opener.budget.charge();
         for (range_index, keys) in std::mem::take(&mut self.unordered) {
             let group_range = self.row_groups[range_index].clone();
             let mut wanted = vec![false; group_range.selected_streams.len()];
@@ -185,7 +176,7 @@ impl<'s> StoredStreams<'s> {
                 let key = keys[&run.stream];
                 let own = StoredRun { range_index, run };
                 for other in runs.overlapping(key, own.run.times) {
-                    self.budget.check()?;
+                    self.opener.budget.check()?;
                     let found = self.common_rows(&own, other)?;
                     if !found.is_empty() {
                         repeats.entry((range_index, own.run.group)).or_default().extend(found);
@@ -221,12 +212,12 @@ impl<'s> StoredStreams<'s> {
     /// Returns the rows that two runs of a stream have in common.
     fn common_rows(&mut self, one: &StoredRun, other: &StoredRun) -> Result<HashSet<RowFingerprint>, QueryError> {
         let mut key = DefaultHasher::new();
-        self.tenant.hash(&mut key);
+        self.opener.tenant.hash(&mut key);
         for StoredRun { range_index, run } in [one, other] {
             (&self.row_groups[*range_index].name, run.group, run.stream).hash(&mut key);
         }
         let key = key.finish();
-        if self.object_readers.disjoint_runs.get(&key).is_some() {
+        if self.opener.readers.disjoint_runs.get(&key).is_some() {
             return Ok(HashSet::new());
         }
         let shared = one.run.times.intersect(other.run.times);
@@ -238,7 +229,7 @@ impl<'s> StoredStreams<'s> {
             found.retain(|row| own.contains(row));
         }
         if found.is_empty() {
-            self.object_readers.disjoint_runs.insert(key, ());
+            self.opener.readers.disjoint_runs.insert(key, ());
         }
         Ok(found)
     }
@@ -321,7 +312,7 @@ impl<'s> StoredStreams<'s> {
 
         let matchers = page.labels.iter().map(|(name, value)| Matcher::equal(name, value)).collect();
         let selection = LineSelection { matchers, range, ..LineSelection::all() };
-        StoredStreams::open(&self.tenant, self.object_readers, &self.budget, &objects, &selection)?.remove_stored(page)
+        StoredStreams::open(self.opener, &objects, &selection)?.remove_stored(page)
     }
 }
 

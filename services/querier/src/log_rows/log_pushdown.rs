@@ -10,10 +10,10 @@
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
 use crate::log_rows::log_task::{evaluate_log_task, evaluate_slice_task};
-use crate::log_rows::row_group_ranges::{RowGroupRange, assign_row_groups};
+use crate::log_rows::row_group_ranges::{RowGroupRange, assign_row_groups, divide_by_weight};
 use crate::log_rows::search_queue;
 use crate::log_rows::search_task::encode_object;
-use crate::log_rows::time_slices::{TimeSlice, divide_slices};
+use crate::log_rows::time_slices::TimeSlice;
 use crate::pushdown::head_pushdown::collect_head_answers;
 use crate::pushdown::peer_tasks::{PeerTasks, task_client};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
@@ -123,7 +123,7 @@ pub fn share_slices<'r>(
     let total: u128 = slices.iter().map(TimeSlice::weight).sum();
     let mut peers = rows.backends.peers.available();
     peers.truncate((total / u128::from(rows.backends.splits.rows_per_peer)).saturating_sub(1) as usize);
-    let mut parts = divide_slices(slices, 1 + peers.len()).into_iter();
+    let mut parts = divide_by_weight(slices, 1 + peers.len(), TimeSlice::weight).into_iter();
     let mut own = parts.next().unwrap_or_default();
 
     let mut tasks = PeerTasks::new(rows);

@@ -6,7 +6,7 @@ use crate::log_rows::duplicate_rows::{self, StoredStreams};
 use crate::log_rows::head_pages::head_pages;
 use crate::log_rows::line_counts::count_lines;
 use crate::log_rows::log_pushdown::{self, LogHeadPartials};
-use crate::log_rows::object_plan::{MetricSources, keep_candidates, list_objects, object_opener};
+use crate::log_rows::object_plan::{MetricSources, keep_candidates, list_objects};
 use crate::log_rows::ordered_pages::{OrderedPages, PageSelection};
 use crate::log_rows::rollups;
 use crate::log_rows::row_group_view::{RowGroupView, split_into_producers};
@@ -109,7 +109,7 @@ impl LogReader {
     fn all_lines(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
         let (snapshot, wanted, _) = self.log_snapshot(selection)?;
         let objects = keep_candidates(&self.rows, &snapshot.catalog, list_objects(&self.rows, &snapshot), &wanted)?;
-        let mut stored = StoredStreams::open_groups(object_opener(&self.rows), &objects, &wanted)?;
+        let mut stored = StoredStreams::open_groups(self.rows.opener(), &objects, &wanted)?;
         let (group_ranges, repeated) = stored.split_duplicates()?;
         let view = self.row_group_view(wanted, snapshot.hidden, TimeGrid::ALL);
         let heads = duplicate_rows::remove_stored_from_pages(stored, head_pages(snapshot.heads, None));
@@ -239,7 +239,7 @@ impl LogSource for LogReader {
         let later = LaterObjects { rows, catalog: snapshot.catalog.clone(), objects: later };
         let first = keep_candidates(rows, &snapshot.catalog, objects, &wanted)?;
         let wanted = PageSelection { selection: wanted, order, limit, cutoff };
-        let pages = OrderedPages::new(object_opener(rows), wanted, first.into_iter());
+        let pages = OrderedPages::new(rows.opener(), wanted, first.into_iter());
         let scope =
             self.search.as_deref().map(|query| SearchScope { rows, query, catalog: snapshot.catalog, head_version });
         let stored = SharedSearch::new(pages, later, scope);
@@ -268,7 +268,7 @@ impl LogSource for LogReader {
         // Heads have few lines outside of row groups, so these share a thread if no other is idle.
         let last = if runs.len() < ways { None } else { runs.pop() };
         runs.push(chain_producers(last.into_iter().chain([sums, rest]).collect()));
-        Ok(add_slices_to_runs(runs, older, object_opener(&self.rows), &view, ways)?)
+        Ok(add_slices_to_runs(runs, older, self.rows.opener(), &view, ways)?)
     }
 
     fn push_down(
@@ -308,7 +308,7 @@ impl LogSource for LogReader {
             // These are few, so they do not need a thread of their own.
             let last = all.pop().into_iter().chain([sums, rest]).collect();
             all.push(chain_producers(last));
-            Ok(add_slices_to_runs(all, older, object_opener(&self.rows), &view, ways)?)
+            Ok(add_slices_to_runs(all, older, self.rows.opener(), &view, ways)?)
         };
         Ok(Some(PushdownPlan { local: Some(Box::new(divide)), finished: partials, remote }))
     }

@@ -2,11 +2,11 @@
 
 use crate::backends::QueryBackends;
 use crate::error::QueryError;
-use crate::log_rows::ordered_pages::ObjectOpener;
 use crate::log_rows::row_group_ranges::select_row_groups;
 use crate::log_rows::row_group_view::{RowGroupView, split_into_producers};
 use crate::log_rows::search_task::decode_object;
 use crate::log_rows::time_slices::{TimeSlice, add_slices_to_runs};
+use crate::object_cache::object_readers::ObjectOpener;
 use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_counters::ReadCounters;
 use eval::source::{LogSelection, LogSource, PageIter, RowProducer, SourceError};
@@ -22,15 +22,9 @@ pub fn evaluate_log_task(
     request: &LogTaskRequest,
 ) -> Result<(), QueryError> {
     let range = TimeRange::new(request.min_time, request.max_time);
-    let source = PeerLogSource {
-        backends,
-        task,
-        row_groups: &request.row_groups,
-        objects: &[],
-        range,
-        counters: ReadCounters::default(),
-    };
-    source.evaluate(&request.task)
+    let counters = ReadCounters::default();
+    PeerLogSource { backends, task, row_groups: &request.row_groups, objects: &[], range, counters }
+        .evaluate(&request.task)
 }
 
 /// Like [`evaluate_log_task`], for a time slice. Released queriers would not remove its duplicates, so it comes in the
@@ -41,15 +35,9 @@ pub fn evaluate_slice_task(
     request: &SearchTaskRequest,
 ) -> Result<(), QueryError> {
     let range = TimeRange::new(request.min_time, request.max_time);
-    let source = PeerLogSource {
-        backends,
-        task,
-        row_groups: &[],
-        objects: &request.objects,
-        range,
-        counters: ReadCounters::default(),
-    };
-    source.evaluate(&request.task)
+    let counters = ReadCounters::default();
+    PeerLogSource { backends, task, row_groups: &[], objects: &request.objects, range, counters }
+        .evaluate(&request.task)
 }
 
 /// Rows that another querier wants to have evaluated.
@@ -84,19 +72,14 @@ impl LogSource for PeerLogSource<'_> {
 
     fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
         let ServedTask { tenant, budget, .. } = self.task;
+        let opener = ObjectOpener { readers: &self.backends.object_readers, tenant, budget };
         let wanted = LineSelection {
             range: selection.range.intersect(self.range),
             ..stored_logs::row_batches::line_selection(selection)
         };
         let mut group_ranges = Vec::with_capacity(self.row_groups.len());
         for RowGroupSpan { object, start, end } in self.row_groups {
-            let found = select_row_groups(
-                &self.backends.object_readers,
-                tenant,
-                std::slice::from_ref(object),
-                &wanted,
-                budget,
-            )?;
+            let found = select_row_groups(opener, std::slice::from_ref(object), &wanted)?;
             group_ranges.extend(found.iter().filter_map(|all| all.intersect_groups(*start as usize..*end as usize)));
         }
         let view = RowGroupView {
@@ -109,7 +92,6 @@ impl LogSource for PeerLogSource<'_> {
         };
         let view = view.with_partial_cache(self.backends.results.as_ref(), tenant, selection.partials.as_ref());
 
-        let opener = ObjectOpener { readers: &self.backends.object_readers, tenant, budget };
         let runs = split_into_producers(group_ranges, ways, &view);
         let runs = add_slices_to_runs(runs, self.time_slices(), opener, &view, ways)?.into_iter();
         Ok(runs.map(|run| self.counters.wrap_producer(run, budget)).collect())

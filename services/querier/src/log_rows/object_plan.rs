@@ -3,7 +3,7 @@
 use crate::error::QueryError;
 use crate::log_rows::duplicate_rows::StoredStreams;
 use crate::log_rows::group_share::GroupShare;
-use crate::log_rows::ordered_pages::{ObjectOpener, PendingObject};
+use crate::log_rows::ordered_pages::PendingObject;
 use crate::log_rows::rollups::SumPlan;
 use crate::log_rows::row_group_view::RowGroupView;
 use crate::log_rows::search_queue::estimate_share;
@@ -16,10 +16,6 @@ use logs::LineSelection;
 
 /// A metric query with objects for fewer time slices opens all of them, which divides its work more evenly.
 const MIN_SLICES: usize = 16;
-
-pub fn object_opener(rows: &TenantRows) -> ObjectOpener<'_> {
-    ObjectOpener { readers: &rows.backends.object_readers, tenant: &rows.tenant, budget: &rows.budget }
-}
 
 /// Returns the objects of a snapshot, oldest first.
 pub fn list_objects(rows: &TenantRows, snapshot: &RowSnapshot) -> Vec<PendingObject> {
@@ -41,7 +37,7 @@ pub fn keep_candidates(
     wanted: &LineSelection,
 ) -> Result<Vec<PendingObject>, QueryError> {
     let names = objects.iter().map(|object| &object.name);
-    let candidates = CandidateGroups::find_among(rows, catalog, names, || logs::period_query(wanted))?;
+    let candidates = CandidateGroups::find(rows, catalog, names, || logs::period_query(wanted))?;
     wanted.hints.stats.record(|counts| {
         counts.objects_skipped += candidates.skipped_objects;
         counts.groups_skipped += candidates.skipped_groups;
@@ -82,7 +78,7 @@ impl<'r> MetricSources<'r> {
         }
 
         let stored_view = view.within(newest.range);
-        let stored = StoredStreams::open_groups(object_opener(rows), &newest.objects, &stored_view.selection)?;
+        let stored = StoredStreams::open_groups(rows.opener(), &newest.objects, &stored_view.selection)?;
         let stored = stored.with_unopened(summed, TimeSlice::join(&older).objects)?;
         Ok(MetricSources { sums: sums.into_producer(rows, view.clone()), stored, stored_view, older })
     }

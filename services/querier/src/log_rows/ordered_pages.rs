@@ -4,14 +4,12 @@
 use crate::error::{QueryError, in_object};
 use crate::log_rows::group_share::GroupShare;
 use crate::log_rows::row_group_ranges::name_object_in_errors;
-use crate::object_cache::object_readers::ObjectReaders;
+use crate::object_cache::object_readers::ObjectOpener;
 use crate::read_control::parallel_reads::map_in_parallel;
-use crate::read_control::read_budget::ReadBudget;
 use eval::source::{LogDirection, PageIter, SourceError};
 use logs::{LineSelection, LogPageIter, LogPartReader};
-use model::{LogPage, TenantId, TimeCutoff, TimeRange};
+use model::{LogPage, TimeCutoff, TimeRange};
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 /// How many remote objects are opened at once: the first time, and after that.
 const OPEN_CONCURRENCY: [usize; 2] = [4, 16];
@@ -27,14 +25,6 @@ pub struct PageSelection {
     pub order: LogDirection,
     pub limit: Option<usize>,
     pub cutoff: Option<TimeCutoff>,
-}
-
-/// Where objects are opened, and for whom.
-#[derive(Clone, Copy)]
-pub struct ObjectOpener<'r> {
-    pub readers: &'r ObjectReaders,
-    pub tenant: &'r TenantId,
-    pub budget: &'r Arc<ReadBudget>,
 }
 
 /// Returns the pages of one object after the other, in scans that different threads can read: one for each row group,

@@ -2,12 +2,10 @@
 //! can read any row group.
 
 use crate::error::{QueryError, in_object};
-use crate::object_cache::object_readers::ObjectReaders;
+use crate::object_cache::object_readers::ObjectOpener;
 use crate::read_control::parallel_reads::map_in_parallel;
-use crate::read_control::read_budget::ReadBudget;
 use eval::source::PageIter;
 use logs::{LineSelection, LogPartReader};
-use model::TenantId;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -114,6 +112,20 @@ pub fn assign_row_groups<R: Clone>(
     parts.into_iter().map(|(_, part)| part).collect()
 }
 
+/// Returns `ways` lists of consecutive items with similar weights. Some may be empty.
+pub fn divide_by_weight<T>(items: Vec<T>, ways: usize, weight: fn(&T) -> u128) -> Vec<Vec<T>> {
+    let total: u128 = items.iter().map(weight).sum();
+    let mut parts: Vec<Vec<T>> = (0..ways.max(1)).map(|_| Vec::new()).collect();
+    let mut before = 0;
+    for item in items {
+        // An item goes to the list whose share has its middle.
+        let way = (before + weight(&item) / 2) * ways as u128 / (total + 1);
+        before += weight(&item);
+        parts[way as usize].push(item);
+    }
+    parts
+}
+
 /// Returns pages with the object's name in their errors.
 pub fn name_object_in_errors<'a>(name: &str, pages: logs::LogPageIter) -> PageIter<'a> {
     let name: Arc<str> = name.into();
@@ -122,11 +134,9 @@ pub fn name_object_in_errors<'a>(name: &str, pages: logs::LogPageIter) -> PageIt
 
 /// Returns the row groups of some objects that may have rows of a selection. Blocks.
 pub fn select_row_groups(
-    readers: &ObjectReaders,
-    tenant: &TenantId,
+    ObjectOpener { readers, tenant, budget }: ObjectOpener<'_>,
     objects: &[String],
     selection: &LineSelection,
-    budget: &Arc<ReadBudget>,
 ) -> Result<Vec<RowGroupRange>, QueryError> {
     let needs_io = |name: &String| !readers.has_logs(name, tenant);
     let opened = map_in_parallel(objects, needs_io, |name| {

@@ -4,7 +4,7 @@ use crate::error::{QueryError, in_object};
 use crate::log_rows::detected_levels;
 use crate::log_rows::duplicate_rows::{self, RangeWithDuplicates};
 use crate::log_rows::partial_cache::{PartialCache, RowGroupScan, ScanStep};
-use crate::log_rows::row_group_ranges::{RowGroupRange, assign_row_groups, name_object_in_errors};
+use crate::log_rows::row_group_ranges::{RowGroupRange, assign_row_groups, divide_by_weight, name_object_in_errors};
 use crate::log_rows::visible_rows;
 use crate::result_cache::ResultCache;
 use delete_filter::HiddenRows;
@@ -71,15 +71,7 @@ pub fn split_into_producers<'a>(
     };
     let steps = partials.plan(&group_ranges, view.selection.range, ways as usize);
     let total: u64 = steps.iter().map(ScanStep::cost).sum();
-    let ways = useful_ways(total);
-    let mut parts: Vec<Vec<ScanStep>> = (0..ways).map(|_| Vec::new()).collect();
-    let mut before = 0;
-    for step in steps {
-        // A step goes to the thread whose share has its middle.
-        let way = (before + step.cost() / 2) * ways / (total + 1);
-        before += step.cost();
-        parts[way as usize].push(step);
-    }
+    let parts = divide_by_weight(steps, useful_ways(total) as usize, |step| step.cost().into());
     parts.into_iter().filter(|part| !part.is_empty()).map(|part| view.step_producer(part)).collect()
 }
 

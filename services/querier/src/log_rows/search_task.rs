@@ -3,8 +3,9 @@
 use crate::backends::QueryBackends;
 use crate::error::QueryError;
 use crate::log_rows::group_share::GroupShare;
-use crate::log_rows::ordered_pages::{ObjectOpener, OrderedPages, PageSelection, PendingObject};
+use crate::log_rows::ordered_pages::{OrderedPages, PageSelection, PendingObject};
 use crate::log_rows::{detected_levels, visible_rows};
+use crate::object_cache::object_readers::ObjectOpener;
 use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_counters::ReadCounters;
 use control::deletes::DeleteRequest;

@@ -64,7 +64,7 @@ pub fn find_inputs(
         if round.is_empty() {
             break;
         }
-        for range in select_row_groups(&rows.backends.object_readers, &rows.tenant, round, wanted, &rows.budget)? {
+        for range in select_row_groups(rows.opener(), round, wanted)? {
             for group in range.groups().filter_map(|group| select_group(rows, &range, group, &snapshot.hidden)) {
                 history.push(HistoryItem::of_group(&group));
                 groups.push(group);

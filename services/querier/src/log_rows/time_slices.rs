@@ -5,8 +5,10 @@
 
 use crate::error::QueryError;
 use crate::log_rows::duplicate_rows::StoredStreams;
-use crate::log_rows::ordered_pages::{ObjectOpener, PendingObject};
+use crate::log_rows::ordered_pages::PendingObject;
+use crate::log_rows::row_group_ranges::divide_by_weight;
 use crate::log_rows::row_group_view::{RowGroupView, split_into_producers};
+use crate::object_cache::object_readers::ObjectOpener;
 use crate::read_control::parallel_reads::map_in_parallel;
 use eval::source::{RowProducer, chain_producers, produce_pages};
 use model::{CompactSort, TimeRange};
@@ -84,19 +86,6 @@ impl TimeSlice {
     }
 }
 
-/// Returns `ways` lists of consecutive slices with similar weights. Some may be empty.
-pub fn divide_slices(slices: Vec<TimeSlice>, ways: usize) -> Vec<Vec<TimeSlice>> {
-    let total: u128 = slices.iter().map(TimeSlice::weight).sum();
-    let mut parts: Vec<Vec<TimeSlice>> = (0..ways.max(1)).map(|_| Vec::new()).collect();
-    let mut before = 0;
-    for slice in slices {
-        let way = (before + slice.weight() / 2) * ways as u128 / (total + 1);
-        before += slice.weight();
-        parts[way as usize].push(slice);
-    }
-    parts
-}
-
 /// Adds the rows of slices, which are newest first, to the runs of up to `ways` threads. Blocks.
 pub fn add_slices_to_runs<'r>(
     runs: Vec<RowProducer<'r>>,
@@ -118,7 +107,7 @@ pub fn add_slices_to_runs<'r>(
         // Whole slices would not keep all threads busy.
         map_in_parallel(&slices, |_| true, |slice| slice.open(opener, view, ways))?
     } else {
-        let parts = divide_slices(slices, ways).into_iter();
+        let parts = divide_by_weight(slices, ways, TimeSlice::weight).into_iter();
         vec![parts.map(|part| chain_producers(part.into_iter().map(open_later).collect())).collect()]
     };
 

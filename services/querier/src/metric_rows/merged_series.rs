@@ -12,9 +12,10 @@ use model::{Labels, SeriesSamples};
 /// Returns the series of objects first and then those that only heads have, or all in the order of objects. Of two
 /// samples with the same time, the one of the older source is kept. Objects are ordered from oldest to newest, followed
 /// by heads.
-pub struct MergedSeries<F> {
+#[derive(Default)]
+pub struct MergedSeries {
     /// Opens the objects on first use, on the thread that reads them.
-    open: Option<F>,
+    open: Option<OpenObjects>,
     heads: Vec<IdentifiedSeries>,
     objects: Vec<ObjectCursor>,
     /// The index of the object that had the last series. It most likely has the next one too.
@@ -41,27 +42,12 @@ struct ObjectCursor {
     next_labels: Option<Labels>,
 }
 
-/// Opened objects with the identities of their series.
-pub type OpenedObjects = Vec<(Vec<u128>, ObjectSeries)>;
+/// Opens objects, and returns each with the identities of its series.
+type OpenObjects = Box<dyn FnOnce() -> Result<Vec<(Vec<u128>, ObjectSeries)>, QueryError> + Send>;
 
-impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> MergedSeries<F> {
-    pub fn new(heads: Vec<IdentifiedSeries>, newest_only: bool, in_order: bool, open: F) -> MergedSeries<F> {
-        let (objects, leader, head_series, joiner) = Default::default();
-        let open = Some(open);
-        let next_from_objects = None;
-        let failed = false;
-        MergedSeries {
-            open,
-            heads,
-            objects,
-            leader,
-            head_series,
-            newest_only,
-            in_order,
-            next_from_objects,
-            joiner,
-            failed,
-        }
+impl MergedSeries {
+    pub fn new(heads: Vec<IdentifiedSeries>, newest_only: bool, in_order: bool, open: OpenObjects) -> MergedSeries {
+        MergedSeries { open: Some(open), heads, newest_only, in_order, ..MergedSeries::default() }
     }
 
     fn next_series(&mut self) -> Result<Option<SeriesSamples>, QueryError> {
@@ -205,7 +191,7 @@ impl ObjectCursor {
     }
 }
 
-impl<F: FnOnce() -> Result<OpenedObjects, QueryError>> Iterator for MergedSeries<F> {
+impl Iterator for MergedSeries {
     type Item = Result<SeriesSamples, SourceError>;
 
     fn next(&mut self) -> Option<Result<SeriesSamples, SourceError>> {

@@ -213,7 +213,9 @@ fn merge_sources<'a>(
         source_times.extend(first_times.min().map(|first| TimeRange::new(first, i64::MAX)));
     }
 
-    Box::new(MergedSeries::new(heads, projection.newest_only, is_in_order(&projection), move || {
+    let newest_only = projection.newest_only;
+    let in_order = is_in_order(&projection);
+    let open_all = move || {
         let open = |object: MatchedObject| {
             // Finding resets needs all buckets if samples of another source may lie between those of the object.
             let totals_only =
@@ -221,5 +223,6 @@ fn merge_sources<'a>(
             object.open_for_merge(range, &SeriesProjection { totals_only, ..projection.clone() }, reader_count)
         };
         found.into_iter().map(open).collect()
-    }))
+    };
+    Box::new(MergedSeries::new(heads, newest_only, in_order, Box::new(open_all)))
 }

@@ -9,8 +9,8 @@ use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_counters::ReadCounters;
 use builtin_signals::series_projection;
 use eval::source::{SelectHints, SeriesIter, SeriesSource, SourceError};
-use model::{Matcher, TimeRange};
-use std::sync::{Mutex, PoisonError};
+use model::{Matcher, TimeRange, lock};
+use std::sync::Mutex;
 use transport::rows;
 use transport::v1::SeriesTaskRequest;
 
@@ -63,7 +63,7 @@ impl SeriesSource for PeerSeriesSource {
         ways: usize,
         hints: &SelectHints,
     ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        let found = std::mem::take(&mut *self.found.lock().unwrap_or_else(PoisonError::into_inner));
+        let found = std::mem::take(&mut *lock(&self.found));
         Ok(series_partitions::partition_series(
             found,
             Vec::new(),

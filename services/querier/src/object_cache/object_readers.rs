@@ -40,6 +40,14 @@ pub struct ObjectReaders {
     pub disjoint_runs: Cache<u64, ()>,
 }
 
+/// Where objects are opened, and for whom.
+#[derive(Clone, Copy)]
+pub struct ObjectOpener<'r> {
+    pub readers: &'r ObjectReaders,
+    pub tenant: &'r TenantId,
+    pub budget: &'r Arc<ReadBudget>,
+}
+
 /// The counts of the spans of a part that no request hides.
 pub struct VisibleSpanCounts {
     pub counts: Arc<SpanCounts>,

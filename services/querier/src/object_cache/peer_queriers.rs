@@ -7,7 +7,7 @@ use mesh::Mesh;
 use model::{Role, lock};
 use std::collections::HashMap;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::Instant;
 use transport::ServiceLink;
@@ -57,7 +57,7 @@ impl PeerQueriers {
     /// Returns all queriers that can get requests now.
     pub fn available(&self) -> Vec<(String, ServiceLink)> {
         #[cfg(test)]
-        let given = self.test_peers.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let given = lock(&self.test_peers).clone();
         #[cfg(not(test))]
         let given: Vec<(String, ServiceLink)> = Vec::new();
         let Some(mesh) = &self.mesh else {
@@ -72,7 +72,7 @@ impl PeerQueriers {
 
     fn ring(&self, mesh: &Mesh) -> (Arc<MemberList>, Arc<HashRing>) {
         let members = mesh.members().borrow().clone();
-        let mut cached = self.ring.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = lock(&self.ring);
         if let Some((of, ring)) = cached.as_ref().filter(|(of, _)| Arc::ptr_eq(of, &members)) {
             return (of.clone(), ring.clone());
         }

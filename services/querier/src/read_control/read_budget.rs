@@ -136,7 +136,7 @@ impl ReadBudget {
             let taken = self.memory.as_ref().map_or(Ok(()), |memory| memory.charge(bytes as u64));
             return taken.map_err(|error| {
                 self.held.fetch_sub(bytes as u64, Relaxed);
-                QueryError::new(error.reason(), error.to_string())
+                error.into()
             });
         }
         self.held.fetch_sub(bytes as u64, Relaxed);

@@ -2,7 +2,7 @@
 
 use crate::error::QueryError;
 use crate::read_control::parallel_reads::map_on_threads;
-use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
+use crate::rows::tenant_rows::TenantRows;
 use block::period_index::{KeyQuery, PERIOD_INDEX_KIND, PeriodIndex, PeriodIndexError};
 use control::catalog::{Catalog, DerivedEntry};
 use std::collections::{HashMap, HashSet};
@@ -20,18 +20,9 @@ pub struct CandidateGroups {
 }
 
 impl CandidateGroups {
-    /// Looks into all indexes at once, and ignores those that cannot be read. `new_query` is called only if the tenant
-    /// has any. Blocks.
-    pub fn find(
-        rows: &TenantRows,
-        snapshot: &RowSnapshot,
-        new_query: impl FnOnce() -> Option<KeyQuery>,
-    ) -> Result<CandidateGroups, QueryError> {
-        CandidateGroups::find_among(rows, &snapshot.catalog, snapshot.objects.iter(), new_query)
-    }
-
-    /// Like [`Self::find`], with only the indexes of some objects.
-    pub fn find_among<'o>(
+    /// Looks into all indexes of some objects at once, and ignores those that cannot be read. `new_query` is called
+    /// only if the tenant has any. Blocks.
+    pub fn find<'o>(
         rows: &TenantRows,
         catalog: &Catalog,
         objects: impl Iterator<Item = &'o String>,

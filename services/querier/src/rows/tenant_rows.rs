@@ -14,6 +14,7 @@ use crate::backends::shard_heads::{HeadQuery, HeadStream};
 use crate::error::QueryError;
 use crate::object_cache::head_parts::ListedPart;
 use crate::object_cache::object_alias::stored_name;
+use crate::object_cache::object_readers::ObjectOpener;
 use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::head_replies::HeadReplies;
@@ -105,6 +106,10 @@ impl TenantRows {
         let TenantScope { backends, tenant, limits, now_ms, budget, partial, runtime } = scope;
         let retention = RetentionFilter::new(&limits.retention, signal, now_ms);
         TenantRows { backends, tenant, signal, limits, retention, budget, partial, runtime }
+    }
+
+    pub fn opener(&self) -> ObjectOpener<'_> {
+        ObjectOpener { readers: &self.backends.object_readers, tenant: &self.tenant, budget: &self.budget }
     }
 
     /// Returns a query to the heads without conditions on lines.

@@ -58,8 +58,8 @@ impl TraceReader {
         let query = HeadQuery { parts: PartUse::Encode, ..self.rows.head_query(SelectKind::Rows, &[], starts) };
         let mut snapshot = self.rows.snapshot(&query)?;
         snapshot.objects.retain(|name| self.latest_end(&snapshot.catalog, name).is_none_or(|end| end >= range.min));
-        let candidates =
-            CandidateGroups::find(&self.rows, &snapshot, || Some(KeyQuery::key(TraceIndex::hash_of(trace?))))?;
+        let new_query = || Some(KeyQuery::key(TraceIndex::hash_of(trace?)));
+        let candidates = CandidateGroups::find(&self.rows, &snapshot.catalog, snapshot.objects.iter(), new_query)?;
         snapshot.objects.retain(|name| candidates.has_object(name));
 
         let scope = self.part_scope(&snapshot)?;

@@ -8,17 +8,18 @@ mod read_query;
 mod samples;
 
 use crate::api::api_request::ApiRequest;
+use crate::api::loki::request::failure;
 use crate::api::prometheus::remote_read::read_query::RemoteReadQuery;
 use crate::error::QueryError;
 use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryContext;
 use crate::execution::request_scope::parse_in_scope;
-use axum::http::{StatusCode, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use encoding::error::DecodeError;
 use encoding::protobuf::ProtobufFields;
 use encoding::snappy;
-use model::{MatchOp, Matcher, Reason, RegexBudget, TimeRange};
+use model::{MatchOp, Matcher, RegexBudget, TimeRange};
 use std::sync::Arc;
 
 /// The maximum size of a request after decompression.
@@ -34,19 +35,9 @@ enum ResponseType {
     Chunks,
 }
 
-/// Handles a request. As in Prometheus, errors are plain text.
+/// Handles a request. As in Prometheus, errors are plain text, and a query over its limits is a bad request.
 pub async fn remote_read(request: ApiRequest) -> Response {
-    match answer_request(&request).await {
-        Ok(response) => response,
-        Err(error) => {
-            let status = match error.reason {
-                // As in Prometheus, a query over its limits is a bad request, which clients do not retry.
-                Reason::OverLimit => StatusCode::BAD_REQUEST,
-                reason => transport::status::http_status(reason),
-            };
-            (status, error.text).into_response()
-        }
-    }
+    answer_request(&request).await.unwrap_or_else(|error| failure(&error))
 }
 
 async fn answer_request(request: &ApiRequest) -> Result<Response, QueryError> {
@@ -71,18 +62,15 @@ fn decode_request(
     request: &[u8],
     regexes: &mut RegexBudget,
 ) -> Result<(Vec<RemoteReadQuery>, ResponseType), QueryError> {
-    let bad = |e: DecodeError| QueryError::bad_input(format!("remote read: {e}"));
     let mut queries = Vec::new();
     let mut kinds = Vec::new();
     for field in ProtobufFields::new(request) {
-        let field = field.map_err(bad)?;
+        let field = field.map_err(invalid)?;
         if field.number == 1 {
             if queries.len() == MAX_QUERIES {
-                return Err(QueryError::bad_input(format!(
-                    "remote read: more than {MAX_QUERIES} queries in a request"
-                )));
+                return Err(invalid(format!("more than {MAX_QUERIES} queries in a request")));
             }
-            queries.push(decode_query(field.message().map_err(bad)?, regexes)?);
+            queries.push(decode_query(field.message().map_err(invalid)?, regexes)?);
         }
         if field.number == 2 {
             let mut add = |kind: u64| {
@@ -93,26 +81,23 @@ fn decode_request(
                 });
                 Ok(())
             };
-            field.varints(&mut add).map_err(bad)?;
+            field.varints(&mut add).map_err(invalid)?;
         }
     }
     Ok((queries, kinds.first().copied().unwrap_or(ResponseType::Samples)))
 }
 
 fn decode_query(fields: ProtobufFields<'_>, regexes: &mut RegexBudget) -> Result<RemoteReadQuery, QueryError> {
-    let bad = |e: DecodeError| QueryError::bad_input(format!("remote read: {e}"));
     let mut query = RemoteReadQuery { range: TimeRange::new(0, 0), matchers: Vec::new() };
     for field in fields {
-        let field = field.map_err(bad)?;
+        let field = field.map_err(invalid)?;
         match field.number {
-            1 => query.range.min = field.int().map_err(bad)?,
-            2 => query.range.max = field.int().map_err(bad)?,
+            1 => query.range.min = field.int().map_err(invalid)?,
+            2 => query.range.max = field.int().map_err(invalid)?,
             3 if query.matchers.len() == MAX_MATCHERS => {
-                return Err(QueryError::bad_input(format!(
-                    "remote read: more than {MAX_MATCHERS} matchers in a query"
-                )));
+                return Err(invalid(format!("more than {MAX_MATCHERS} matchers in a query")));
             }
-            3 => query.matchers.push(decode_matcher(field.message().map_err(bad)?, regexes)?),
+            3 => query.matchers.push(decode_matcher(field.message().map_err(invalid)?, regexes)?),
             _ => {}
         }
     }
@@ -120,29 +105,31 @@ fn decode_query(fields: ProtobufFields<'_>, regexes: &mut RegexBudget) -> Result
 }
 
 fn decode_matcher(fields: ProtobufFields<'_>, regexes: &mut RegexBudget) -> Result<Matcher, QueryError> {
-    let bad = |e: DecodeError| QueryError::bad_input(format!("remote read: {e}"));
     let mut op = MatchOp::Equal;
     let mut name = "";
     let mut value = "";
     for field in fields {
-        let field = field.map_err(bad)?;
+        let field = field.map_err(invalid)?;
         match field.number {
             1 => {
-                op = match field.varint().map_err(bad)? {
+                op = match field.varint().map_err(invalid)? {
                     0 => MatchOp::Equal,
                     1 => MatchOp::NotEqual,
                     2 => MatchOp::Regex,
                     3 => MatchOp::NotRegex,
-                    other => return Err(QueryError::bad_input(format!("remote read: unknown matcher type {other}"))),
+                    other => return Err(invalid(format!("unknown matcher type {other}"))),
                 }
             }
-            2 => name = field.text().map_err(bad)?,
-            3 => value = field.text().map_err(bad)?,
+            2 => name = field.text().map_err(invalid)?,
+            3 => value = field.text().map_err(invalid)?,
             _ => {}
         }
     }
-    Matcher::with_budget(name.to_owned(), op, value.to_owned(), regexes)
-        .map_err(|e| QueryError::bad_input(format!("remote read: {e}")))
+    Matcher::with_budget(name.to_owned(), op, value.to_owned(), regexes).map_err(invalid)
+}
+
+fn invalid(why: impl std::fmt::Display) -> QueryError {
+    QueryError::bad_input(format!("remote read: {why}"))
 }
 
 #[cfg(test)]

@@ -84,9 +84,7 @@ impl SumPlan {
             }
 
             // Their duplicates can only be within themselves.
-            let TenantRows { backends, tenant, budget, .. } = rows;
-            let mut stored =
-                StoredStreams::open(tenant, &backends.object_readers, budget, &unreadable, &view.selection)?;
+            let mut stored = StoredStreams::open(rows.opener(), &unreadable, &view.selection)?;
             let (ranges, repeated) = stored.split_duplicates()?;
             chain_producers(vec![view.row_producer(ranges), produce_pages(view.deduplicated_pages(repeated))])(take)
         })
@@ -156,8 +154,7 @@ fn describe_rows(
             (position, None) => objects.extend_from_slice(runs[position].names()),
         }
     }
-    let TenantRows { backends, tenant, budget, .. } = rows;
-    for range in select_row_groups(&backends.object_readers, tenant, &objects, &view.selection, budget)? {
+    for range in select_row_groups(rows.opener(), &objects, &view.selection)? {
         add(ComparedRows::of_object(&range, view))?;
     }
     Ok(all)

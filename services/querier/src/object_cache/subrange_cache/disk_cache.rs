@@ -42,21 +42,17 @@ impl SubrangeDiskCache {
         if size == 0 {
             return None;
         }
-        let cache = OnceLock::new();
-        let first_access = quick_cache::sync::Cache::new(MAX_TRACKED_SUBRANGES);
-        let writing = Semaphore::new(MAX_PENDING_WRITES);
-        let write_permits = Arc::new(writing);
-        let hits = AtomicU64::new(0);
-        let writes = AtomicU64::new(0);
+
         let disk = SubrangeDiskCache(Arc::new(SubrangeDiskState {
-            cache,
+            cache: OnceLock::new(),
             checked: SetOnce::new(),
-            first_access,
+            first_access: quick_cache::sync::Cache::new(MAX_TRACKED_SUBRANGES),
             min_reuse_age: settings.after,
-            write_permits,
-            hits,
-            writes,
+            write_permits: Arc::new(Semaphore::new(MAX_PENDING_WRITES)),
+            hits: AtomicU64::new(0),
+            writes: AtomicU64::new(0),
         }));
+
         let opened = disk.clone();
         Handle::current().spawn_blocking(move || { match DiskCache::open(&folder, size) {
             Ok(cache) => {
