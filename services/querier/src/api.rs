@@ -21,23 +21,18 @@ mod tempo;
 use crate::execution::request_scope;
 use crate::querier::Querier;
 use axum::Router;
-use axum::middleware::from_fn;
-use axum::routing::MethodFilter;
+use http_server::{POST, RouteTable, wrap_routes};
 
 /// Returns all query routes. Each accepts GET and POST.
 pub fn router(querier: Querier) -> Router {
-    let routes = Router::new().merge(loki::routes()).merge(prometheus::routes()).merge(delete_requests::routes());
-    routes
-        .merge(tempo::routes())
-        .merge(jaeger::routes())
-        .layer(from_fn(read_consistency::check_read_consistency))
-        .layer(from_fn(request_scope::run_in_scope))
-        .with_state(querier)
+    let apis = [loki::routes, prometheus::routes, delete_requests::routes, tempo::routes, jaeger::routes];
+    let routes = apis.into_iter().fold(Router::new(), |all, routes| all.merge(routes(querier.clone())));
+    wrap_routes(wrap_routes(routes, read_consistency::check_read_consistency), request_scope::run_in_scope)
 }
 
 /// Returns the routes for rulers: those of [`router`], and one for batches of rules.
 pub fn ruler_router(querier: Querier) -> Router {
-    let evaluate = api_request::endpoint(MethodFilter::POST, prometheus::rule_batch::evaluate_rules);
-    let batches = Router::new().route("/prometheus/rule_batch/1", evaluate).layer(from_fn(request_scope::run_in_scope));
-    batches.with_state(querier.clone()).merge(router(querier))
+    let evaluate = api_request::endpoint(prometheus::rule_batch::evaluate_rules);
+    let batches = RouteTable::new(querier.clone()).route("/prometheus/rule_batch/1", POST, evaluate);
+    wrap_routes(batches.into_router(), request_scope::run_in_scope).merge(router(querier))
 }

@@ -6,10 +6,12 @@ use crate::execution::request_scope::{RequestOrigin, set_request_origin};
 use crate::querier::Querier;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, MatchedPath, RawPathParams, Request};
+use axum::handler::Handler;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodFilter, MethodRouter, on};
+use axum::routing::MethodFilter;
 use futures::future::BoxFuture;
+use http_server::{GET, POST};
 use std::sync::Arc;
 use telemetry::traces::REQUEST_ID_HEADER;
 use tenancy::{ReadAccess, RequestCaller, TenantAccess};
@@ -28,23 +30,31 @@ pub struct ApiRequest {
     route: Option<MatchedPath>,
 }
 
-pub const GET: MethodFilter = MethodFilter::GET;
-pub const GET_OR_POST: MethodFilter = GET.or(MethodFilter::POST);
+pub const GET_OR_POST: MethodFilter = GET.or(POST);
 
-/// Routes `methods` to a handler. All handlers are boxed into one type, because axum's machinery is compiled again for
-/// each type of handler.
-pub fn endpoint<R, F>(methods: MethodFilter, handler: impl Fn(R) -> F + Send + Sync + 'static) -> MethodRouter<Querier>
+/// A handler. All have this one type, so that the parsing of requests is compiled once.
+#[derive(Clone)]
+pub struct ApiEndpoint(Arc<dyn Fn(ApiRequest) -> BoxFuture<'static, Response> + Send + Sync>);
+
+pub fn endpoint<R, F>(handler: impl Fn(R) -> F + Send + Sync + 'static) -> ApiEndpoint
 where
     R: From<ApiRequest> + 'static,
     F: Future<Output = Response> + Send + 'static,
 {
-    boxed_endpoint(methods, Arc::new(move |request| Box::pin(handler(request.into()))))
+    ApiEndpoint(Arc::new(move |request| Box::pin(handler(request.into()))))
 }
 
-pub type BoxedHandler = Arc<dyn Fn(ApiRequest) -> BoxFuture<'static, Response> + Send + Sync>;
+impl Handler<ApiRequest, Querier> for ApiEndpoint {
+    type Future = BoxFuture<'static, Response>;
 
-pub fn boxed_endpoint(methods: MethodFilter, handler: BoxedHandler) -> MethodRouter<Querier> {
-    on(methods, move |request: ApiRequest| handler(request))
+    fn call(self, request: Request, querier: Querier) -> Self::Future {
+        Box::pin(async move {
+            match ApiRequest::from_request(request, &querier).await {
+                Ok(request) => (self.0)(request).await,
+                Err(rejection) => rejection,
+            }
+        })
+    }
 }
 
 impl FromRequest<Querier> for ApiRequest {

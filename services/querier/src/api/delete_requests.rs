@@ -1,7 +1,7 @@
 //! Delete requests: Loki's API for logs, Prometheus' admin API for series, and one like Loki's for spans. All of them also
 //! list and cancel requests here.
 
-use crate::api::api_request::{ApiRequest, GET, endpoint};
+use crate::api::api_request::{ApiRequest, endpoint};
 use crate::api::dialect::{ApiDialect, LOKI_API, PROMETHEUS_API};
 use crate::api::loki_json;
 use crate::api::request_params::RequestParams;
@@ -10,9 +10,9 @@ use crate::querier::Querier;
 use axum::Router;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodFilter, MethodRouter};
 use control::deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
 use eval::json;
+use http_server::{DELETE, GET, POST, PUT, RouteTable};
 use model::{Reason, Signal, TenantId};
 use tenancy::RequestCaller;
 
@@ -22,17 +22,22 @@ const MAX_SELECTORS: usize = 20;
 /// Tempo has no API for this. A trace is deleted by its id alone, so the start is optional.
 const SPAN_API: ApiDialect = ApiDialect { signal: Signal::Traces, requires_start: false, ..LOKI_API };
 
-pub fn routes() -> Router<Querier> {
-    Router::new()
-        .route("/loki/api/v1/delete", endpoints(&LOKI_API))
-        .route("/prometheus/api/v1/admin/tsdb/delete_series", endpoints(&PROMETHEUS_API))
-        .route("/tempo/api/delete", endpoints(&SPAN_API))
-}
+pub fn routes(querier: Querier) -> Router {
+    let list = |api: &'static ApiDialect| endpoint(move |request| list_requests(request, api));
+    let create = |api: &'static ApiDialect| endpoint(move |request| create_requests(request, api));
+    let cancel = |api: &'static ApiDialect| endpoint(move |request| cancel_request(request, api));
 
-fn endpoints(api: &'static ApiDialect) -> MethodRouter<Querier> {
-    endpoint(GET, move |request| list_requests(request, api))
-        .merge(endpoint(MethodFilter::POST.or(MethodFilter::PUT), move |request| create_requests(request, api)))
-        .merge(endpoint(MethodFilter::DELETE, move |request| cancel_request(request, api)))
+    RouteTable::new(querier)
+        .route("/loki/api/v1/delete", GET, list(&LOKI_API))
+        .route("/loki/api/v1/delete", POST.or(PUT), create(&LOKI_API))
+        .route("/loki/api/v1/delete", DELETE, cancel(&LOKI_API))
+        .route("/prometheus/api/v1/admin/tsdb/delete_series", GET, list(&PROMETHEUS_API))
+        .route("/prometheus/api/v1/admin/tsdb/delete_series", POST.or(PUT), create(&PROMETHEUS_API))
+        .route("/prometheus/api/v1/admin/tsdb/delete_series", DELETE, cancel(&PROMETHEUS_API))
+        .route("/tempo/api/delete", GET, list(&SPAN_API))
+        .route("/tempo/api/delete", POST.or(PUT), create(&SPAN_API))
+        .route("/tempo/api/delete", DELETE, cancel(&SPAN_API))
+        .into_router()
 }
 
 fn empty_response(api: &ApiDialect, result: Result<(), QueryError>) -> Response {

@@ -15,10 +15,9 @@ use crate::execution::{QueryOptions, request_scope};
 use crate::log_rows::summaries::summarize_logs;
 use crate::log_rows::summary_request::{SummaryRequest, judged_second};
 use crate::querier::Querier;
-use axum::middleware::from_fn;
-use axum::routing::get;
 use axum::{Extension, Router};
 use eval::source::LogDirection;
+use http_server::{GET, RouteTable, wrap_routes};
 use insights::{
     ActiveMarks, ApplicationFinding, ErrorMark, HABIT_SECONDS, HealthInput, HealthVerdict, InsightInput, LogSummary,
     MutedFailures, SecondsInterval,
@@ -67,23 +66,22 @@ type InsightHandler = fn(&InsightRequest, &QueryContext) -> Result<Value, QueryE
 pub fn insight_router(querier: Querier, settings_url: &str) -> Router {
     let endpoint = |handler: InsightHandler| {
         let settings_url: Arc<str> = settings_url.into();
-        get(async move |marked: Option<Extension<MarkedErrors>>, request: ApiRequest| {
+        async move |marked: Option<Extension<MarkedErrors>>, request: ApiRequest| {
             let marked = marked.unwrap_or_default().0;
             let insight = InsightRequest { request: request.into(), settings_url, marked };
             let answer = run_handler(Arc::new(insight), handler).await;
             answer.map_or_else(|error| failure(&error), json_response)
-        })
+        }
     };
-    Router::new()
-        .route("/api/v1/ouro/overview", endpoint(InsightRequest::overview))
-        .route("/api/v1/ouro/errors", endpoint(InsightRequest::errors))
-        .route("/api/v1/ouro/changes", endpoint(InsightRequest::changes))
-        .route("/api/v1/ouro/changes/fields", endpoint(InsightRequest::field_changes))
-        .route("/api/v1/ouro/event", endpoint(InsightRequest::event))
-        .route("/api/v1/ouro/complete", endpoint(InsightRequest::complete))
-        .route("/api/v1/ouro/traces/operations", endpoint(InsightRequest::trace_operations))
-        .layer(from_fn(request_scope::run_in_scope))
-        .with_state(querier)
+    let routes = RouteTable::new(querier)
+        .route("/api/v1/ouro/overview", GET, endpoint(InsightRequest::overview))
+        .route("/api/v1/ouro/errors", GET, endpoint(InsightRequest::errors))
+        .route("/api/v1/ouro/changes", GET, endpoint(InsightRequest::changes))
+        .route("/api/v1/ouro/changes/fields", GET, endpoint(InsightRequest::field_changes))
+        .route("/api/v1/ouro/event", GET, endpoint(InsightRequest::event))
+        .route("/api/v1/ouro/complete", GET, endpoint(InsightRequest::complete))
+        .route("/api/v1/ouro/traces/operations", GET, endpoint(InsightRequest::trace_operations));
+    wrap_routes(routes.into_router(), request_scope::run_in_scope)
 }
 
 async fn run_handler(insight: Arc<InsightRequest>, handler: InsightHandler) -> Result<String, QueryError> {

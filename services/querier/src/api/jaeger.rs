@@ -6,7 +6,7 @@ mod monitor;
 mod search;
 mod services;
 
-use crate::api::api_request::{GET, boxed_endpoint};
+use crate::api::api_request::{ApiEndpoint, endpoint};
 use crate::api::tempo::request::{TempoAnswer, TempoRequest};
 use crate::api::tempo::response::{JSON_TYPE, add_warnings, failure_status, typed_response};
 use crate::api::tempo::streamed_body::{BodyWriter, stream_answer};
@@ -16,30 +16,33 @@ use crate::querier::Querier;
 use axum::Router;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
-use axum::routing::MethodRouter;
-use futures::FutureExt;
+use http_server::{GET, RouteTable};
 use list_body::DATA_LIST;
 use serde_json::json;
-use std::sync::Arc;
 
-pub fn routes() -> Router<Querier> {
-    Router::new()
-        .route("/jaeger/api/services", endpoint(|_| Ok(services::list_services(DATA_LIST))))
-        .route("/jaeger/api/services/{name}/operations", endpoint(services::operation_names))
-        .route("/jaeger/api/operations", endpoint(|request| services::list_operations(request, DATA_LIST)))
-        .route("/jaeger/api/dependencies", endpoint(services::dependencies))
-        .route("/jaeger/api/metrics/{name}", endpoint(monitor::metrics))
-        .route("/jaeger/api/traces", endpoint(search::traces))
-        .route("/jaeger/api/traces/{id}", endpoint(search::trace))
-        .route("/jaeger/api/v3/services", endpoint(|_| Ok(services::list_services("services"))))
-        .route("/jaeger/api/v3/operations", endpoint(|request| services::list_operations(request, "operations")))
-        .route("/jaeger/api/v3/trace-summaries", endpoint(search::summaries))
+pub fn routes(querier: Querier) -> Router {
+    RouteTable::new(querier)
+        .route("/jaeger/api/services", GET, body_endpoint(|_| Ok(services::list_services(DATA_LIST))))
+        .route("/jaeger/api/services/{name}/operations", GET, body_endpoint(services::operation_names))
+        .route("/jaeger/api/operations", GET, body_endpoint(|request| services::list_operations(request, DATA_LIST)))
+        .route("/jaeger/api/dependencies", GET, body_endpoint(services::dependencies))
+        .route("/jaeger/api/metrics/{name}", GET, body_endpoint(monitor::metrics))
+        .route("/jaeger/api/traces", GET, body_endpoint(search::traces))
+        .route("/jaeger/api/traces/{id}", GET, body_endpoint(search::trace))
+        .route("/jaeger/api/v3/services", GET, body_endpoint(|_| Ok(services::list_services("services"))))
+        .route(
+            "/jaeger/api/v3/operations",
+            GET,
+            body_endpoint(|request| services::list_operations(request, "operations")),
+        )
+        .route("/jaeger/api/v3/trace-summaries", GET, body_endpoint(search::summaries))
+        .into_router()
 }
 
 type PrepareBody = fn(&TempoRequest) -> Result<BodyWriter, QueryError>;
 
-fn endpoint(prepare: PrepareBody) -> MethodRouter<Querier> {
-    boxed_endpoint(GET, Arc::new(move |request| answer(TempoRequest::over_http(request), prepare).map(respond).boxed()))
+fn body_endpoint(prepare: PrepareBody) -> ApiEndpoint {
+    endpoint(move |request: TempoRequest| async move { respond(answer(request, prepare).await) })
 }
 
 async fn answer(request: TempoRequest, prepare: PrepareBody) -> Result<TempoAnswer<Body>, QueryError> {

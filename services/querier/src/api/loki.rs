@@ -18,7 +18,7 @@ use self::request::{
     DataWithWarnings, LokiRequest, check_query_range, failure, parse_logql, parse_selector, query_options, respond,
     respond_bare, rows_for,
 };
-use crate::api::api_request::{GET, GET_OR_POST, endpoint};
+use crate::api::api_request::{ApiEndpoint, GET_OR_POST, endpoint};
 use crate::api::loki_json::{self, LokiStats};
 use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
@@ -28,46 +28,49 @@ use crate::querier::Querier;
 use axum::Router;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodRouter, get};
 use encoding::json_string::max_string_bytes;
 use eval::json;
 use eval::source::LogSource;
 use eval::value::QueryValue;
 use futures::FutureExt;
+use http_server::{GET, RouteTable};
 use logql::{LogqlExpr, LogqlOptions};
 use model::clock::unix_nanos;
 use model::{Matcher, TimeRange};
 use std::sync::Arc;
 use std::time::Instant;
 
-pub fn routes() -> Router<Querier> {
-    let api = Router::new()
-        .route("/query", query_endpoint(query, respond))
-        .route("/query_range", endpoint(GET_OR_POST, query_range))
-        .route("/tail", get(tail::tail))
-        .route("/labels", query_endpoint(label_values, respond))
-        .route("/label", query_endpoint(label_values, respond))
-        .route("/label/{name}/values", query_endpoint(label_values, respond))
-        .route("/series", query_endpoint(series, respond))
-        .route("/format_query", endpoint(GET_OR_POST, format_query))
-        .route("/index/stats", query_endpoint(index_stats::stats, respond_bare))
-        .route("/index/volume", query_endpoint(index_stats::volume, respond))
-        .route("/index/volume_range", query_endpoint(index_stats::volume_range, respond))
-        .route("/detected_labels", query_endpoint(detected_fields::labels, respond_bare))
-        .route("/detected_fields", query_endpoint(detected_fields::fields, respond_bare))
-        .route("/detected_field/{name}/values", query_endpoint(detected_fields::values, respond_bare))
-        .route("/patterns", query_endpoint(patterns::patterns, respond))
-        .route("/drilldown-limits", endpoint(GET, status::drilldown_limits))
-        .route("/status/buildinfo", get(status::build_info));
-    Router::new().nest("/loki/api/v1", api).route("/config/tenant/v1/limits", endpoint(GET, status::limits))
+pub fn routes(querier: Querier) -> Router {
+    let api = RouteTable::new(querier.clone())
+        .route("/query", GET_OR_POST, query_endpoint(query, respond))
+        .route("/query_range", GET_OR_POST, endpoint(query_range))
+        .route("/tail", GET, tail::tail)
+        .route("/labels", GET_OR_POST, query_endpoint(label_values, respond))
+        .route("/label", GET_OR_POST, query_endpoint(label_values, respond))
+        .route("/label/{name}/values", GET_OR_POST, query_endpoint(label_values, respond))
+        .route("/series", GET_OR_POST, query_endpoint(series, respond))
+        .route("/format_query", GET_OR_POST, endpoint(format_query))
+        .route("/index/stats", GET_OR_POST, query_endpoint(index_stats::stats, respond_bare))
+        .route("/index/volume", GET_OR_POST, query_endpoint(index_stats::volume, respond))
+        .route("/index/volume_range", GET_OR_POST, query_endpoint(index_stats::volume_range, respond))
+        .route("/detected_labels", GET_OR_POST, query_endpoint(detected_fields::labels, respond_bare))
+        .route("/detected_fields", GET_OR_POST, query_endpoint(detected_fields::fields, respond_bare))
+        .route("/detected_field/{name}/values", GET_OR_POST, query_endpoint(detected_fields::values, respond_bare))
+        .route("/patterns", GET_OR_POST, query_endpoint(patterns::patterns, respond))
+        .route("/drilldown-limits", GET, endpoint(status::drilldown_limits))
+        .route("/status/buildinfo", GET, status::build_info);
+    let api = Router::new().nest("/loki/api/v1", api.into_router());
+
+    let config = RouteTable::new(querier).route("/config/tenant/v1/limits", GET, endpoint(status::limits));
+    config.into_router().merge(api)
 }
 
 /// Routes to the query that `prepare` parses from a request.
 fn query_endpoint(
     prepare: fn(&LokiRequest) -> Result<QueryWork<String>, QueryError>,
     respond: fn(Result<DataWithWarnings, QueryError>) -> Response,
-) -> MethodRouter<Querier> {
-    endpoint(GET_OR_POST, move |request: LokiRequest| async move {
+) -> ApiEndpoint {
+    endpoint(move |request: LokiRequest| async move {
         match prepare(&request) {
             Ok(work) => respond(request.run_query(work).await),
             Err(error) => failure(&error),

@@ -9,7 +9,7 @@ mod series_metadata;
 mod status;
 
 use self::request::{PreparedQuery, PrometheusRequest, parse_limit, parse_promql, respond};
-use crate::api::api_request::{GET, GET_OR_POST, endpoint};
+use crate::api::api_request::{ApiEndpoint, GET_OR_POST, endpoint};
 use crate::api::prometheus_json::{self, PrometheusStats};
 use crate::api::query_result;
 use crate::api::request_params::{
@@ -22,10 +22,10 @@ use crate::promql_range_query::{RangeAnswer, RangeQuery, align_range};
 use crate::querier::Querier;
 use axum::Router;
 use axum::response::Response;
-use axum::routing::{MethodFilter, MethodRouter, get};
 use cardinality::respond_bare;
 use eval::json;
 use eval::value::{QueryAnnotations, QueryAnswer};
+use http_server::{GET, POST, RouteTable};
 use model::clock::unix_millis;
 use model::{Matcher, Reason};
 use promql::SampleStats;
@@ -35,36 +35,35 @@ use std::time::{Duration, Instant};
 /// The maximum number of steps in a range.
 const MAX_STEPS: i64 = 11_000;
 
-pub fn routes() -> Router<Querier> {
-    let api = Router::new()
-        .route("/query", endpoint(GET_OR_POST, query))
-        .route("/query_range", query_endpoint(GET_OR_POST, query_range, respond))
-        .route("/format_query", endpoint(GET_OR_POST, format_query))
-        .route("/parse_query", endpoint(GET_OR_POST, parse_query))
-        .route("/query_exemplars", query_endpoint(GET_OR_POST, exemplars, respond))
-        .route("/labels", query_endpoint(GET_OR_POST, series_metadata::labels, respond))
-        .route("/label/{name}/values", query_endpoint(GET, series_metadata::label_values, respond))
-        .route("/series", query_endpoint(GET_OR_POST, series_metadata::series, respond))
-        .route("/metadata", query_endpoint(GET, metadata, respond))
-        .route("/read", endpoint(MethodFilter::POST, remote_read::remote_read))
-        .route("/cardinality/label_names", query_endpoint(GET_OR_POST, cardinality::label_names, respond_bare))
-        .route("/cardinality/label_values", query_endpoint(GET_OR_POST, cardinality::label_values, respond_bare))
-        .route("/cardinality/active_series", query_endpoint(GET_OR_POST, cardinality::active_series, respond_bare))
-        .route("/features", endpoint(GET, features::features))
-        .route("/status/tsdb", query_endpoint(GET, status::tsdb, respond))
-        .route("/status/config", endpoint(GET, status::config))
-        .route("/status/flags", endpoint(GET, status::flags))
-        .route("/status/buildinfo", get(status::build_info));
-    Router::new().nest("/prometheus/api/v1", api)
+pub fn routes(querier: Querier) -> Router {
+    let api = RouteTable::new(querier)
+        .route("/query", GET_OR_POST, endpoint(query))
+        .route("/query_range", GET_OR_POST, query_endpoint(query_range, respond))
+        .route("/format_query", GET_OR_POST, endpoint(format_query))
+        .route("/parse_query", GET_OR_POST, endpoint(parse_query))
+        .route("/query_exemplars", GET_OR_POST, query_endpoint(exemplars, respond))
+        .route("/labels", GET_OR_POST, query_endpoint(series_metadata::labels, respond))
+        .route("/label/{name}/values", GET, query_endpoint(series_metadata::label_values, respond))
+        .route("/series", GET_OR_POST, query_endpoint(series_metadata::series, respond))
+        .route("/metadata", GET, query_endpoint(metadata, respond))
+        .route("/read", POST, endpoint(remote_read::remote_read))
+        .route("/cardinality/label_names", GET_OR_POST, query_endpoint(cardinality::label_names, respond_bare))
+        .route("/cardinality/label_values", GET_OR_POST, query_endpoint(cardinality::label_values, respond_bare))
+        .route("/cardinality/active_series", GET_OR_POST, query_endpoint(cardinality::active_series, respond_bare))
+        .route("/features", GET, endpoint(features::features))
+        .route("/status/tsdb", GET, query_endpoint(status::tsdb, respond))
+        .route("/status/config", GET, endpoint(status::config))
+        .route("/status/flags", GET, endpoint(status::flags))
+        .route("/status/buildinfo", GET, status::build_info);
+    Router::new().nest("/prometheus/api/v1", api.into_router())
 }
 
 /// Routes to the query that `prepare` parses from a request.
 fn query_endpoint<T: Send + 'static>(
-    methods: MethodFilter,
     prepare: fn(&PrometheusRequest) -> PreparedQuery<T>,
     respond: fn(Result<(T, QueryAnnotations), QueryError>) -> Response,
-) -> MethodRouter<Querier> {
-    endpoint(methods, move |request: PrometheusRequest| async move { respond(request.run_query(prepare).await) })
+) -> ApiEndpoint {
+    endpoint(move |request: PrometheusRequest| async move { respond(request.run_query(prepare).await) })
 }
 
 /// Returns evaluation options from the tenant's limits and the request's parameters.

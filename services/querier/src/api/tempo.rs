@@ -18,50 +18,48 @@ pub mod whole_trace;
 
 use self::request::TempoRequest;
 use self::response::failure;
-use crate::api::api_request::{GET_OR_POST, boxed_endpoint};
+use crate::api::api_request::{ApiEndpoint, GET_OR_POST, endpoint};
 use crate::api::loki_json::json_response;
 use crate::error::QueryError;
 use crate::querier::Querier;
 use axum::Router;
 use axum::response::Response;
-use axum::routing::{MethodRouter, get};
-use futures::FutureExt;
+use http_server::{GET, POST, RouteTable};
 use serde_json::json;
 use spans::api::grpc::TempoCallKind::{Metrics, Search, TagNames, TagValues};
-use std::sync::Arc;
 
 /// The Tempo version whose API this is. Grafana enables features by it.
 const TEMPO_API_VERSION: &str = "3.0.3";
 
-pub fn routes() -> Router<Querier> {
-    Router::new()
-        .route("/tempo/api/echo", get("echo"))
-        .route("/tempo/api/status/buildinfo", get(build_info))
-        .route("/tempo/api/traces/{id}", endpoint(whole_trace::trace_v1))
-        .route("/tempo/api/v2/traces/{id}", endpoint(whole_trace::trace_v2))
-        .route("/tempo/api/search", endpoint(search::search))
-        .route("/tempo/api/search/tags", endpoint(tags::names_v1))
-        .route("/tempo/api/v2/search/tags", endpoint(tags::names_v2))
-        .route("/tempo/api/search/tag/{name}/values", endpoint(tags::values_v1))
-        .route("/tempo/api/v2/search/tag/{name}/values", endpoint(tags::values_v2))
-        .route("/tempo/api/metrics/query_range", endpoint(metrics::query_range))
-        .route("/tempo/api/metrics/query", endpoint(metrics::query_instant))
-        .route("/tempopb.StreamingQuerier/Search", grpc::method(Search, search::search))
-        .route("/tempopb.StreamingQuerier/SearchTags", grpc::method(TagNames, tags::names_v1))
-        .route("/tempopb.StreamingQuerier/SearchTagsV2", grpc::method(TagNames, tags::names_v2))
-        .route("/tempopb.StreamingQuerier/SearchTagValues", grpc::method(TagValues, tags::values_v1))
-        .route("/tempopb.StreamingQuerier/SearchTagValuesV2", grpc::method(TagValues, tags::values_v2))
-        .route("/tempopb.StreamingQuerier/MetricsQueryRange", grpc::method(Metrics, metrics::query_range))
-        .route("/tempopb.StreamingQuerier/MetricsQueryInstant", grpc::method(Metrics, metrics::query_instant))
-        .route("/api/v1/ouro/traces/export", endpoint(export::export_spans))
+pub fn routes(querier: Querier) -> Router {
+    RouteTable::new(querier)
+        .route("/tempo/api/echo", GET, async || "echo")
+        .route("/tempo/api/status/buildinfo", GET, build_info)
+        .route("/tempo/api/traces/{id}", GET_OR_POST, http_endpoint(whole_trace::trace_v1))
+        .route("/tempo/api/v2/traces/{id}", GET_OR_POST, http_endpoint(whole_trace::trace_v2))
+        .route("/tempo/api/search", GET_OR_POST, http_endpoint(search::search))
+        .route("/tempo/api/search/tags", GET_OR_POST, http_endpoint(tags::names_v1))
+        .route("/tempo/api/v2/search/tags", GET_OR_POST, http_endpoint(tags::names_v2))
+        .route("/tempo/api/search/tag/{name}/values", GET_OR_POST, http_endpoint(tags::values_v1))
+        .route("/tempo/api/v2/search/tag/{name}/values", GET_OR_POST, http_endpoint(tags::values_v2))
+        .route("/tempo/api/metrics/query_range", GET_OR_POST, http_endpoint(metrics::query_range))
+        .route("/tempo/api/metrics/query", GET_OR_POST, http_endpoint(metrics::query_instant))
+        .route("/tempopb.StreamingQuerier/Search", POST, grpc::method(Search, search::search))
+        .route("/tempopb.StreamingQuerier/SearchTags", POST, grpc::method(TagNames, tags::names_v1))
+        .route("/tempopb.StreamingQuerier/SearchTagsV2", POST, grpc::method(TagNames, tags::names_v2))
+        .route("/tempopb.StreamingQuerier/SearchTagValues", POST, grpc::method(TagValues, tags::values_v1))
+        .route("/tempopb.StreamingQuerier/SearchTagValuesV2", POST, grpc::method(TagValues, tags::values_v2))
+        .route("/tempopb.StreamingQuerier/MetricsQueryRange", POST, grpc::method(Metrics, metrics::query_range))
+        .route("/tempopb.StreamingQuerier/MetricsQueryInstant", POST, grpc::method(Metrics, metrics::query_instant))
+        .route("/api/v1/ouro/traces/export", GET_OR_POST, http_endpoint(export::export_spans))
+        .into_router()
 }
 
-fn endpoint<F>(handler: fn(TempoRequest) -> F) -> MethodRouter<Querier>
+fn http_endpoint<F>(handler: fn(TempoRequest) -> F) -> ApiEndpoint
 where
     F: Future<Output = Result<Response, QueryError>> + Send + 'static,
 {
-    let respond = |answer: Result<Response, QueryError>| answer.unwrap_or_else(|error| failure(&error));
-    boxed_endpoint(GET_OR_POST, Arc::new(move |request| handler(TempoRequest::over_http(request)).map(respond).boxed()))
+    endpoint(move |request: TempoRequest| async move { handler(request).await.unwrap_or_else(|error| failure(&error)) })
 }
 
 async fn build_info() -> Response {

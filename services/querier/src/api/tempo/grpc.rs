@@ -2,25 +2,22 @@
 
 use super::request::TempoRequest;
 use super::response::TempoFormat;
-use crate::api::api_request::{ApiRequest, boxed_endpoint};
+use crate::api::api_request::{ApiEndpoint, ApiRequest, endpoint};
 use crate::api::request_params::RequestParams;
 use crate::error::QueryError;
-use crate::querier::Querier;
 use axum::response::Response;
-use axum::routing::{MethodFilter, MethodRouter};
-use futures::FutureExt;
 use spans::api::grpc::{TAG_NAME_PARAM, TempoCallKind, read_frame};
-use std::sync::Arc;
 
-pub fn method<F>(kind: TempoCallKind, handler: fn(TempoRequest) -> F) -> MethodRouter<Querier>
+pub fn method<F>(kind: TempoCallKind, handler: fn(TempoRequest) -> F) -> ApiEndpoint
 where
     F: Future<Output = Result<Response, QueryError>> + Send + 'static,
 {
-    let call = move |request| {
-        let answer = async move { handler(translate_call(kind, request)?).await };
-        answer.map(|answer: Result<Response, QueryError>| answer.unwrap_or_else(failure)).boxed()
-    };
-    boxed_endpoint(MethodFilter::POST, Arc::new(call))
+    endpoint(move |request: ApiRequest| async move {
+        match translate_call(kind, request) {
+            Ok(request) => handler(request).await.unwrap_or_else(failure),
+            Err(error) => failure(error),
+        }
+    })
 }
 
 fn translate_call(kind: TempoCallKind, mut request: ApiRequest) -> Result<TempoRequest, QueryError> {

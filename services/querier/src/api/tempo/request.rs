@@ -21,6 +21,12 @@ pub struct TempoAnswer<T> {
     pub warnings: Vec<String>,
 }
 
+impl From<ApiRequest> for TempoRequest {
+    fn from(request: ApiRequest) -> TempoRequest {
+        TempoRequest { format: TempoFormat::accepted_by(&request.headers), request }
+    }
+}
+
 impl Deref for TempoRequest {
     type Target = ApiRequest;
 
@@ -32,10 +38,6 @@ impl Deref for TempoRequest {
 impl TempoRequest {
     pub fn new(request: ApiRequest, format: TempoFormat) -> TempoRequest {
         TempoRequest { request, format }
-    }
-
-    pub fn over_http(request: ApiRequest) -> TempoRequest {
-        TempoRequest { format: TempoFormat::accepted_by(&request.headers), request }
     }
 
     pub async fn run_query<T: Send + 'static>(&self, work: QueryWork<T>) -> Result<TempoAnswer<T>, QueryError> {

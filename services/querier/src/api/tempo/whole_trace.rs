@@ -3,10 +3,9 @@
 use super::params::{parse_seconds_range, parse_spanset_query};
 use super::request::{TempoAnswer, TempoRequest};
 use super::response::{JSON_TYPE, PROTOBUF_TYPE, TempoFormat, add_warnings, partial_status, typed_response};
-use super::streamed_body::stream_answer;
+use super::streamed_body::{BodyWriter, stream_answer};
 use super::trace_body::{write_json, write_protobuf};
 use crate::api::request_params::{RequestParams, parse_flag};
-use crate::api::tempo::streamed_body::BodyWriter;
 use crate::error::QueryError;
 use axum::body::{Body, HttpBody};
 use axum::response::Response;
