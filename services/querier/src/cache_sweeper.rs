@@ -5,14 +5,13 @@
 
 use crate::backends::QueryBackends;
 use crate::object_cache::salvaged_parts::MIN_RECHECK_INTERVAL;
-use node::StopSignal;
 use std::sync::Arc;
 use std::time::Duration;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Runs until the process stops.
-pub async fn sweep_caches(backends: Arc<QueryBackends>, mut stopping: StopSignal) {
+/// Never returns.
+pub async fn sweep_caches(backends: Arc<QueryBackends>) {
     let sweep = async {
         loop {
             tokio::time::sleep(SWEEP_INTERVAL).await;
@@ -21,12 +20,11 @@ pub async fn sweep_caches(backends: Arc<QueryBackends>, mut stopping: StopSignal
                 && let Ok(catalog) = backends.catalog.newest().await
             {
                 let backends = backends.clone();
-                let _ = tokio::task::spawn_blocking(move || backends.forget_replaced_objects(&catalog)).await;
+                let _ = node::spawn_blocking(move || backends.forget_replaced_objects(&catalog)).await;
             }
         }
     };
     tokio::select! {
-        () = stopping.wait() => {}
         () = sweep => {}
         () = recheck_salvaged_parts(&backends) => {}
     }
@@ -43,7 +41,7 @@ async fn recheck_salvaged_parts(backends: &Arc<QueryBackends>) {
         {
             let backends = backends.clone();
             // After an error, the part stays due.
-            let _ = tokio::task::spawn_blocking(move || backends.object_readers.examine(&key)).await;
+            let _ = node::spawn_blocking(move || backends.object_readers.examine(&key)).await;
         }
     }
 }

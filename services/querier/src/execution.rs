@@ -29,7 +29,6 @@ use std::time::{Duration, Instant};
 use telemetry::child_span;
 use tenancy::{ReadAccess, TenantAccess, TenantLimits};
 use tokio::runtime::Handle;
-use tokio::task::JoinHandle;
 use tracing::Instrument;
 
 /// Options of one request.
@@ -47,14 +46,14 @@ pub struct QueryOptions {
 /// query while its client does not read the response.
 struct QueryDeadline {
     ended: Arc<AtomicBool>,
-    timer: JoinHandle<()>,
+    timer: node::TaskHandle<()>,
 }
 
 impl QueryDeadline {
     fn new(timeout: Duration) -> QueryDeadline {
         let ended: Arc<AtomicBool> = Arc::default();
         let expired = ended.clone();
-        let timer = tokio::spawn(async move {
+        let timer = node::spawn_task(async move {
             tokio::time::sleep(timeout).await;
             expired.store(true, Ordering::Relaxed);
         });

@@ -55,7 +55,7 @@ impl PeerTaskService {
         let is_cancelled = Arc::new(move || channel.is_closed());
         let budget =
             ReadBudget::with_shared_memory(Some(compute.memory().new_query()), max_held, max_read, is_cancelled);
-        tokio::task::spawn_blocking(move || {
+        node::spawn_blocking(move || {
             let _permit = permit;
             let send_reply = |reply| sender.blocking_send(Ok(reply)).map_err(|_| EvalError::Cancelled);
             let task = ServedTask { tenant, budget, spare_threads: compute.spare_core_fn(), send_reply: &send_reply };

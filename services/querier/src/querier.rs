@@ -77,15 +77,10 @@ impl Querier {
         let subranges = SubrangeCache::new(store, settings, peers.clone());
         let backends = Arc::new(QueryBackends::new(directory, subranges.clone(), peers, settings, splits));
         if !subranges.is_local() {
-            let ends = prefetch::prefetch_object_ends(
-                backends.catalog.clone(),
-                subranges.clone(),
-                settings.cache.0,
-                node.stop_signal(),
-            );
-            node.spawn("ends of objects", ends);
+            let ends = prefetch::prefetch_object_ends(backends.catalog.clone(), subranges.clone(), settings.cache.0);
+            node.spawn_until_stop("ends of objects", ends);
         }
-        node.spawn("sweeps of caches", sweep_caches(backends.clone(), node.stop_signal()));
+        node.spawn_until_stop("sweeps of caches", sweep_caches(backends.clone()));
         let query_log = QueryLog::new(settings.slow_query);
         let state = QuerierState {
             executor: Arc::new(QueryExecutor { backends, compute: node.compute().clone(), query_log }),

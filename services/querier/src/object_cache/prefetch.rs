@@ -6,7 +6,6 @@ use crate::object_cache::subrange_cache::SubrangeCache;
 use control::catalog::{Catalog, CatalogChange};
 use control::state::ControlPart;
 use futures::{StreamExt, stream};
-use node::StopSignal;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,33 +19,22 @@ const MAX_CONCURRENT_READS: usize = 8;
 /// The time of the newest row, the name, and the size of an object.
 type PrefetchObject = (i64, String, u64);
 
-/// Runs until the process stops. One round fills at most a quarter of the cache.
-pub async fn prefetch_object_ends(
-    catalog: Arc<CatalogCopy>,
-    ranges: SubrangeCache,
-    cache: u64,
-    mut stopping: StopSignal,
-) {
+/// Never returns. One round fills at most a quarter of the cache.
+pub async fn prefetch_object_ends(catalog: Arc<CatalogCopy>, ranges: SubrangeCache, cache: u64) {
     let mut known = Arc::default();
-    let follow = async {
-        loop {
-            // Queries report the error if the catalog is not available.
-            if let Ok(catalog) = catalog.newest().await {
-                let new = list_new_objects(&known, &catalog, (cache / 4 / PREFETCH_BYTES) as usize);
-                known = catalog;
-                let reads = stream::iter(&new);
-                reads
-                    .for_each_concurrent(MAX_CONCURRENT_READS, |(_, name, size)| {
-                        ranges.prefetch_end(name, *size, PREFETCH_BYTES)
-                    })
-                    .await;
-            }
-            tokio::time::sleep(CATALOG_POLL_INTERVAL).await;
+    loop {
+        // Queries report the error if the catalog is not available.
+        if let Ok(catalog) = catalog.newest().await {
+            let new = list_new_objects(&known, &catalog, (cache / 4 / PREFETCH_BYTES) as usize);
+            known = catalog;
+            let reads = stream::iter(&new);
+            reads
+                .for_each_concurrent(MAX_CONCURRENT_READS, |(_, name, size)| {
+                    ranges.prefetch_end(name, *size, PREFETCH_BYTES)
+                })
+                .await;
         }
-    };
-    tokio::select! {
-        () = stopping.wait() => {}
-        () = follow => {}
+        tokio::time::sleep(CATALOG_POLL_INTERVAL).await;
     }
 }
 

@@ -10,7 +10,6 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use telemetry::Exposition;
-use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SetOnce};
 use tokio::time::Instant;
 
@@ -54,18 +53,19 @@ impl SubrangeDiskCache {
         }));
 
         let opened = disk.clone();
-        Handle::current().spawn_blocking(move || { match DiskCache::open(&folder, size) {
-            Ok(cache) => {
-                tracing::info!(folder = %folder.display(), bytes = cache.bytes(), "disk cache opened");
-                // Nothing else sets it.
-                let _ = opened.0.cache.set(cache);
+        node::spawn_blocking(move || {
+            match DiskCache::open(&folder, size) {
+                Ok(cache) => {
+                    tracing::info!(folder = %folder.display(), bytes = cache.bytes(), "disk cache opened");
+                    // Nothing else sets it.
+                    let _ = opened.0.cache.set(cache);
+                }
+                Err(error) => {
+                    let folder = folder.display();
+                    tracing::warn!(%folder, %error, "disk cache disabled, its folder cannot be used (querier.disk_cache)");
+                }
             }
-            Err(error) => {
-                let folder = folder.display();
-                tracing::warn!(%folder, %error, "disk cache disabled, its folder cannot be used (querier.disk_cache)");
-            }
-        }
-        let _ = opened.0.checked.set(());
+            let _ = opened.0.checked.set(());
         });
         Some(disk)
     }
@@ -88,7 +88,7 @@ impl SubrangeDiskCache {
             disk.0.hits.fetch_add(found.iter().flatten().count() as u64, Relaxed);
             found
         };
-        tokio::task::spawn_blocking(read).await.unwrap_or_else(|_| vec![None; count])
+        node::spawn_blocking(read).await.unwrap_or_else(|_| vec![None; count])
     }
 
     /// Records an access, and writes the subrange to disk if it is worth caching.
@@ -108,7 +108,7 @@ impl SubrangeDiskCache {
         let disk = self.clone();
         let key = key.clone();
         let data = data.clone();
-        tokio::task::spawn_blocking(move || {
+        node::spawn_blocking(move || {
             let _turn = turn;
             let Some(cache) = disk.0.cache.get() else { return };
             match cache.put(&key.object, key.start, &data) {
