@@ -160,7 +160,7 @@ impl NotificationConfig {
     }
 
     pub fn integration_kinds(&self, receiver: &str) -> Vec<&'static str> {
-        self.integrations(receiver).iter().map(ReceiverIntegration::kind).collect()
+        self.integrations(receiver).iter().map(|integration| integration.kind).collect()
     }
 
     pub(crate) fn integrations(&self, receiver: &str) -> &[ReceiverIntegration] {

@@ -81,7 +81,7 @@ impl ConfigCheck<'_> {
         std::mem::swap(&mut resolved.firing, &mut resolved.resolved);
         let render = |planned| NotificationMessage::new(planned, &config.templates, SAMPLE_TENANT, SAMPLE_URL);
         let mut messages = vec![("firing", render(firing))];
-        if config.integrations(&firing.receiver)[firing.integration].sends_resolved() {
+        if config.integrations(&firing.receiver)[firing.integration].sends_resolved {
             messages.push(("resolved", render(&resolved)));
         }
         self.check_node(node, place, Some(&messages));

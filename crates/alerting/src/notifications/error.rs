@@ -40,7 +40,7 @@ impl NotificationError {
         }
     }
 
-    fn with_prefix(mut self, prefix: &str) -> NotificationError {
+    pub(crate) fn with_prefix(mut self, prefix: &str) -> NotificationError {
         use NotificationError::*;
         let (Invalid(reason) | Undelivered(reason) | Throttled { reason, .. } | Refused(reason)) = &mut self;
         *reason = format!("{prefix}: {reason}");

@@ -36,13 +36,11 @@ const MAX_INTEGRATIONS: usize = 10;
 
 /// The client of one service.
 pub(crate) trait IntegrationKind: Sized {
-    /// An item of the receiver's list for this kind.
+    /// An item of the receiver's list for this kind. It has the field `send_resolved: Option<bool>`.
     type Config;
 
     /// Validates the configuration, and completes it from `global`.
     fn new(config: Self::Config, context: &ConfigContext<'_>) -> Result<Self, NotificationError>;
-
-    fn sends_resolved(&self) -> bool;
 
     /// A failure or a pause holds back only the messages for which these fields are equal.
     fn destination_fields(&self) -> DestinationFields<'_> {
@@ -57,9 +55,15 @@ pub(crate) trait IntegrationKind: Sized {
     ) -> Result<(), NotificationError>;
 }
 
+pub(crate) struct ReceiverIntegration {
+    pub kind: &'static str,
+    pub sends_resolved: bool,
+    client: IntegrationClient,
+}
+
 /// Defines all that has one entry for each kind.
 macro_rules! integration_kinds {
-    ($($name:literal, $key:ident => $variant:ident($client:ty);)*) => {
+    ($($name:literal, $key:ident => $variant:ident($client:ty), send_resolved = $default:literal;)*) => {
         pub const INTEGRATION_KINDS: &[&str] = &[$($name),*];
 
         #[derive(Default, Deserialize)]
@@ -76,7 +80,7 @@ macro_rules! integration_kinds {
             incidentio_configs: Vec<IgnoredAny>,
         }
 
-        pub(crate) enum ReceiverIntegration {
+        enum IntegrationClient {
             $($variant(Box<$client>),)*
         }
 
@@ -88,27 +92,24 @@ macro_rules! integration_kinds {
             pub fn build(self, context: &ConfigContext<'_>) -> Result<Vec<ReceiverIntegration>, NotificationError> {
                 self.refuse_missing_kinds()?;
                 let mut all = Vec::new();
-                $(all.extend(build_all(stringify!($key), self.$key, context)?.map(ReceiverIntegration::$variant));)*
+                $(
+                    let key = stringify!($key);
+                    check_count(key, self.$key.len())?;
+                    for config in self.$key {
+                        let sends_resolved = config.send_resolved.unwrap_or($default);
+                        let client = <$client>::new(config, context).map_err(|error| error.with_prefix(key))?;
+                        let client = IntegrationClient::$variant(Box::new(client));
+                        all.push(ReceiverIntegration { kind: $name, sends_resolved, client });
+                    }
+                )*
                 Ok(all)
             }
         }
 
         impl ReceiverIntegration {
-            pub fn kind(&self) -> &'static str {
-                match self {
-                    $(Self::$variant(_) => $name,)*
-                }
-            }
-
-            pub fn sends_resolved(&self) -> bool {
-                match self {
-                    $(Self::$variant(client) => client.sends_resolved(),)*
-                }
-            }
-
             pub fn destination_fields(&self) -> DestinationFields<'_> {
-                match self {
-                    $(Self::$variant(client) => client.destination_fields(),)*
+                match &self.client {
+                    $(IntegrationClient::$variant(client) => client.destination_fields(),)*
                 }
             }
 
@@ -117,8 +118,8 @@ macro_rules! integration_kinds {
                 message: &NotificationMessage<'_>,
                 policy: AddressPolicy<'_>,
             ) -> Result<(), NotificationError> {
-                match self {
-                    $(Self::$variant(client) => client.notify(message, policy).await,)*
+                match &self.client {
+                    $(IntegrationClient::$variant(client) => client.notify(message, policy).await,)*
                 }
             }
         }
@@ -126,22 +127,23 @@ macro_rules! integration_kinds {
 }
 
 // The saved notification log refers to these names and to positions in a receiver. Add new kinds at the end.
+// The defaults of `send_resolved` are Alertmanager's.
 integration_kinds! {
-    "webhook", webhook_configs => Webhook(webhook::WebhookIntegration);
-    "email", email_configs => Email(email::EmailIntegration);
-    "slack", slack_configs => Slack(slack::SlackIntegration);
-    "pagerduty", pagerduty_configs => PagerDuty(pagerduty::PagerDutyIntegration);
-    "discord", discord_configs => Discord(discord::DiscordIntegration);
-    "telegram", telegram_configs => Telegram(telegram::TelegramIntegration);
-    "msteams", msteams_configs => TeamsConnector(teams::TeamsConnectorIntegration);
-    "msteamsv2", msteamsv2_configs => TeamsWorkflow(teams::TeamsWorkflowIntegration);
-    "mattermost", mattermost_configs => Mattermost(mattermost::MattermostIntegration);
-    "opsgenie", opsgenie_configs => Opsgenie(opsgenie::OpsgenieIntegration);
-    "pushover", pushover_configs => Pushover(pushover::PushoverIntegration);
-    "wechat", wechat_configs => WeChat(wechat::WeChatIntegration);
-    "victorops", victorops_configs => VictorOps(victorops::VictorOpsIntegration);
-    "webex", webex_configs => Webex(webex::WebexIntegration);
-    "rocketchat", rocketchat_configs => RocketChat(rocketchat::RocketChatIntegration);
+    "webhook", webhook_configs => Webhook(webhook::WebhookIntegration), send_resolved = true;
+    "email", email_configs => Email(email::EmailIntegration), send_resolved = false;
+    "slack", slack_configs => Slack(slack::SlackIntegration), send_resolved = false;
+    "pagerduty", pagerduty_configs => PagerDuty(pagerduty::PagerDutyIntegration), send_resolved = true;
+    "discord", discord_configs => Discord(discord::DiscordIntegration), send_resolved = true;
+    "telegram", telegram_configs => Telegram(telegram::TelegramIntegration), send_resolved = true;
+    "msteams", msteams_configs => TeamsConnector(teams::TeamsConnectorIntegration), send_resolved = true;
+    "msteamsv2", msteamsv2_configs => TeamsWorkflow(teams::TeamsWorkflowIntegration), send_resolved = true;
+    "mattermost", mattermost_configs => Mattermost(mattermost::MattermostIntegration), send_resolved = true;
+    "opsgenie", opsgenie_configs => Opsgenie(opsgenie::OpsgenieIntegration), send_resolved = true;
+    "pushover", pushover_configs => Pushover(pushover::PushoverIntegration), send_resolved = true;
+    "wechat", wechat_configs => WeChat(wechat::WeChatIntegration), send_resolved = false;
+    "victorops", victorops_configs => VictorOps(victorops::VictorOpsIntegration), send_resolved = true;
+    "webex", webex_configs => Webex(webex::WebexIntegration), send_resolved = true;
+    "rocketchat", rocketchat_configs => RocketChat(rocketchat::RocketChatIntegration), send_resolved = false;
 }
 
 impl ReceiverText {
@@ -158,40 +160,11 @@ impl ReceiverText {
     }
 }
 
-fn build_all<K: IntegrationKind>(
-    key: &str,
-    configs: Vec<K::Config>,
-    context: &ConfigContext<'_>,
-) -> Result<impl Iterator<Item = Box<K>>, NotificationError> {
-    if configs.len() > MAX_INTEGRATIONS {
-        return invalid(format!("{key}: there are {}; the limit is {MAX_INTEGRATIONS}", configs.len()));
+fn check_count(key: &str, count: usize) -> Result<(), NotificationError> {
+    if count > MAX_INTEGRATIONS {
+        return invalid(format!("{key}: there are {count}; the limit is {MAX_INTEGRATIONS}"));
     }
-    let built: Result<Vec<K>, _> = configs.into_iter().map(|config| K::new(config, context)).collect();
-    Ok(built.or_else(|error| invalid(format!("{key}: {error}")))?.into_iter().map(Box::new))
-}
-
-impl IntegrationKind for email::EmailIntegration {
-    type Config = email::EmailConfig;
-
-    fn new(config: Self::Config, context: &ConfigContext<'_>) -> Result<Self, NotificationError> {
-        config.build(context)
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved
-    }
-
-    fn destination_fields(&self) -> DestinationFields<'_> {
-        DestinationFields::default().with_templates([&self.from, &self.to])
-    }
-
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
-        self.send(message, policy).await
-    }
+    Ok(())
 }
 
 #[cfg(test)]

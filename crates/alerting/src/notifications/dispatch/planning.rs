@@ -132,7 +132,7 @@ impl DispatchState {
             match (alert.posted.is_firing(context.now), is_muted) {
                 (true, false) => drop(sorted.firing.insert(fingerprint, alert.clone())),
                 (true, true) => {}
-                (false, false) if integration.sends_resolved() => {
+                (false, false) if integration.sends_resolved => {
                     sorted.resolved.insert(fingerprint, alert.clone());
                 }
                 (false, _) => sorted.unreported.push(fingerprint),

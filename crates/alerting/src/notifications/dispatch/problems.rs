@@ -70,7 +70,7 @@ impl DispatchState {
         queue.heads().next()?;
         self.gates.probe_at(config, integration, SendLane::First)?;
         let is_paused = self.gates.paused_until(config, integration, now).is_some();
-        let kind = config.integrations(&integration.receiver).get(integration.position)?.kind();
+        let kind = config.integrations(&integration.receiver).get(integration.position)?.kind;
         Some(format!("{kind}: {}", if is_paused { THROTTLED } else { FAILED }))
     }
 

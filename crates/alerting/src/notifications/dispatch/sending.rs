@@ -198,7 +198,7 @@ fn build_notification(
         .map(|alerts| Vec::from_iter(alerts.iter().map(|(id, alert)| (id, alert.posted.starts_at))));
     PlannedNotification {
         receiver: route.receiver.clone(),
-        kind: context.config.integrations(&route.receiver)[integration].kind(),
+        kind: context.config.integrations(&route.receiver)[integration].kind,
         reason,
         integration,
         destination: None,

@@ -24,7 +24,7 @@ const RESOLVED_COLOR: u32 = 0x2ECC71;
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DiscordConfig {
-    send_resolved: Option<bool>,
+    pub send_resolved: Option<bool>,
     webhook_url: Option<String>,
     webhook_url_file: Option<PathBuf>,
     http_config: Option<HttpClientConfig>,
@@ -46,10 +46,6 @@ impl IntegrationKind for DiscordIntegration {
     fn new(config: DiscordConfig, context: &ConfigContext<'_>) -> Result<Self, NotificationError> {
         let url = required_secret(context, &[("webhook_url", &config.webhook_url, &config.webhook_url_file)])?;
         Ok(DiscordIntegration { endpoint: HttpEndpoint::new(url, &config.http_config, context)?, config })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved.unwrap_or(true)
     }
 
     async fn notify(

@@ -6,6 +6,8 @@ mod login;
 mod server;
 mod session;
 
+use super::IntegrationKind;
+use super::destination::DestinationFields;
 use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::message::{NotificationMessage, truncate};
 use crate::notifications::shared_fields::{ConfigContext, ConfigSource, TemplateField, required};
@@ -27,7 +29,7 @@ const THREAD_HEADERS: [&str; 2] = ["References", "In-Reply-To"];
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct EmailConfig {
-    pub send_resolved: bool,
+    pub send_resolved: Option<bool>,
     to: Option<String>,
     #[serde(deserialize_with = "non_empty")]
     from: Option<String>,
@@ -63,21 +65,37 @@ struct MailThreadingConfig {
 }
 
 pub struct EmailIntegration {
-    pub config: EmailConfig,
-    pub from: TemplateField,
-    pub to: TemplateField,
+    config: EmailConfig,
+    from: TemplateField,
+    to: TemplateField,
     server: SmtpServer,
 }
 
-impl EmailConfig {
-    pub fn build(self, context: &ConfigContext<'_>) -> Result<EmailIntegration, NotificationError> {
-        self.headers.keys().try_for_each(|name| mail_header_name(name).map(drop))?;
-        self.check_threading()?;
-        let from = address_field("from", self.from.as_ref().or(context.global.smtp_from.as_ref()), context)?;
-        let to = address_field("to", self.to.as_ref(), context)?;
-        Ok(EmailIntegration { from, to, server: self.server(context)?, config: self })
+impl IntegrationKind for EmailIntegration {
+    type Config = EmailConfig;
+
+    fn new(config: EmailConfig, context: &ConfigContext<'_>) -> Result<Self, NotificationError> {
+        config.headers.keys().try_for_each(|name| mail_header_name(name).map(drop))?;
+        config.check_threading()?;
+        let from = address_field("from", config.from.as_ref().or(context.global.smtp_from.as_ref()), context)?;
+        let to = address_field("to", config.to.as_ref(), context)?;
+        Ok(EmailIntegration { from, to, server: config.server(context)?, config })
     }
 
+    fn destination_fields(&self) -> DestinationFields<'_> {
+        DestinationFields::default().with_templates([&self.from, &self.to])
+    }
+
+    async fn notify(
+        &self,
+        message: &NotificationMessage<'_>,
+        policy: AddressPolicy<'_>,
+    ) -> Result<(), NotificationError> {
+        self.server.deliver(&self.compose(message)?, policy).await
+    }
+}
+
+impl EmailConfig {
     fn check_threading(&self) -> Result<(), NotificationError> {
         if !self.threading.enabled {
             return Ok(());
@@ -134,14 +152,6 @@ impl EmailConfig {
 }
 
 impl EmailIntegration {
-    pub async fn send(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
-        self.server.deliver(&self.compose(message)?, policy).await
-    }
-
     fn compose(&self, message: &NotificationMessage<'_>) -> Result<OutgoingMail, NotificationError> {
         let from = message.try_expand(&self.from, false)?;
         let to = message.try_expand(&self.to, false)?;

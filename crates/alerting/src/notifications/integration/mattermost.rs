@@ -21,7 +21,7 @@ const MAX_POST_BYTES: usize = 700_000;
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct MattermostConfig {
-    send_resolved: Option<bool>,
+    pub send_resolved: Option<bool>,
     webhook_url: Option<String>,
     webhook_url_file: Option<PathBuf>,
     http_config: Option<HttpClientConfig>,
@@ -102,10 +102,6 @@ impl IntegrationKind for MattermostIntegration {
         let endpoint = HttpEndpoint::new(required_secret(context, &urls)?, &config.http_config, context)?;
         let only_attachment = config.attachments.is_empty().then(|| config.take_attachment());
         Ok(MattermostIntegration { config, only_attachment, endpoint })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved.unwrap_or(true)
     }
 
     fn destination_fields(&self) -> DestinationFields<'_> {

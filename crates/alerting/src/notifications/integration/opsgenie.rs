@@ -35,7 +35,7 @@ const RESPONDER_TYPES: [&str; 5] = ["team", "teams", "user", "escalation", "sche
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct OpsgenieConfig {
-    send_resolved: Option<bool>,
+    pub send_resolved: Option<bool>,
     api_key: Option<String>,
     api_key_file: Option<PathBuf>,
     api_url: Option<String>,
@@ -88,10 +88,6 @@ impl IntegrationKind for OpsgenieIntegration {
             )?,
             config,
         })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved.unwrap_or(true)
     }
 
     fn destination_fields(&self) -> DestinationFields<'_> {

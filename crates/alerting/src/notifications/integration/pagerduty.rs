@@ -35,7 +35,7 @@ const DEFAULT_DETAILS: [(&str, &str); 4] = [
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PagerDutyConfig {
-    send_resolved: Option<bool>,
+    pub send_resolved: Option<bool>,
     routing_key: Option<String>,
     routing_key_file: Option<PathBuf>,
     service_key: Option<String>,
@@ -82,10 +82,6 @@ impl IntegrationKind for PagerDutyIntegration {
             endpoint: HttpEndpoint::new(SecretSource::Text(url), &config.http_config, context)?,
             config,
         })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved.unwrap_or(true)
     }
 
     fn destination_fields(&self) -> DestinationFields<'_> {

@@ -31,7 +31,7 @@ const MAX_EXPIRE: Duration = Duration::from_secs(3 * 3600);
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PushoverConfig {
-    send_resolved: Option<bool>,
+    pub send_resolved: Option<bool>,
     user_key: Option<String>,
     user_key_file: Option<PathBuf>,
     token: Option<String>,
@@ -73,10 +73,6 @@ impl IntegrationKind for PushoverIntegration {
             endpoint: api_endpoint(&[&config.api_url], DEFAULT_URL, &config.http_config, context)?,
             config,
         })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved.unwrap_or(true)
     }
 
     fn destination_fields(&self) -> DestinationFields<'_> {

@@ -22,7 +22,7 @@ const TEXT_LIMIT: TextLimit = TextLimit::Utf16(5000);
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RocketChatConfig {
-    send_resolved: bool,
+    pub send_resolved: Option<bool>,
     api_url: Option<String>,
     token: Option<String>,
     token_file: Option<PathBuf>,
@@ -88,10 +88,6 @@ impl IntegrationKind for RocketChatIntegration {
             )?,
             config,
         })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved
     }
 
     fn destination_fields(&self) -> DestinationFields<'_> {

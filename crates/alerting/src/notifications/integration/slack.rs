@@ -30,7 +30,7 @@ const RATE_LIMIT_ERRORS: [&str; 2] = ["ratelimited", "rate_limited"];
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct SlackConfig {
-    send_resolved: bool,
+    pub send_resolved: Option<bool>,
     api_url: Option<String>,
     api_url_file: Option<PathBuf>,
     app_token: Option<String>,
@@ -94,10 +94,6 @@ impl IntegrationKind for SlackIntegration {
             HttpEndpoint::new(required_secret(context, &urls)?, &config.http_config, context)?
         };
         Ok(SlackIntegration { config, app_token, endpoint })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved
     }
 
     fn destination_fields(&self) -> DestinationFields<'_> {

@@ -22,7 +22,7 @@ const FORWARDED_FAILURE: &str = "delivery failed";
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TeamsConnectorConfig {
-    send_resolved: Option<bool>,
+    pub send_resolved: Option<bool>,
     webhook_url: Option<String>,
     webhook_url_file: Option<PathBuf>,
     http_config: Option<HttpClientConfig>,
@@ -42,10 +42,6 @@ impl IntegrationKind for TeamsConnectorIntegration {
     fn new(config: TeamsConnectorConfig, context: &ConfigContext<'_>) -> Result<Self, NotificationError> {
         let url = required_secret(context, &[("webhook_url", &config.webhook_url, &config.webhook_url_file)])?;
         Ok(TeamsConnectorIntegration { endpoint: HttpEndpoint::new(url, &config.http_config, context)?, config })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved.unwrap_or(true)
     }
 
     async fn notify(
@@ -72,7 +68,7 @@ impl IntegrationKind for TeamsConnectorIntegration {
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TeamsWorkflowConfig {
-    send_resolved: Option<bool>,
+    pub send_resolved: Option<bool>,
     webhook_url: Option<String>,
     webhook_url_file: Option<PathBuf>,
     http_config: Option<HttpClientConfig>,
@@ -91,10 +87,6 @@ impl IntegrationKind for TeamsWorkflowIntegration {
     fn new(config: TeamsWorkflowConfig, context: &ConfigContext<'_>) -> Result<Self, NotificationError> {
         let url = required_secret(context, &[("webhook_url", &config.webhook_url, &config.webhook_url_file)])?;
         Ok(TeamsWorkflowIntegration { endpoint: HttpEndpoint::new(url, &config.http_config, context)?, config })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved.unwrap_or(true)
     }
 
     async fn notify(

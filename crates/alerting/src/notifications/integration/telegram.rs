@@ -23,7 +23,7 @@ const INVALID_MARKUP: &str = "can't parse entities";
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TelegramConfig {
-    send_resolved: Option<bool>,
+    pub send_resolved: Option<bool>,
     api_url: Option<String>,
     bot_token: Option<String>,
     bot_token_file: Option<PathBuf>,
@@ -75,10 +75,6 @@ impl IntegrationKind for TelegramIntegration {
             )?,
             config,
         })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved.unwrap_or(true)
     }
 
     async fn notify(

@@ -30,7 +30,7 @@ const RESERVED_FIELDS: [&str; 7] = [
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct VictorOpsConfig {
-    send_resolved: Option<bool>,
+    pub send_resolved: Option<bool>,
     api_key: Option<String>,
     api_key_file: Option<PathBuf>,
     api_url: Option<String>,
@@ -73,10 +73,6 @@ impl IntegrationKind for VictorOpsIntegration {
             )?,
             config,
         })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved.unwrap_or(true)
     }
 
     fn destination_fields(&self) -> DestinationFields<'_> {

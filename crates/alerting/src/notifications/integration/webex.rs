@@ -18,7 +18,7 @@ const MESSAGE_LIMIT: TextLimit = TextLimit::Bytes(7439);
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct WebexConfig {
-    send_resolved: Option<bool>,
+    pub send_resolved: Option<bool>,
     api_url: Option<String>,
     http_config: Option<HttpClientConfig>,
     room_id: Option<TemplateField>,
@@ -49,10 +49,6 @@ impl IntegrationKind for WebexIntegration {
             )?,
             config,
         })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved.unwrap_or(true)
     }
 
     fn destination_fields(&self) -> DestinationFields<'_> {

@@ -19,7 +19,7 @@ const PLACEHOLDER_URL: &str = "https://template.invalid/";
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct WebhookConfig {
-    send_resolved: Option<bool>,
+    pub send_resolved: Option<bool>,
     url: Option<String>,
     url_file: Option<PathBuf>,
     http_config: Option<HttpClientConfig>,
@@ -49,10 +49,6 @@ impl IntegrationKind for WebhookIntegration {
             if is_template { (SecretSource::Text(PLACEHOLDER_URL.into()), Some(url)) } else { (url, None) };
         let endpoint = HttpEndpoint::new(endpoint_url, &config.http_config, context)?;
         Ok(WebhookIntegration { config, url_template, endpoint })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved.unwrap_or(true)
     }
 
     fn destination_fields(&self) -> DestinationFields<'_> {

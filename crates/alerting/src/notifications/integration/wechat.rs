@@ -25,7 +25,7 @@ const RATE_LIMIT_CODES: [i64; 3] = [45009, 45011, 45033];
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct WeChatConfig {
-    send_resolved: bool,
+    pub send_resolved: Option<bool>,
     api_secret: Option<String>,
     api_secret_file: Option<PathBuf>,
     api_url: Option<String>,
@@ -80,10 +80,6 @@ impl IntegrationKind for WeChatIntegration {
             )?,
             config,
         })
-    }
-
-    fn sends_resolved(&self) -> bool {
-        self.config.send_resolved
     }
 
     fn destination_fields(&self) -> DestinationFields<'_> {
