@@ -20,6 +20,9 @@ pub enum NotificationError {
     Refused(String),
 }
 
+/// The outcome of one attempt to notify.
+pub(crate) type DeliveryResult = Result<(), NotificationError>;
+
 impl NotificationError {
     /// Includes the sources, since clients' own texts say only that a request failed.
     pub(crate) fn undelivered(error: impl Error) -> NotificationError {

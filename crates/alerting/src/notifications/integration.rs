@@ -23,7 +23,7 @@ mod webhook;
 mod wechat;
 
 use crate::notifications::alert::LabelMap;
-use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::ConfigContext;
 use destination::DestinationFields;
@@ -48,11 +48,7 @@ pub(crate) trait IntegrationKind: Sized {
     }
 
     /// Makes one attempt.
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError>;
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult;
 }
 
 pub(crate) struct ReceiverIntegration {
@@ -113,11 +109,7 @@ macro_rules! integration_kinds {
                 }
             }
 
-            pub async fn send(
-                &self,
-                message: &NotificationMessage<'_>,
-                policy: AddressPolicy<'_>,
-            ) -> Result<(), NotificationError> {
+            pub async fn send(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
                 match &self.client {
                     $(IntegrationClient::$variant(client) => client.notify(message, policy).await,)*
                 }

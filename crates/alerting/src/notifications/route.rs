@@ -9,6 +9,7 @@ use serde::Deserialize;
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// In `group_by`, stands for all labels.
@@ -22,6 +23,13 @@ const MIN_INTERVAL_MS: i64 = 1000;
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(try_from = "String")]
 pub(crate) struct ConfigDuration(pub i64);
+
+impl ConfigDuration {
+    /// Zero means none, as in Alertmanager.
+    pub fn positive(self) -> Option<Duration> {
+        (self.0 > 0).then(|| Duration::from_millis(self.0.unsigned_abs()))
+    }
+}
 
 impl TryFrom<String> for ConfigDuration {
     type Error = crate::templates::ValueError;

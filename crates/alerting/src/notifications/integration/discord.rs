@@ -1,10 +1,10 @@
 //! Messages for Discord's webhooks, <https://discord.com/developers/docs/resources/webhook#execute-webhook>.
 
 use super::IntegrationKind;
-use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
+use super::http_endpoint::{EndpointRequest, HttpEndpoint, check_status, without_empty};
 use super::service_api::{is_firing, json_body, required_secret, throttled};
 use super::text::{FieldExpander, TextLimit, TextMarkup};
-use crate::notifications::error::NotificationError;
+use crate::notifications::error::{DeliveryResult, NotificationError};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
 use outbound::{AddressPolicy, HttpClientConfig, parse_http_url};
@@ -48,18 +48,14 @@ impl IntegrationKind for DiscordIntegration {
         Ok(DiscordIntegration { endpoint: HttpEndpoint::new(url, &config.http_config, context)?, config })
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
-        let mut request = EndpointRequest::json(self.config.body(message));
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
+        let mut request = EndpointRequest::json(&self.config.body(message));
         request.url = Some(with_confirmation(&self.endpoint.url().await?)?);
         let response = self.endpoint.send(request, policy).await?;
         if response.status == StatusCode::TOO_MANY_REQUESTS {
             return Err(throttled(&response, &json_body(&response)["retry_after"]));
         }
-        response.into_result().map(drop).map_err(Into::into)
+        check_status(response)
     }
 }
 

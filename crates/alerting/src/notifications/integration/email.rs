@@ -8,7 +8,7 @@ mod session;
 
 use super::IntegrationKind;
 use super::destination::DestinationFields;
-use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::{NotificationMessage, truncate};
 use crate::notifications::shared_fields::{ConfigContext, ConfigSource, TemplateField, required};
 use addresses::parse_address_list;
@@ -86,11 +86,7 @@ impl IntegrationKind for EmailIntegration {
         DestinationFields::default().with_templates([&self.from, &self.to])
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
         self.server.deliver(&self.compose(message)?, policy).await
     }
 }

@@ -1,16 +1,40 @@
 //! Sends requests to the URL of a receiver, as its `http_config` says.
 
-mod request;
-
-use crate::notifications::error::NotificationError;
+use crate::notifications::error::{DeliveryResult, NotificationError};
+use crate::notifications::route::ConfigDuration;
 use crate::notifications::shared_fields::{ConfigContext, ConfigSource, has_invalid_host};
 use outbound::{
     AddressPolicy, EndpointResponse, HttpClient, HttpClientConfig, OutboundRequest, SecretSource, parse_http_url,
 };
+use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
 use serde_json::Value;
 
-pub use request::EndpointRequest;
+/// What an integration sends to its service. The default is a GET of the endpoint's URL.
+#[derive(Default)]
+pub struct EndpointRequest {
+    pub method: Method,
+    /// Replaces the endpoint's URL. Errors show neither its path nor its query.
+    pub url: Option<String>,
+    /// They replace those of `http_config`. Errors do not show their values.
+    pub headers: Vec<(&'static str, String)>,
+    /// The content type and the content.
+    pub body: Option<(&'static str, String)>,
+    /// Credentials in the body or the URL. Errors do not show them, and redirects do not take them to another server.
+    pub secrets: Vec<String>,
+    /// Includes redirects and the request for a token. Zero means none.
+    pub timeout: Option<ConfigDuration>,
+}
+
+impl EndpointRequest {
+    pub fn json(value: &Value) -> EndpointRequest {
+        EndpointRequest::post(("application/json", value.to_string()))
+    }
+
+    pub fn post(body: (&'static str, String)) -> EndpointRequest {
+        EndpointRequest { method: Method::POST, body: Some(body), ..EndpointRequest::default() }
+    }
+}
 
 pub struct HttpEndpoint {
     url: SecretSource,
@@ -37,9 +61,9 @@ impl HttpEndpoint {
         Ok(self.url.read().await?)
     }
 
-    /// Returns the beginning of a successful response.
-    pub async fn post(&self, body: &Value, policy: AddressPolicy<'_>) -> Result<String, NotificationError> {
-        Ok(self.send(EndpointRequest::json(body.clone()), policy).await?.into_result()?)
+    /// For services whose status tells the outcome.
+    pub async fn deliver(&self, request: EndpointRequest, policy: AddressPolicy<'_>) -> DeliveryResult {
+        check_status(self.send(request, policy).await?)
     }
 
     /// Returns the response whatever its status is.
@@ -48,20 +72,21 @@ impl HttpEndpoint {
         request: EndpointRequest,
         policy: AddressPolicy<'_>,
     ) -> Result<EndpointResponse, NotificationError> {
-        let prepared = self.prepare(&request).await?;
+        let timeout = request.timeout.and_then(ConfigDuration::positive);
+        let prepared = self.prepare(request).await?;
         let sent = async { Ok(EndpointResponse::read(prepared.send_within(policy).await?).await) };
-        let Some(timeout) = request.timeout.filter(|timeout| !timeout.is_zero()) else { return sent.await };
+        let Some(timeout) = timeout else { return sent.await };
         let late = |_| NotificationError::Undelivered(format!("no answer within {timeout:?} (timeout)"));
         tokio::time::timeout(timeout, sent).await.map_err(late)?
     }
 
-    async fn prepare(&self, request: &EndpointRequest) -> Result<OutboundRequest, NotificationError> {
-        let url = match &request.url {
-            Some(url) => url.clone(),
+    async fn prepare(&self, request: EndpointRequest) -> Result<OutboundRequest, NotificationError> {
+        let url = match request.url {
+            Some(url) => url,
             None => self.url().await?,
         };
-        let mut prepared = self.client.request(request.method.clone(), &url)?;
-        if let Some((content_type, content)) = request.body.encode() {
+        let mut prepared = self.client.request(request.method, &url)?;
+        if let Some((content_type, content)) = request.body {
             prepared = prepared.header(CONTENT_TYPE, content_type).body(content);
         }
         for secret in &request.secrets {
@@ -72,6 +97,10 @@ impl HttpEndpoint {
         }
         Ok(prepared)
     }
+}
+
+pub fn check_status(response: EndpointResponse) -> DeliveryResult {
+    response.into_result().map(drop).map_err(Into::into)
 }
 
 /// Removes the fields of an object that are empty or false, which services treat differently from missing ones.

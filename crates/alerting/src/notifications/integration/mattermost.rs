@@ -2,11 +2,11 @@
 
 use super::IntegrationKind;
 use super::destination::DestinationFields;
-use super::http_endpoint::{HttpEndpoint, without_empty};
+use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::required_secret;
 use super::slack::AttachmentField;
 use super::text::{FieldExpander, TextLimit, TextMarkup, shrink_json};
-use crate::notifications::error::NotificationError;
+use crate::notifications::error::{DeliveryResult, NotificationError};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
 use outbound::{AddressPolicy, HttpClientConfig};
@@ -108,12 +108,8 @@ impl IntegrationKind for MattermostIntegration {
         DestinationFields::default().with_templates(&self.config.channel)
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
-        self.endpoint.post(&self.body(message), policy).await.map(drop)
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
+        self.endpoint.deliver(EndpointRequest::json(&self.body(message)), policy).await
     }
 }
 

@@ -6,7 +6,7 @@ use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, api_url, expand_secret, incident_key, is_firing, required_secret};
 use super::text::{FieldExpander, TextLimit, TextMarkup, shrink_json};
 use crate::notifications::alert::LabelMap;
-use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
 use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
@@ -78,14 +78,11 @@ impl IntegrationKind for OpsgenieIntegration {
             ("api_key", &config.api_key, &config.api_key_file),
             ("opsgenie_api_key", &global.opsgenie_api_key, &global.opsgenie_api_key_file),
         ];
+        let urls = [&config.api_url, &global.opsgenie_api_url];
+
         Ok(OpsgenieIntegration {
             api_key: required_secret(context, &api_keys)?,
-            endpoint: api_endpoint(
-                &[&config.api_url, &global.opsgenie_api_url],
-                DEFAULT_URL,
-                &config.http_config,
-                context,
-            )?,
+            endpoint: api_endpoint(&urls, DEFAULT_URL, &config.http_config, context)?,
             config,
         })
     }
@@ -94,11 +91,7 @@ impl IntegrationKind for OpsgenieIntegration {
         DestinationFields::default().with_secrets([&self.api_key])
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
         let key = expand_secret("api_key", &self.api_key, message).await?;
         let alias = incident_key(message);
         for (method, action, body) in self.config.requests(message, &alias) {
@@ -110,8 +103,8 @@ impl IntegrationKind for OpsgenieIntegration {
             };
             let headers = vec![("authorization", format!("GenieKey {key}"))];
             let request =
-                EndpointRequest { method, url, headers, secrets: vec![key.clone()], ..EndpointRequest::json(body) };
-            self.endpoint.send(request, policy).await?.into_result()?;
+                EndpointRequest { method, url, headers, secrets: vec![key.clone()], ..EndpointRequest::json(&body) };
+            self.endpoint.deliver(request, policy).await?;
         }
         Ok(())
     }

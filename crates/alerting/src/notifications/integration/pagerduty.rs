@@ -2,11 +2,11 @@
 
 use super::IntegrationKind;
 use super::destination::DestinationFields;
-use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
-use super::service_api::{expand_secret, find_secret, incident_key, is_firing, positive_duration, throttled};
+use super::http_endpoint::{EndpointRequest, HttpEndpoint, check_status, without_empty};
+use super::service_api::{expand_secret, find_secret, incident_key, is_firing, throttled};
 use super::text::{FieldExpander, LeafTyping, TemplateTree, TextLimit, TextMarkup, shrink_json};
 use crate::notifications::alert::LabelMap;
-use crate::notifications::error::NotificationError;
+use crate::notifications::error::{DeliveryResult, NotificationError};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::route::ConfigDuration;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
@@ -88,23 +88,19 @@ impl IntegrationKind for PagerDutyIntegration {
         DestinationFields::default().with_secrets([&self.key])
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
         let key = expand_secret(if self.uses_v1 { "service_key" } else { "routing_key" }, &self.key, message).await?;
         let mut event =
             if self.uses_v1 { self.config.event_v1(message, &key) } else { self.config.event_v2(message, &key) };
         shrink_json(&mut event, MAX_EVENT_BYTES);
-        let timeout = positive_duration(self.config.timeout);
-        let request = EndpointRequest { timeout, secrets: vec![key], ..EndpointRequest::json(event) };
+        let request =
+            EndpointRequest { timeout: self.config.timeout, secrets: vec![key], ..EndpointRequest::json(&event) };
         let response = self.endpoint.send(request, policy).await?;
         // This is how v1 reports its rate limit.
         if self.uses_v1 && response.status == StatusCode::FORBIDDEN {
             return Err(throttled(&response, &Value::Null));
         }
-        response.into_result().map(drop).map_err(Into::into)
+        check_status(response)
     }
 }
 

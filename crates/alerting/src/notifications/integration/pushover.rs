@@ -3,13 +3,13 @@
 use super::IntegrationKind;
 use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint};
-use super::service_api::{api_endpoint, check_answer, expand_secret, is_firing, positive_duration, required_secret};
+use super::service_api::{api_endpoint, check_answer, expand_secret, is_firing, required_secret};
 use super::text::{FieldExpander, NestedSyntax, TextLimit, TextMarkup, cut_balanced};
-use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::route::ConfigDuration;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
-use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
+use outbound::{AddressPolicy, HttpClientConfig, SecretSource, encode_form};
 use serde::Deserialize;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -79,16 +79,14 @@ impl IntegrationKind for PushoverIntegration {
         DestinationFields::default().with_secrets([&self.token, &self.user_key])
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
         let token = expand_secret("token", &self.token, message).await?;
         let user = expand_secret("user_key", &self.user_key, message).await?;
         let mut form = vec![("token", token.clone()), ("user", user.clone())];
         form.extend(self.config.parameters(message).into_iter().filter(|(_, value)| !value.is_empty()));
-        let request = EndpointRequest { secrets: vec![token, user], ..EndpointRequest::form(form) };
+        let body = encode_form(form.iter().map(|(name, value)| (*name, value.as_str())));
+
+        let request = EndpointRequest { secrets: vec![token, user], ..EndpointRequest::post(body) };
         check_answer(self.endpoint.send(request, policy).await?, |answer| answer["status"] == 0)
     }
 }
@@ -96,6 +94,7 @@ impl IntegrationKind for PushoverIntegration {
 impl PushoverConfig {
     fn parameters(&self, message: &NotificationMessage<'_>) -> Vec<(&'static str, String)> {
         let seconds = |duration: Duration| duration.as_secs().max(1).to_string();
+        let positive = |field: Option<ConfigDuration>| field.and_then(ConfigDuration::positive);
         let flag = |is_set: bool| String::from(if is_set { "1" } else { "" });
         let url = message.text_or(self.url.as_ref(), "pushover.default.url");
         vec![
@@ -107,9 +106,9 @@ impl PushoverConfig {
             ("device", message.text(&self.device)),
             ("sound", message.text(&self.sound)),
             ("priority", self.priority(message).to_string()),
-            ("retry", seconds(positive_duration(self.retry).unwrap_or(DEFAULT_RETRY).max(MIN_RETRY))),
-            ("expire", seconds(positive_duration(self.expire).unwrap_or(DEFAULT_EXPIRE).min(MAX_EXPIRE))),
-            ("ttl", positive_duration(self.ttl).map(seconds).unwrap_or_default()),
+            ("retry", seconds(positive(self.retry).unwrap_or(DEFAULT_RETRY).max(MIN_RETRY))),
+            ("expire", seconds(positive(self.expire).unwrap_or(DEFAULT_EXPIRE).min(MAX_EXPIRE))),
+            ("ttl", positive(self.ttl).map(seconds).unwrap_or_default()),
             ("html", flag(self.html)),
             ("monospace", flag(self.monospace)),
         ]

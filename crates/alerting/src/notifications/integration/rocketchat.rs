@@ -6,7 +6,7 @@ use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, api_url, check_answer, required_secret};
 use super::slack::AttachmentField;
 use super::text::{FieldExpander, TextLimit, TextMarkup};
-use crate::notifications::error::NotificationError;
+use crate::notifications::error::{DeliveryResult, NotificationError};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
 use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
@@ -77,15 +77,12 @@ impl IntegrationKind for RocketChatIntegration {
             ("token_id", &config.token_id, &config.token_id_file),
             ("rocketchat_token_id", &global.rocketchat_token_id, &global.rocketchat_token_id_file),
         ];
+        let urls = [&config.api_url, &global.rocketchat_api_url];
+
         Ok(RocketChatIntegration {
             token: required_secret(context, &tokens)?,
             token_id: required_secret(context, &token_ids)?,
-            endpoint: api_endpoint(
-                &[&config.api_url, &global.rocketchat_api_url],
-                DEFAULT_URL,
-                &config.http_config,
-                context,
-            )?,
+            endpoint: api_endpoint(&urls, DEFAULT_URL, &config.http_config, context)?,
             config,
         })
     }
@@ -94,17 +91,13 @@ impl IntegrationKind for RocketChatIntegration {
         DestinationFields::default().with_templates(&self.config.channel)
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
         let token = self.token.read().await?;
         let request = EndpointRequest {
             url: api_url(&self.endpoint, &["api", "v1", "chat.postMessage"], &[]).await?,
             headers: vec![("x-auth-token", token.clone()), ("x-user-id", self.token_id.read().await?)],
             secrets: vec![token],
-            ..EndpointRequest::json(self.config.body(message))
+            ..EndpointRequest::json(&self.config.body(message))
         };
         check_answer(self.endpoint.send(request, policy).await?, |answer| answer["success"] == false)
     }

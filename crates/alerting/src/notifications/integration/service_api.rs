@@ -1,9 +1,8 @@
 //! What the clients of HTTP services share: their addresses, keys and answers.
 
-use super::http_endpoint::HttpEndpoint;
-use crate::notifications::error::{NotificationError, invalid};
+use super::http_endpoint::{HttpEndpoint, check_status};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
-use crate::notifications::route::ConfigDuration;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
 use outbound::{EndpointResponse, HttpClientConfig, SecretSource};
 use reqwest::Url;
@@ -83,11 +82,6 @@ pub async fn expand_secret(
     }
 }
 
-/// Zero means none, as in Alertmanager.
-pub fn positive_duration(duration: Option<ConfigDuration>) -> Option<Duration> {
-    duration.filter(|duration| duration.0 > 0).map(|duration| Duration::from_millis(duration.0.unsigned_abs()))
-}
-
 /// Names the incident of a group. Tenants that share a service must not resolve each other's incidents.
 pub fn incident_key(message: &NotificationMessage<'_>) -> String {
     format!("{:032x}", xxh3_128(format!("{}/{}", message.tenant, message.planned.group_key).as_bytes()))
@@ -109,9 +103,9 @@ pub fn throttled(response: &EndpointResponse, seconds: &Value) -> NotificationEr
 }
 
 /// Goes by the status, except that a success is refused if `has_failed` holds for its body.
-pub fn check_answer(response: EndpointResponse, has_failed: fn(&Value) -> bool) -> Result<(), NotificationError> {
+pub fn check_answer(response: EndpointResponse, has_failed: fn(&Value) -> bool) -> DeliveryResult {
     if response.status.is_success() && has_failed(&json_body(&response)) {
         return Err(NotificationError::Refused(response.reason()));
     }
-    response.into_result().map(drop).map_err(Into::into)
+    check_status(response)
 }

@@ -2,10 +2,10 @@
 
 use super::IntegrationKind;
 use super::destination::DestinationFields;
-use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
-use super::service_api::{api_endpoint, find_secret, json_body, positive_duration, required_secret, throttled};
+use super::http_endpoint::{EndpointRequest, HttpEndpoint, check_status, without_empty};
+use super::service_api::{api_endpoint, find_secret, json_body, required_secret, throttled};
 use super::text::{FieldExpander, LeafTyping, TemplateTree, TextLimit, TextMarkup};
-use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::route::ConfigDuration;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
@@ -100,13 +100,9 @@ impl IntegrationKind for SlackIntegration {
         DestinationFields::default().with_templates(&self.config.channel)
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
-        let mut request = EndpointRequest::json(self.config.body(message));
-        request.timeout = positive_duration(self.config.timeout);
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
+        let mut request = EndpointRequest::json(&self.config.body(message));
+        request.timeout = self.config.timeout;
         if let Some(token) = &self.app_token {
             let token = token.read().await?;
             request.headers.push(("authorization", format!("Bearer {token}")));
@@ -186,13 +182,13 @@ impl AttachmentField {
 
 /// With status 200, the Web API reports an error as JSON, and a webhook as its bare name. Other services that accept
 /// these messages answer as they like, so any other body is a success.
-fn classify(response: EndpointResponse) -> Result<(), NotificationError> {
+fn classify(response: EndpointResponse) -> DeliveryResult {
     let answer = json_body(&response);
     let body = response.text.trim();
     let is_error_name = body.contains('_') && body.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
     let has_error = answer["ok"] == false || answer["success"] == false || is_error_name;
     if !response.status.is_success() || !has_error {
-        return response.into_result().map(drop).map_err(Into::into);
+        return check_status(response);
     }
     Err(match answer["error"].as_str().unwrap_or(body) {
         error if RATE_LIMIT_ERRORS.contains(&error) => throttled(&response, &answer["retry_after"]),

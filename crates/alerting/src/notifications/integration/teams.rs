@@ -1,10 +1,10 @@
 //! Cards for Microsoft Teams: `msteams_configs` for the older connectors, `msteamsv2_configs` for workflows.
 
 use super::IntegrationKind;
-use super::http_endpoint::{EndpointRequest, HttpEndpoint};
+use super::http_endpoint::{EndpointRequest, HttpEndpoint, check_status};
 use super::service_api::{is_firing, required_secret};
 use super::text::{FieldExpander, TextMarkup, shrink_json};
-use crate::notifications::error::NotificationError;
+use crate::notifications::error::{DeliveryResult, NotificationError};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
 use outbound::{AddressPolicy, HttpClientConfig};
@@ -44,11 +44,7 @@ impl IntegrationKind for TeamsConnectorIntegration {
         Ok(TeamsConnectorIntegration { endpoint: HttpEndpoint::new(url, &config.http_config, context)?, config })
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
         let heading = FieldExpander::new(message, TextMarkup::Unescapable);
         let markdown = FieldExpander::new(message, TextMarkup::Markdown);
         let card = json!({
@@ -89,11 +85,7 @@ impl IntegrationKind for TeamsWorkflowIntegration {
         Ok(TeamsWorkflowIntegration { endpoint: HttpEndpoint::new(url, &config.http_config, context)?, config })
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
         let markdown = FieldExpander::new(message, TextMarkup::Markdown);
         let title = json!({
             "type": "TextBlock",
@@ -120,20 +112,16 @@ impl IntegrationKind for TeamsWorkflowIntegration {
     }
 }
 
-async fn post_card(
-    endpoint: &HttpEndpoint,
-    mut card: Value,
-    policy: AddressPolicy<'_>,
-) -> Result<(), NotificationError> {
+async fn post_card(endpoint: &HttpEndpoint, mut card: Value, policy: AddressPolicy<'_>) -> DeliveryResult {
     shrink_json(&mut card, MAX_CARD_BYTES);
-    let mut response = endpoint.send(EndpointRequest::json(card), policy).await?;
+    let mut response = endpoint.send(EndpointRequest::json(&card), policy).await?;
     if let Some(status) = forwarded_status(&response.text) {
         response.status = status;
     }
     if response.status.is_success() && response.text.contains(FORWARDED_FAILURE) {
         return Err(NotificationError::Undelivered(response.reason()));
     }
-    response.into_result().map(drop).map_err(Into::into)
+    check_status(response)
 }
 
 fn forwarded_status(body: &str) -> Option<StatusCode> {

@@ -4,7 +4,7 @@ use super::IntegrationKind;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, api_url, check_answer, json_body, required_secret, throttled};
 use super::text::{FieldExpander, NestedSyntax, TextLimit, TextMarkup, cut_balanced, html_to_text};
-use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
 use outbound::{AddressPolicy, EndpointResponse, HttpClientConfig, SecretSource};
@@ -62,26 +62,19 @@ impl IntegrationKind for TelegramIntegration {
             ("bot_token", &config.bot_token, &config.bot_token_file),
             ("telegram_bot_token", &global.telegram_bot_token, &global.telegram_bot_token_file),
         ];
+        let urls = [&config.api_url, &global.telegram_api_url];
+
         Ok(TelegramIntegration {
             bot_token: required_secret(context, &bot_tokens)?,
             chat_id: required_secret(context, &[("chat_id", &config.chat_id, &config.chat_id_file)])?,
             markup,
             syntax,
-            endpoint: api_endpoint(
-                &[&config.api_url, &global.telegram_api_url],
-                DEFAULT_URL,
-                &config.http_config,
-                context,
-            )?,
+            endpoint: api_endpoint(&urls, DEFAULT_URL, &config.http_config, context)?,
             config,
         })
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
         let text =
             FieldExpander::new(message, self.markup).required_text(&self.config.message, "telegram.default.message");
         let Some(syntax) = self.syntax else { return classify(self.post(TEXT_LIMIT.cut(text), "", policy).await?) };
@@ -123,11 +116,11 @@ impl TelegramIntegration {
             body["message_thread_id"] = self.config.message_thread_id.into();
         }
         let url = api_url(&self.endpoint, &[&format!("bot{token}"), "sendMessage"], &[]).await?;
-        self.endpoint.send(EndpointRequest { url, secrets: vec![token], ..EndpointRequest::json(body) }, policy).await
+        self.endpoint.send(EndpointRequest { url, secrets: vec![token], ..EndpointRequest::json(&body) }, policy).await
     }
 }
 
-fn classify(mut response: EndpointResponse) -> Result<(), NotificationError> {
+fn classify(mut response: EndpointResponse) -> DeliveryResult {
     let answer = json_body(&response);
     let pause = &answer["parameters"]["retry_after"];
     if pause.is_number() {

@@ -5,7 +5,7 @@ use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint};
 use super::service_api::{api_endpoint, api_url, check_answer, incident_key, is_firing, required_secret};
 use super::text::TextLimit;
-use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
 use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
@@ -62,15 +62,12 @@ impl IntegrationKind for VictorOpsIntegration {
             ("api_key", &config.api_key, &config.api_key_file),
             ("victorops_api_key", &global.victorops_api_key, &global.victorops_api_key_file),
         ];
+        let urls = [&config.api_url, &global.victorops_api_url];
+
         Ok(VictorOpsIntegration {
             api_key: required_secret(context, &api_keys)?,
             routing_key: required("routing_key", config.routing_key.take())?,
-            endpoint: api_endpoint(
-                &[&config.api_url, &global.victorops_api_url],
-                DEFAULT_URL,
-                &config.http_config,
-                context,
-            )?,
+            endpoint: api_endpoint(&urls, DEFAULT_URL, &config.http_config, context)?,
             config,
         })
     }
@@ -79,15 +76,11 @@ impl IntegrationKind for VictorOpsIntegration {
         DestinationFields::default().with_templates([&self.routing_key])
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
         let key = self.api_key.read().await?;
         let routing_key = message.try_expand(&self.routing_key, false)?;
         let url = api_url(&self.endpoint, &[&key, &routing_key], &[]).await?;
-        let request = EndpointRequest { url, secrets: vec![key], ..EndpointRequest::json(self.config.body(message)) };
+        let request = EndpointRequest { url, secrets: vec![key], ..EndpointRequest::json(&self.config.body(message)) };
         check_answer(self.endpoint.send(request, policy).await?, |answer| answer["result"] == "failure")
     }
 }

@@ -2,10 +2,10 @@
 
 use super::IntegrationKind;
 use super::destination::DestinationFields;
-use super::http_endpoint::HttpEndpoint;
+use super::http_endpoint::{EndpointRequest, HttpEndpoint};
 use super::service_api::api_endpoint;
 use super::text::{FieldExpander, TextLimit, TextMarkup};
-use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
 use outbound::{AddressPolicy, HttpClientConfig};
@@ -39,14 +39,11 @@ impl IntegrationKind for WebexIntegration {
         if !config.http_config.as_ref().unwrap_or(&global.http_config).has_credentials() {
             return invalid("http_config.authorization is missing; it has the token of the bot");
         }
+        let urls = [&config.api_url, &global.webex_api_url];
+
         Ok(WebexIntegration {
             room_id: required("room_id", config.room_id.take())?,
-            endpoint: api_endpoint(
-                &[&config.api_url, &global.webex_api_url],
-                DEFAULT_URL,
-                &config.http_config,
-                context,
-            )?,
+            endpoint: api_endpoint(&urls, DEFAULT_URL, &config.http_config, context)?,
             config,
         })
     }
@@ -55,14 +52,10 @@ impl IntegrationKind for WebexIntegration {
         DestinationFields::default().with_templates([&self.room_id])
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
         let text = FieldExpander::new(message, TextMarkup::Markdown)
             .required_text(&self.config.message, "webex.default.message");
         let body = json!({ "roomId": message.try_expand(&self.room_id, false)?, "markdown": MESSAGE_LIMIT.cut(text) });
-        self.endpoint.post(&body, policy).await.map(drop)
+        self.endpoint.deliver(EndpointRequest::json(&body), policy).await
     }
 }

@@ -3,9 +3,9 @@
 use super::IntegrationKind;
 use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint};
-use super::service_api::{expand_secret, positive_duration};
+use super::service_api::expand_secret;
 use super::text::{LeafTyping, TemplateTree};
-use crate::notifications::error::NotificationError;
+use crate::notifications::error::{DeliveryResult, NotificationError};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::route::ConfigDuration;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
@@ -55,23 +55,21 @@ impl IntegrationKind for WebhookIntegration {
         DestinationFields::default().with_secrets(&self.url_template)
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
-        let mut request = EndpointRequest::json(match &self.config.payload {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
+        let body = match &self.config.payload {
             Some(payload) => payload.expand(message, LeafTyping::AnyJson),
             None => {
                 let mut body = message.to_json(self.config.max_alerts);
                 body["notification_reason"] = message.planned.reason.into();
                 body
             }
-        });
-        request.timeout = positive_duration(self.config.timeout);
+        };
+
+        let mut request = EndpointRequest::json(&body);
+        request.timeout = self.config.timeout;
         if let Some(template) = &self.url_template {
             request.url = Some(expand_secret("url", template, message).await?);
         }
-        self.endpoint.send(request, policy).await?.into_result().map(drop).map_err(Into::into)
+        self.endpoint.deliver(request, policy).await
     }
 }

@@ -2,10 +2,10 @@
 
 use super::IntegrationKind;
 use super::destination::DestinationFields;
-use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
+use super::http_endpoint::{EndpointRequest, HttpEndpoint, check_status, without_empty};
 use super::service_api::{api_endpoint, api_url, expand_secret, json_body, required_secret, throttled};
 use super::text::{FieldExpander, TextLimit, TextMarkup};
-use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
 use model::lock;
@@ -68,16 +68,13 @@ impl IntegrationKind for WeChatIntegration {
             ("api_secret", &config.api_secret, &config.api_secret_file),
             ("wechat_api_secret", &global.wechat_api_secret, &global.wechat_api_secret_file),
         ];
+        let urls = [&config.api_url, &global.wechat_api_url];
+
         Ok(WeChatIntegration {
             corp_id: required_secret(context, &corp_ids)?,
             api_secret: required_secret(context, &api_secrets)?,
             session: Mutex::default(),
-            endpoint: api_endpoint(
-                &[&config.api_url, &global.wechat_api_url],
-                DEFAULT_URL,
-                &config.http_config,
-                context,
-            )?,
+            endpoint: api_endpoint(&urls, DEFAULT_URL, &config.http_config, context)?,
             config,
         })
     }
@@ -89,11 +86,7 @@ impl IntegrationKind for WeChatIntegration {
             .with_templates([agent_id, to_user, to_party, to_tag].into_iter().flatten())
     }
 
-    async fn notify(
-        &self,
-        message: &NotificationMessage<'_>,
-        policy: AddressPolicy<'_>,
-    ) -> Result<(), NotificationError> {
+    async fn notify(&self, message: &NotificationMessage<'_>, policy: AddressPolicy<'_>) -> DeliveryResult {
         let corp_id = expand_secret("corp_id", &self.corp_id, message).await?;
         let login = [corp_id, expand_secret("api_secret", &self.api_secret, message).await?];
         let body = self.config.body(message);
@@ -114,7 +107,7 @@ impl WeChatIntegration {
     async fn log_in(&self, login: [String; 2], policy: AddressPolicy<'_>) -> Result<WeChatSession, NotificationError> {
         let [corp_id, secret] = &login;
         let url = api_url(&self.endpoint, &["gettoken"], &[("corpid", corp_id), ("corpsecret", secret)]).await?;
-        let request = EndpointRequest { url, secrets: vec![secret.clone()], ..EndpointRequest::get() };
+        let request = EndpointRequest { url, secrets: vec![secret.clone()], ..EndpointRequest::default() };
         let response = self.endpoint.send(request, policy).await?;
         let answer = json_body(&response);
         classify(response)?;
@@ -132,7 +125,7 @@ impl WeChatIntegration {
     ) -> Result<EndpointResponse, NotificationError> {
         let url = api_url(&self.endpoint, &["message", "send"], &[("access_token", &session.access_token)]).await?;
         let secrets = vec![session.access_token.clone()];
-        self.endpoint.send(EndpointRequest { url, secrets, ..EndpointRequest::json(body.clone()) }, policy).await
+        self.endpoint.send(EndpointRequest { url, secrets, ..EndpointRequest::json(body) }, policy).await
     }
 }
 
@@ -161,12 +154,12 @@ fn error_code(response: &EndpointResponse) -> i64 {
     json_body(response)["errcode"].as_i64().unwrap_or(0)
 }
 
-fn classify(response: EndpointResponse) -> Result<(), NotificationError> {
+fn classify(response: EndpointResponse) -> DeliveryResult {
     match error_code(&response) {
         0 if response.status.is_success() && !json_body(&response).is_object() => {
             Err(NotificationError::Undelivered(format!("the answer is not WeChat's: {}", response.reason())))
         }
-        0 => response.into_result().map(drop).map_err(Into::into),
+        0 => check_status(response),
         code if RATE_LIMIT_CODES.contains(&code) => Err(throttled(&response, &Value::Null)),
         code if code == BUSY_CODE || STALE_TOKEN_CODES.contains(&code) => {
             Err(NotificationError::Undelivered(response.reason()))

@@ -2,7 +2,7 @@
 
 use super::login::SmtpLogin;
 use super::session::SmtpSession;
-use crate::notifications::error::{NotificationError, invalid};
+use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use lettre::Address;
 use outbound::{AddressPolicy, TlsClientConfig};
 use std::io;
@@ -41,7 +41,7 @@ pub struct OutgoingMail {
 
 impl SmtpServer {
     /// If the server refuses one recipient, none gets the mail: the next attempt would repeat it to the others.
-    pub async fn deliver(&self, mail: &OutgoingMail, policy: AddressPolicy<'_>) -> Result<(), NotificationError> {
+    pub async fn deliver(&self, mail: &OutgoingMail, policy: AddressPolicy<'_>) -> DeliveryResult {
         let mut session = self.open_session(policy).await?;
         let OutgoingMail { sender, recipients, content } = mail;
         let is_ascii = content.is_ascii() && recipients.iter().chain([sender]).all(|address| address.user().is_ascii());
