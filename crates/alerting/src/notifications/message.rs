@@ -80,6 +80,11 @@ impl<'a> NotificationMessage<'a> {
         payload
     }
 
+    /// The labels that all alerts have.
+    pub fn common_labels(&self) -> LabelMap {
+        shared_pairs(&self.alerts, |alert| &alert.labels)
+    }
+
     /// The first value of the dot in templates.
     fn template_data(&self) -> TemplateValue<'static> {
         let alerts = &self.alerts;
@@ -90,7 +95,7 @@ impl<'a> NotificationMessage<'a> {
             ("Alerts", TemplateValue::List(alerts.iter().map(alert_value).collect())),
             ("NotificationReason", TemplateValue::text(self.planned.reason)),
             ("GroupLabels", TemplateValue::labels(&self.planned.group_labels)),
-            ("CommonLabels", labels(shared_pairs(alerts, |alert| &alert.labels))),
+            ("CommonLabels", labels(self.common_labels())),
             ("CommonAnnotations", labels(shared_pairs(alerts, |alert| &alert.annotations))),
             ("RouteLabels", labels(LabelMap::new())),
             ("ExternalURL", TemplateValue::text(self.external_url)),
@@ -99,8 +104,8 @@ impl<'a> NotificationMessage<'a> {
     }
 
     /// A template that fails yields its error, because a flawed notification is better than none.
-    pub fn expand(&self, field: &TemplateField, is_html: bool) -> String {
-        self.expand_escaping(field, is_html, str::to_owned)
+    pub fn expand(&self, field: &TemplateField) -> String {
+        self.expand_escaping(field, false, str::to_owned)
     }
 
     /// Like [`expand`](Self::expand), with `escape` as the function `escapeText` of templates.
@@ -143,33 +148,28 @@ impl<'a> NotificationMessage<'a> {
             return Err(fail("the message is too large"));
         }
         let data = self.data.get_or_init(|| self.template_data());
-        let text =
-            self.templates.expand_escaping(template, data, is_html, escape).map_err(|why| fail(&why.to_string()))?;
+        let text = self.templates.expand(template, data, is_html, escape).map_err(|why| fail(&why.to_string()))?;
         self.expanded_bytes.fetch_add(text.len(), Ordering::Relaxed);
         Ok(text)
     }
 
-    pub fn expand_source(&self, source: &str, is_html: bool) -> String {
+    pub fn expand_source(&self, source: &str) -> String {
         TemplateField::try_from(source.to_owned())
-            .map_or_else(|error: NotificationError| error.to_string(), |field| self.expand(&field, is_html))
+            .map_or_else(|error: NotificationError| error.to_string(), |field| self.expand(&field))
     }
 
     /// Expands a field. One that is not set is empty.
     pub fn text(&self, field: &Option<TemplateField>) -> String {
-        field.as_ref().map(|field| self.expand(field, false)).unwrap_or_default()
+        field.as_ref().map(|field| self.expand(field)).unwrap_or_default()
     }
 
     /// Expands a field, or the template with the name `default` if it is not set.
-    pub fn text_or(&self, field: Option<&TemplateField>, default: &str) -> String {
-        let is_html = default.ends_with(".html");
-        field.map_or_else(
-            || self.expand_source(&format!("{{{{ template {default:?} . }}}}"), is_html),
-            |field| self.expand(field, is_html),
-        )
+    pub fn text_or(&self, field: &Option<TemplateField>, default: &str) -> String {
+        field.as_ref().map_or_else(|| self.expand(&TemplateField::calling(default)), |field| self.expand(field))
     }
 
     pub fn texts(&self, fields: &BTreeMap<String, TemplateField>) -> LabelMap {
-        fields.iter().map(|(name, field)| (name.clone(), self.expand(field, false))).collect()
+        fields.iter().map(|(name, field)| (name.clone(), self.expand(field))).collect()
     }
 }
 

@@ -116,6 +116,11 @@ impl TemplateField {
         TemplateField(NotificationTemplate::parse(text).map_err(|why| format!("in a template, at {why}")))
     }
 
+    /// A field that expands the defined template `name`.
+    pub fn calling(name: &str) -> TemplateField {
+        TemplateField::parse(&format!("{{{{ template {name:?} . }}}}"))
+    }
+
     /// Fails with the syntax error.
     pub(crate) fn template(&self) -> Result<&NotificationTemplate, &str> {
         self.0.as_ref().map_err(String::as_str)

@@ -53,18 +53,10 @@ impl TemplateLibrary {
     }
 
     /// With `is_html`, each value is escaped for its place in the page.
+    ///
+    /// `escape` is the function `escapeText`. Default texts pass labels through it, so that these do not become the
+    /// markup of a receiver.
     pub fn expand(
-        &self,
-        template: &NotificationTemplate,
-        data: &TemplateValue<'_>,
-        is_html: bool,
-    ) -> Result<String, ExpandError> {
-        self.expand_escaping(template, data, is_html, str::to_owned)
-    }
-
-    /// Like [`expand`](Self::expand), with `escape` as the function `escapeText`. Default texts pass labels through it,
-    /// so that these do not become the markup of a receiver.
-    pub fn expand_escaping(
         &self,
         template: &NotificationTemplate,
         data: &TemplateValue<'_>,

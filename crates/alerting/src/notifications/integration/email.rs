@@ -8,6 +8,7 @@ mod session;
 
 use super::IntegrationKind;
 use super::destination::DestinationFields;
+use super::text::{FieldExpander, TextMarkup};
 use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::{NotificationMessage, truncate};
 use crate::notifications::shared_fields::{ConfigContext, ConfigSource, TemplateField, required};
@@ -158,7 +159,7 @@ impl EmailIntegration {
         let mut content = MailContent::default();
         content.set_header("From", &from)?;
         content.set_header("To", &to)?;
-        content.set_header("Subject", &message.text_or(None, "email.default.subject"))?;
+        content.set_header("Subject", &message.text_or(&None, "email.default.subject"))?;
         content.set_header("Date", &Timestamp::now().strftime("%a, %d %b %Y %H:%M:%S +0000").to_string())?;
         content.set_header("Message-ID", &format!("<{id:016x}.ouro@{}>", sender.domain()))?;
         content.set_header("Auto-Submitted", "auto-generated")?;
@@ -172,9 +173,9 @@ impl EmailIntegration {
         let text = match (&self.config.text, &self.config.html) {
             // The default text would show labels and annotations that the author of the HTML has left out.
             (None, Some(_)) => String::new(),
-            (text, _) => message.text_or(text.as_ref(), "email.default.text"),
+            (text, _) => message.text_or(text, "email.default.text"),
         };
-        let html = message.text_or(self.config.html.as_ref(), "email.default.html");
+        let html = FieldExpander::new(message, TextMarkup::Html).text_or(&self.config.html, "email.default.html");
         Ok(OutgoingMail { sender, recipients, content: content.format(&text, &html) })
     }
 

@@ -119,7 +119,7 @@ impl MattermostIntegration {
         let markdown = FieldExpander::new(message, TextMarkup::Markdown);
         let mut body = without_empty(json!({
             "channel": message.text(&config.channel),
-            "username": message.text_or(config.username.as_ref(), "mattermost.default.username"),
+            "username": message.text_or(&config.username, "mattermost.default.username"),
             "icon_url": message.text(&config.icon_url),
             "icon_emoji": message.text(&config.icon_emoji),
             "type": message.text(&config.r#type),
@@ -195,7 +195,7 @@ impl MattermostAttachment {
 impl MattermostPriority {
     /// Mattermost refuses a post with an option that its priority does not allow.
     fn expand(&self, message: &NotificationMessage<'_>) -> Option<Value> {
-        let priority = message.expand(self.priority.as_ref()?, false).trim().to_lowercase();
+        let priority = message.expand(self.priority.as_ref()?).trim().to_lowercase();
         let is_raised = priority == "urgent" || priority == "important";
         Some(without_empty(json!({
             "priority": if is_raised { &priority } else { "standard" },

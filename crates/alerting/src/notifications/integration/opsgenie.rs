@@ -5,7 +5,6 @@ use super::destination::DestinationFields;
 use super::http_endpoint::{EndpointRequest, HttpEndpoint, without_empty};
 use super::service_api::{api_endpoint, api_url, expand_secret, incident_key, is_firing, required_secret};
 use super::text::{FieldExpander, TextLimit, TextMarkup, shrink_json};
-use crate::notifications::alert::LabelMap;
 use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
@@ -113,7 +112,7 @@ impl IntegrationKind for OpsgenieIntegration {
 impl OpsgenieConfig {
     /// Each has a method, the action on an existing alert if it is one, and a body. Repeating them does no harm.
     fn requests(&self, message: &NotificationMessage<'_>, alias: &str) -> Vec<(Method, Option<&'static str>, Value)> {
-        let source = SOURCE_LIMIT.cut(message.text_or(self.source.as_ref(), "opsgenie.default.source"));
+        let source = SOURCE_LIMIT.cut(message.text_or(&self.source, "opsgenie.default.source"));
         if !is_firing(message) {
             return vec![(Method::POST, Some("close"), json!({ "source": source }))];
         }
@@ -153,7 +152,7 @@ impl OpsgenieConfig {
 
     /// The labels that all alerts have, and the configured details.
     fn details(&self, message: &NotificationMessage<'_>) -> Value {
-        let mut details = common_labels(message);
+        let mut details = message.common_labels();
         details.extend(message.texts(&self.details));
         let size = |name: &str, value: &str| DETAILS_LIMIT.measure(name) + DETAILS_LIMIT.measure(value);
         let fits = details.iter().map(|(name, value)| size(name, value)).sum::<usize>() <= DETAILS_LIMIT.max();
@@ -188,7 +187,7 @@ impl OpsgenieResponder {
 
     /// Returns none if labels leave it incomplete, and several for the type `teams`.
     fn expand(&self, message: &NotificationMessage<'_>) -> Vec<Value> {
-        let kind = message.expand_source(&self.r#type, false).trim().to_lowercase();
+        let kind = message.expand_source(&self.r#type).trim().to_lowercase();
         let name = message.text(&self.name);
         if kind == "teams" {
             return split_list(&name)
@@ -209,14 +208,4 @@ impl OpsgenieResponder {
 
 fn split_list(text: &str) -> impl Iterator<Item = &str> {
     text.split(',').map(str::trim).filter(|item| !item.is_empty())
-}
-
-fn common_labels(message: &NotificationMessage<'_>) -> LabelMap {
-    let alerts = message.planned.firing.values().chain(message.planned.resolved.values());
-    let mut label_sets = alerts.map(|alert| &alert.posted.labels);
-    let mut common = label_sets.next().cloned().unwrap_or_default();
-    for labels in label_sets {
-        common.retain(|name, value| labels.get(name) == Some(value));
-    }
-    common
 }

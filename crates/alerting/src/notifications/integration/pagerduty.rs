@@ -111,8 +111,8 @@ impl PagerDutyConfig {
             "incident_key": incident_key(message),
             "event_type": event_action(message),
             "description": self.summary(message),
-            "client": message.text_or(self.client.as_ref(), "pagerduty.default.client"),
-            "client_url": message.text_or(self.client_url.as_ref(), "pagerduty.default.clientURL"),
+            "client": message.text_or(&self.client, "pagerduty.default.client"),
+            "client_url": message.text_or(&self.client_url, "pagerduty.default.clientURL"),
             "details": self.details(message),
         }))
     }
@@ -122,7 +122,7 @@ impl PagerDutyConfig {
             let expanded = items.iter().map(|item| message.texts(item));
             expanded.filter(|item| item.get(needed).is_some_and(|url| !url.is_empty())).collect()
         };
-        let client = message.text_or(self.client.as_ref(), "pagerduty.default.client");
+        let client = message.text_or(&self.client, "pagerduty.default.client");
         // PagerDuty refuses an event without a source, or with a severity that it does not know.
         let source = message.text(&self.source);
         let source = [&source, &client].into_iter().find(|text| !text.is_empty()).map_or("Ouro", String::as_str);
@@ -132,7 +132,7 @@ impl PagerDutyConfig {
             "dedup_key": incident_key(message),
             "event_action": event_action(message),
             "client": client,
-            "client_url": message.text_or(self.client_url.as_ref(), "pagerduty.default.clientURL"),
+            "client_url": message.text_or(&self.client_url, "pagerduty.default.clientURL"),
             "links": list(&self.links, "href"),
             "images": list(&self.images, "src"),
             "payload": without_empty(json!({
@@ -154,7 +154,7 @@ impl PagerDutyConfig {
 
     fn details(&self, message: &NotificationMessage<'_>) -> Value {
         let defaults = DEFAULT_DETAILS.into_iter().filter(|(name, _)| !self.details.contains_key(*name));
-        let mut details: Value = defaults.map(|(name, source)| (name, message.expand_source(source, false))).collect();
+        let mut details: Value = defaults.map(|(name, source)| (name, message.expand_source(source))).collect();
         for (name, value) in &self.details {
             details[name] = value.expand(message, LeafTyping::Collections);
         }

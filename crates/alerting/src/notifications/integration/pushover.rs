@@ -96,9 +96,9 @@ impl PushoverConfig {
         let seconds = |duration: Duration| duration.as_secs().max(1).to_string();
         let positive = |field: Option<ConfigDuration>| field.and_then(ConfigDuration::positive);
         let flag = |is_set: bool| String::from(if is_set { "1" } else { "" });
-        let url = message.text_or(self.url.as_ref(), "pushover.default.url");
+        let url = message.text_or(&self.url, "pushover.default.url");
         vec![
-            ("title", TITLE_LIMIT.cut(message.text_or(self.title.as_ref(), "pushover.default.title"))),
+            ("title", TITLE_LIMIT.cut(message.text_or(&self.title, "pushover.default.title"))),
             ("message", self.text(message)),
             // A part of a URL leads nowhere.
             ("url", if URL_LIMIT.allows(&url) { url } else { String::new() }),
@@ -127,7 +127,7 @@ impl PushoverConfig {
 
     fn priority(&self, message: &NotificationMessage<'_>) -> i64 {
         let priority = match &self.priority {
-            Some(field) => message.expand(field, false).trim().parse().unwrap_or(0),
+            Some(field) => message.expand(field).trim().parse().unwrap_or(0),
             None if is_firing(message) => EMERGENCY_PRIORITY,
             None => 0,
         };

@@ -105,9 +105,8 @@ impl IntegrationKind for RocketChatIntegration {
 
 impl RocketChatConfig {
     fn body(&self, message: &NotificationMessage<'_>) -> Value {
-        let text = |field: &Option<TemplateField>, name: &str| {
-            message.text_or(field.as_ref(), &format!("rocketchat.default.{name}"))
-        };
+        let text =
+            |field: &Option<TemplateField>, name: &str| message.text_or(field, &format!("rocketchat.default.{name}"));
         let heading = FieldExpander::new(message, TextMarkup::Unescapable);
         let markdown = FieldExpander::new(message, TextMarkup::ChatMarkdown);
         let attachment = without_empty(json!({

@@ -136,9 +136,9 @@ impl SlackConfig {
     fn body(&self, message: &NotificationMessage<'_>) -> Value {
         without_empty(json!({
             "channel": message.text(&self.channel),
-            "username": message.text_or(self.username.as_ref(), "slack.default.username"),
-            "icon_emoji": message.text_or(self.icon_emoji.as_ref(), "slack.default.iconemoji"),
-            "icon_url": message.text_or(self.icon_url.as_ref(), "slack.default.iconurl"),
+            "username": message.text_or(&self.username, "slack.default.username"),
+            "icon_emoji": message.text_or(&self.icon_emoji, "slack.default.iconemoji"),
+            "icon_url": message.text_or(&self.icon_url, "slack.default.iconurl"),
             "link_names": self.link_names,
             "text": TEXT_LIMIT.cut(FieldExpander::new(message, TextMarkup::Slack).text(&self.message_text)),
             "attachments": [self.attachment(message)],
@@ -156,9 +156,9 @@ impl SlackConfig {
         });
         let mut attachment = without_empty(json!({
             "title": TITLE_LIMIT.cut(prose.text_or(&self.title, "slack.default.title")),
-            "title_link": message.text_or(self.title_link.as_ref(), "slack.default.titlelink"),
+            "title_link": message.text_or(&self.title_link, "slack.default.titlelink"),
             "pretext": TEXT_LIMIT.cut(prose.text_or(&self.pretext, "slack.default.pretext")),
-            "color": message.text_or(self.color.as_ref(), "slack.default.color"),
+            "color": message.text_or(&self.color, "slack.default.color"),
             "image_url": message.text(&self.image_url),
             "thumb_url": message.text(&self.thumb_url),
             "fields": AttachmentField::expand_all(&self.fields, prose, self.short_fields),
@@ -168,7 +168,7 @@ impl SlackConfig {
         attachment["text"] = if is_default { DEFAULT_TEXT_LIMIT } else { TEXT_LIMIT }.cut(text).into();
         attachment["fallback"] = DEFAULT_TEXT_LIMIT.cut(prose.text_or(&self.fallback, "slack.default.fallback")).into();
         attachment["footer"] = FOOTER_LIMIT.cut(prose.text_or(&self.footer, "slack.default.footer")).into();
-        attachment["callback_id"] = message.text_or(self.callback_id.as_ref(), "slack.default.callbackid").into();
+        attachment["callback_id"] = message.text_or(&self.callback_id, "slack.default.callbackid").into();
         attachment
     }
 }

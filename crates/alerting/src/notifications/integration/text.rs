@@ -47,6 +47,6 @@ impl<'a> FieldExpander<'a> {
     }
 
     pub fn named(self, name: &str) -> String {
-        self.expand(&TemplateField::parse(&format!("{{{{ template {name:?} . }}}}")))
+        self.expand(&TemplateField::calling(name))
     }
 }

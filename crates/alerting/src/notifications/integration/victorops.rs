@@ -87,9 +87,8 @@ impl IntegrationKind for VictorOpsIntegration {
 
 impl VictorOpsConfig {
     fn body(&self, message: &NotificationMessage<'_>) -> Value {
-        let text = |field: &Option<TemplateField>, name: &str| {
-            message.text_or(field.as_ref(), &format!("victorops.default.{name}"))
-        };
+        let text =
+            |field: &Option<TemplateField>, name: &str| message.text_or(field, &format!("victorops.default.{name}"));
         let configured_type = message.text(&self.message_type);
         let firing_type = if FIRING_TYPES.contains(&&*configured_type) { &configured_type } else { "CRITICAL" };
         let mut body = json!({

@@ -131,9 +131,8 @@ impl WeChatIntegration {
 
 impl WeChatConfig {
     fn body(&self, message: &NotificationMessage<'_>) -> Value {
-        let text = |field: &Option<TemplateField>, name: &str| {
-            message.text_or(field.as_ref(), &format!("wechat.default.{name}"))
-        };
+        let text =
+            |field: &Option<TemplateField>, name: &str| message.text_or(field, &format!("wechat.default.{name}"));
         // Plain messages can have links too.
         let content =
             FieldExpander::new(message, TextMarkup::Unescapable).required_text(&self.message, "wechat.default.message");

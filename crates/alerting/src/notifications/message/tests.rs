@@ -20,7 +20,7 @@ fn field(text: &str) -> TemplateField {
 fn a_firing_alert_ends_at_the_zero_time() {
     with_message(|message| {
         assert_eq!(message.to_json(0)["alerts"][0]["endsAt"], "0001-01-01T00:00:00Z");
-        let text = message.expand(&field("{{ range .Alerts }}{{ .EndsAt.IsZero }} {{ .EndsAt }}{{ end }}"), false);
+        let text = message.expand(&field("{{ range .Alerts }}{{ .EndsAt.IsZero }} {{ .EndsAt }}{{ end }}"));
         assert_eq!(text, "true 0001-01-01 00:00:00 +0000 UTC");
     });
 }
@@ -29,7 +29,7 @@ fn a_firing_alert_ends_at_the_zero_time() {
 fn json_and_literal_fields_build_no_data() {
     with_message(|message| {
         message.to_json(0);
-        assert_eq!(message.expand(&field("plain"), false), "plain");
+        assert_eq!(message.expand(&field("plain")), "plain");
         assert!(message.data.get().is_none());
     });
 }
@@ -39,6 +39,6 @@ fn an_error_is_returned_or_becomes_text() {
     with_message(|message| {
         let failing = field(r#"{{ tz "<b>" now }}"#);
         assert!(matches!(message.try_expand(&failing, false), Err(NotificationError::Refused(_))));
-        assert!(message.expand(&failing, true).ends_with("unknown time zone &lt;b&gt;)"));
+        assert!(message.expand_escaping(&failing, true, str::to_owned).ends_with("unknown time zone &lt;b&gt;)"));
     });
 }

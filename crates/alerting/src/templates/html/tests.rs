@@ -7,7 +7,9 @@ use proptest::test_runner::RngSeed;
 
 fn try_render(page: &str, value: &str) -> Result<String, String> {
     let template = NotificationTemplate::parse(&page.replace('@', "{{ . }}")).map_err(|error| error.to_string())?;
-    TemplateLibrary::default().expand(&template, &TemplateValue::text(value), true).map_err(|error| error.to_string())
+    TemplateLibrary::default()
+        .expand(&template, &TemplateValue::text(value), true, str::to_owned)
+        .map_err(|error| error.to_string())
 }
 
 /// `@` in a page stands for the value.

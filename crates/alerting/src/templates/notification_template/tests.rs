@@ -25,7 +25,7 @@ fn expand(text: &str) -> Result<String, String> {
     let defaults = TemplateLibrary::default().with_files([("default", defaults)])?;
     let library = defaults.with_files([("folder/team.tmpl", FILE)])?;
     let template = NotificationTemplate::parse(text).map_err(|error| error.to_string())?;
-    library.expand(&template, &data(), false).map_err(|error| error.to_string())
+    library.expand(&template, &data(), false, str::to_owned).map_err(|error| error.to_string())
 }
 
 fn check(cases: &[(&str, &str)]) {

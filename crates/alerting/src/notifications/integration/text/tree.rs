@@ -57,13 +57,13 @@ fn parse_entry((key, value): (YamlValue, YamlValue)) -> Result<(TemplateField, T
 impl TemplateTree {
     pub fn expand(&self, message: &NotificationMessage<'_>, typing: LeafTyping) -> Value {
         match self {
-            TemplateTree::Text(field) => typing.apply(message, message.expand(field, false)),
+            TemplateTree::Text(field) => typing.apply(message, message.expand(field)),
             TemplateTree::Constant(Value::Null) if typing == LeafTyping::Strings => "".into(),
             TemplateTree::Constant(value) if typing == LeafTyping::Strings => value.to_string().into(),
             TemplateTree::Constant(value) => value.clone(),
             TemplateTree::List(items) => items.iter().map(|item| item.expand(message, typing)).collect(),
             TemplateTree::Map(entries) => {
-                entries.iter().map(|(key, value)| (message.expand(key, false), value.expand(message, typing))).collect()
+                entries.iter().map(|(key, value)| (message.expand(key), value.expand(message, typing))).collect()
             }
         }
     }
