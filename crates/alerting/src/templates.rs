@@ -19,6 +19,6 @@ mod step_counter;
 pub use go_template::time_layout::ZERO_TIME;
 pub use go_template::{TemplateValue, ValueError};
 pub use html::escape_html_text;
-pub use inputs::{AlertData, AlertEvent, ExpandError, MAX_LINES, QueryAnswers};
+pub use inputs::{AlertData, AlertEvent, ExpandError, MAX_LINES, QueryAnswers, label_map};
 pub use notification_template::{NotificationTemplate, TemplateLibrary};
 pub use rule_template::{AlertTemplate, parse_duration};

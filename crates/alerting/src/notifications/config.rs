@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
 use settings::yaml::{self, YamlError, YamlLimits, YamlNode};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -52,7 +52,7 @@ struct ConfigText {
 /// A validated configuration. The default notifies nobody.
 pub struct NotificationConfig {
     pub route: AlertRoute,
-    pub(crate) receivers: BTreeMap<String, Vec<ReceiverIntegration>>,
+    pub(crate) receivers: HashMap<String, Vec<ReceiverIntegration>>,
     pub(crate) templates: TemplateLibrary,
     pub(crate) resolve_timeout_ms: i64,
     pub is_from_operator: bool,
@@ -68,7 +68,7 @@ impl Default for NotificationConfig {
     fn default() -> NotificationConfig {
         NotificationConfig {
             route: AlertRoute::to_receiver(NOBODY),
-            receivers: BTreeMap::new(),
+            receivers: HashMap::new(),
             templates: TemplateLibrary::default(),
             resolve_timeout_ms: DEFAULT_RESOLVE_TIMEOUT_MS,
             is_from_operator: false,
@@ -109,7 +109,7 @@ impl NotificationConfig {
             ));
         }
         let context = ConfigContext { global: &global, source };
-        let mut receivers = BTreeMap::new();
+        let mut receivers = HashMap::new();
         for receiver in text.receivers {
             let name = receiver.name.clone();
             let integrations =
@@ -149,7 +149,7 @@ impl NotificationConfig {
     /// Returns the routes that alerts with the `fixed` labels can reach, their time intervals and the names of their
     /// receivers, as a configuration that `amtool` can read.
     pub fn describe(&self, fixed: &LabelMap) -> serde_json::Value {
-        let receivers = BTreeSet::from_iter(self.route.reachable_receivers(fixed));
+        let receivers = self.route.receiver_names(fixed);
         let mut shown = json!({ "route": self.route.describe(None, &self.time_intervals, fixed) });
         shown["receivers"] = receivers.into_iter().map(|name| json!({ "name": name })).collect();
         let positions = self.route.reachable_intervals(fixed);

@@ -2,11 +2,13 @@
 
 use crate::notifications::alert::{LabelMap, PostedAlert, TrackedAlert};
 use crate::notifications::config::NotificationConfig;
-use crate::notifications::error::NotificationError;
+use crate::notifications::error::{DeliveryResult, NotificationError};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::planned::PlannedNotification;
 use ipnet::IpNet;
+use model::CompactCollect;
 use outbound::AddressPolicy;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,11 +29,20 @@ pub struct SendOptions<'a> {
 ///
 /// # Panics
 /// The notification was planned with another configuration.
-pub async fn send_notification(
+pub fn send_notification<'a>(
+    config: &'a NotificationConfig,
+    planned: &'a PlannedNotification,
+    options: SendOptions<'a>,
+) -> Pin<Box<dyn Future<Output = DeliveryResult> + Send + 'a>> {
+    // Boxed, so that the integrations are compiled in this crate only.
+    Box::pin(attempt_delivery(config, planned, options))
+}
+
+async fn attempt_delivery(
     config: &NotificationConfig,
     planned: &PlannedNotification,
     options: SendOptions<'_>,
-) -> Result<(), NotificationError> {
+) -> DeliveryResult {
     let SendOptions { tenant, external_url, allowed_networks, timeout } = options;
     let policy = if config.is_from_operator { AddressPolicy::Any } else { AddressPolicy::PublicAnd(allowed_networks) };
     let message = NotificationMessage::new(planned, &config.templates, tenant, external_url.trim_end_matches('/'));
@@ -49,11 +60,15 @@ pub fn plan_test_notifications(
     mut labels: LabelMap,
     now: i64,
 ) -> Vec<PlannedNotification> {
-    let group_labels = LabelMap::from([("alertname".into(), TEST_ALERT_NAME.into())]);
+    let to_map = |pairs: &[(&str, &str)]| -> LabelMap {
+        pairs.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).compact_collect()
+    };
+    let group_labels = to_map(&[("alertname", TEST_ALERT_NAME)]);
     labels.extend(group_labels.clone());
-    let annotations = [("summary".into(), TEST_SUMMARY.into()), ("description".into(), TEST_DESCRIPTION.into())].into();
+    let annotations = to_map(&[("summary", TEST_SUMMARY), ("description", TEST_DESCRIPTION)]);
     let posted = PostedAlert { labels, annotations, starts_at: now, ends_at: now, generator_url: String::new() };
     let alert = Arc::new(TrackedAlert { posted, updated_at: now });
+
     let plan = |(integration, kind)| PlannedNotification {
         receiver: receiver.into(),
         kind,
@@ -64,7 +79,7 @@ pub fn plan_test_notifications(
         id: xxhash_rust::xxh3::xxh3_64(format!("{receiver} {integration} {now}").as_bytes()),
         group_key: format!("test/{now}"),
         group_labels: group_labels.clone(),
-        firing: [(alert.posted.fingerprint(), alert.clone())].into(),
+        firing: std::iter::once((alert.posted.fingerprint(), alert.clone())).compact_collect(),
         resolved: Default::default(),
         entry: 0,
         planned_at: now,

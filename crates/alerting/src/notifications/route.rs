@@ -4,7 +4,7 @@ use crate::notifications::alert::LabelMap;
 use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::matchers::{MatcherSet, MatcherTexts};
 use crate::notifications::time_interval::{RouteSchedule, TimeInterval, TimeIntervalTable};
-use model::RegexBudget;
+use model::{CompactCollect, RegexBudget};
 use serde::Deserialize;
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
@@ -230,10 +230,15 @@ impl AlertRoute {
         below.chain([self.receiver.as_str()]).collect()
     }
 
+    /// Like [`reachable_receivers`](Self::reachable_receivers), sorted and each once.
+    pub fn receiver_names(&self, fixed: &LabelMap) -> BTreeSet<&str> {
+        self.reachable_receivers(fixed).into_iter().compact_collect()
+    }
+
     /// Returns the positions of the time intervals of the routes that alerts with the `fixed` labels can reach.
     pub(crate) fn reachable_intervals(&self, fixed: &LabelMap) -> BTreeSet<usize> {
         let below = self.reachable_children(fixed).flat_map(|child| child.reachable_intervals(fixed));
-        below.chain(self.schedule.mute.union(&self.schedule.active).copied()).collect()
+        below.chain(self.schedule.mute.union(&self.schedule.active).copied()).compact_collect()
     }
 
     /// Returns the routes that alerts with the `fixed` labels can reach, in the format of the configuration. Matchers

@@ -31,6 +31,10 @@ pub struct AlertEvent {
 /// The labels and values of series, by query.
 pub type QueryAnswers = HashMap<String, Vec<(BTreeMap<String, String>, f64)>>;
 
+pub fn label_map(labels: &model::Labels) -> BTreeMap<String, String> {
+    labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
 /// Why a template cannot be expanded.
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub enum ExpandError {

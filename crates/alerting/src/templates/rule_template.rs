@@ -5,7 +5,7 @@ mod functions;
 
 pub use functions::parse_duration;
 
-use crate::templates::inputs::{AlertData, ExpandError, QueryAnswers};
+use crate::templates::inputs::{AlertData, ExpandError, QueryAnswers, label_map};
 use crate::templates::regex_functions::REGEX_FUNCTIONS;
 use dialect::expand;
 use functions::{FunctionState, RULE_FUNCTIONS};
@@ -34,9 +34,8 @@ impl AlertTemplate {
 
     /// Executes the template.
     pub fn expand(&self, data: &AlertData<'_>, answers: &QueryAnswers) -> Result<String, ExpandError> {
-        let labels = data.labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
         let fields = [
-            ("Labels", TemplateValue::Labels(Arc::new(labels.collect()))),
+            ("Labels", TemplateValue::Labels(Arc::new(label_map(data.labels)))),
             ("ExternalLabels", TemplateValue::labels(data.external_labels)),
             ("ExternalURL", TemplateValue::text(data.external_url)),
             ("Value", TemplateValue::Float(data.value)),

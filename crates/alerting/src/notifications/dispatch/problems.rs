@@ -31,17 +31,23 @@ pub fn describe_failure(error: &NotificationError, is_from_operator: bool) -> St
 impl DispatchState {
     /// Returns a text for each receiver that has a problem. Tenants may see it.
     pub fn problems(&self, config: &NotificationConfig, now: i64) -> BTreeMap<String, String> {
-        let mut texts = BTreeMap::<&str, Vec<String>>::new();
+        let mut texts = Vec::new();
         for (integration, queue) in self.current_queues(config) {
             let Some(reason) = self.find_reason(config, integration, queue, now) else { continue };
-            let next_attempt_at = self.next_attempt_at(config, integration, queue).filter(|time| *time > now);
-            texts.entry(&integration.receiver).or_default().push(match next_attempt_at {
+            let text = match self.next_attempt_at(config, integration, queue).filter(|time| *time > now) {
                 Some(time) => format!("{reason} (next attempt at {})", format_time((time + 999) / 1000 * 1000)),
                 None => reason,
-            });
+            };
+            texts.push((&integration.receiver, text));
         }
-        let join = |texts: Vec<String>| texts[..texts.len().min(MAX_PROBLEMS_PER_RECEIVER)].join("; ");
-        texts.into_iter().map(|(receiver, texts)| (receiver.to_owned(), join(texts))).collect()
+
+        // The queues are sorted by receiver.
+        let mut problems = BTreeMap::new();
+        for of_receiver in texts.chunk_by(|a, b| a.0 == b.0) {
+            let shown = of_receiver.iter().take(MAX_PROBLEMS_PER_RECEIVER).map(|(_, text)| text.as_str());
+            problems.insert(of_receiver[0].0.clone(), Vec::from_iter(shown).join("; "));
+        }
+        problems
     }
 
     /// Returns those of the tenant's integrations that are paused, each with the end of its pause.

@@ -3,7 +3,8 @@
 use super::gates::GateTicket;
 use super::log_entry::{NotificationLogEntry, SendLane};
 use crate::notifications::planned::IntegrationId;
-use std::collections::{BTreeMap, BTreeSet};
+use model::CompactSort;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 /// After this many first attempts have failed in a row, further ones count as retries.
@@ -19,7 +20,7 @@ pub struct SendSchedule {
     timers: EntriesByTime,
     pub queues: BTreeMap<IntegrationId, IntegrationQueue>,
     /// By the key of the entry, which may have been removed since.
-    pub sending: BTreeMap<u64, SendAttempt>,
+    pub sending: HashMap<u64, SendAttempt>,
 }
 
 /// The entries of one integration that have news, and its failures.
@@ -98,7 +99,9 @@ impl SendSchedule {
             Some((queue.effective_lane(lane) == SendLane::Retry, due_at))
         };
         let ranked = self.queues.iter().filter_map(|(integration, queue)| Some((rank(queue)?, integration)));
-        BTreeSet::from_iter(ranked).into_iter().map(|(_, integration)| integration.clone()).collect()
+        let mut ranked = Vec::from_iter(ranked);
+        ranked.compact_sort();
+        ranked.into_iter().map(|(_, integration)| integration.clone()).collect()
     }
 
     fn queue_of(&mut self, entry: &NotificationLogEntry) -> Option<&mut IntegrationQueue> {

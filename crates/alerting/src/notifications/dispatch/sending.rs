@@ -8,6 +8,7 @@ use super::schedule::SendAttempt;
 use super::{DispatchState, MAX_ALERT_BYTES};
 use crate::notifications::error::NotificationError;
 use crate::notifications::planned::{IntegrationId, PlannedNotification};
+use model::CompactCollect;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -193,7 +194,7 @@ fn build_notification(
     context: &PlanContext<'_>,
 ) -> PlannedNotification {
     let labels = &sample.posted.labels;
-    let group_labels = route.group_labels(labels).into_iter().map(|(name, value)| (name.into(), value.into()));
+    let group_labels = route.group_labels(labels).into_iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
     let starts = [&firing, &resolved]
         .map(|alerts| Vec::from_iter(alerts.iter().map(|(id, alert)| (id, alert.posted.starts_at))));
     PlannedNotification {
@@ -204,7 +205,7 @@ fn build_notification(
         destination: None,
         id: xxh3_64(format!("{key} {notified_at} {starts:?}").as_bytes()),
         group_key: route.group_key(labels),
-        group_labels: group_labels.collect(),
+        group_labels: group_labels.compact_collect(),
         firing,
         resolved,
         entry: key,

@@ -10,6 +10,7 @@ use crate::notifications::error::{DeliveryResult, NotificationError};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::route::ConfigDuration;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
+use model::CompactCollect;
 use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
 use reqwest::StatusCode;
 use serde::Deserialize;
@@ -154,7 +155,8 @@ impl PagerDutyConfig {
 
     fn details(&self, message: &NotificationMessage<'_>) -> Value {
         let defaults = DEFAULT_DETAILS.into_iter().filter(|(name, _)| !self.details.contains_key(*name));
-        let mut details: Value = defaults.map(|(name, source)| (name, message.expand_source(source))).collect();
+        let defaults = defaults.map(|(name, source)| (name.to_owned(), Value::String(message.expand_source(source))));
+        let mut details = Value::Object(defaults.compact_collect());
         for (name, value) in &self.details {
             details[name] = value.expand(message, LeafTyping::Collections);
         }

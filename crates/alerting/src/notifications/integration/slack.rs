@@ -9,6 +9,7 @@ use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::route::ConfigDuration;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
+use model::CompactCollect;
 use outbound::{AddressPolicy, EndpointResponse, HttpClientConfig, SecretSource};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -151,8 +152,9 @@ impl SlackConfig {
         // A template file may have replaced the default. Slack has no escape for `*`, so Ouro's text is not formatted.
         let is_default = self.text.is_none() && text == prose.named("ouro.alerts");
         let formatted: &[&str] = if is_default { &["fallback", "pretext"] } else { &["fallback", "pretext", "text"] };
-        let actions = self.actions.iter().take(MAX_ACTIONS).map(|action| -> Value {
-            action.iter().map(|(name, value)| (name, value.expand(message, LeafTyping::Strings))).collect()
+        let actions = self.actions.iter().take(MAX_ACTIONS).map(|action| {
+            let fields = action.iter().map(|(name, value)| (name.clone(), value.expand(message, LeafTyping::Strings)));
+            Value::Object(fields.compact_collect())
         });
         let mut attachment = without_empty(json!({
             "title": TITLE_LIMIT.cut(prose.text_or(&self.title, "slack.default.title")),

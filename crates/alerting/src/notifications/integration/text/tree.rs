@@ -3,6 +3,7 @@
 use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::TemplateField;
+use model::CompactCollect;
 use serde::Deserialize;
 use serde_json::Value;
 use settings::yaml::YamlValue;
@@ -63,7 +64,8 @@ impl TemplateTree {
             TemplateTree::Constant(value) => value.clone(),
             TemplateTree::List(items) => items.iter().map(|item| item.expand(message, typing)).collect(),
             TemplateTree::Map(entries) => {
-                entries.iter().map(|(key, value)| (message.expand(key), value.expand(message, typing))).collect()
+                let fields = entries.iter().map(|(key, value)| (message.expand(key), value.expand(message, typing)));
+                Value::Object(fields.compact_collect())
             }
         }
     }
