@@ -14,6 +14,7 @@ use crate::notifications::planned::PlannedNotification;
 use crate::notifications::silence::Silence;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 const CONFIG: &str = "
 route:
@@ -30,6 +31,12 @@ receivers:
 inhibit_rules: [{source_matchers: [n=~cause.*], equal: [group]}]
 ";
 const START_MS: i64 = 1_000_000;
+
+static PARSED_CONFIG: LazyLock<Arc<NotificationConfig>> = LazyLock::new(|| parse_config(CONFIG));
+
+fn parse_config(text: &str) -> Arc<NotificationConfig> {
+    Arc::new(NotificationConfig::of_tenant(text).expect("valid"))
+}
 
 #[derive(Debug, Clone, Copy)]
 enum StoryEvent {
@@ -48,7 +55,7 @@ use StoryEvent::*;
 
 /// Returns the notifications of 120 seconds: time, integration, firing (+) and resolved (-) alerts.
 fn run(events: &[(i64, StoryEvent)], max_saved_bytes: usize) -> Vec<String> {
-    let mut config = NotificationConfig::of_tenant(CONFIG).expect("valid");
+    let mut config = PARSED_CONFIG.clone();
     let mut state = DispatchState::default();
     let mut silences = Vec::new();
     let mut outage_end = 0;
@@ -77,7 +84,7 @@ fn run(events: &[(i64, StoryEvent)], max_saved_bytes: usize) -> Vec<String> {
                     saved_revision = state.revision();
                     state.plan(&config, &silences, 0, now);
                 }
-                Edit(old, new) => config = NotificationConfig::of_tenant(&CONFIG.replace(old, new)).expect("valid"),
+                Edit(old, new) => config = parse_config(&CONFIG.replace(old, new)),
             }
         }
         // A ruler plans only when it has a reason.
@@ -312,11 +319,16 @@ fn alerts_that_are_too_costly_to_match_are_dropped() {
     }
 }
 
+/// Alerts with `n=1` match both sides of its first rule.
+static OVERLAPPING_INHIBITION: LazyLock<Arc<NotificationConfig>> = LazyLock::new(|| {
+    let rules = "inhibit_rules: [{source_matchers: [n=~1|2], target_matchers: [n!=2], equal: [group]},";
+    parse_config(&CONFIG.replace("inhibit_rules: [", rules))
+});
+
 proptest! {
     #[test]
     fn the_index_of_inhibitions_agrees_with_a_search(posts in prop::collection::vec((0..3, 0..3, 0..2, 0..4i64), 0..30)) {
-        let rules = "inhibit_rules: [{source_matchers: [n=~1|2], target_matchers: [n!=2], equal: [group]},";
-        let config = NotificationConfig::of_tenant(&CONFIG.replace("inhibit_rules: [", rules)).expect("valid");
+        let config = OVERLAPPING_INHIBITION.clone();
         let mut state = DispatchState::default();
         for ((n, group, copy, seconds), now) in posts.into_iter().zip((START_MS..).step_by(1000)) {
             let alert = PostedAlert::with_labels(&format!("n={n},group={group},copy={copy}"));
