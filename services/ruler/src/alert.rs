@@ -96,6 +96,10 @@ pub fn advance_alerts(alerts: &mut AlertsByLabels, rule: &AlertingSpec, found: V
     });
 }
 
+pub fn sort_by_labels(alerts: &mut [(&Labels, &RuleAlert)]) {
+    alerts.sort_unstable_by(|a, b| a.0.cmp(b.0));
+}
+
 /// Counts pending and firing alerts. Resolved alerts are kept for resends only and do not count against the limit.
 pub fn count_active(alerts: &AlertsByLabels) -> usize {
     alerts.values().filter(|alert| alert.is_active()).count()

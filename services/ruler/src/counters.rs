@@ -1,6 +1,6 @@
 //! The counters of a ruler.
 
-use crate::runtime::lock;
+use model::lock;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

@@ -15,14 +15,13 @@ pub use tenant_task::{DispatchReport, MAX_CONCURRENT_SENDS};
 
 use crate::backend::{RulerBackend, call_ruler};
 use crate::error::RulerError;
-use crate::runtime::lock;
 use crate::slot_lease::SlotLease;
 use alerting::notifications::PostedAlert;
 use axum::body::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use model::clock::unix_millis;
-use model::{Role, TenantId};
+use model::{Role, TenantId, lock};
 use node::{ProcessNode, run_blocking};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};

@@ -1,10 +1,10 @@
 //! The state that a group keeps between evaluations: alerts and series.
 
-use crate::alert::{AlertProgress, AlertState, AlertsByLabels, RuleAlert};
+use crate::alert::{AlertProgress, AlertState, AlertsByLabels, RuleAlert, sort_by_labels};
 use crate::group::RuleGroup;
 use crate::memory_account::MemoryReservation;
-use crate::record::label_map;
 use crate::view::{self, RuleView};
+use alerting::templates::label_map;
 use model::labels::METRIC_NAME;
 use model::{Labels, LabelsBuilder};
 use serde::{Deserialize, Serialize};
@@ -139,7 +139,7 @@ impl RuleMemory {
     /// `left` is the number of bytes that remain for annotations.
     fn to_checkpoint(&self, left: &mut usize) -> SavedRule {
         let mut alerts: Vec<(&Labels, &RuleAlert)> = self.alerts.iter().collect();
-        alerts.sort_by(|a, b| a.0.cmp(b.0));
+        sort_by_labels(&mut alerts);
         let saved = |(labels, alert): (&Labels, &RuleAlert)| {
             let labels = label_map(labels);
             let size: usize = alert.annotations.iter().map(|(name, text)| name.len() + text.len() + 8).sum();

@@ -122,10 +122,6 @@ pub fn check_limit(found: usize, limit: usize, what: &'static str) -> Result<(),
     if limit > 0 && found > limit { Err(RulerError::OverLimit { limit, found, what }) } else { Ok(()) }
 }
 
-pub fn label_map(labels: &Labels) -> BTreeMap<String, String> {
-    labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
-}
-
 /// Encodes an uncompressed body of remote write 1.0. `time` is in Unix milliseconds.
 pub fn encode_push(series: &[(Labels, RecordedValue)], time: i64) -> Vec<u8> {
     let mut request = Vec::new();

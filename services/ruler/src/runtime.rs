@@ -1,17 +1,22 @@
-//! Durations, locks, and work that can take long.
+//! Durations, and work that can take long.
 
 use node::run_blocking;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 
-pub(crate) use model::lock;
-
 /// How long a loop keeps its thread.
 const SLICE_DURATION: Duration = Duration::from_millis(20);
 
 pub fn millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+}
+
+/// Awaits `work`, and gives up `permit` after `max_time` at the latest, so that slow work does not hold up others.
+pub async fn hold_at_most<P, T>(permit: P, max_time: Duration, mut work: impl Future<Output = T> + Unpin) -> T {
+    let quick = tokio::time::timeout(max_time, &mut work).await;
+    drop(permit);
+    if let Ok(result) = quick { result } else { work.await }
 }
 
 /// Limits how many threads the tasks of one tenant keep busy. Without it, a tenant could occupy all blocking threads of

@@ -1,6 +1,6 @@
 //! The settings of the ruler.
 
-use http::{HeaderMap, HeaderName, HeaderValue};
+use http::{HeaderName, HeaderValue};
 use model::InvalidSetting;
 use outbound::{ConfigOrigin, ConnectionConfig, HttpClientConfig, OutboundError};
 use serde::{Deserialize, Serialize, Serializer};
@@ -248,7 +248,7 @@ impl RulerSettings {
             if has_own_keys && alertmanager.http_config.is_some() {
                 return Err(invalid("with http_config, set credentials and certificates only there"));
             }
-            alertmanager.header_map().map_err(|why| invalid(&format!("headers.{why}")))?;
+            alertmanager.check_headers().map_err(|why| invalid(&format!("headers.{why}")))?;
         }
         Ok(())
     }
@@ -260,15 +260,13 @@ impl AlertmanagerSettings {
         settings::redact_url(&self.url)
     }
 
-    /// Converts and validates the headers.
-    pub(crate) fn header_map(&self) -> Result<HeaderMap, String> {
-        let mut map = HeaderMap::new();
+    fn check_headers(&self) -> Result<(), String> {
         for (name, value) in &self.headers.0 {
             let bad = |what: &str| format!("{name}: its {what} has characters that a header cannot have");
-            let value = HeaderValue::from_str(value).map_err(|_| bad("value"))?;
-            map.insert(HeaderName::from_bytes(name.as_bytes()).map_err(|_| bad("name"))?, value);
+            HeaderValue::from_str(value).map_err(|_| bad("value"))?;
+            HeaderName::from_bytes(name.as_bytes()).map_err(|_| bad("name"))?;
         }
-        Ok(map)
+        Ok(())
     }
 }
 

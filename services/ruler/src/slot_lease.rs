@@ -7,10 +7,9 @@
 //! the slot.
 
 use crate::error::RulerError;
-use crate::runtime::lock;
 use control::rule_leases::{LeaseCommand, LeaseReply, RuleLeases};
 use mesh::control_client::ControlGroupClient;
-use model::TenantId;
+use model::{TenantId, lock};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

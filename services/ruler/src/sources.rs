@@ -9,11 +9,10 @@ pub mod tenant_copy;
 
 use crate::files::GroupOrigin;
 use crate::group::{GroupKey, GroupSource, RuleGroup};
-use crate::runtime::lock;
 use crate::settings::RulerSettings;
 use document_copy::DocumentCopy;
 use file_watcher::RuleFileWatcher;
-use model::TenantId;
+use model::{TenantId, lock};
 use node::{ProcessNode, run_blocking};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -1,7 +1,7 @@
 //! The state of groups and rules, as rulers exchange it and as the API returns it.
 
-use crate::alert::{AlertState, AlertsByLabels};
-use crate::record::label_map;
+use crate::alert::{AlertState, AlertsByLabels, sort_by_labels};
+use alerting::templates::label_map;
 use model::go_float;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -55,7 +55,7 @@ impl RuleView {
 /// Returns the pending and firing alerts, sorted by labels.
 pub fn alert_views(alerts: &AlertsByLabels) -> Vec<AlertView> {
     let mut active: Vec<_> = alerts.iter().filter(|(_, alert)| alert.is_active()).collect();
-    active.sort_by(|a, b| a.0.cmp(b.0));
+    sort_by_labels(&mut active);
     let view = |(labels, alert): (&model::Labels, &crate::alert::RuleAlert)| AlertView {
         labels: label_map(labels),
         annotations: alert.annotations.clone(),

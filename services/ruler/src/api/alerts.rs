@@ -10,7 +10,6 @@ use axum::response::IntoResponse;
 use listing::{AlertFilter, TenantAlerts};
 use model::clock::unix_millis;
 use serde_json::json;
-use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -55,7 +54,7 @@ pub async fn list_receivers(request: RulerRequest) -> RulerResponse {
     let filter = AlertFilter::parse(|name| request.parameter(name))?;
     let TenantAlerts { config, report, saved } = fetch_alerts(&request).await?;
     let settings = request.ruler.settings();
-    let names = BTreeSet::from_iter(config.route.reachable_receivers(&settings.tenant_labels(&request.tenant)));
+    let names = config.route.receiver_names(&settings.tenant_labels(&request.tenant));
     let selectable = config.route.receivers_named_by(RECEIVER_LABEL);
 
     let receivers = names.into_iter().filter(|name| filter.shows_receiver(name)).map(|name| {

@@ -5,7 +5,6 @@ use super::test_quota::TestNotificationQuota;
 use crate::counters::{RulerCounters, increment};
 use crate::error::RulerError;
 use crate::files;
-use crate::runtime::lock;
 use crate::settings::RulerSettings;
 use crate::slot_lease::SlotLease;
 use crate::sources::document_copy::DocumentCopy;
@@ -14,7 +13,7 @@ use alerting::notifications::{
     ConfigSource, INTEGRATION_KINDS, IntegrationGates, NotificationConfig, NotificationError, PlannedNotification,
     SendOptions,
 };
-use model::TenantId;
+use model::{TenantId, lock};
 use node::run_blocking;
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,8 +1,7 @@
 //! What a tenant's task would otherwise need a timer to notice: changed documents, and times without a lease.
 
 use super::shared::DispatchServices;
-use crate::runtime::lock;
-use model::TenantId;
+use model::{TenantId, lock};
 use std::sync::Mutex;
 use std::time::Duration;
 use tokio::sync::Notify;

@@ -1,8 +1,7 @@
 //! Limits the test notifications that each tenant sends through this ruler.
 
 use crate::error::RulerError;
-use crate::runtime::lock;
-use model::TenantId;
+use model::{TenantId, lock};
 use std::collections::HashMap;
 use std::sync::Mutex;
 

@@ -1,12 +1,12 @@
 //! Shares a ruler between groups. Tenants take turns, and a slow group does not hold up others.
 
-use crate::runtime::{ThreadQuota, lock};
-use model::TenantId;
+use crate::runtime::{ThreadQuota, hold_at_most};
+use model::{TenantId, lock};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 /// After this long, an evaluation continues without its permit. Queriers limit what it can use.
 const MAX_PERMIT_TIME: Duration = Duration::from_secs(1);
@@ -66,10 +66,7 @@ impl TenantQueue {
         let permit = self.permits.acquire().await;
         drop(turn);
         let begun = Instant::now();
-        let mut work = Box::pin(work);
-        let quick = timeout(MAX_PERMIT_TIME, &mut work).await;
-        drop(permit);
-        let result = if let Ok(result) = quick { result } else { work.await };
+        let result = hold_at_most(permit, MAX_PERMIT_TIME, Box::pin(work)).await;
         lock(&self.debt).0 += begun.elapsed();
         result
     }

@@ -16,7 +16,7 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use telemetry::Exposition;
-use tenancy::RelabelRules;
+use tenancy::{RelabelRules, TENANT_HEADER};
 use tokio::sync::Notify;
 use url::Url;
 
@@ -27,7 +27,6 @@ const MAX_REQUESTS: usize = 8;
 /// The waiting alerts of one tenant. Twice what its saved rules can have at a time.
 const MAX_TENANT_BYTES: usize = 64 << 20;
 const PATH: &str = "/api/v2/alerts";
-const TENANT_HEADER: &str = "x-scope-orgid";
 
 type AlertBatch = (TenantId, Vec<PostedAlert>);
 

@@ -2,9 +2,9 @@
 
 use super::keyring::ConfigKeyring;
 use super::saved::{ParsedDocument, SavedAlerting};
-use crate::runtime::{TimeSlice, lock};
+use crate::runtime::{TimeSlice, hold_at_most};
 use control::alerting_store::{DocumentKey, TenantDocuments};
-use model::TenantId;
+use model::{TenantId, lock};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
@@ -135,10 +135,7 @@ impl DocumentParser {
 
     async fn run_in_turn<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         let permit = self.permits.acquire().await;
-        let mut task = tokio::task::spawn_blocking(work);
-        let quick = tokio::time::timeout(MAX_PERMIT_TIME, &mut task).await;
-        drop(permit);
-        let joined = if let Ok(joined) = quick { joined } else { task.await };
+        let joined = hold_at_most(permit, MAX_PERMIT_TIME, tokio::task::spawn_blocking(work)).await;
         match joined.map_err(|error| error.try_into_panic()) {
             Ok(result) => result,
             Err(Ok(panic)) => std::panic::resume_unwind(panic),

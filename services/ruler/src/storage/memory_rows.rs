@@ -2,7 +2,8 @@
 
 use super::line_query::{FoundLine, LineQuery};
 use crate::error::RulerError;
-use crate::record::{LabeledSample, RecordedValue, label_map};
+use crate::record::{LabeledSample, RecordedValue};
+use alerting::templates::label_map;
 use eval::source::{LogSelection, LogSource, PageIter, SeriesIter, SeriesSource, SourceError};
 use eval::value::{QueryValue, SampleValue};
 use logql::LogqlExpr;
