@@ -35,7 +35,8 @@ pub struct RuleMemory {
     /// The series of the last evaluation, or `None` if another ruler did it.
     pub last_series: Option<HashSet<Labels>>,
     pub view: RuleView,
-    pub reserved_bytes: Option<tokio::sync::OwnedSemaphorePermit>,
+    /// For the alerts as they are sent.
+    pub alert_reservation: MemoryReservation,
     /// For the alerts or the series, with all their copies.
     pub reservation: Option<MemoryReservation>,
 }
@@ -98,7 +99,7 @@ impl GroupMemory {
             // does no harm.
             let last_series = rule.alerting.as_ref().map(|_| alerts.keys().flat_map(series_of_alert).collect());
             let view = RuleView { alerts: view::alert_views(&alerts), ..RuleView::default() };
-            RuleMemory { identity, alerts, last_series, view, reserved_bytes: None, reservation: None }
+            RuleMemory { identity, alerts, last_series, view, ..RuleMemory::default() }
         };
         GroupMemory { rules: group.rules.iter().map(restore).collect(), ..GroupMemory::default() }
     }

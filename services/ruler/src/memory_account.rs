@@ -5,12 +5,17 @@ use model::ByteSize;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Two accounts, so that series and alerts that fill theirs leave room to evaluate the rules that have them.
+/// For each tenant on each ruler.
+pub const MAX_ALERT_MIB: u64 = 32;
+
+/// Separate accounts, so that series and alerts that fill theirs leave room to evaluate the rules that have them.
 pub struct TenantAccounts {
     /// What a rule needs while it is evaluated.
     pub results: Arc<MemoryAccount>,
     /// What stays between evaluations.
     pub state: Arc<MemoryAccount>,
+    /// The alerts as they are sent.
+    pub alerts: Arc<MemoryAccount>,
 }
 
 #[derive(Debug)]
@@ -29,10 +34,14 @@ pub struct MemoryReservation {
 }
 
 impl TenantAccounts {
-    /// `limit` applies to each account.
+    /// `limit` applies to `results` and to `state`.
     pub fn new(limit: ByteSize) -> TenantAccounts {
-        let account = |contents| Arc::new(MemoryAccount { contents, held_bytes: AtomicUsize::new(0), limit });
-        TenantAccounts { results: account("query results"), state: account("series and alerts") }
+        let account = |contents, limit| Arc::new(MemoryAccount { contents, held_bytes: AtomicUsize::new(0), limit });
+        TenantAccounts {
+            results: account("query results", limit),
+            state: account("series and alerts", limit),
+            alerts: account("alerts", ByteSize::mib(MAX_ALERT_MIB)),
+        }
     }
 }
 

@@ -5,17 +5,14 @@ use crate::counters::RulerCounters;
 use crate::error::RulerError;
 use crate::group::{GroupSource, RuleGroup, RuleSpec};
 use crate::memory::RuleMemory;
-use crate::memory_account::{MemoryAccount, MemoryReservation, TenantAccounts};
+use crate::memory_account::{MAX_ALERT_MIB, MemoryAccount, MemoryReservation, TenantAccounts};
 use crate::record;
 use crate::settings::RulerSettings;
 use crate::storage::RuleStorage;
 use model::{ByteSize, TenantId, lock};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
-use tokio::sync::Semaphore;
 
-/// For each tenant on each ruler.
-const MAX_ALERT_MIB: usize = 32;
 /// An alert is also in its view, its saved state, its two series, and the queues for notifications. Most of these
 /// copies have maps, which cost more than their texts.
 const ALERT_COPIES: usize = 6;
@@ -26,16 +23,13 @@ pub struct RuleEvaluator {
     pub storage: RuleStorage,
     pub settings: RulerSettings,
     pub counters: Arc<RulerCounters>,
-    /// The bytes that are left for the alerts of rules that tenants have saved.
-    alert_memory: Mutex<HashMap<TenantId, Arc<Semaphore>>>,
     accounts: Mutex<HashMap<TenantId, TenantAccounts>>,
     pub(super) account_limit: ByteSize,
 }
 
 impl RuleEvaluator {
     pub fn new(storage: RuleStorage, settings: RulerSettings, counters: Arc<RulerCounters>) -> RuleEvaluator {
-        let (alert_memory, accounts) = Default::default();
-        RuleEvaluator { storage, settings, counters, alert_memory, accounts, account_limit: ByteSize(u64::MAX) }
+        RuleEvaluator { storage, settings, counters, accounts: Mutex::default(), account_limit: ByteSize(u64::MAX) }
     }
 
     /// Lets the saved rules of each tenant use a fifth of the memory of the process in each of its accounts.
@@ -73,8 +67,9 @@ impl RuleEvaluator {
         rule: &RuleSpec,
         memory: &mut RuleMemory,
     ) -> Result<(), RulerError> {
-        memory.reserved_bytes = None;
+        memory.alert_reservation = self.reservation(group, |accounts| &accounts.alerts);
         record::check_limit(alert::count_active(&memory.alerts), group.limit, "alerts")?;
+
         // Each alert is sent with a link to the expression.
         let mut bytes = 0;
         let mut overhead = 0;
@@ -82,19 +77,10 @@ impl RuleEvaluator {
             bytes += labels.packed().len() + alert.size_bytes() + rule.expr.len();
             overhead += ALERT_OVERHEAD_BYTES + LABEL_OVERHEAD_BYTES * labels.iter().count();
         }
-        if matches!(group.source, GroupSource::Api(_)) && !memory.alerts.is_empty() {
-            let left = lock(&self.alert_memory)
-                .entry(group.tenant.clone())
-                .or_insert_with(|| Semaphore::new(MAX_ALERT_MIB << 20).into())
-                .clone();
-            let full = |_| {
-                RulerError::Invalid(format!(
-                    "the tenant's alerts need more than {MAX_ALERT_MIB} MiB; aggregate to fewer"
-                ))
-            };
-            memory.reserved_bytes =
-                Some(left.try_acquire_many_owned(bytes.try_into().unwrap_or(u32::MAX)).map_err(full)?);
-        }
+
+        memory.alert_reservation.resize(bytes).map_err(|_| {
+            RulerError::Invalid(format!("the tenant's alerts need more than {MAX_ALERT_MIB} MiB; aggregate to fewer"))
+        })?;
         self.reserve(group, &mut memory.reservation, ALERT_COPIES * bytes + overhead)
     }
 }
