@@ -5,18 +5,17 @@ use crate::error::RulerError;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use control::state::FeatureVersion;
-use http::{Request, Response, StatusCode};
+use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
 use mesh::Mesh;
 use model::{Role, TenantId};
-use promql::rule_batch::RULE_BATCH_PATH;
 use std::time::Duration;
 use tokio::time::timeout;
 use tower::ServiceExt;
 use transport::ServiceLink;
 use wire::prometheus::write::QUERY_RESULT_TYPE;
 
-const PUSH_PATH: &str = "/api/v1/push";
+pub const PUSH_PATH: &str = "/api/v1/push";
 /// The timeout of requests to other rulers.
 const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -69,74 +68,46 @@ impl RulerBackend {
         members.with_role(Role::Ruler).all(|ruler| spreads(&ruler.version))
     }
 
-    /// Sends a query for `a` or `a|b`. Returns a `prometheus.QueryResult` for instant PromQL queries, and JSON for others.
-    pub async fn query(
+    /// Posts to a querier or a distributor, for the tenants `a` or `a|b`. Instant PromQL queries are answered with a
+    /// `prometheus.QueryResult`.
+    pub(crate) async fn post(
         &self,
         path: &'static str,
-        tenants: &str,
-        form: String,
-        deadline: Duration,
-    ) -> Result<Vec<u8>, RulerError> {
-        self.post(path, "application/x-www-form-urlencoded", tenants, form.into_bytes(), deadline).await
-    }
-
-    /// Sends an encoded `RuleBatch`, and returns the encoded answer.
-    pub async fn query_batch(&self, tenants: &str, batch: Vec<u8>, deadline: Duration) -> Result<Vec<u8>, RulerError> {
-        self.post(RULE_BATCH_PATH, "application/octet-stream", tenants, batch, deadline).await
-    }
-
-    /// Pushes a body of remote write 1.0.
-    pub async fn push(&self, tenant: &TenantId, body: Vec<u8>, deadline: Duration) -> Result<(), RulerError> {
-        self.post(PUSH_PATH, "application/x-protobuf", tenant.as_str(), body, deadline).await.map(drop)
-    }
-
-    async fn post(
-        &self,
-        path: &'static str,
-        kind: &str,
+        content_type: &str,
         tenants: &str,
         body: Vec<u8>,
         deadline: Duration,
-    ) -> Result<Vec<u8>, RulerError> {
+    ) -> Result<Bytes, RulerError> {
         let unreachable = |why: String| RulerError::Unreachable { path, why };
-        let outcome = timeout(deadline, self.send(path, kind, tenants, body)).await;
+        let request = Request::post(path)
+            .header("content-type", content_type)
+            .header(tenancy::TENANT_HEADER, tenants)
+            .header("accept", QUERY_RESULT_TYPE)
+            .body(Bytes::from(body))
+            .map_err(|error| unreachable(error.to_string()))?;
+
         let late = |_| unreachable(format!("no answer within {deadline:?} (ruler.timeout)"));
-        let (status, bytes) = outcome.map_err(late)?.map_err(unreachable)?;
-        match status.is_success() {
-            true => Ok(bytes),
-            false => {
-                let json: serde_json::Value = serde_json::from_slice(&bytes).unwrap_or_default();
-                let text = json["error"].as_str().unwrap_or(&String::from_utf8_lossy(&bytes)).trim().to_owned();
-                Err(RulerError::BadStatus { path, status: status.as_u16(), text })
-            }
+        let response = timeout(deadline, self.send(request)).await.map_err(late)?.map_err(unreachable)?;
+        if response.status().is_success() {
+            return Ok(response.into_body());
         }
+
+        let json: serde_json::Value = serde_json::from_slice(response.body()).unwrap_or_default();
+        let text = json["error"].as_str().unwrap_or(&String::from_utf8_lossy(response.body())).trim().to_owned();
+        Err(RulerError::BadStatus { path, status: response.status().as_u16(), text })
     }
 
-    async fn send(
-        &self,
-        path: &'static str,
-        kind: &str,
-        tenants: &str,
-        body: Vec<u8>,
-    ) -> Result<(StatusCode, Vec<u8>), String> {
-        let request = Request::post(path)
-            .header("content-type", kind)
-            .header("x-scope-orgid", tenants)
-            .header("accept", QUERY_RESULT_TYPE)
-            .body(body)
-            .map_err(|e| e.to_string())?;
+    async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, String> {
         match self {
             RulerBackend::InProcess(routes) => {
                 let Ok(response) = routes.clone().oneshot(request.map(Body::from)).await;
-                let status = response.status();
-                let body = response.into_body().collect().await.map_err(|e| e.to_string())?;
-                Ok((status, body.to_bytes().into()))
+                let (parts, body) = response.into_parts();
+                Ok(Response::from_parts(parts, body.collect().await.map_err(|e| e.to_string())?.to_bytes()))
             }
             RulerBackend::Cluster(mesh) => {
-                let role = if path == PUSH_PATH { Role::Distributor } else { Role::Querier };
+                let role = if request.uri().path() == PUSH_PATH { Role::Distributor } else { Role::Querier };
                 let link = mesh.any_link(role).ok_or_else(|| format!("no live {role}"))?;
-                let response = send_to_member(link, request.map(Bytes::from)).await?;
-                Ok((response.status(), response.into_body().into()))
+                send_to_member(link, request).await
             }
         }
     }

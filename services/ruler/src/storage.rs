@@ -3,17 +3,18 @@
 pub mod line_query;
 pub mod memory_rows;
 
-use crate::backend::RulerBackend;
+use crate::backend::{PUSH_PATH, RulerBackend};
 use crate::error::RulerError;
 use crate::group::RuleGroup;
 use crate::memory_account::MemoryReservation;
 use crate::record::{self, LabeledSample, RecordedValue};
 use alerting::notifications::LabelMap;
+use axum::body::Bytes;
 use eval::source::LogDirection;
 use line_query::{FoundLine, LineQuery};
 use memory_rows::MemoryRows;
 use model::{Labels, RuleLanguage, TenantId, lock};
-use promql::rule_batch::{BatchAnswer, RuleBatch};
+use promql::rule_batch::{BatchAnswer, RULE_BATCH_PATH, RuleBatch};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::ops::Range;
@@ -93,7 +94,11 @@ impl RuleStorage {
     /// gain nothing from batches, and return none.
     pub async fn query_batch(&self, tenants: QueryTenants<'_>, batch: &RuleBatch) -> Result<BatchAnswer, RulerError> {
         let Self::Remote(rows) = self else { return Ok(BatchAnswer::default()) };
-        let answer = rows.backend.query_batch(&tenants.authorize(&rows.limits)?, batch.encode(), rows.timeout).await?;
+        let tenants = tenants.authorize(&rows.limits)?;
+        let answer = rows
+            .backend
+            .post(RULE_BATCH_PATH, "application/octet-stream", &tenants, batch.encode(), rows.timeout)
+            .await?;
         BatchAnswer::decode(&answer).ok_or_else(|| RulerError::InvalidAnswer("not the results of a batch".into()))
     }
 
@@ -156,9 +161,8 @@ impl RuleStorage {
                 series.iter().for_each(|(labels, value)| lock(rows).push_samples(labels, [(at, value.clone())]))
             }
             Self::Remote(rows) => {
-                rows.backend
-                    .push(tenant, encoding::snappy::compress(&record::encode_push(series, at)), rows.timeout)
-                    .await?
+                let body = encoding::snappy::compress(&record::encode_push(series, at));
+                rows.backend.post(PUSH_PATH, "application/x-protobuf", tenant.as_str(), body, rows.timeout).await?;
             }
         }
         Ok(())
@@ -167,8 +171,9 @@ impl RuleStorage {
 
 impl RemoteRows {
     /// Checks the sources for each query, so that a withdrawn permission takes effect at once.
-    async fn query(&self, path: &'static str, tenants: QueryTenants<'_>, form: String) -> Result<Vec<u8>, RulerError> {
-        self.backend.query(path, &tenants.authorize(&self.limits)?, form, self.timeout).await
+    async fn query(&self, path: &'static str, tenants: QueryTenants<'_>, form: String) -> Result<Bytes, RulerError> {
+        let tenants = tenants.authorize(&self.limits)?;
+        self.backend.post(path, "application/x-www-form-urlencoded", &tenants, form.into_bytes(), self.timeout).await
     }
 
     async fn query_json(
@@ -177,7 +182,7 @@ impl RemoteRows {
         tenants: QueryTenants<'_>,
         form: String,
         memory: &mut MemoryReservation,
-    ) -> Result<Vec<u8>, RulerError> {
+    ) -> Result<Bytes, RulerError> {
         let answer = self.query(path, tenants, form).await?;
         // A series is an object with an object of labels.
         memory.grow(result_bytes(&answer, answer.iter().filter(|byte| **byte == b'{').count() / 2))?;
