@@ -21,11 +21,13 @@ const MAX_FILE: u64 = 4 << 20;
 
 /// A file by its tenant and its name within the tenant's folder.
 pub type RuleFileName = (TenantId, String);
+/// The text of a file, or why it cannot be read.
+pub type RuleFileText = Result<Arc<str>, String>;
 
 /// The texts of all rule files.
 #[derive(Debug, Default, PartialEq)]
 pub struct RuleFileTexts {
-    pub files: BTreeMap<RuleFileName, Result<Arc<str>, String>>,
+    pub files: BTreeMap<RuleFileName, RuleFileText>,
     /// Folders that cannot be read. Rules from them stay active.
     pub unread: Vec<String>,
     /// Files and folders that belong to no tenant.
@@ -102,29 +104,21 @@ fn list_folder(folder: &Path, unread: &mut Vec<String>) -> Vec<PathBuf> {
 
 /// Parses a rule file, or returns its mistakes. `interval` is the default of its groups.
 pub fn parse_groups(
-    file: &RuleFileName,
-    text: &str,
+    (tenant, file): &RuleFileName,
+    text: &RuleFileText,
     interval: Duration,
 ) -> Result<Vec<Arc<RuleGroup>>, Vec<RulerError>> {
-    Ok(file_origin(file, interval).parse_file(text)?.groups.into_iter().map(|(group, _)| group).collect())
+    let place = format!("rule file {file} of {tenant}");
+    let origin = GroupOrigin { tenant, source: GroupSource::File, file, place, interval };
+    let text = text.as_ref().map_err(|why| origin.failure(why))?;
+    Ok(origin.parse_file(text)?.groups.into_iter().map(|(group, _)| group).collect())
 }
 
 /// Returns the mistakes for which a ruler would leave out files of this folder.
 pub fn check_folder(folder: &Path, interval: Duration) -> Vec<String> {
     let texts = read_folder(folder);
-    let mut mistakes = Vec::new();
-    for (name, text) in &texts.files {
-        match text.as_ref().map(|text| parse_groups(name, text, interval)) {
-            Ok(Ok(_)) => {}
-            Ok(Err(errors)) => mistakes.extend(errors.iter().map(RulerError::to_string)),
-            Err(why) => mistakes.push(format!("{}: {why}", file_origin(name, interval).place)),
-        }
-    }
-    mistakes
-}
-
-pub fn file_origin((tenant, file): &RuleFileName, interval: Duration) -> GroupOrigin<'_> {
-    GroupOrigin { tenant, source: GroupSource::File, file, place: format!("rule file {file} of {tenant}"), interval }
+    let mistakes = texts.files.iter().filter_map(|(name, text)| parse_groups(name, text, interval).err());
+    mistakes.flatten().map(|mistake| mistake.to_string()).collect()
 }
 
 /// A rule file that the configuration API would accept, apart from the limits of its tenant.

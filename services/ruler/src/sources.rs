@@ -12,7 +12,7 @@ use crate::group::{GroupKey, GroupSource, RuleGroup};
 use crate::settings::RulerSettings;
 use document_copy::DocumentCopy;
 use file_watcher::RuleFileWatcher;
-use model::{TenantId, lock};
+use model::{CompactSort, TenantId, lock};
 use node::{ProcessNode, run_blocking};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -44,10 +44,9 @@ impl RuleSet {
 pub struct RuleSources {
     files: watch::Receiver<Arc<RuleSet>>,
     documents: Arc<DocumentCopy>,
-    shipped: watch::Sender<Vec<Arc<RuleGroup>>>,
+    /// Locked while the sources are combined, which keeps an older state from replacing a newer one.
+    shipped: Mutex<Vec<Arc<RuleGroup>>>,
     combined: watch::Sender<Arc<RuleSet>>,
-    /// Keeps an older state from replacing a newer one. Readers do not need it.
-    combine_turn: Mutex<()>,
 }
 
 impl RuleSources {
@@ -59,8 +58,8 @@ impl RuleSources {
         node: &ProcessNode,
     ) -> Arc<RuleSources> {
         let watcher = RuleFileWatcher::new(settings.folder.clone(), settings.interval, settings.reload);
-        let (shipped, combined, combine_turn) = Default::default();
-        let sources = Arc::new(RuleSources { files: watcher.rules(), documents, shipped, combined, combine_turn });
+        let (shipped, combined) = Default::default();
+        let sources = Arc::new(RuleSources { files: watcher.rules(), documents, shipped, combined });
         sources.combine();
         node.spawn("ruler: files", watcher.run(node.stop_signal()));
         node.spawn_until_stop("ruler: sources", sources.clone().follow(limits, settings.clone()));
@@ -77,9 +76,9 @@ impl RuleSources {
 
     /// Makes the latest state of all sources the active rules.
     pub fn combine(&self) {
-        let _turn = lock(&self.combine_turn);
+        let shipped = lock(&self.shipped);
         let mut rules = RuleSet::clone(&self.files.borrow());
-        rules.groups.extend(self.shipped.borrow().iter().map(|group| (group.key(), group.clone())));
+        rules.groups.extend(shipped.iter().map(|group| (group.key(), group.clone())));
         for (tenant, saved) in self.documents.all_parsed() {
             rules.groups.extend(saved.groups.values().map(|saved| (saved.group.key(), saved.group.clone())));
             rules.file_faults.extend(saved.faults.values().map(|fault| (tenant.clone(), fault.clone())));
@@ -91,7 +90,7 @@ impl RuleSources {
         let mut files = self.files.clone();
         let mut documents = self.documents.watch();
         let mut reloads = tokio::time::interval(settings.reload);
-        let mut chosen = BTreeMap::new();
+        let mut chosen = Vec::new();
         documents.mark_changed();
         loop {
             tokio::select! {
@@ -101,7 +100,7 @@ impl RuleSources {
                     if std::mem::replace(&mut chosen, tenants_by_set(&limits)) == chosen {
                         continue;
                     }
-                    self.shipped.send_replace(run_blocking(|| shipped_groups(&chosen, settings.interval)));
+                    run_blocking(|| *lock(&self.shipped) = shipped_groups(&chosen, settings.interval));
                 }
             }
             run_blocking(|| self.combine());
@@ -109,23 +108,20 @@ impl RuleSources {
     }
 }
 
-fn tenants_by_set(limits: &LimitTable) -> BTreeMap<ShippedRules, Vec<TenantId>> {
-    let mut chosen: BTreeMap<_, Vec<_>> = BTreeMap::new();
+/// Sorted by set.
+fn tenants_by_set(limits: &LimitTable) -> Vec<(ShippedRules, TenantId)> {
+    let mut chosen = Vec::new();
     for tenant in limits.named_tenants().into_iter().chain([TenantId::anonymous()]) {
-        limits
-            .tenant_limits(&tenant)
-            .rules
-            .shipped
-            .iter()
-            .for_each(|set| chosen.entry(*set).or_default().push(tenant.clone()));
+        chosen.extend(limits.tenant_limits(&tenant).rules.shipped.iter().map(|set| (*set, tenant.clone())));
     }
+    chosen.compact_sort_by_key(|(set, _)| *set);
     chosen
 }
 
-fn shipped_groups(chosen: &BTreeMap<ShippedRules, Vec<TenantId>>, interval: Duration) -> Vec<Arc<RuleGroup>> {
+fn shipped_groups(chosen: &[(ShippedRules, TenantId)], interval: Duration) -> Vec<Arc<RuleGroup>> {
     let mut groups = Vec::new();
-    for (set, tenants) in chosen {
-        let (file, text) = match set {
+    for of_set in chosen.chunk_by(|a, b| a.0 == b.0) {
+        let (file, text) = match of_set[0].0 {
             ShippedRules::Application => ("application", include_str!("../../../deploy/alerts/application.yaml")),
             ShippedRules::Kubernetes => ("kubernetes", include_str!("../../../deploy/alerts/kubernetes.yaml")),
             ShippedRules::Ouro => ("ouro", include_str!("../../../deploy/alerts/ouro.yaml")),
@@ -134,7 +130,7 @@ fn shipped_groups(chosen: &BTreeMap<ShippedRules, Vec<TenantId>>, interval: Dura
             GroupOrigin { tenant: &TenantId::ouro(), source: GroupSource::Shipped, file, place: file.into(), interval };
         for (group, _) in origin.parse_file(text).expect("tests check the shipped rules").groups {
             groups.extend(
-                tenants.iter().map(|tenant| Arc::new(RuleGroup { tenant: tenant.clone(), ..(*group).clone() })),
+                of_set.iter().map(|(_, tenant)| Arc::new(RuleGroup { tenant: tenant.clone(), ..(*group).clone() })),
             );
         }
     }

@@ -170,7 +170,9 @@ impl EvaluationTest {
         let cluster = FakeCluster::default();
         let text = format!("groups:\n- name: g\n  interval: 15s\n  rules:\n{rules}");
         let name = (TenantId::anonymous(), "f.yaml".to_owned());
-        let group = crate::files::parse_groups(&name, &text, LEASE_DURATION).expect("good rules")[0].as_ref().clone();
+        let group = crate::files::parse_groups(&name, &Ok(text.into()), LEASE_DURATION).expect("good rules")[0]
+            .as_ref()
+            .clone();
         let routes = tonic::service::Routes::new(RulesServer::new(cluster.clone())).prepare();
         let link = transport::link::in_memory(tower::service_fn(move |request: http::Request<tonic::body::Body>| {
             let routes = routes.clone();

@@ -2,7 +2,7 @@
 
 use super::RuleSet;
 use crate::error::RulerError;
-use crate::files::{self, RuleFileName};
+use crate::files::{self, RuleFileName, RuleFileText};
 use crate::group::RuleGroup;
 use node::StopSignal;
 use std::collections::BTreeMap;
@@ -17,27 +17,24 @@ pub struct RuleFileWatcher {
     interval: Duration,
     poll_interval: Duration,
     seen: files::RuleFileTexts,
-    /// The groups of the last valid version of each file.
-    valid_groups: BTreeMap<RuleFileName, Vec<Arc<RuleGroup>>>,
-    /// Mistakes in the current version of files.
-    faults: BTreeMap<RuleFileName, String>,
+    loaded: BTreeMap<RuleFileName, LoadedRuleFile>,
     rules: watch::Sender<Arc<RuleSet>>,
+}
+
+#[derive(Default)]
+struct LoadedRuleFile {
+    /// Those of the last valid version.
+    groups: Option<Vec<Arc<RuleGroup>>>,
+    /// The mistakes in the current version, and their consequence.
+    fault: Option<String>,
 }
 
 impl RuleFileWatcher {
     /// Creates the watcher and loads all files. An invalid file does not prevent the start, since the files of other
     /// tenants may be valid.
     pub fn new(folder: PathBuf, interval: Duration, poll_interval: Duration) -> RuleFileWatcher {
-        let (seen, valid_groups, faults) = Default::default();
-        let mut watcher = RuleFileWatcher {
-            folder,
-            interval,
-            poll_interval,
-            seen,
-            valid_groups,
-            faults,
-            rules: watch::Sender::default(),
-        };
+        let (seen, loaded, rules) = Default::default();
+        let mut watcher = RuleFileWatcher { folder, interval, poll_interval, seen, loaded, rules };
         watcher.reload();
         watcher
     }
@@ -70,56 +67,55 @@ impl RuleFileWatcher {
         if texts == self.seen {
             return;
         }
+
         // If a folder cannot be read, its files may still exist.
         let is_there = |name: &RuleFileName| texts.files.contains_key(name) || !texts.unread.is_empty();
-        for ((tenant, file), _) in self.valid_groups.extract_if(.., |name, _| !is_there(name)) {
-            telemetry::audit("rules removed", "ruler.folder", format_args!("{file} of {tenant}"));
+        for ((tenant, file), removed) in self.loaded.extract_if(.., |name, _| !is_there(name)) {
+            if removed.groups.is_some() {
+                telemetry::audit("rules removed", "ruler.folder", format_args!("{file} of {tenant}"));
+            }
         }
-        self.faults.retain(|name, _| is_there(name));
         for (name, text) in &texts.files {
             if self.seen.files.get(name) != Some(text) {
                 self.reload_file(name, text);
             }
         }
+
         let folder_faults: Vec<String> = texts.unread.iter().chain(&texts.misplaced).cloned().collect();
         for fault in folder_faults.iter().filter(|fault| !self.rules.borrow().folder_faults.contains(fault)) {
             tracing::error!(fault, "problem in the folder of rule files");
         }
-        let groups = self.valid_groups.values().flatten().map(|group| (group.key(), group.clone())).collect();
-        let fault = |(name, why): (&RuleFileName, &String)| {
-            let stays = match self.valid_groups.contains_key(name) {
-                true => "the previous groups of this file stay active",
-                false => "this file has no groups until it is corrected",
-            };
-            (name.0.clone(), format!("{why}; {stays}"))
-        };
-        let file_faults = self.faults.iter().map(fault).collect();
-        let rules = RuleSet { groups, file_faults, folder_faults };
+
+        let mut rules = RuleSet { folder_faults, ..RuleSet::default() };
+        for ((tenant, _), file) in &self.loaded {
+            rules.groups.extend(file.groups.iter().flatten().map(|group| (group.key(), group.clone())));
+            rules.file_faults.extend(file.fault.clone().map(|fault| (tenant.clone(), fault)));
+        }
         tracing::info!(groups = rules.groups.len(), faults = rules.faults(), "rules loaded");
         self.rules.send_replace(Arc::new(rules));
         self.seen = texts;
     }
 
     /// Parses a file that is new or has changed.
-    fn reload_file(&mut self, name: &RuleFileName, text: &Result<Arc<str>, String>) {
-        let read = match text {
-            Ok(text) => files::parse_groups(name, text, self.interval),
-            Err(why) => Err(files::file_origin(name, self.interval).failure(why)),
-        };
-        match read {
+    fn reload_file(&mut self, name: &RuleFileName, text: &RuleFileText) {
+        let file = self.loaded.entry(name.clone()).or_default();
+        match files::parse_groups(name, text, self.interval) {
             Ok(groups) => {
                 telemetry::audit(
                     "rules set",
                     "ruler.folder",
                     format_args!("{} of {}: {} groups", name.1, name.0, groups.len()),
                 );
-                self.faults.remove(name);
-                self.valid_groups.insert(name.clone(), groups);
+                *file = LoadedRuleFile { groups: Some(groups), fault: None };
             }
             Err(errors) => {
                 let fault = errors.iter().map(RulerError::to_string).collect::<Vec<_>>().join("; ");
                 tracing::error!(fault, "invalid rule file; its previous groups stay active");
-                self.faults.insert(name.clone(), fault);
+                let consequence = match file.groups {
+                    Some(_) => "the previous groups of this file stay active",
+                    None => "this file has no groups until it is corrected",
+                };
+                file.fault = Some(format!("{fault}; {consequence}"));
             }
         }
     }
