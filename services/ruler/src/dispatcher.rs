@@ -40,7 +40,7 @@ pub struct TenantDispatchers {
     slots: SlotsByNumber,
 }
 
-type SlotsByNumber = Arc<Mutex<BTreeMap<u32, SlotDispatchers>>>;
+type SlotsByNumber = Arc<Mutex<HashMap<u32, SlotDispatchers>>>;
 
 struct SlotDispatchers {
     lease: SlotLease,

@@ -10,7 +10,7 @@ pub use format::{GroupText, NamespaceTexts};
 
 use crate::error::RulerError;
 use crate::group::{GroupSource, RuleGroup};
-use model::{RuleLanguage, TenantId};
+use model::{CompactSort, RuleLanguage, TenantId};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -93,7 +93,7 @@ fn list_folder(folder: &Path, unread: &mut Vec<String>) -> Vec<PathBuf> {
                 paths.push(entry.path());
             }
         }
-        paths.sort();
+        paths.compact_sort();
         Ok(paths)
     };
     read().unwrap_or_else(|error: std::io::Error| {

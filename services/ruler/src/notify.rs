@@ -6,7 +6,7 @@ use crate::error::RulerError;
 use crate::settings::RulerSettings;
 use alerting::notifications::PostedAlert;
 use alertmanager::AlertmanagerClient;
-use model::TenantId;
+use model::{CompactCollect, TenantId};
 use node::ProcessNode;
 use std::sync::Arc;
 use telemetry::Exposition;
@@ -52,7 +52,9 @@ fn relabel_alerts(rules: &RelabelRules, alerts: &[PostedAlert]) -> Vec<PostedAle
         let pairs: Vec<(&str, &str)> = alert.labels.iter().map(|(name, value)| (&**name, &**value)).collect();
         let labels = match rules.apply(&pairs) {
             RelabelOutcome::Unchanged => return Some(alert.clone()),
-            RelabelOutcome::Changed(now) => now.into_iter().map(|(name, value)| (name.into(), value.into())).collect(),
+            RelabelOutcome::Changed(now) => {
+                now.into_iter().map(|(name, value)| (name.into_owned(), value.into_owned())).compact_collect()
+            }
             RelabelOutcome::Dropped => return None,
         };
         Some(PostedAlert { labels, ..alert.clone() })

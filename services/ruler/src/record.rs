@@ -21,9 +21,16 @@ struct RangeQueryAnswer {
 }
 
 #[derive(Debug, Deserialize)]
-#[serde(tag = "resultType", content = "result", rename_all = "lowercase")]
-enum RangeData {
-    Matrix(Vec<AnswerSeries>),
+struct RangeData {
+    #[serde(rename = "resultType")]
+    _result_type: RangeResultType,
+    result: Vec<AnswerSeries>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum RangeResultType {
+    Matrix,
 }
 
 #[derive(Debug, Deserialize)]
@@ -89,8 +96,7 @@ fn first_value(series: &TimeSeries<'_>) -> Option<Result<RecordedValue, DecodeEr
 pub fn parse_label_sets(answer: &[u8]) -> Result<Vec<BTreeMap<String, String>>, RulerError> {
     let answer: RangeQueryAnswer =
         serde_json::from_slice(answer).map_err(|e| RulerError::InvalidAnswer(e.to_string()))?;
-    let RangeData::Matrix(elements) = answer.data;
-    Ok(elements.into_iter().map(|element| element.metric).collect())
+    Ok(answer.data.result.into_iter().map(|element| element.metric).collect())
 }
 
 /// Returns the labels of the recorded series for a label set of the result.

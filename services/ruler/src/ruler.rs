@@ -18,9 +18,9 @@ use crate::sources::{RuleSet, RuleSources};
 use crate::storage::{RemoteRows, RuleStorage};
 use crate::view::{GroupViews, SharedGroupView};
 use model::clock::unix_millis;
-use model::{MemoryPool, Role, TenantId, lock};
+use model::{CompactCollect, MemoryPool, Role, TenantId, lock};
 use node::{ProcessNode, StopSignal};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -66,9 +66,9 @@ struct RunningGroup {
 struct RulerTask {
     ruler: Ruler,
     leases: SlotLeases,
-    running: BTreeMap<GroupKey, RunningGroup>,
+    running: HashMap<GroupKey, RunningGroup>,
     /// Groups with saved alerts that are in no file: the lease, and since when that is known.
-    orphaned_checkpoints: BTreeMap<GroupKey, (SlotLease, Instant)>,
+    orphaned_checkpoints: HashMap<GroupKey, (SlotLease, Instant)>,
     wanted_slots: BTreeSet<u32>,
     /// When `wanted_slots` last changed.
     wanted_since: Instant,
@@ -121,8 +121,8 @@ impl Ruler {
         let work = RulerTask {
             ruler: ruler.clone(),
             leases: SlotLeases::new(RuleLeaseClient::new(control), holder, lease_duration, alone),
-            running: BTreeMap::new(),
-            orphaned_checkpoints: BTreeMap::new(),
+            running: HashMap::new(),
+            orphaned_checkpoints: HashMap::new(),
             wanted_slots: BTreeSet::new(),
             wanted_since: Instant::now(),
             lease_duration,
@@ -154,7 +154,7 @@ impl Ruler {
     pub(crate) fn own_views(&self, tenant: &TenantId) -> GroupViews {
         let views = lock(&self.inner.views);
         let own = views.range((tenant.clone(), String::new())..).take_while(|((owner, _), _)| owner == tenant);
-        own.map(|((_, name), view)| (name.clone(), lock(view).clone())).collect()
+        own.map(|((_, name), view)| (name.clone(), lock(view).clone())).compact_collect()
     }
 
     /// Writes the metrics of this ruler.
@@ -268,7 +268,7 @@ impl RulerTask {
     /// Returns the slots that the ring assigns to this ruler.
     fn wanted(&self) -> BTreeSet<u32> {
         let RulerBackend::Cluster(mesh) = &self.ruler.inner.backend else {
-            return (0..control::rule_leases::SLOT_COUNT).collect();
+            return (0..control::rule_leases::SLOT_COUNT).compact_collect();
         };
         let members = mesh.members().borrow().clone();
         let me = mesh.me();
@@ -277,7 +277,7 @@ impl RulerTask {
         let rulers = rulers.chain([(me.name.clone(), me.zone.clone())]);
         let ring = control::ring::HashRing::new(rulers.map(|(name, zone)| control::ring::RingMember { name, zone }));
         let is_mine = |slot: &u32| ring.replicas(format!("rules-{slot}").as_bytes(), 1) == [me.name.as_str()];
-        (0..control::rule_leases::SLOT_COUNT).filter(is_mine).collect()
+        (0..control::rule_leases::SLOT_COUNT).filter(is_mine).compact_collect()
     }
 
     /// Starts and stops tasks according to the rules and leases.
@@ -298,14 +298,18 @@ impl RulerTask {
             });
         }
         self.ruler.inner.services.dispatchers.follow_leases(&held, &self.wanted_slots).await;
-        let mut missing: BTreeMap<u32, Vec<(&GroupKey, &Arc<RuleGroup>)>> = BTreeMap::new();
+
+        let mut missing_by_slot = vec![Vec::new(); control::rule_leases::SLOT_COUNT as usize];
         for (key, group) in rules.groups.iter().filter(|(key, _)| !self.running.contains_key(*key)) {
             let slot = group.slot();
             if held.contains_key(&slot) && self.wanted_slots.contains(&slot) {
-                missing.entry(slot).or_default().push((key, group));
+                missing_by_slot[slot as usize].push((key, group));
             }
         }
-        for (slot, groups) in missing {
+        for (slot, groups) in (0_u32..).zip(missing_by_slot) {
+            if groups.is_empty() {
+                continue;
+            }
             let lease = &held[&slot];
             // Load them each time, since another ruler may have changed them.
             match lease.load_checkpoints().await {
@@ -315,6 +319,7 @@ impl RulerTask {
                 }
             }
         }
+
         self.remove_orphaned_checkpoint(rules, &held).await;
         let mut views = lock(&self.ruler.inner.views);
         views.retain(|key, _| self.running.contains_key(key));
@@ -324,7 +329,7 @@ impl RulerTask {
         &mut self,
         lease: &SlotLease,
         groups: Vec<(&GroupKey, &Arc<RuleGroup>)>,
-        mut checkpoints: std::collections::HashMap<GroupKey, Arc<str>>,
+        mut checkpoints: HashMap<GroupKey, Arc<str>>,
         rules: &RuleSet,
     ) {
         for (key, group) in groups {

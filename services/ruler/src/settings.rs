@@ -1,7 +1,7 @@
 //! The settings of the ruler.
 
 use http::{HeaderName, HeaderValue};
-use model::InvalidSetting;
+use model::{CompactCollect, InvalidSetting};
 use outbound::{ConfigOrigin, ConnectionConfig, HttpClientConfig, OutboundError};
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::BTreeMap;
@@ -154,7 +154,7 @@ impl RequestHeaders {
         self.0
             .iter()
             .map(|(name, value)| (name.as_str(), if is_secret(name) { "<hidden>" } else { value.as_str() }))
-            .collect()
+            .compact_collect()
     }
 }
 
@@ -210,7 +210,8 @@ impl Default for AlertmanagerSettings {
 impl RulerSettings {
     /// The labels that all alerts of a tenant have, whatever their sender has set.
     pub(crate) fn tenant_labels(&self, tenant: &model::TenantId) -> BTreeMap<String, String> {
-        (!self.tenant_label.is_empty()).then(|| (self.tenant_label.clone(), tenant.to_string())).into_iter().collect()
+        let label = (!self.tenant_label.is_empty()).then(|| (self.tenant_label.clone(), tenant.to_string()));
+        label.into_iter().compact_collect()
     }
 
     /// Checks values that types cannot check.

@@ -16,6 +16,7 @@ use crate::storage::RuleStorage;
 use crate::storage::memory_rows::MemoryRows;
 use expectations::{check_alerts, check_query};
 use format::{RuleTestCase, RuleTestFile, TestTime};
+use futures::future::BoxFuture;
 use input::SeriesFeed;
 use model::{RuleLanguage, lock};
 use promql::PromqlOptions;
@@ -38,7 +39,12 @@ pub struct RuleTestReport {
 ///
 /// # Errors
 /// The test file or one of its rule files is invalid.
-pub async fn run_test_file(path: &Path, api: RuleLanguage) -> Result<RuleTestReport, RulerError> {
+pub fn run_test_file(path: &Path, api: RuleLanguage) -> BoxFuture<'_, Result<RuleTestReport, RulerError>> {
+    // Boxed, so that the evaluation of groups is compiled in this crate only.
+    Box::pin(run_cases(path, api))
+}
+
+async fn run_cases(path: &Path, api: RuleLanguage) -> Result<RuleTestReport, RulerError> {
     let invalid = |why| RulerError::File { place: path.display().to_string(), why };
     let file = RuleTestFile::parse(&files::read_text(path).map_err(invalid)?).map_err(invalid)?;
     let mut report = RuleTestReport::default();

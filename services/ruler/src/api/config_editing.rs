@@ -2,7 +2,7 @@
 //!
 //! The version is in the body, since queriers pass on neither `ETag` nor `If-Match`.
 
-use super::notification_config::{self, fetch_plain};
+use super::notification_config::{self, fetch_plain, version_of};
 use super::request::{RulerRequest, RulerResponse};
 use crate::error::RulerError;
 use crate::sources::saved::{ConfigDocument, MAX_CONFIG_SIZE};
@@ -11,8 +11,6 @@ use http::StatusCode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use settings::yaml::{self, YamlContent, YamlError, YamlLimits, YamlNode, YamlValue};
-use std::sync::Arc;
-use xxhash_rust::xxh3::xxh3_128;
 
 /// Under these keys, `True` and `911` are texts: the values of labels, and names.
 const TEXT_KEYS: [&str; 4] = ["match", "match_re", "name", "receiver"];
@@ -43,7 +41,7 @@ pub async fn put(request: RulerRequest) -> RulerResponse {
         _ => return Err(RulerError::invalid("set either text or config")),
     };
     let document = with_stored_templates(&request, text).await?;
-    let warnings = notification_config::save(&request, document, |stored| version_of(stored) == version).await?;
+    let warnings = notification_config::save(&request, document, Some(&version)).await?;
     Ok(warnings.map_or_else(|| StatusCode::NO_CONTENT.into_response(), IntoResponse::into_response))
 }
 
@@ -60,11 +58,6 @@ pub async fn with_stored_templates(request: &RulerRequest, text: String) -> Resu
 
 fn parse_document(stored: &str) -> Result<ConfigDocument, RulerError> {
     serde_json::from_str(stored).map_err(RulerError::invalid)
-}
-
-/// Of the plain text, so that a new key is no change. Empty without a configuration.
-fn version_of(stored: Option<&Arc<str>>) -> String {
-    stored.map(|text| format!("{:032x}", xxh3_128(text.as_bytes()))).unwrap_or_default()
 }
 
 /// Returns a tree that means the same after a trip through JSON and back.

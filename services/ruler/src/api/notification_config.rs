@@ -4,6 +4,7 @@ use super::request::{RulerRequest, RulerResponse, json_response, yaml_response};
 use crate::error::RulerError;
 use crate::sources::encryption::encode_config;
 use crate::sources::saved::{ConfigDocument, MAX_CONFIG_SIZE, ParsedDocument, SavedAlerting};
+use crate::sources::tenant_copy::PreparedDocuments;
 use axum::Json;
 use axum::response::IntoResponse;
 use control::alerting_store::DocumentKey::NotificationConfig;
@@ -13,6 +14,7 @@ use serde_json::{Value, json};
 use settings::yaml::{self, YamlLimits};
 use std::sync::Arc;
 use std::time::Duration;
+use xxhash_rust::xxh3::xxh3_128;
 
 /// For all templates of a configuration that is being saved.
 const TEMPLATE_TRIAL_TIME: Duration = Duration::from_millis(100);
@@ -52,18 +54,23 @@ pub async fn set(request: RulerRequest) -> RulerResponse {
     let limits = YamlLimits::for_request(MAX_CONFIG_SIZE.as_usize());
     let document =
         yaml::parse(&request.text()?, limits).and_then(|root| root.deserialize()).map_err(RulerError::invalid)?;
-    match save(&request, document, |_| true).await? {
+    match save(&request, document, None).await? {
         Some(warnings) => Ok((StatusCode::CREATED, warnings).into_response()),
         None => Ok(StatusCode::CREATED.into_response()),
     }
 }
 
-/// Validates and stores a configuration, if `may_replace` accepts the plain form of the stored one at the moment of the
-/// change. Returns a body with its warnings, if there are any.
+/// Of the plain text, so that a new key is no change. Empty without a configuration.
+pub fn version_of(stored: Option<&Arc<str>>) -> String {
+    stored.map(|text| format!("{:032x}", xxh3_128(text.as_bytes()))).unwrap_or_default()
+}
+
+/// Validates and stores a configuration. With `replaced_version`, the stored one must have that version at the moment
+/// of the change. Returns a body with its warnings, if there are any.
 pub async fn save(
     request: &RulerRequest,
     mut document: ConfigDocument,
-    may_replace: impl Fn(Option<&Arc<str>>) -> bool,
+    replaced_version: Option<&str>,
 ) -> Result<Option<Json<Value>>, RulerError> {
     document.template_files.get_or_insert_default();
     let text: Arc<str> = json!(document).to_string().into();
@@ -73,19 +80,22 @@ pub async fn save(
     }
     let config = validate(request, &document).await?;
     let warnings = try_templates(&config, &document)?;
+
     let encryption = &request.ruler.inner.encryption;
     let usable_key = encryption.usable_key().await?;
     let documents = request.fetch_texts().await?;
     let stored = documents.get(&NotificationConfig).map(|stored| &**stored);
     let encoded = encode_config(encryption.keyring(), usable_key, &request.tenant, stored, &text)?;
-    let prepared = [(NotificationConfig, (encoded.clone(), ParsedDocument::Config(Arc::new(config))))].into();
-    let plan = |saved: &SavedAlerting| {
+    let mut prepared = PreparedDocuments::new();
+    prepared.insert(NotificationConfig, (encoded.clone(), ParsedDocument::Config(Arc::new(config))));
+
+    let mut plan = |saved: &SavedAlerting| {
         let current = decrypt(request, &saved.documents)?;
         // A querier repeats a request whose answer was lost.
         if current.as_ref() == Some(&text) {
             return Ok(Vec::new());
         }
-        if !may_replace(current.as_ref()) {
+        if replaced_version.is_some_and(|version| version != version_of(current.as_ref())) {
             return Err(RulerError::ConfigChanged);
         }
         let encoded = match saved.documents.get(&NotificationConfig).map(|stored| &**stored) {
@@ -95,7 +105,7 @@ pub async fn save(
         };
         Ok(vec![(NotificationConfig, Some(encoded))])
     };
-    request.ruler.inner.documents.change(&request.tenant, prepared, plan).await?;
+    request.ruler.inner.documents.change(&request.tenant, prepared, &mut plan).await?;
     request.audit("notifications set", "configuration");
     Ok((!warnings.is_empty()).then(|| Json(json!({ "warnings": warnings }))))
 }
@@ -122,7 +132,7 @@ pub async fn validate(
 }
 
 pub async fn delete(request: RulerRequest) -> RulerResponse {
-    request.ruler.inner.documents.delete(&request.tenant, |key| *key == NotificationConfig).await?;
+    request.ruler.inner.documents.delete(&request.tenant, &|key| *key == NotificationConfig).await?;
     request.audit("notifications removed", "configuration");
     Ok(StatusCode::OK.into_response())
 }

@@ -14,11 +14,11 @@ use axum::Json;
 use axum::response::IntoResponse;
 use control::alerting_store::{DocumentChange, DocumentKey};
 use http::StatusCode;
-use model::{ByteSize, RuleLanguage};
+use model::{ByteSize, CompactSort, RuleLanguage};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use settings::yaml::{self, YamlLimits, YamlNode, YamlProblem};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use totals::{RuleQuota, RuleTotals};
 
@@ -32,8 +32,12 @@ struct SentGroup<'r> {
     written: GroupText,
 }
 
-/// Validated groups with the texts to store.
-type NewGroups = BTreeMap<DocumentKey, (Arc<str>, Arc<SavedGroup>)>;
+/// Validated groups, and the same with the texts to store.
+#[derive(Default)]
+struct NewGroups {
+    groups: Vec<Arc<SavedGroup>>,
+    prepared: PreparedDocuments,
+}
 
 pub async fn list(request: RulerRequest) -> RulerResponse {
     let saved = request.fetch_saved().await?;
@@ -93,7 +97,7 @@ pub async fn replace_namespaces(request: RulerRequest) -> RulerResponse {
 
 /// Deletes a group or a namespace.
 pub async fn delete(request: RulerRequest) -> RulerResponse {
-    let deleted = request.ruler.inner.documents.delete(&request.tenant, |key| is_addressed(&request, key)).await?;
+    let deleted = request.ruler.inner.documents.delete(&request.tenant, &|key| is_addressed(&request, key)).await?;
     if deleted.is_empty() {
         return Err(not_found(&request));
     }
@@ -183,7 +187,8 @@ fn validate(
         quota.check(totals)?;
         texts.push((text.into(), size_bytes));
     }
-    let mut groups = NewGroups::new();
+
+    let mut new = NewGroups::default();
     for (sent, (text, size_bytes)) in sent.into_iter().zip(texts) {
         let key = sent.key(request);
         let SentGroup { namespace, path, document, written } = sent;
@@ -198,11 +203,12 @@ fn validate(
         totals.regex_bytes += checked.group.regex_bytes;
         quota.check(totals)?;
         check_settings(request, &checked.group, &checked.written)?;
-        if let Some((_, first)) = groups.insert(key, (text, checked)) {
-            refuse(namespace, &first.written, "the name is used twice")?;
+        if new.prepared.insert(key, (text, ParsedDocument::Group(checked.clone()))).is_some() {
+            refuse(namespace, &checked.written, "the name is used twice")?;
         }
+        new.groups.push(checked);
     }
-    Ok(groups)
+    Ok(new)
 }
 
 /// Stores the groups of `body`, and deletes other groups that `is_replaced`.
@@ -213,22 +219,24 @@ async fn save(
     sent: Vec<SentGroup<'_>>,
     is_replaced: &(dyn Fn(&DocumentKey) -> bool + Sync),
 ) -> RulerResponse {
-    let keys = BTreeSet::from_iter(sent.iter().map(|group| group.key(request)));
-    let is_kept = |key: &DocumentKey| !is_replaced(key) && !keys.contains(key);
-    let groups = validate(request, saved, body, sent, RuleTotals::of_saved(saved, is_kept))?;
+    let mut keys = Vec::from_iter(sent.iter().map(|group| group.key(request)));
+    keys.compact_sort();
+    let is_kept = |key: &DocumentKey| !is_replaced(key) && keys.binary_search(key).is_err();
+    let NewGroups { groups, prepared } = validate(request, saved, body, sent, RuleTotals::of_saved(saved, is_kept))?;
+    let stored = Vec::from_iter(prepared.iter().map(|(key, (text, _))| (key.clone(), Some(text.clone()))));
+
     let mut changes: Vec<DocumentChange> = Vec::new();
     // Other rulers may have changed the tenant's groups since.
-    let plan = |saved: &SavedAlerting| {
-        let totals = groups.values().fold(RuleTotals::of_saved(saved, is_kept), |sum, (_, group)| sum.with(group));
+    let mut plan = |saved: &SavedAlerting| {
+        let totals = groups.iter().fold(RuleTotals::of_saved(saved, is_kept), |sum, group| sum.with(group));
         RuleQuota::new(request, saved).check(totals)?;
-        let deleted = saved.documents.texts.iter().filter(|(key, _)| is_replaced(key) && !keys.contains(key));
+        let deleted =
+            saved.documents.texts.iter().filter(|(key, _)| is_replaced(key) && keys.binary_search(key).is_err());
         changes = deleted.map(|(key, _)| (key.clone(), None)).collect();
-        changes.extend(groups.iter().map(|(key, (text, _))| (key.clone(), Some(text.clone()))));
+        changes.extend_from_slice(&stored);
         Ok(changes.clone())
     };
-    let prepared =
-        groups.iter().map(|(key, (text, group))| (key.clone(), (text.clone(), ParsedDocument::Group(group.clone()))));
-    request.ruler.inner.documents.change(&request.tenant, PreparedDocuments::from_iter(prepared), plan).await?;
+    request.ruler.inner.documents.change(&request.tenant, prepared, &mut plan).await?;
     accepted(request, changes)
 }
 

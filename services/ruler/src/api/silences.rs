@@ -8,8 +8,8 @@ use alerting::notifications::SilenceState::{Active, Expired, Pending};
 use alerting::notifications::{MatcherSet, Silence};
 use axum::response::IntoResponse;
 use control::alerting_store::{DocumentChange, DocumentKey};
-use model::ByteSize;
 use model::clock::unix_millis;
+use model::{ByteSize, CompactCollect, CompactSort};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tenancy::NotificationLimits;
@@ -55,7 +55,7 @@ pub async fn set(request: RulerRequest) -> RulerResponse {
     posted.check(now).map_err(RulerError::invalid)?;
     let created = Silence { id: Some(random_uuid()), starts_at: posted.starts_at.max(now), ..posted.clone() };
     let mut id = None;
-    let plan = |saved: &SavedAlerting| {
+    let mut plan = |saved: &SavedAlerting| {
         let edited = posted.id.as_deref().filter(|id| !id.is_empty()).map(|id| find(saved, id)).transpose()?;
         if edited.is_some_and(|edited| edited.can_become(&posted, now)) {
             id = posted.id.clone();
@@ -65,21 +65,15 @@ pub async fn set(request: RulerRequest) -> RulerResponse {
         let replaced = edited.filter(|edited| edited.state(now) != Expired);
         plan_creation(saved, &created, replaced, limits, now)
     };
-    request.ruler.inner.documents.change(&request.tenant, prepared([&posted, &created]), plan).await?;
+    request.ruler.inner.documents.change(&request.tenant, prepared([&posted, &created]), &mut plan).await?;
     request.audit("silence set", (id.as_deref().unwrap_or_default(), posted.matchers.texts()));
     json_response(json!({ "silenceID": id }))
 }
 
 pub async fn expire(request: RulerRequest) -> RulerResponse {
     let id = &request.path[0];
-    request
-        .ruler
-        .inner
-        .documents
-        .change(&request.tenant, PreparedDocuments::new(), |saved| {
-            Ok(vec![stored(&find(saved, id)?.expired(unix_millis()))])
-        })
-        .await?;
+    let mut plan = |saved: &SavedAlerting| Ok(vec![stored(&find(saved, id)?.expired(unix_millis()))]);
+    request.ruler.inner.documents.change(&request.tenant, PreparedDocuments::new(), &mut plan).await?;
     request.audit("silence expired", id);
     Ok(().into_response())
 }
@@ -134,7 +128,7 @@ fn find<'s>(saved: &'s SavedAlerting, id: &str) -> Result<&'s Silence, RulerErro
 /// Active, pending and expired ones, each by how near their next or last change of state is.
 fn sorted(saved: &SavedAlerting, now: i64) -> Vec<&Silence> {
     let mut silences = Vec::from_iter(&saved.silences);
-    silences.sort_by_key(|silence| {
+    silences.compact_sort_by_key(|silence| {
         let state = silence.state(now);
         let change_at = if state == Pending { silence.starts_at } else { silence.ends_at };
         (state, change_at.abs_diff(now))
@@ -155,7 +149,8 @@ fn stored(silence: &Silence) -> DocumentChange {
 }
 
 fn prepared(silences: [&Silence; 2]) -> PreparedDocuments {
-    silences.map(|silence| (key(silence), (text(silence), ParsedDocument::Silence(silence.clone())))).into()
+    let prepare = |silence| (key(silence), (text(silence), ParsedDocument::Silence(Silence::clone(silence))));
+    silences.into_iter().map(prepare).compact_collect()
 }
 
 /// Shows the stored text, so a silence reads the same after an upgrade. Earlier versions left out zero decimals.

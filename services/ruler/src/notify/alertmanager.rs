@@ -6,7 +6,7 @@ use crate::error::RulerError;
 use crate::settings::AlertmanagerSettings;
 use alerting::notifications::PostedAlert;
 use http::Method;
-use model::{TenantId, lock};
+use model::{CompactSort, TenantId, lock};
 use node::StopSignal;
 use outbound::{
     ConnectionConfig, EndpointResponse, HttpAuthorization, HttpClient, OutboundError, SecretSource, TlsClientConfig,
@@ -92,19 +92,20 @@ impl AlertmanagerClient {
 
     /// Takes the alerts of the next requests from the queue.
     pub fn next_batches(&self) -> Vec<AlertBatch> {
-        let mut batches: BTreeMap<TenantId, Vec<PostedAlert>> = BTreeMap::new();
+        let mut batches: Vec<AlertBatch> = Vec::new();
         let mut queue = lock(&self.queue);
         let mut rest = VecDeque::new();
         for queued in queue.drain(..) {
             let is_full = batches.len() == MAX_REQUESTS;
-            match batches.get_mut(&queued.tenant) {
-                Some(batch) if batch.len() < MAX_BATCH => batch.push(queued.alert),
-                None if !is_full => drop(batches.insert(queued.tenant, vec![queued.alert])),
+            match batches.iter_mut().find(|(tenant, _)| *tenant == queued.tenant) {
+                Some((_, batch)) if batch.len() < MAX_BATCH => batch.push(queued.alert),
+                None if !is_full => batches.push((queued.tenant, vec![queued.alert])),
                 _ => rest.push_back(queued),
             }
         }
         *queue = rest;
-        batches.into_iter().collect()
+        batches.compact_sort_by(|a, b| a.0.cmp(&b.0));
+        batches
     }
 
     pub async fn run(self: std::sync::Arc<Self>, mut stopping: StopSignal) {

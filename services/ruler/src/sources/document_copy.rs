@@ -11,7 +11,7 @@ use control::state::ControlPart;
 use mesh::control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
 use model::clock::unix_millis;
 use model::{Role, TenantId, lock};
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -28,11 +28,13 @@ const MAX_CHANGE_ATTEMPTS: usize = 50;
 /// How long a request waits for the documents of its tenant to be parsed. Queriers wait longer for rulers.
 const PARSE_TIMEOUT: Duration = Duration::from_secs(5);
 
+type ChangePlanner<'a> = dyn FnMut(&SavedAlerting) -> Result<Vec<DocumentChange>, RulerError> + Send + 'a;
+
 #[derive(Default)]
 struct CopiesByTenant {
     store: PartCopy<AlertingStore>,
     /// Those that have documents in `store`.
-    tenants: BTreeMap<TenantId, TenantCopy>,
+    tenants: HashMap<TenantId, TenantCopy>,
 }
 
 pub struct DocumentCopy {
@@ -118,7 +120,7 @@ impl DocumentCopy {
         &self,
         tenant: &TenantId,
         prepared: PreparedDocuments,
-        mut plan: impl FnMut(&SavedAlerting) -> Result<Vec<DocumentChange>, RulerError>,
+        plan: &mut ChangePlanner<'_>,
     ) -> Result<(), RulerError> {
         let prepared = Arc::new(prepared);
         self.parser.offer(tenant, &prepared);
@@ -137,11 +139,11 @@ impl DocumentCopy {
     pub async fn delete(
         &self,
         tenant: &TenantId,
-        is_deleted: impl Fn(&DocumentKey) -> bool,
+        is_deleted: &(dyn Fn(&DocumentKey) -> bool + Sync),
     ) -> Result<Vec<DocumentKey>, RulerError> {
         for _ in 0..MAX_CHANGE_ATTEMPTS {
             let documents = self.fetch_texts(tenant).await?;
-            let keys = Vec::from_iter(documents.texts.iter().map(|(key, _)| key.clone()).filter(&is_deleted));
+            let keys = Vec::from_iter(documents.texts.iter().map(|(key, _)| key.clone()).filter(is_deleted));
             let changes = keys.iter().map(|key| (key.clone(), None)).collect();
             if keys.is_empty() || self.commit(tenant, documents.version, changes).await? {
                 return Ok(keys);

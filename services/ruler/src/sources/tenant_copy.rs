@@ -104,12 +104,12 @@ impl DocumentParser {
         documents: Arc<TenantDocuments>,
     ) -> SavedAlerting {
         let prepared = lock(&self.prepared).get(tenant).and_then(Weak::upgrade).unwrap_or_default();
-        let mut parsed = BTreeMap::new();
+        let mut parsed = Vec::new();
         let mut missing = Vec::new();
         for (key, text) in &documents.texts {
             let offered = || prepared.get(key).filter(|(own, _)| own == text).map(|(_, document)| document.clone());
             match before.find_parsed(key, text).or_else(offered) {
-                Some(document) => drop(parsed.insert(key.clone(), document)),
+                Some(document) => parsed.push((key.clone(), document)),
                 None => missing.push((key.clone(), text.clone())),
             }
         }
@@ -121,7 +121,7 @@ impl DocumentParser {
                 let slice = TimeSlice::begin();
                 while let Some((key, text)) = missing.pop() {
                     let document = ParsedDocument::parse(&tenant, &key, &text, interval, &keyring);
-                    parsed.insert(key, document);
+                    parsed.push((key, document));
                     if slice.is_over() {
                         break;
                     }

@@ -1,6 +1,6 @@
 //! Turns the input of a test into samples and log lines.
 
-use super::format::{RuleTestCase, TestInputLine, TestInputSeries, TestInputStream};
+use super::format::{RuleTestCase, TestInputLine, TestInputStream};
 use super::notation::{TestSeriesValues, parse_labels, parse_values};
 use crate::storage::memory_rows::MemoryRows;
 use model::{Labels, LogPage};
@@ -25,9 +25,13 @@ pub struct SeriesFeed {
 impl SeriesFeed {
     /// If a series is listed twice, the last entry counts.
     pub(crate) fn new(case: &RuleTestCase, step_ms: i64) -> Result<SeriesFeed, String> {
-        let parse = |input: &TestInputSeries| Ok((parse_labels(&input.series)?, parse_values(&input.values)?));
+        let mut series = BTreeMap::new();
+        for input in &case.input_series {
+            series.insert(parse_labels(&input.series)?, parse_values(&input.values)?);
+        }
+
         Ok(SeriesFeed {
-            series: case.input_series.iter().map(parse).collect::<Result<_, String>>()?,
+            series,
             start_ms: case.start_timestamp.0,
             interval_ms: if case.interval.0 > 0 { case.interval.0 } else { step_ms },
             next_index: 0,

@@ -9,9 +9,9 @@ use crate::sources::saved::SavedAlerting;
 use alerting::notifications::{
     AlertRoute, MatchCost, MatcherSet, NotificationConfig, PostedAlert, TrackedAlert, filter_budget, format_api_time,
 };
-use model::{MatchOp, Matcher, QueryMemory};
+use model::{CompactCollect, MatchOp, Matcher, QueryMemory};
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
@@ -146,7 +146,7 @@ impl TenantAlerts {
 
     fn show_route<'a>(&'a self, route: &'a AlertRoute, now: i64) -> ShownRoute<'a> {
         let intervals = self.config.muting_intervals(route, now);
-        ShownRoute { route, muted_by: intervals.into_iter().take(MAX_SHOWN_INTERVALS).collect() }
+        ShownRoute { route, muted_by: intervals.into_iter().take(MAX_SHOWN_INTERVALS).compact_collect() }
     }
 
     /// Outside of a group, an alert is muted if all of its routes are. As in Alertmanager, its state ignores that.
@@ -189,7 +189,8 @@ pub fn write_groups(
             answer.begin_item()?;
             answer.push_raw(&serialized.as_ref()[range])?;
         }
-        let labels = json!(BTreeMap::from_iter(labels));
+        let labels =
+            Value::Object(labels.into_iter().map(|(name, value)| (name.to_owned(), json!(value))).compact_collect());
         let receiver = json!(ReceiverName { name });
         answer.push_raw(format!(r#"],"labels":{labels},"receiver":{receiver}}}"#))?;
     }
