@@ -119,11 +119,12 @@ async fn alerts_are_relabeled_before_they_are_sent() {
 
 #[test]
 fn a_tenant_that_fills_a_queue_loses_only_its_own_alerts() {
-    for (queue, text_bytes, kept) in [(4, 1, 3), (100, 20 << 20, 3)] {
+    // A control character counts as six bytes, so each large alert has 20 MiB.
+    for (queue, text_bytes, kept) in [(4, 1, 3), (100, (20 << 20) / 6, 3)] {
         let settings = AlertmanagerSettings { url: "http://unused".into(), queue, ..Default::default() };
         let notifier = notifier(settings, "[]");
         notifier.enqueue(&tenant("a"), &[outgoing(&[("n", "1")])]);
-        notifier.enqueue(&tenant("b"), &vec![outgoing(&[("n", &"x".repeat(text_bytes))]); 5]);
+        notifier.enqueue(&tenant("b"), &vec![outgoing(&[("n", &"\0".repeat(text_bytes))]); 5]);
         let batches = notifier.alertmanagers[0].next_batches();
         assert_eq!(Vec::from_iter(batches.iter().map(|(_, alerts)| alerts.len())), [1, kept]);
     }
