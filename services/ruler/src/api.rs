@@ -13,71 +13,73 @@ mod silences;
 
 use crate::ruler::Ruler;
 use axum::Router;
-use axum::routing::MethodFilter;
+use http_server::{DELETE, GET, POST, PUT};
 use mesh::Mesh;
-use request::{ApiTarget, endpoint};
-
-const GET: MethodFilter = MethodFilter::GET;
-const PUT: MethodFilter = MethodFilter::PUT;
-const POST: MethodFilter = MethodFilter::POST;
-const DELETE: MethodFilter = MethodFilter::DELETE;
+use request::{ApiTarget, RulerRoutes};
 
 /// Returns the routes for users.
 pub fn router(ruler: Ruler) -> Router {
-    user_routes().with_state(ApiTarget::ForUsers(ruler))
+    user_routes(ApiTarget::ForUsers(ruler)).into_router()
 }
 
 /// Returns the routes for users, on a member that is no ruler.
 pub fn proxy_router(mesh: Mesh) -> Router {
-    user_routes().with_state(ApiTarget::AnyRuler(mesh))
+    user_routes(ApiTarget::AnyRuler(mesh)).into_router()
 }
 
 /// Returns the routes for other members.
 pub fn peer_router(ruler: Ruler) -> Router {
-    user_routes()
-        .route("/ruler/groups", endpoint(GET, rule_state::list_own_groups))
-        .route("/ruler/encryption-key", endpoint(GET, notification_config::newest_key_id))
-        .route("/ruler/alerts", endpoint(GET.or(POST), alerts::call_own_dispatcher))
-        .with_state(ApiTarget::ForMembers(ruler))
+    user_routes(ApiTarget::ForMembers(ruler))
+        .route("/ruler/groups", GET, rule_state::list_own_groups)
+        .route("/ruler/encryption-key", GET, notification_config::newest_key_id)
+        .route("/ruler/alerts", GET.or(POST), alerts::call_own_dispatcher)
+        .into_router()
 }
 
-fn user_routes() -> Router<ApiTarget> {
-    let list = endpoint(GET, rule_config::list);
-    let delete = endpoint(DELETE, rule_config::delete);
-    let all = list.clone().merge(endpoint(PUT, rule_config::replace_namespaces));
-    let namespace = list.merge(delete.clone()).merge(endpoint(POST, rule_config::set_group));
-    let group = delete.merge(endpoint(GET, rule_config::get_group));
-    let post_alerts = endpoint(POST, alerts::post);
-    let alerts = endpoint(GET, alerts::list).merge(post_alerts.clone());
-    let silences = endpoint(GET, silences::list).merge(endpoint(POST, silences::set));
-    let config = endpoint(GET, notification_config::get)
-        .merge(endpoint(POST, notification_config::set))
-        .merge(endpoint(DELETE, notification_config::delete));
-    Router::new()
-        .route("/prometheus/api/v1/rules", endpoint(GET, rule_state::list_rules))
-        .route("/prometheus/api/v1/alerts", endpoint(GET, rule_state::list_alerts))
-        .route("/prometheus/config/v1/rules", all.clone())
-        .route("/prometheus/config/v1/rules/{namespace}", namespace.clone())
-        .route("/prometheus/config/v1/rules/{namespace}/{group}", group.clone())
-        .route("/loki/api/v1/rules", all.clone())
-        .route("/loki/api/v1/rules/{namespace}", namespace.clone())
-        .route("/loki/api/v1/rules/{namespace}/{group}", group.clone())
-        .route("/api/prom/rules", all)
-        .route("/api/prom/rules/{namespace}", namespace)
-        .route("/api/prom/rules/{namespace}/{group}", group)
-        .route("/api/v1/alerts", config)
-        .route("/api/v1/alerts/config", endpoint(GET, config_editing::get).merge(endpoint(PUT, config_editing::put)))
-        .route("/api/v1/alerts/test", endpoint(POST, receiver_test::send))
-        .route("/api/v2/alerts", endpoint(GET, alerts::list_at_root).merge(post_alerts))
-        .route("/alertmanager/api/v2/alerts", alerts.clone())
-        .route("/alertmanager/api/v2/alerts/", alerts)
-        .route("/alertmanager/api/v2/alerts/groups", endpoint(GET, alerts::list_groups))
-        .route("/alertmanager/api/v2/receivers", endpoint(GET, alerts::list_receivers))
-        .route("/alertmanager/api/v2/status", endpoint(GET, notification_config::status))
-        .route("/alertmanager/api/v2/silences", silences.clone())
-        .route("/alertmanager/api/v2/silences/", silences)
-        .route(
-            "/alertmanager/api/v2/silence/{id}",
-            endpoint(GET, silences::get).merge(endpoint(DELETE, silences::expire)),
-        )
+fn user_routes(target: ApiTarget) -> RulerRoutes {
+    RulerRoutes::new(target)
+        .route("/prometheus/config/v1/rules", GET, rule_config::list)
+        .route("/prometheus/config/v1/rules", PUT, rule_config::replace_namespaces)
+        .route("/prometheus/config/v1/rules/{namespace}", GET, rule_config::list)
+        .route("/prometheus/config/v1/rules/{namespace}", DELETE, rule_config::delete)
+        .route("/prometheus/config/v1/rules/{namespace}", POST, rule_config::set_group)
+        .route("/prometheus/config/v1/rules/{namespace}/{group}", DELETE, rule_config::delete)
+        .route("/prometheus/config/v1/rules/{namespace}/{group}", GET, rule_config::get_group)
+        .route("/loki/api/v1/rules", GET, rule_config::list)
+        .route("/loki/api/v1/rules", PUT, rule_config::replace_namespaces)
+        .route("/loki/api/v1/rules/{namespace}", GET, rule_config::list)
+        .route("/loki/api/v1/rules/{namespace}", DELETE, rule_config::delete)
+        .route("/loki/api/v1/rules/{namespace}", POST, rule_config::set_group)
+        .route("/loki/api/v1/rules/{namespace}/{group}", DELETE, rule_config::delete)
+        .route("/loki/api/v1/rules/{namespace}/{group}", GET, rule_config::get_group)
+        .route("/api/prom/rules", GET, rule_config::list)
+        .route("/api/prom/rules", PUT, rule_config::replace_namespaces)
+        .route("/api/prom/rules/{namespace}", GET, rule_config::list)
+        .route("/api/prom/rules/{namespace}", DELETE, rule_config::delete)
+        .route("/api/prom/rules/{namespace}", POST, rule_config::set_group)
+        .route("/api/prom/rules/{namespace}/{group}", DELETE, rule_config::delete)
+        .route("/api/prom/rules/{namespace}/{group}", GET, rule_config::get_group)
+        .route("/prometheus/api/v1/rules", GET, rule_state::list_rules)
+        .route("/prometheus/api/v1/alerts", GET, rule_state::list_alerts)
+        .route("/api/v1/alerts", GET, notification_config::get)
+        .route("/api/v1/alerts", POST, notification_config::set)
+        .route("/api/v1/alerts", DELETE, notification_config::delete)
+        .route("/api/v1/alerts/config", GET, config_editing::get)
+        .route("/api/v1/alerts/config", PUT, config_editing::put)
+        .route("/api/v1/alerts/test", POST, receiver_test::send)
+        .route("/api/v2/alerts", GET, alerts::list_at_root)
+        .route("/api/v2/alerts", POST, alerts::post)
+        .route("/alertmanager/api/v2/alerts", GET, alerts::list)
+        .route("/alertmanager/api/v2/alerts", POST, alerts::post)
+        .route("/alertmanager/api/v2/alerts/", GET, alerts::list)
+        .route("/alertmanager/api/v2/alerts/", POST, alerts::post)
+        .route("/alertmanager/api/v2/alerts/groups", GET, alerts::list_groups)
+        .route("/alertmanager/api/v2/receivers", GET, alerts::list_receivers)
+        .route("/alertmanager/api/v2/status", GET, notification_config::status)
+        .route("/alertmanager/api/v2/silences", GET, silences::list)
+        .route("/alertmanager/api/v2/silences", POST, silences::set)
+        .route("/alertmanager/api/v2/silences/", GET, silences::list)
+        .route("/alertmanager/api/v2/silences/", POST, silences::set)
+        .route("/alertmanager/api/v2/silence/{id}", GET, silences::get)
+        .route("/alertmanager/api/v2/silence/{id}", DELETE, silences::expire)
 }

@@ -6,16 +6,17 @@ use super::answer::JsonAnswer;
 use crate::error::RulerError;
 use crate::ruler::Ruler;
 use crate::sources::saved::SavedAlerting;
-use axum::Json;
 use axum::body::{Body, Bytes};
 use axum::extract::{FromRequestParts, RawPathParams, Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodFilter, MethodRouter, on};
+use axum::routing::MethodFilter;
+use axum::{Json, Router};
 use control::alerting_store::TenantDocuments;
 use futures::future::{BoxFuture, OptionFuture};
 use http::request::Parts;
 use http::{HeaderValue, StatusCode, header};
 use http_body_util::{BodyExt, Limited};
+use http_server::RouteTable;
 use mesh::{ForwardedRequest, Mesh};
 use model::{ByteSize, QueryMemory, Reason, Role, TenantId};
 use serde::Serialize;
@@ -53,19 +54,34 @@ pub struct RulerRequest {
 pub type RulerResponse = Result<Response, RulerError>;
 type RulerHandler = Arc<dyn Fn(RulerRequest) -> BoxFuture<'static, RulerResponse> + Send + Sync>;
 
-/// All handlers are boxed into one type, because axum's machinery is compiled again for each type.
-pub fn endpoint<F: Future<Output = RulerResponse> + Send + 'static>(
-    methods: MethodFilter,
-    handler: fn(RulerRequest) -> F,
-) -> MethodRouter<ApiTarget> {
-    boxed_endpoint(methods, Arc::new(move |request| Box::pin(handler(request))))
-}
+/// Routes whose handlers get admitted requests.
+pub struct RulerRoutes(RouteTable<ApiTarget>);
 
-fn boxed_endpoint(methods: MethodFilter, handler: RulerHandler) -> MethodRouter<ApiTarget> {
-    on(methods, async move |State(target): State<ApiTarget>, request: Request| {
-        let uri = request.uri().clone();
-        serve(target, handler, request).await.unwrap_or_else(|error| failure(uri.path(), &error))
-    })
+impl RulerRoutes {
+    pub fn new(target: ApiTarget) -> RulerRoutes {
+        RulerRoutes(RouteTable::new(target))
+    }
+
+    pub fn route<F: Future<Output = RulerResponse> + Send + 'static>(
+        self,
+        path: &str,
+        methods: MethodFilter,
+        handler: fn(RulerRequest) -> F,
+    ) -> RulerRoutes {
+        self.add_boxed(path, methods, Arc::new(move |request| Box::pin(handler(request))))
+    }
+
+    fn add_boxed(self, path: &str, methods: MethodFilter, handler: RulerHandler) -> RulerRoutes {
+        let respond = async move |State(target): State<ApiTarget>, request: Request| {
+            let uri = request.uri().clone();
+            serve(target, handler, request).await.unwrap_or_else(|error| failure(uri.path(), &error))
+        };
+        RulerRoutes(RouteTable::route(self.0, path, methods, respond))
+    }
+
+    pub fn into_router(self) -> Router {
+        self.0.into_router()
+    }
 }
 
 async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> RulerResponse {
