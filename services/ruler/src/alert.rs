@@ -2,8 +2,8 @@
 //! time is that of the evaluation, so repeating an evaluation on another ruler has the same result.
 
 use crate::group::AlertingSpec;
-use crate::runtime::millis;
 use model::Labels;
+use model::duration::saturating_millis;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
@@ -77,7 +77,7 @@ pub fn advance_alerts(alerts: &mut AlertsByLabels, rule: &AlertingSpec, found: V
             course.keep_since = None;
         } else {
             if course.state == AlertState::Firing
-                && now - *course.keep_since.get_or_insert(now) < millis(rule.keep_firing_for)
+                && now - *course.keep_since.get_or_insert(now) < saturating_millis(rule.keep_firing_for)
             {
                 return true;
             }
@@ -89,7 +89,7 @@ pub fn advance_alerts(alerts: &mut AlertsByLabels, rule: &AlertingSpec, found: V
                 }
             }
         }
-        if course.state == AlertState::Pending && now - course.active_at >= millis(rule.hold_duration) {
+        if course.state == AlertState::Pending && now - course.active_at >= saturating_millis(rule.hold_duration) {
             (course.state, course.fired_at) = (AlertState::Firing, Some(now));
         }
         true

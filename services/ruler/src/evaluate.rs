@@ -25,7 +25,6 @@ use crate::error::RulerError;
 use crate::group::{AlertingSpec, ReadMetrics, RuleGroup, RuleSpec};
 use crate::memory::{self, CheckpointDetail, GroupMemory, RuleMemory};
 use crate::record::{self, RecordedValue};
-use crate::runtime::millis;
 use crate::settings::RulerSettings;
 use crate::slot_lease::SlotLease;
 use crate::view;
@@ -33,6 +32,7 @@ use alerting::notifications::PostedAlert;
 use deferred_samples::DeferredSamples;
 use group_reads::GroupReads;
 use group_writes::{GroupWrites, SampleOwner};
+use model::duration::saturating_millis;
 use model::{Labels, RuleLanguage, TenantId};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -194,7 +194,7 @@ impl<'r> GroupEvaluation<'r> {
     where
         'r: 'n,
     {
-        let at = time - millis(self.group.query_offset);
+        let at = time - saturating_millis(self.group.query_offset);
         EvaluationRound {
             reads: GroupReads::new(self.evaluator, self.group, self.memory, rules, at),
             writes: GroupWrites::new(&self.evaluator.storage, &self.group.tenant, self.lease, at),
@@ -289,7 +289,7 @@ impl<'r> GroupEvaluation<'r> {
 
     /// Returns the series that earlier evaluations recorded and that are still visible.
     async fn previous_series(&self, rule: &RuleSpec, at: i64) -> Result<HashSet<Labels>, RulerError> {
-        let interval = millis(self.group.interval);
+        let interval = saturating_millis(self.group.interval);
         let first = at - (LOOKBACK_MS - 1) / interval * interval;
         if first >= at {
             return Ok(HashSet::new());
@@ -376,7 +376,7 @@ impl<'r> GroupEvaluation<'r> {
     fn take_due_alerts(&mut self, time: i64) -> Vec<PostedAlert> {
         let settings = &self.evaluator.settings;
         let group = self.group;
-        let until = time + 4 * millis(settings.resend_delay.max(group.interval));
+        let until = time + 4 * saturating_millis(settings.resend_delay.max(group.interval));
         let mut due = Vec::new();
         let evaluated =
             self.memory.rules.iter_mut().zip(&group.rules).filter(|(memory, _)| memory.view.error.is_none());

@@ -1,8 +1,8 @@
 //! Validated groups and rules.
 
-use crate::runtime::millis;
 use crate::schedule::GroupSchedule;
 use control::ring::key_slot;
+use model::duration::saturating_millis;
 use model::{RuleLanguage, TenantId};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -111,7 +111,7 @@ impl RuleGroup {
         let (tenant, name) = self.key();
         // The seed keeps the offset independent of the slot, so that each ruler's groups are spread too.
         let hash = xxhash_rust::xxh3::xxh3_64_with_seed(format!("{tenant}/{name}").as_bytes(), 1);
-        GroupSchedule::new(millis(self.interval), if may_spread && !self.is_aligned { hash } else { 0 })
+        GroupSchedule::new(saturating_millis(self.interval), if may_spread && !self.is_aligned { hash } else { 0 })
     }
 }
 

@@ -8,7 +8,6 @@ use crate::group::{GroupKey, RuleGroup};
 use crate::group_task::scheduler::GroupScheduler;
 use crate::group_task::{GroupServices, GroupTask, GroupTaskCommand};
 use crate::notify::AlertNotifier;
-use crate::runtime::millis;
 use crate::settings::RulerSettings;
 use crate::slot_lease::{RuleLeaseClient, SlotLease, SlotLeases};
 use crate::sources::document_copy::DocumentCopy;
@@ -18,8 +17,9 @@ use crate::sources::{RuleSet, RuleSources};
 use crate::storage::{RemoteRows, RuleStorage};
 use crate::view::{GroupViews, SharedGroupView};
 use model::clock::unix_millis;
+use model::duration::saturating_millis;
 use model::{CompactCollect, MemoryPool, Role, TenantId, lock};
-use node::{ProcessNode, StopSignal};
+use node::{ProcessNode, StopSignal, TaskHandle};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -27,7 +27,6 @@ use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::LimitTable;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use transport::ServiceLink;
 
@@ -60,7 +59,7 @@ pub(crate) struct RulerState {
 struct RunningGroup {
     lease: SlotLease,
     commands: watch::Sender<GroupTaskCommand>,
-    task: JoinHandle<()>,
+    task: TaskHandle<()>,
 }
 
 struct RulerTask {
@@ -249,7 +248,7 @@ impl RulerTask {
         let free: Vec<u32> =
             held.keys().filter(|slot| !self.wanted_slots.contains(slot) && !is_kept(slot)).copied().collect();
         // A ruler that has just started may not know an ingester yet.
-        let is_starting = unix_millis() - self.ruler.inner.started_at < millis(self.lease_duration);
+        let is_starting = unix_millis() - self.ruler.inner.started_at < saturating_millis(self.lease_duration);
         if let Err(error) = self.leases.renew(&self.wanted_slots, &free).await
             && !is_starting
         {
@@ -337,7 +336,7 @@ impl RulerTask {
             let (keeper, view) =
                 GroupTask::new(self.ruler.inner.services.clone(), group.clone(), lease.clone(), checkpoint);
             let (commands, ordered) = watch::channel(GroupTaskCommand::Evaluate(group.clone()));
-            let task = tokio::spawn(keeper.run(ordered));
+            let task = node::spawn_task(keeper.run(ordered));
             lock(&self.ruler.inner.views).insert(key.clone(), view);
             self.running.insert(key.clone(), RunningGroup { lease: lease.clone(), commands, task });
         }

@@ -1,4 +1,4 @@
-//! Durations, and work that can take long.
+//! Keeps work that can take long from holding up other work.
 
 use node::run_blocking;
 use std::task::Poll;
@@ -7,10 +7,6 @@ use tokio::sync::Semaphore;
 
 /// How long a loop keeps its thread.
 const SLICE_DURATION: Duration = Duration::from_millis(20);
-
-pub fn millis(duration: Duration) -> i64 {
-    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
-}
 
 /// Awaits `work`, and gives up `permit` after `max_time` at the latest, so that slow work does not hold up others.
 pub async fn hold_at_most<P, T>(permit: P, max_time: Duration, mut work: impl Future<Output = T> + Unpin) -> T {

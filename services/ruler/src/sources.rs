@@ -61,7 +61,7 @@ impl RuleSources {
         let (shipped, combined) = Default::default();
         let sources = Arc::new(RuleSources { files: watcher.rules(), documents, shipped, combined });
         sources.combine();
-        node.spawn("ruler: files", watcher.run(node.stop_signal()));
+        node.spawn_until_stop("ruler: files", watcher.run());
         node.spawn_until_stop("ruler: sources", sources.clone().follow(limits, settings.clone()));
         sources
     }

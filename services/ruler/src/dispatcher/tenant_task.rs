@@ -4,7 +4,7 @@ use super::saver::CheckpointSaver;
 use super::shared::DispatchServices;
 use super::task_signals::{DocumentSignal, SlotHeartbeat};
 use crate::counters::increment;
-use crate::runtime::{ThreadQuota, millis};
+use crate::runtime::ThreadQuota;
 use crate::slot_lease::SlotLease;
 use crate::sources::saved::SavedAlerting;
 use alerting::notifications::{
@@ -13,6 +13,7 @@ use alerting::notifications::{
 };
 use model::TenantId;
 use model::clock::unix_millis;
+use model::duration::saturating_millis;
 use node::run_blocking;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -174,7 +175,7 @@ impl TenantDispatchTask {
 
     fn next_plan_at(&self) -> Option<i64> {
         let plan_at = self.plan_at.filter(|_| !self.saver.is_failing)?;
-        match millis(self.rest_until.saturating_duration_since(Instant::now())) {
+        match saturating_millis(self.rest_until.saturating_duration_since(Instant::now())) {
             0 => Some(plan_at),
             rest_ms => Some(plan_at.max(unix_millis() + rest_ms)),
         }

@@ -9,10 +9,10 @@ use crate::evaluate::{GroupEvaluation, LOOKBACK_MS, RuleEvaluator};
 use crate::group::{RuleGroup, RuleSpec};
 use crate::memory::GroupMemory;
 use crate::record::recorded_labels;
-use crate::runtime::millis;
 use crate::schedule::GroupSchedule;
 use crate::slot_lease::SlotLease;
 use crate::storage::QueryTenants;
+use model::duration::saturating_millis;
 use model::{CompactCollect, RuleLanguage, quoted};
 use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
@@ -88,7 +88,9 @@ impl GroupBackfill {
             }
             increment(&evaluator.counters.backfilled_groups);
             self.missed.remove(&time);
-            if let Some(memory) = self.memory.take_if(|_| !self.missed.contains(&(time + millis(group.interval)))) {
+            if let Some(memory) =
+                self.memory.take_if(|_| !self.missed.contains(&(time + saturating_millis(group.interval))))
+            {
                 // The next regular evaluation ends those that it does not have.
                 live.ended_series.extend(memory.rules.into_iter().filter_map(|rule| rule.last_series).flatten());
             }
@@ -110,7 +112,7 @@ async fn find_evaluations(
     before: i64,
 ) -> Result<BTreeSet<i64>, RulerError> {
     let tenants = QueryTenants { owner: &group.tenant, sources: &[] };
-    let offset = millis(group.query_offset);
+    let offset = saturating_millis(group.query_offset);
     let interval = schedule.interval_ms;
     let end = schedule.latest(before) - offset;
     let selectors = recorded_selectors(group);
@@ -154,6 +156,6 @@ fn recorded_selectors(group: &RuleGroup) -> Vec<String> {
 fn any_sample_query(group: &RuleGroup) -> String {
     let names: BTreeSet<String> = recording_rules(group).map(|rule| regex_syntax::escape(&rule.name)).compact_collect();
     let names = Vec::from_iter(names).join("|");
-    let window = MAX_GAP_MS + millis(group.interval) + LOOKBACK_MS;
+    let window = MAX_GAP_MS + saturating_millis(group.interval) + LOOKBACK_MS;
     format!("count(last_over_time({{__name__=~{names:?}}}[{window}ms]))")
 }

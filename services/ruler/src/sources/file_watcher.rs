@@ -4,7 +4,6 @@ use super::RuleSet;
 use crate::error::RulerError;
 use crate::files::{self, RuleFileName, RuleFileText};
 use crate::group::RuleGroup;
-use node::StopSignal;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -43,14 +42,11 @@ impl RuleFileWatcher {
         self.rules.subscribe()
     }
 
-    pub async fn run(mut self, mut stopping: StopSignal) {
+    pub async fn run(mut self) {
         loop {
-            tokio::select! {
-                () = stopping.wait() => return,
-                () = tokio::time::sleep(self.poll_interval) => {}
-            }
+            tokio::time::sleep(self.poll_interval).await;
             // Parsing large files would block the runtime.
-            let reloaded = tokio::task::spawn_blocking(move || {
+            let reloaded = node::spawn_blocking(move || {
                 self.reload();
                 self
             });

@@ -3,7 +3,7 @@
 use super::notation::{parse_labels, parse_number, parse_values};
 use crate::files::yaml::{RULE_FILE_LIMITS, TextMap};
 use crate::record::RecordedValue;
-use crate::runtime::millis;
+use model::duration::saturating_millis;
 use model::{Labels, RuleLanguage};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -117,7 +117,7 @@ impl TryFrom<Option<String>> for TestTime {
 
     fn try_from(text: Option<String>) -> Result<TestTime, Self::Error> {
         let Some(text) = text else { return Ok(TestTime::default()) };
-        alerting::templates::parse_duration(&text).map(millis).map(TestTime)
+        alerting::templates::parse_duration(&text).map(saturating_millis).map(TestTime)
     }
 }
 
