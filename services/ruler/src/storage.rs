@@ -78,14 +78,14 @@ impl RuleStorage {
         at: i64,
         memory: &mut MemoryReservation,
     ) -> Result<Vec<LabeledSample<RecordedValue>>, RulerError> {
-        let form = query_form(query, &[("time", at)]);
+        let form = || query_form(query, &[("time", at)]);
         match (self, language) {
             (Self::Memory(rows), _) => lock(rows).query_instant(language, query, at),
             (Self::Remote(rows), RuleLanguage::PromQl) => {
-                parse_query_result(&rows.query("/prometheus/api/v1/query", tenants, form).await?, memory)
+                parse_query_result(&rows.query("/prometheus/api/v1/query", tenants, form()).await?, memory)
             }
             (Self::Remote(rows), RuleLanguage::LogQl) => {
-                parse_log_samples(&rows.query_json("/loki/api/v1/query", tenants, form, memory).await?)
+                parse_log_samples(&rows.query_json("/loki/api/v1/query", tenants, form(), memory).await?)
             }
         }
     }

@@ -100,8 +100,9 @@ async fn run_case(
         let due = case.alert_rule_test.iter().filter(|expected| until_next.contains(&expected.eval_time.0));
         failures.extend(due.filter_map(|expected| check_alerts(expected, groups, &memories)));
     }
-    let rows = lock(rows);
-    failures.extend(case.queries().filter_map(|(language, expected)| check_query(expected, language, &rows, start_ms)));
+
+    let rows = &mut *lock(rows);
+    failures.extend(case.queries().filter_map(|(language, expected)| check_query(expected, language, rows, start_ms)));
     Ok(failures)
 }
 

@@ -9,8 +9,8 @@ use eval::value::{QueryValue, SampleValue};
 use logql::LogqlExpr;
 use model::rows::HistogramSample;
 use model::{Labels, LogPage, Matcher, RuleLanguage, SeriesSamples, TimeRange};
-use promql::PromqlOptions;
-use std::collections::BTreeMap;
+use promql::{PromqlExpr, PromqlOptions};
+use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 
 #[derive(Default)]
@@ -18,6 +18,8 @@ pub struct MemoryRows {
     pub options: PromqlOptions,
     pub streams: Vec<LogPage>,
     series: BTreeMap<Labels, BTreeMap<i64, RecordedValue>>,
+    /// A test evaluates each rule at hundreds of times.
+    parsed_promql: HashMap<String, PromqlExpr>,
 }
 
 impl MemoryRows {
@@ -26,7 +28,7 @@ impl MemoryRows {
     }
 
     pub fn query_instant(
-        &self,
+        &mut self,
         language: RuleLanguage,
         query: &str,
         at: i64,
@@ -36,8 +38,11 @@ impl MemoryRows {
             logql::evaluate_instant(self, &expr, at.saturating_mul(1_000_000), &Default::default())
                 .map_err(RulerError::invalid)?
         } else {
-            let expr = promql::parse(query).map_err(RulerError::invalid)?;
-            promql::evaluate_instant(self, &expr, at, &self.options).map_err(RulerError::invalid)?.value
+            if !self.parsed_promql.contains_key(query) {
+                self.parsed_promql.insert(query.to_owned(), promql::parse(query).map_err(RulerError::invalid)?);
+            }
+            let expr = &self.parsed_promql[query];
+            promql::evaluate_instant(self, expr, at, &self.options).map_err(RulerError::invalid)?.value
         };
         let recorded = |value: &SampleValue| match value {
             SampleValue::Float(value) => RecordedValue::Float(*value),

@@ -39,7 +39,7 @@ pub fn check_alerts(
 pub fn check_query(
     expected: &QueryExpectation,
     language: RuleLanguage,
-    rows: &MemoryRows,
+    rows: &mut MemoryRows,
     start_ms: i64,
 ) -> Option<String> {
     let title = format!("{} at {}", expected.expr.trim(), expected.eval_time);
