@@ -187,18 +187,8 @@ pub async fn read_body(
     Ok(if rest.is_empty() { first } else { rest.into() })
 }
 
-/// Reads and drops the rest of a body, up to `DRAIN_BYTES` and `DRAIN_TIME`. If the server closed the connection while
-/// the client still sends, the client would see a broken pipe instead of the response, and would send the same body
-/// again.
-pub async fn drain_body(mut body: Body) {
-    let end = Instant::now() + DRAIN_TIME;
-    let mut left = DRAIN_BYTES;
-    while let Ok(Some(Ok(frame))) = timeout_at(end, body.frame()).await {
-        left = left.saturating_sub(frame.data_ref().map_or(0, Bytes::len));
-        if left == 0 {
-            return;
-        }
-    }
+pub async fn drain_body(body: Body) {
+    http_server::drain_body(body, DRAIN_BYTES, DRAIN_TIME).await;
 }
 
 fn too_large_error(admitted: &TenantAccess<WriteAccess>, len: u64, exact: bool, name: &'static str) -> PushError {

@@ -20,6 +20,7 @@ mod cors;
 mod file_limit;
 pub mod grpc;
 pub mod otlp;
+mod request_body;
 mod request_observer;
 pub mod request_target;
 mod response_body;
@@ -30,6 +31,7 @@ mod stream;
 mod tls;
 
 pub use cors::is_push_path;
+pub use request_body::drain_body;
 pub use request_observer::RouteClass;
 pub use routes::{DELETE, GET, POST, PUT, RouteTable, limit_bodies, wrap_routes};
 pub use server::{ClientConnection, HttpMetrics, HttpServer};

@@ -5,7 +5,7 @@ use axum::body::{Body, Bytes, HttpBody};
 use axum::response::Response;
 use http::Uri;
 use http_body::{Frame, SizeHint};
-use http_body_util::{BodyExt, Limited};
+use http_body_util::BodyExt;
 use model::{ByteSize, MemoryError, QueryMemory};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -40,8 +40,7 @@ pub(super) async fn read_body(
 
 /// A client that is still sending would see a reset connection instead of the reason for a refusal.
 pub async fn drain_body(body: Body) {
-    let mut body = Limited::new(body, MAX_DRAIN_BYTES);
-    let _ = tokio::time::timeout(DRAIN_TIMEOUT, async { while let Some(Ok(_)) = body.frame().await {} }).await;
+    http_server::drain_body(body, MAX_DRAIN_BYTES, DRAIN_TIMEOUT).await;
 }
 
 /// Leaves the size of a finished answer charged, and nothing else. An answer that is written while it is sent keeps
