@@ -110,11 +110,6 @@ impl LimitOverrides {
         self.tenants.insert(tenant, (own, limits));
         Ok(())
     }
-
-    /// Resets a tenant to the defaults.
-    pub fn unset(&mut self, tenant: &TenantId) {
-        self.tenants.remove(tenant);
-    }
 }
 
 fn keeps_longer(retention: &RetentionSettings, than: &RetentionSettings) -> bool {

@@ -38,11 +38,11 @@ impl TryFrom<StatusValue> for RateLimitStatus {
             StatusValue::Number(number) => number.to_string(),
             StatusValue::Text(text) => text,
         };
-        let all = [RateLimitStatus::TooManyRequests, RateLimitStatus::Unavailable];
-        match all.into_iter().find(|known| known.status().is_some_and(|status| status.to_string() == text)) {
-            Some(known) => Ok(known),
-            None if text == "auto" => Ok(RateLimitStatus::Auto),
-            None => Err(format!("{text:?} is not one of auto, 429 and 503")),
+        match text.as_str() {
+            "auto" => Ok(RateLimitStatus::Auto),
+            "429" => Ok(RateLimitStatus::TooManyRequests),
+            "503" => Ok(RateLimitStatus::Unavailable),
+            _ => Err(format!("{text:?} is not one of auto, 429 and 503")),
         }
     }
 }

@@ -66,7 +66,7 @@ impl ShorterRetention {
 
 /// The time `age` before `now` (Unix milliseconds), in the signal's unit.
 fn time_before(now: i64, age: Duration, signal: Signal) -> i64 {
-    let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
+    let age = model::duration::saturating_millis(age);
     now.saturating_sub(age).saturating_mul(signal.units_per_milli())
 }
 

@@ -44,7 +44,7 @@ impl SteadyClock {
     /// Takes a reading of the wall clock. `elapsed` is the time since the last one that a monotonic clock has measured,
     /// in whole milliseconds. Time in which no process ran therefore looks like a jump.
     pub fn advance(&mut self, elapsed: Duration, wall_ms: i64, limits: ClockJumpLimits) {
-        self.now_ms = self.now_ms.saturating_add(i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX));
+        self.now_ms = self.now_ms.saturating_add(model::duration::saturating_millis(elapsed));
 
         // Of a jump, only the part that was present in every reading is accepted.
         let offset_ms = wall_ms.saturating_sub(self.now_ms);
