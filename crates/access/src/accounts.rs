@@ -30,30 +30,30 @@ pub use token_api::{CredentialSummary, TokenRequest};
 
 use crate::gate::{AccessError, AccessGate};
 use axum::Router;
-use axum::extract::{DefaultBodyLimit, Request, State};
-use axum::middleware::{Next, from_fn_with_state, map_response};
+use axum::extract::{DefaultBodyLimit, Request};
+use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use http_server::{limit_bodies, wrap_routes};
 use std::sync::Arc;
 
 const MAX_BODY_BYTES: usize = 256 << 10;
 
 /// The routes under `/auth`, and those for tokens, sessions, people and groups.
 pub fn router(gate: Arc<AccessGate>) -> Router {
-    let api = token_api::routes().merge(people_api::routes()).merge(group_api::routes()).merge(sign_in::routes());
-    api.route_layer(from_fn_with_state(gate.clone(), refuse_if_open))
-        .merge(page::routes())
-        .route_layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
-        .route_layer(map_response(page::add_browser_restrictions))
-        .with_state(gate)
+    let mut api = token_api::routes(gate.clone())
+        .merge(people_api::routes(gate.clone()))
+        .merge(group_api::routes(gate.clone()))
+        .merge(sign_in::routes(gate.clone()));
+    if gate.is_open() {
+        api = wrap_routes(api, refuse_in_open_mode);
+    }
+
+    let routes = limit_bodies(api.merge(page::routes(gate)), DefaultBodyLimit::max(MAX_BODY_BYTES));
+    wrap_routes(routes, page::add_browser_restrictions)
 }
 
 /// Otherwise anyone could create a token now that stays valid once the mode is `tokens`.
-async fn refuse_if_open(State(gate): State<Arc<AccessGate>>, request: Request, next: Next) -> Response {
-    match gate.is_open() {
-        true => {
-            AccessError::Forbidden("access.mode is open, so there are no tokens or sessions; set it to tokens".into())
-                .into_response()
-        }
-        false => next.run(request).await,
-    }
+async fn refuse_in_open_mode(_: Request, _: Next) -> Response {
+    let why = "access.mode is open, so there are no tokens or sessions; set it to tokens";
+    AccessError::Forbidden(why.into()).into_response()
 }

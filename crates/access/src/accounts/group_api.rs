@@ -4,10 +4,10 @@ use crate::accounts::delegation::withdraw_orphaned_invitations;
 use crate::accounts::issuing::AuditedChange;
 use crate::gate::{AccessError, AccessGate, CredentialTable, group_key};
 use axum::extract::{Path, State};
-use axum::routing::{get, put};
 use axum::{Extension, Json, Router};
 use control::credentials::{AccessScope, CredentialCommand, GroupMapping};
 use http::StatusCode;
+use http_server::{DELETE, GET, PUT, RouteTable};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use tenancy::RequestCaller;
@@ -23,10 +23,12 @@ pub struct GroupSummary {
 
 type GroupParts = (State<Arc<AccessGate>>, Extension<RequestCaller>, Path<String>);
 
-pub fn routes() -> Router<Arc<AccessGate>> {
-    Router::new()
-        .route("/api/v1/ouro/groups", get(list_groups))
-        .route("/api/v1/ouro/groups/{name}", put(put_group).delete(delete_group))
+pub fn routes(gate: Arc<AccessGate>) -> Router {
+    RouteTable::new(gate)
+        .route("/api/v1/ouro/groups", GET, list_groups)
+        .route("/api/v1/ouro/groups/{name}", PUT, put_group)
+        .route("/api/v1/ouro/groups/{name}", DELETE, delete_group)
+        .into_router()
 }
 
 async fn list_groups(State(gate): State<Arc<AccessGate>>) -> Result<Json<Vec<GroupSummary>>, AccessError> {

@@ -2,18 +2,20 @@
 
 use crate::gate::{AccessError, AccessGate};
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Request, State};
+use axum::middleware::Next;
 use axum::response::{Html, Response};
-use axum::routing::get;
 use http::{HeaderValue, header};
+use http_server::{GET, RouteTable};
 use std::sync::Arc;
 
-pub fn routes() -> Router<Arc<AccessGate>> {
-    let file = |kind: &'static str, text: &'static str| get(async move || ([(header::CONTENT_TYPE, kind)], text));
-    Router::new()
-        .route("/auth", get(async |State(gate): State<Arc<AccessGate>>| Html(render_page(&gate, ""))))
-        .route("/auth/page.js", file("text/javascript; charset=utf-8", include_str!("page/page.js")))
-        .route("/auth/page.css", file("text/css; charset=utf-8", include_str!("page/page.css")))
+pub fn routes(gate: Arc<AccessGate>) -> Router {
+    let file = |kind: &'static str, text: &'static str| async move || ([(header::CONTENT_TYPE, kind)], text);
+    RouteTable::new(gate)
+        .route("/auth", GET, async |State(gate): State<Arc<AccessGate>>| Html(render_page(&gate, "")))
+        .route("/auth/page.js", GET, file("text/javascript; charset=utf-8", include_str!("page/page.js")))
+        .route("/auth/page.css", GET, file("text/css; charset=utf-8", include_str!("page/page.css")))
+        .into_router()
 }
 
 pub fn error_page(gate: &AccessGate, error: &AccessError) -> Response {
@@ -32,7 +34,9 @@ fn render_page(gate: &AccessGate, error: &str) -> String {
 }
 
 /// Keeps responses out of caches and frames, and allows only the page's own script.
-pub async fn add_browser_restrictions(mut response: Response) -> Response {
+pub async fn add_browser_restrictions(request: Request, next: Next) -> Response {
+    let mut response = next.run(request).await;
+
     let policy = "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
     for (name, value) in [
         (header::CONTENT_SECURITY_POLICY, policy),

@@ -6,10 +6,10 @@ use crate::accounts::issuing::{NewCredential, revoke_with_invitations};
 use crate::accounts::token_api::{CallerParts, TokenRequest, issue_for_caller};
 use crate::gate::{AccessError, AccessGate, CredentialPurpose, CredentialTable, invitation_hash};
 use axum::extract::{Path, State};
-use axum::routing::{delete, get};
 use axum::{Extension, Json, Router};
 use control::credentials::{AccessScope, CredentialError, CredentialKind, CredentialRecord};
 use http::StatusCode;
+use http_server::{DELETE, GET, POST, RouteTable};
 use model::clock::unix_seconds;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -62,10 +62,12 @@ impl PersonSummary {
     }
 }
 
-pub fn routes() -> Router<Arc<AccessGate>> {
-    Router::new()
-        .route("/api/v1/ouro/people", get(list_people).post(invite_person))
-        .route("/api/v1/ouro/people/{id}", delete(remove_person))
+pub fn routes(gate: Arc<AccessGate>) -> Router {
+    RouteTable::new(gate)
+        .route("/api/v1/ouro/people", GET, list_people)
+        .route("/api/v1/ouro/people", POST, invite_person)
+        .route("/api/v1/ouro/people/{id}", DELETE, remove_person)
+        .into_router()
 }
 
 async fn invite_person(

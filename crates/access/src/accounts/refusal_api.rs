@@ -1,11 +1,11 @@
 //! `GET /api/v1/ouro/refused`: why rows of the caller's tenants were not stored.
 
 use crate::gate::{AccessError, AccessGate};
+use axum::body::{Body, to_bytes};
 use axum::extract::State;
-use axum::routing::get;
 use axum::{Extension, Json, Router};
 use futures::{StreamExt, stream};
-use http_body_util::{BodyExt, Limited};
+use http_server::{GET, RouteTable};
 use mesh::Mesh;
 use model::Role;
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,7 @@ pub struct RefusalReport {
 
 /// Reports the refusals of all distributors of `cluster`, or without one those of this process.
 pub fn refusal_router(gate: Arc<AccessGate>, cluster: Option<Mesh>) -> Router {
-    Router::new().route("/api/v1/ouro/refused", get(report_refusals)).with_state((gate, cluster))
+    RouteTable::new((gate, cluster)).route("/api/v1/ouro/refused", GET, report_refusals).into_router()
 }
 
 async fn report_refusals(
@@ -76,6 +76,6 @@ impl RefusalReport {
 async fn fetch_report(link: ServiceLink, tenants: &str) -> Result<RefusalReport, BoxError> {
     let request =
         http::Request::get("/api/v1/ouro/refused").header(TENANT_HEADER, tenants).body(tonic::body::Body::empty())?;
-    let body = Limited::new(link.oneshot(request).await?.into_body(), MAX_REPORT_BYTES).collect().await?;
-    Ok(serde_json::from_slice(&body.to_bytes())?)
+    let body = Body::new(link.oneshot(request).await?.into_body());
+    Ok(serde_json::from_slice(&to_bytes(body, MAX_REPORT_BYTES).await?)?)
 }

@@ -14,11 +14,12 @@ use crate::gate::presented::SESSION_COOKIE;
 use crate::gate::{AccessError, AccessGate};
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
-use axum::{Extension, Form, Router};
+use axum::{Form, Router};
 use control::credentials::{AccessScope, CredentialKind, SecretToken, SingleUseProof};
+use futures::future::BoxFuture;
 use http::request::Parts;
 use http::{HeaderName, StatusCode, header};
+use http_server::RouteTable;
 use model::clock::unix_seconds;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -48,27 +49,36 @@ struct SignInStep {
     params: SignInParams,
 }
 
-pub fn routes() -> Router<Arc<AccessGate>> {
-    macro_rules! step {
-        ($source:ident, $method:ident) => {
-            async |State(gate), Extension(sign_ins), request, $source(params)| {
-                let step = SignInStep { gate, sign_ins, request, params };
-                step.$method().await.unwrap_or_else(|error| step.refuse(error))
-            }
-        };
-    }
-    Router::new()
-        .route("/auth/link", post(step!(Form, redeem_link)))
-        .route("/auth/login", get(step!(Query, redirect_to_oidc)))
-        .route("/auth/callback", get(step!(Query, redeem_oidc_code)))
-        .route("/auth/github", get(step!(Query, redirect_to_github)))
-        .route("/auth/github/callback", get(step!(Query, redeem_github_code)))
-        .route("/auth/token", post(step!(Form, redeem_token)))
-        .route("/auth/invitation", post(step!(Form, describe_invitation)))
-        .route("/auth/invitation/accept", post(step!(Form, accept_invitation)))
-        .route("/auth/handover", post(step!(Form, redeem_platform_token)))
-        .route("/auth/logout", post(step!(Query, end_session)))
-        .route_layer(Extension(Arc::new(SignInCounter::default())))
+type StepHandler = fn(&SignInStep) -> BoxFuture<'_, Result<Response, AccessError>>;
+
+pub fn routes(gate: Arc<AccessGate>) -> Router {
+    let with_form =
+        |handler: StepHandler| move |state, request, Form(params)| run_step(state, request, params, handler);
+    let with_query =
+        |handler: StepHandler| move |state, request, Query(params)| run_step(state, request, params, handler);
+
+    RouteTable::new((gate, Arc::new(SignInCounter::default())))
+        .route("/auth/link", post(with_form(|step| Box::pin(step.redeem_link()))))
+        .route("/auth/login", get(with_query(|step| Box::pin(step.redirect_to_oidc()))))
+        .route("/auth/callback", get(with_query(|step| Box::pin(step.redeem_oidc_code()))))
+        .route("/auth/github", get(with_query(|step| Box::pin(step.redirect_to_github()))))
+        .route("/auth/github/callback", get(with_query(|step| Box::pin(step.redeem_github_code()))))
+        .route("/auth/token", post(with_form(|step| Box::pin(step.redeem_token()))))
+        .route("/auth/invitation", post(with_form(|step| Box::pin(step.describe_invitation()))))
+        .route("/auth/invitation/accept", post(with_form(|step| Box::pin(step.accept_invitation()))))
+        .route("/auth/handover", post(with_form(|step| Box::pin(step.redeem_platform_token()))))
+        .route("/auth/logout", post(with_query(|step| Box::pin(step.end_session()))))
+        .into_router()
+}
+
+async fn run_step(
+    State((gate, sign_ins)): State<(Arc<AccessGate>, Arc<SignInCounter>)>,
+    request: Parts,
+    params: SignInParams,
+    handler: StepHandler,
+) -> Response {
+    let step = SignInStep { gate, sign_ins, request, params };
+    handler(&step).await.unwrap_or_else(|error| step.refuse(error))
 }
 
 impl SignInStep {

@@ -5,10 +5,10 @@ use crate::accounts::delegation::check_expiry;
 use crate::accounts::issuing::{NewCredential, revoke_credential, revoke_with_invitations};
 use crate::gate::{AccessError, AccessGate, CredentialPurpose, KnownCredential};
 use axum::extract::{Path, State};
-use axum::routing::{delete, get};
 use axum::{Extension, Json, Router};
 use control::credentials::{AccessScope, CredentialKind, SecretToken, check_name};
 use http::StatusCode;
+use http_server::{DELETE, GET, POST, RouteTable};
 use model::TenantId;
 use model::clock::unix_seconds;
 use serde::{Deserialize, Serialize};
@@ -43,14 +43,16 @@ pub struct CredentialSummary {
 
 pub(crate) type CallerParts = (State<Arc<AccessGate>>, Extension<RequestCaller>);
 
-pub fn routes() -> Router<Arc<AccessGate>> {
+pub fn routes(gate: Arc<AccessGate>) -> Router {
     use CredentialKind::{Session, Token};
-    Router::new()
-        .route("/api/v1/ouro/whoami", get(describe_caller))
-        .route("/api/v1/ouro/tokens", get(|parts| list_credentials(parts, Token)).post(create_token))
-        .route("/api/v1/ouro/tokens/{id}", delete(|parts, id| revoke_by_id(parts, Token, id)))
-        .route("/api/v1/ouro/sessions", get(|parts| list_credentials(parts, Session)))
-        .route("/api/v1/ouro/sessions/{id}", delete(|parts, id| revoke_by_id(parts, Session, id)))
+    RouteTable::new(gate)
+        .route("/api/v1/ouro/whoami", GET, describe_caller)
+        .route("/api/v1/ouro/tokens", GET, |parts| list_credentials(parts, Token))
+        .route("/api/v1/ouro/tokens", POST, create_token)
+        .route("/api/v1/ouro/tokens/{id}", DELETE, |parts, id| revoke_by_id(parts, Token, id))
+        .route("/api/v1/ouro/sessions", GET, |parts| list_credentials(parts, Session))
+        .route("/api/v1/ouro/sessions/{id}", DELETE, |parts, id| revoke_by_id(parts, Session, id))
+        .into_router()
 }
 
 async fn describe_caller(Extension(caller): Extension<RequestCaller>) -> Result<Json<Value>, AccessError> {

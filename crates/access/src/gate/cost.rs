@@ -22,12 +22,12 @@ use crate::gate::request_origin::{find_client_address, matched_route};
 use crate::gate::route_policy::{AccessPolicy, CostPolicy, RoutePolicy, RouteWork};
 use axum::Router;
 use axum::body::{Body, HttpBody};
-use axum::extract::{Request, State};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::extract::Request;
+use axum::middleware::Next;
 use axum::response::Response;
 use error::CostError;
 use http::request::Parts;
-use http_server::ClientConnection;
+use http_server::{ClientConnection, wrap_routes};
 use ipnet::IpNet;
 use model::{MemoryPool, TenantId, lock};
 use node::ComputePools;
@@ -74,7 +74,8 @@ impl CostGuard {
 
     /// Wraps routes whose requests already have their caller.
     pub fn protect(self: &Arc<Self>, routes: Router) -> Router {
-        routes.route_layer(from_fn_with_state(self.clone(), limit_request))
+        let guard = self.clone();
+        wrap_routes(routes, move |request, next| limit_request(guard.clone(), request, next))
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
@@ -178,7 +179,7 @@ impl RequestDeadline {
     }
 }
 
-async fn limit_request(State(guard): State<Arc<CostGuard>>, request: Request, next: Next) -> Response {
+async fn limit_request(guard: Arc<CostGuard>, request: Request, next: Next) -> Response {
     let (parts, mut body) = request.into_parts();
     let policy = RoutePolicy::for_route(matched_route(&parts), &parts.method);
     if policy.cost.work == RouteWork::Constant {

@@ -12,12 +12,12 @@ use crate::gate::request_origin::{find_client_address, matched_route};
 use crate::gate::route_policy::{AccessPolicy, RoutePolicy};
 use crate::gate::settings::{AccessMode, AccessSettings};
 use axum::Router;
-use axum::extract::{Request, State};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::extract::Request;
+use axum::middleware::Next;
 use axum::response::Response;
 use control::credentials::{CredentialKind, SecretHash, SecretToken};
 use http::request::Parts;
-use http_server::ClientConnection;
+use http_server::{ClientConnection, wrap_routes};
 use model::InvalidSetting;
 use model::clock::unix_seconds;
 use node::ProcessNode;
@@ -96,7 +96,8 @@ impl AccessGate {
         if self.is_open() {
             trust_callers(routes)
         } else {
-            routes.route_layer(from_fn_with_state(self.clone(), check_request))
+            let gate = self.clone();
+            wrap_routes(routes, move |request, next| check_request(gate.clone(), request, next))
         }
     }
 
@@ -229,7 +230,7 @@ impl AccessGate {
     }
 }
 
-async fn check_request(State(gate): State<Arc<AccessGate>>, request: Request, next: Next) -> Response {
+async fn check_request(gate: Arc<AccessGate>, request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
     match RoutePolicy::for_route(matched_route(&parts), &parts.method).access {
         AccessPolicy::Public => {}
