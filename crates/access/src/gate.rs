@@ -37,6 +37,7 @@ pub use credential_purpose::{CredentialPurpose, credential_name, credential_noun
 pub use credential_store::CredentialStore;
 pub use credential_table::{CredentialTable, KnownCredential};
 pub use error::AccessError;
+pub(crate) use error::expects_page;
 pub use file_check::check_access_files;
 pub use group_name::group_key;
 pub use middleware::{AccessGate, trust_callers};

@@ -3,6 +3,7 @@
 use crate::accounts::creator::{describe_creator, find_holder, split_creator};
 use crate::gate::{AccessError, CredentialPurpose, CredentialTable, credential_name, credential_noun};
 use control::credentials::{CredentialKind, CredentialRecord};
+use model::{CompactCollect, CompactSort};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap};
 use tenancy::VerifiedCredential;
@@ -53,7 +54,7 @@ impl DepartureSearch {
         caller: &VerifiedCredential,
     ) -> Result<Vec<&'t CredentialRecord>, AccessError> {
         let mut by_name = self.index_records(table, caller);
-        let own_names = BTreeSet::from_iter(by_name.keys().filter(|name| self.is_person(name)).cloned());
+        let own_names: BTreeSet<_> = by_name.keys().filter(|name| self.is_person(name)).cloned().compact_collect();
         check_one_person(&own_names)?;
 
         let mut pending = Vec::from_iter(self.found.iter().cloned().chain(own_names));
@@ -69,7 +70,7 @@ impl DepartureSearch {
             self.found.insert(name);
         }
 
-        records.sort_by_cached_key(|record| (!self.is_person(&credential_name(record)), record.created));
+        records.compact_sort_by_key(|record| (!self.is_person(&credential_name(record)), record.created));
         Ok(records)
     }
 
@@ -127,7 +128,7 @@ fn parse_name(credential: &str) -> Option<(&str, &str, &str)> {
 fn check_one_person(names: &BTreeSet<String>) -> Result<(), AccessError> {
     let people =
         names.iter().filter_map(|name| parse_name(name)).filter(|(noun, ..)| ["person", "user"].contains(noun));
-    let ids = BTreeSet::from_iter(people.map(|(.., id)| id));
+    let ids: BTreeSet<_> = people.map(|(.., id)| id).compact_collect();
     if ids.len() > 1 {
         let ids = Vec::from_iter(ids).join(", ");
         return Err(AccessError::BadInput(format!("several people have this name; use one of their ids: {ids}")));

@@ -1,10 +1,11 @@
 //! Creates and revokes credentials.
 
-use crate::gate::{AccessError, AccessGate, CredentialPurpose, credential_name, credential_noun};
+use crate::gate::{AccessError, AccessGate, CredentialPurpose, CredentialStore, credential_name, credential_noun};
 use control::credentials::{
     AccessScope, CredentialCommand, CredentialKind, CredentialRecord, SecretHash, SecretToken, SingleUseProof,
 };
 use model::clock::unix_seconds;
+use node::TaskHandle;
 use std::time::Duration;
 
 const LINK_LIFETIME: Duration = Duration::from_hours(1);
@@ -45,6 +46,11 @@ impl NewCredential {
         NewCredential { record, proof: None, secret, creator: creator.to_owned() }
     }
 
+    /// An administrator's credential that was requested on the server's machine.
+    pub fn for_local_owner(kind: CredentialKind, name: &str, lifetime: Duration) -> NewCredential {
+        NewCredential::new(kind, name, AccessScope::administrator(), Some(lifetime), LOCAL_OWNER)
+    }
+
     pub fn hash_with(&mut self, hash: fn(&SecretToken) -> SecretHash) {
         self.record.hash = hash(&self.secret);
     }
@@ -68,13 +74,7 @@ impl NewCredential {
 
 /// Returns a link that signs one browser in as the administrator. `own_url` is used without `access.public_url`.
 pub async fn issue_link(gate: &AccessGate, own_url: &str) -> Result<String, AccessError> {
-    let link = NewCredential::new(
-        CredentialKind::Link,
-        "administrator",
-        AccessScope::administrator(),
-        Some(LINK_LIFETIME),
-        LOCAL_OWNER,
-    );
+    let link = NewCredential::for_local_owner(CredentialKind::Link, "administrator", LINK_LIFETIME);
     let secret = link.issue(gate).await?;
     // Browsers do not send a fragment, so it is in no proxy's log.
     Ok(format!("{}/auth#{}", gate.settings.public_origin().as_deref().unwrap_or(own_url), secret.expose()))
@@ -116,8 +116,12 @@ pub struct AuditedChange {
 impl AuditedChange {
     /// Runs in a task of its own, so that a client cannot avoid the audit line by disconnecting.
     pub async fn commit(self, gate: &AccessGate, command: CredentialCommand) -> Result<(), AccessError> {
-        let store = gate.store.clone();
-        let task = tokio::spawn(async move {
+        self.spawn_commit(gate.store.clone(), command).await.unwrap_or(Err(AccessError::ControlUnavailable))
+    }
+
+    /// Not `async`, so that the client of the control group is not compiled again for callers in other crates.
+    fn spawn_commit(self, store: CredentialStore, command: CredentialCommand) -> TaskHandle<Result<(), AccessError>> {
+        node::spawn_task(async move {
             let result = store.commit(command).await;
             let remark = match result {
                 Ok(()) => "",
@@ -126,7 +130,6 @@ impl AuditedChange {
             };
             telemetry::audit(&self.event, &self.actor, format_args!("{}{remark}", self.detail));
             result
-        });
-        task.await.unwrap_or(Err(AccessError::ControlUnavailable))
+        })
     }
 }

@@ -2,9 +2,9 @@
 //!
 //! They can read all data anyway. A request from the loopback interface would prove nothing: it may come from a proxy.
 
-use crate::accounts::issuing::{LOCAL_OWNER, NewCredential, issue_link};
+use crate::accounts::issuing::{NewCredential, issue_link};
 use crate::gate::{AccessError, AccessGate};
-use control::credentials::{AccessScope, CredentialKind};
+use control::credentials::CredentialKind;
 use node::ProcessNode;
 use std::fs::Permissions;
 use std::io;
@@ -86,13 +86,7 @@ impl LoginSocket {
     }
 
     async fn issue_token(&self) -> Result<String, AccessError> {
-        let token = NewCredential::new(
-            CredentialKind::Token,
-            "login",
-            AccessScope::administrator(),
-            Some(TOKEN_LIFETIME),
-            LOCAL_OWNER,
-        );
+        let token = NewCredential::for_local_owner(CredentialKind::Token, "login", TOKEN_LIFETIME);
         Ok(token.issue(&self.gate).await?.expose().to_owned())
     }
 }

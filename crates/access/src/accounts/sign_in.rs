@@ -11,14 +11,14 @@ use self::tokens::SignInCounter;
 use crate::accounts::issuing::{NewCredential, revoke_credential};
 use crate::accounts::page::error_page;
 use crate::gate::presented::SESSION_COOKIE;
-use crate::gate::{AccessError, AccessGate};
+use crate::gate::{AccessError, AccessGate, expects_page};
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::{Form, Router};
 use control::credentials::{AccessScope, CredentialKind, SecretToken, SingleUseProof};
 use futures::future::BoxFuture;
 use http::request::Parts;
-use http::{HeaderName, StatusCode, header};
+use http::{HeaderName, StatusCode};
 use http_server::RouteTable;
 use model::clock::unix_seconds;
 use serde::Deserialize;
@@ -129,11 +129,7 @@ impl SignInStep {
 
     fn refuse(&self, error: AccessError) -> Response {
         let error = self.gate.record_failure(&self.request, error);
-        match self.request.headers.get(header::ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"text/html"))
-        {
-            true => error_page(&self.gate, &error),
-            false => error.into_response(),
-        }
+        if expects_page(&self.request) { error_page(&self.gate, &error) } else { error.into_response() }
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::oidc::OidcError;
 use axum::response::{IntoResponse, Redirect, Response};
 use control::credentials::CredentialError;
-use http::{HeaderName, HeaderValue, Method, StatusCode, header, request};
+use http::{HeaderValue, Method, StatusCode, header, request};
 use model::Reason;
 use tenancy::TenancyError;
 
@@ -53,8 +53,9 @@ impl ErrorFormat {
     }
 }
 
-fn header_begins(request: &request::Parts, name: HeaderName, text: &str) -> bool {
-    request.headers.get(name).is_some_and(|value| value.as_bytes().starts_with(text.as_bytes()))
+/// Whether a browser would show the response as a page.
+pub(crate) fn expects_page(request: &request::Parts) -> bool {
+    request.headers.get(header::ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"text/html"))
 }
 
 /// No text contains a secret.
@@ -115,10 +116,7 @@ impl AccessError {
         if format == ErrorFormat::Grpc {
             return format.respond(self.reason(), &self.to_string());
         }
-        if self.reason() == Reason::Unauthenticated
-            && request.method == Method::GET
-            && header_begins(request, header::ACCEPT, "text/html")
-        {
+        if self.reason() == Reason::Unauthenticated && request.method == Method::GET && expects_page(request) {
             let target = request.uri.path_and_query().map_or("/", |target| target.as_str());
             let next = model::percent::encode_query(target);
             return Redirect::to(&format!("/auth?next={next}")).into_response();

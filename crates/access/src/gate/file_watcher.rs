@@ -33,7 +33,7 @@ impl AccessFileWatcher {
     }
 
     pub async fn run(mut self) {
-        while let Ok(watcher) = tokio::task::spawn_blocking(|| self.check_files()).await {
+        while let Ok(watcher) = node::spawn_blocking(|| self.check_files()).await {
             self = watcher;
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
