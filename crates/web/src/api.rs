@@ -34,9 +34,8 @@ pub use usage::record_applications;
 use self::dashboards::grafana;
 use axum::Router;
 use axum::http::header;
-use axum::middleware::{map_request_with_state, map_response};
-use axum::response::Response;
-use axum::routing::{delete, get, put};
+use axum::response::IntoResponse;
+use http_server::{DELETE, GET, POST, PUT, RouteTable, wrap_routes};
 use std::sync::Arc;
 
 const API_HEADERS: [(header::HeaderName, &str); 2] =
@@ -46,36 +45,40 @@ const API_HEADERS: [(header::HeaderName, &str); 2] =
 pub fn router(backends: WebBackends) -> Router {
     let backends = Arc::new(backends);
     let meter = usage::ApplicationMeter::new(&backends.querier, &backends.gate);
-    let insight_routes = querier::insight_router(backends.querier.clone(), &backends.settings.settings_url)
-        .route_layer(map_request_with_state(backends.clone(), error_marks::attach_marks));
-    Router::new()
-        .route("/api/v1/ouro/session", get(session::describe_session))
-        .route("/api/v1/ouro/dashboards", get(dashboards::list_dashboards))
-        .route(
-            "/api/v1/ouro/dashboards/{id}",
-            get(dashboards::read_dashboard).put(dashboards::save_dashboard).delete(dashboards::delete_dashboard),
-        )
-        .route("/api/v1/ouro/dashboards/{id}/versions", get(dashboards::list_versions))
-        .route("/api/v1/ouro/dashboards/{id}/versions/{number}", get(dashboards::read_version))
-        .route("/api/dashboards/db", axum::routing::post(grafana::save_dashboard))
-        .route("/api/dashboards/uid/{uid}", get(grafana::read_dashboard).delete(grafana::delete_dashboard))
-        .route("/api/search", get(grafana::search_dashboards))
-        .route("/api/v1/ouro/searches", get(searches::list_searches))
-        .route("/api/v1/ouro/searches/{id}", put(searches::save_search).delete(searches::delete_search))
-        .route("/api/v1/ouro/dismissals", get(dismissals::list_dismissals).post(dismissals::change_dismissal))
-        .route("/api/v1/ouro/errors/marks", get(error_marks::list_marks).post(error_marks::change_mark))
-        .route("/api/v1/ouro/links", get(links::list_links).post(links::create_link))
-        .route("/api/v1/ouro/links/{id}", delete(links::revoke_link))
-        .route(
-            "/api/v1/ouro/people/{id}/creations",
-            get(offboarding::list_creations).delete(offboarding::end_creations),
-        )
-        .route("/api/v1/ouro/usage", get(usage::report_usage))
-        .route("/api/v1/ouro/usage/applications", get(usage::report_applications).layer(axum::Extension(meter)))
-        .route("/api/v1/ouro/usage/links", axum::routing::post(links::create_usage_link))
-        .with_state(backends.clone())
+    let report_applications = move |request, params| usage::report_applications(request, meter, params);
+    let insight_routes = querier::insight_router(backends.querier.clone(), &backends.settings.settings_url);
+
+    let api = RouteTable::new(backends.clone())
+        .route("/api/v1/ouro/session", GET, session::describe_session)
+        .route("/api/v1/ouro/dashboards", GET, dashboards::list_dashboards)
+        .route("/api/v1/ouro/dashboards/{id}", GET, dashboards::read_dashboard)
+        .route("/api/v1/ouro/dashboards/{id}", PUT, dashboards::save_dashboard)
+        .route("/api/v1/ouro/dashboards/{id}", DELETE, dashboards::delete_dashboard)
+        .route("/api/v1/ouro/dashboards/{id}/versions", GET, dashboards::list_versions)
+        .route("/api/v1/ouro/dashboards/{id}/versions/{number}", GET, dashboards::read_version)
+        .route("/api/dashboards/db", POST, grafana::save_dashboard)
+        .route("/api/dashboards/uid/{uid}", GET, grafana::read_dashboard)
+        .route("/api/dashboards/uid/{uid}", DELETE, grafana::delete_dashboard)
+        .route("/api/search", GET, grafana::search_dashboards)
+        .route("/api/v1/ouro/searches", GET, searches::list_searches)
+        .route("/api/v1/ouro/searches/{id}", PUT, searches::save_search)
+        .route("/api/v1/ouro/searches/{id}", DELETE, searches::delete_search)
+        .route("/api/v1/ouro/dismissals", GET, dismissals::list_dismissals)
+        .route("/api/v1/ouro/dismissals", POST, dismissals::change_dismissal)
+        .route("/api/v1/ouro/errors/marks", GET, error_marks::list_marks)
+        .route("/api/v1/ouro/errors/marks", POST, error_marks::change_mark)
+        .route("/api/v1/ouro/links", GET, links::list_links)
+        .route("/api/v1/ouro/links", POST, links::create_link)
+        .route("/api/v1/ouro/links/{id}", DELETE, links::revoke_link)
+        .route("/api/v1/ouro/people/{id}/creations", GET, offboarding::list_creations)
+        .route("/api/v1/ouro/people/{id}/creations", DELETE, offboarding::end_creations)
+        .route("/api/v1/ouro/usage", GET, usage::report_usage)
+        .route("/api/v1/ouro/usage/applications", GET, report_applications)
+        .route("/api/v1/ouro/usage/links", POST, links::create_usage_link)
+        .into_router()
         .merge(public::router(backends.clone()))
-        .merge(insight_routes)
-        .route_layer(map_response(async |response: Response| (API_HEADERS, response)))
+        .merge(error_marks::with_marks(insight_routes, backends.clone()));
+
+    wrap_routes(api, |request, next| async { (API_HEADERS, next.run(request).await).into_response() })
         .merge(crate::router(&backends.settings.folder))
 }

@@ -9,7 +9,7 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::get;
+use http_server::{GET, RouteTable};
 use include_dir::{Dir, include_dir};
 use std::path::{Path, PathBuf};
 
@@ -22,14 +22,14 @@ const CONTENT_POLICY: &str =
 /// Serves the embedded files, or those in `folder` unless it is empty.
 pub fn router(folder: &Path) -> Router {
     // Relative, so that it works under the path prefix of a proxy.
-    let redirect = get(async || Redirect::temporary("ui/"));
-    Router::new()
-        .route("/", redirect.clone())
-        .route("/graph", get(open_graph))
-        .route("/ui", redirect)
-        .route("/ui/", get(serve_file))
-        .route("/ui/{*path}", get(serve_file))
-        .with_state(folder.to_owned())
+    let redirect = async || Redirect::temporary("ui/");
+    RouteTable::new(folder.to_owned())
+        .route("/", GET, redirect)
+        .route("/graph", GET, open_graph)
+        .route("/ui", GET, redirect)
+        .route("/ui/", GET, serve_file)
+        .route("/ui/{*path}", GET, serve_file)
+        .into_router()
 }
 
 /// Alerts link to their expression at the address that Prometheus has for it.

@@ -103,7 +103,7 @@ pub async fn read_version(
 }
 
 fn readable_history(request: &WebRequest) -> Result<DashboardHistory, WebError> {
-    Ok(DashboardHistory::new(&request.backends.store, &request.readable_documents(DASHBOARD_FOLDER)?.tenant))
+    Ok(DashboardHistory::new(&request.backends.store, &request.readable_tenant(DASHBOARD_FOLDER)?))
 }
 
 fn editable_history(request: &WebRequest) -> Result<DashboardHistory, WebError> {

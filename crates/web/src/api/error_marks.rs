@@ -3,10 +3,12 @@
 use crate::api::documents::{TenantDocuments, decode};
 use crate::api::error::WebError;
 use crate::api::request::{WebBackends, WebRequest};
-use axum::Json;
 use axum::body::Bytes;
-use axum::extract::{FromRequestParts, Request, State};
+use axum::extract::{FromRequestParts, Request};
 use axum::http::StatusCode;
+use axum::middleware::Next;
+use axum::response::Response;
+use axum::{Json, Router};
 use control::catalog::object_name::DISMISSAL_FOLDER;
 use insights::ErrorMark;
 use model::clock::unix_millis;
@@ -66,7 +68,11 @@ pub async fn change_mark(request: WebRequest, json: Bytes) -> Result<StatusCode,
 }
 
 /// Passes the marks to the querier's routes. A request that does not read exactly one tenant gets none.
-pub async fn attach_marks(State(backends): State<Arc<WebBackends>>, request: Request) -> Request {
+pub fn with_marks(routes: Router, backends: Arc<WebBackends>) -> Router {
+    http_server::wrap_routes(routes, move |request, next| attach_marks(backends.clone(), request, next))
+}
+
+async fn attach_marks(backends: Arc<WebBackends>, request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
     if MARKED_ROUTES.iter().any(|route| parts.uri.path().ends_with(route))
         && let Ok(request) = WebRequest::from_request_parts(&mut parts.clone(), &backends).await
@@ -79,7 +85,7 @@ pub async fn attach_marks(State(backends): State<Arc<WebBackends>>, request: Req
         }
         parts.extensions.insert(marked);
     }
-    Request::from_parts(parts, body)
+    next.run(Request::from_parts(parts, body)).await
 }
 
 async fn read_marks(request: &WebRequest, documents: &TenantDocuments) -> Result<MarkDocument, WebError> {

@@ -2,9 +2,9 @@
 
 use access::gate::AccessGate;
 use axum::extract::State;
-use axum::routing::get;
 use axum::{Json, Router};
 use control::credentials::CredentialKind;
+use http_server::{GET, RouteTable};
 use model::TenantId;
 use querier::Querier;
 use serde::Serialize;
@@ -31,7 +31,7 @@ struct ListedTenant {
 }
 
 pub fn tenant_router(querier: Querier, gate: Arc<AccessGate>) -> Router {
-    Router::new().route("/api/v1/ouro/tenants", get(list_tenants)).with_state((querier, gate))
+    RouteTable::new((querier, gate)).route("/api/v1/ouro/tenants", GET, list_tenants).into_router()
 }
 
 /// A tenant exists if it has rows, limits, refusals, a group or a token.

@@ -9,9 +9,9 @@ use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use axum::{Json, Router};
 use control::catalog::object_name::LINK_FOLDER;
+use http_server::{GET, RouteTable};
 use model::TenantId;
 use model::clock::unix_seconds;
 use quick_cache::{Weighter, sync::Cache};
@@ -86,11 +86,11 @@ pub fn router(backends: Arc<WebBackends>) -> Router {
         links: Cache::new(MAX_CACHED_LINKS),
         results: Cache::with_weighter(MAX_CACHED_LINKS, RESULT_CACHE_BYTES, PublicResultWeighter),
     };
-    Router::new()
-        .route("/api/v1/ouro/public/dashboard", get(show_dashboard))
-        .route("/api/v1/ouro/public/query", get(show_result))
-        .route("/api/v1/ouro/public/usage", get(show_usage))
-        .with_state(Arc::new(pages))
+    RouteTable::new(Arc::new(pages))
+        .route("/api/v1/ouro/public/dashboard", GET, show_dashboard)
+        .route("/api/v1/ouro/public/query", GET, show_result)
+        .route("/api/v1/ouro/public/usage", GET, show_usage)
+        .into_router()
 }
 
 async fn show_dashboard(State(pages): State<Arc<PublicPages>>, headers: HeaderMap) -> Result<Response, WebError> {

@@ -52,11 +52,16 @@ impl WebRequest {
         Ok(AccessGrants { admin, tenants, ..AccessGrants::default() })
     }
 
-    pub fn readable_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {
+    /// Admits a read of `what`, which is for one tenant.
+    pub fn readable_tenant(&self, what: &str) -> Result<TenantId, WebError> {
         match &*tenancy::admit_reads(self.backends.gate.store.limits(), &self.caller)? {
-            [only] => Ok(TenantDocuments::new(&self.backends.store, folder, only.tenant())),
-            _ => Err(WebError::Invalid(format!("{folder} belong to one tenant, so X-Scope-OrgID must name one"))),
+            [only] => Ok(only.tenant().clone()),
+            _ => Err(WebError::Invalid(format!("{what} belong to one tenant, so X-Scope-OrgID must name one"))),
         }
+    }
+
+    pub fn readable_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {
+        Ok(TenantDocuments::new(&self.backends.store, folder, &self.readable_tenant(folder)?))
     }
 
     pub fn editable_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {

@@ -9,9 +9,9 @@ use super::{
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
 use crate::api::settings::UsagePrices;
+use axum::Json;
 use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Json};
 use control::catalog::usage::TenantUsage;
 use futures::{StreamExt, TryStreamExt, stream};
 use integrity::usage_reports::parse_day;
@@ -45,12 +45,12 @@ struct ApplicationRow {
 
 pub async fn report_applications(
     request: WebRequest,
-    Extension(meter): Extension<ApplicationMeter>,
+    meter: ApplicationMeter,
     Query(params): Query<UsageParams>,
 ) -> Result<Response, WebError> {
     let backends = &request.backends;
     let prices = &backends.settings.prices;
-    let tenant = &only_tenant(&request)?;
+    let tenant = &request.readable_tenant("applications")?;
     let totals = read_rows(backends, params.days()?, |other| other == tenant).await?;
     let memory = &request.memory;
     let load_shares = |total: UsageRow| async move {
@@ -85,13 +85,6 @@ pub async fn report_applications(
         true => csv_response(CSV_HEADER, rows.iter().map(|row| row.format_csv(&prices.currency))),
         false => Json(ApplicationUsageResponse { prices, rows, warnings }).into_response(),
     })
-}
-
-fn only_tenant(request: &WebRequest) -> Result<TenantId, WebError> {
-    match &*tenancy::admit_reads(request.backends.gate.store.limits(), &request.caller)? {
-        [only] => Ok(only.tenant().clone()),
-        _ => Err(WebError::Invalid("applications belong to one tenant, so X-Scope-OrgID must name one".into())),
-    }
 }
 
 impl ApplicationRow {
