@@ -5,7 +5,7 @@ use axum::body::Bytes;
 use control::catalog::object_name::document_folder;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::clock::since_epoch;
-use model::{QueryMemory, TenantId, lock};
+use model::{CompactSort, QueryMemory, TenantId, lock};
 use objects::{ListedObject, ObjectStorage, ObjectStorageError};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -73,7 +73,7 @@ impl TenantDocuments {
         let documents = self.clone();
         let id = id.to_owned();
         // In a task of its own, so that a client cannot skip the second check by disconnecting.
-        let task = tokio::spawn(async move {
+        let task = node::spawn_task(async move {
             let _turn = turn;
             documents.write_within_quota(&id, json).await
         });
@@ -142,7 +142,7 @@ impl TenantDocuments {
         };
 
         let mut all = self.read_all(memory, keep).await?;
-        all.sort_by(|a, b| a.0.cmp(&b.0));
+        all.compact_sort_by(|a, b| a.0.cmp(&b.0));
         Ok(all.into_iter().map(|(_, json)| json).collect())
     }
 

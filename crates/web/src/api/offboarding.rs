@@ -10,6 +10,7 @@ use axum::extract::{Path, Query};
 use control::catalog::object_name::{LINK_FOLDER, document_folder};
 use control::credentials::CredentialRecord;
 use futures::{StreamExt, stream};
+use model::CompactCollect;
 use objects::{ListedObject, ObjectStorage, ObjectStorageError};
 use serde::Deserialize;
 use tenancy::{AccessGrants, TenantRight};
@@ -86,7 +87,7 @@ pub async fn end_creations(
 
 impl OffboardingParams {
     fn start_search(&self, person: String) -> DepartureSearch {
-        DepartureSearch::new(person, self.keep.split(',').map(str::to_owned).collect())
+        DepartureSearch::new(person, self.keep.split(',').map(str::to_owned).compact_collect())
     }
 }
 

@@ -101,10 +101,8 @@ async fn show_dashboard(State(pages): State<Arc<PublicPages>>, headers: HeaderMa
 async fn show_usage(State(pages): State<Arc<PublicPages>>, headers: HeaderMap) -> Result<Response, WebError> {
     let link = pages.open_link(&headers).await?;
     link.stored.usage.as_ref().ok_or(WebError::NotFound("this link does not show use and cost"))?;
-    Ok(match tokio::spawn(async move { pages.cached_result(&link, 0).await }).await {
-        Ok(Some(json)) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
-        _ => (StatusCode::SERVICE_UNAVAILABLE, "use and cost are not available; try again in a minute").into_response(),
-    })
+    let failure = (StatusCode::SERVICE_UNAVAILABLE, "use and cost are not available; try again in a minute");
+    Ok(pages.answer(link, 0).await.ok_or(failure).into_response())
 }
 
 async fn show_result(
@@ -114,13 +112,9 @@ async fn show_result(
 ) -> Result<Response, WebError> {
     let link = pages.open_link(&headers).await?;
     link.stored.shown.queries.get(index).ok_or(WebError::NotFound("this link has no such query"))?;
-    // A task of its own fills the cache even if the visitor leaves.
-    Ok(match tokio::spawn(async move { pages.cached_result(&link, index).await }).await {
-        Ok(Some(json)) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
-        // Errors of queries can quote labels and lines that the dashboard does not show.
-        _ => (StatusCode::UNPROCESSABLE_ENTITY, "the query failed; its owner can see why in the dashboard")
-            .into_response(),
-    })
+    // Errors of queries can quote labels and lines that the dashboard does not show.
+    let failure = (StatusCode::UNPROCESSABLE_ENTITY, "the query failed; its owner can see why in the dashboard");
+    Ok(pages.answer(link, index).await.ok_or(failure).into_response())
 }
 
 impl PublicPages {
@@ -140,6 +134,12 @@ impl PublicPages {
         self.links.remove_if(&id, |(read, _)| read.elapsed() > MAX_LINK_AGE);
         let (_, link) = self.links.get_or_insert_async(&id, read).await?;
         link.stored.is_valid(self.backends.gate.is_open()).then_some(link).ok_or(UNKNOWN_LINK)
+    }
+
+    /// A task of its own fills the cache even if the visitor leaves.
+    async fn answer(self: Arc<Self>, link: Arc<OpenedLink>, index: usize) -> Option<Response> {
+        let json = node::spawn_task(async move { self.cached_result(&link, index).await }).await.ok()??;
+        Some(([(header::CONTENT_TYPE, "application/json")], json).into_response())
     }
 
     async fn cached_result(&self, link: &OpenedLink, index: usize) -> Option<Bytes> {

@@ -6,7 +6,7 @@ use crate::api::settings::WebSettings;
 use access::gate::AccessGate;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
-use model::{MemoryPool, QueryMemory, TenantId};
+use model::{CompactCollect, MemoryPool, QueryMemory, TenantId};
 use objects::ObjectStorage;
 use querier::Querier;
 use std::sync::Arc;
@@ -48,7 +48,7 @@ impl WebRequest {
         let named = self.caller.requested_tenants(TenantRight::Read)?;
         let admin = named == [TenantId::anonymous()];
         let rights = [TenantRight::Read, TenantRight::Write, TenantRight::Manage];
-        let tenants = named.into_iter().map(|tenant| (tenant, rights.into())).collect();
+        let tenants = named.into_iter().map(|tenant| (tenant, rights.into_iter().compact_collect())).compact_collect();
         Ok(AccessGrants { admin, tenants, ..AccessGrants::default() })
     }
 

@@ -3,7 +3,7 @@
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
 use axum::Json;
-use model::TenantId;
+use model::{CompactCollect, TenantId};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tenancy::TenantRight;
@@ -12,7 +12,7 @@ pub async fn describe_session(request: WebRequest) -> Result<Json<Value>, WebErr
     let WebRequest { backends, caller, .. } = &request;
     let settings = &backends.settings;
     let grants = request.grants()?;
-    let mut tenants: BTreeSet<TenantId> = grants.tenants.keys().cloned().collect();
+    let mut tenants: BTreeSet<TenantId> = grants.tenants.keys().cloned().compact_collect();
     if grants.allows_everywhere(TenantRight::Read) {
         tenants.extend(backends.querier.list_tenants().await);
         tenants.insert(TenantId::ouro());

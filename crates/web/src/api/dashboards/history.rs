@@ -13,10 +13,9 @@ use axum::body::Bytes;
 use control::catalog::object_name::DASHBOARD_FOLDER;
 use futures::future::join_all;
 use model::TenantId;
-use model::clock::since_epoch;
+use model::clock::unix_seconds;
 use objects::{ObjectStorage, ObjectStorageError};
 use serde::Serialize;
-use std::time::SystemTime;
 
 /// What the current dashboard must be for a save to go ahead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -139,7 +138,7 @@ impl DashboardHistory {
         let claims = format!("{}/claims", self.versions.folder);
         let turn = locks.for_folder(claims.clone()).lock_owned().await;
         let store = self.store.clone();
-        let task = tokio::spawn(async move {
+        let task = node::spawn_task(async move {
             let _turn = turn;
             with_lease(&store, &claims, work).await
         });
@@ -164,7 +163,7 @@ impl DashboardHistory {
         telemetry::audit("dashboard saved", &author, format_args!("{id} of {}", self.documents.tenant));
 
         let number = current.map_or(1, |current| current.number + 1);
-        let note = VersionNote::new(since_epoch(SystemTime::now()).as_secs(), &author, &message);
+        let note = VersionNote::new(unix_seconds(), &author, &message);
         if let Err(error) = self.archive(&id, number, &note, &json).await {
             tracing::warn!(?error, id, "saved a dashboard, but cannot update its versions; the next save does that");
         }

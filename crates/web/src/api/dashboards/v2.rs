@@ -93,7 +93,8 @@ fn convert_dashboard(spec: &Value, max_tree_bytes: u64) -> Result<Value, WebErro
         "annotations": { "list": nodes(&spec["annotations"]).map(parts::convert_annotation).collect::<Value>() },
     });
     let mut classic = with_fields(spec, &["elements", "layout", "variables", "timeSettings", "cursorSync"], fields);
-    classic["templating"] = Value::from_iter([("list", variables)]);
+    classic["templating"] = json!({});
+    classic["templating"]["list"] = variables.into();
     classic["panels"] = grid.panels.into();
     Ok(classic)
 }

@@ -11,7 +11,6 @@ use querier::Querier;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use tenancy::{LimitTable, TENANT_HEADER};
-use tokio::task::JoinSet;
 use tower::{BoxError, ServiceExt};
 
 /// Bounds the cost of one query.
@@ -118,10 +117,9 @@ impl ApplicationMeter {
             .header(TENANT_HEADER, tenant.as_str())
             .body(Body::empty())?;
         // The query takes turns at the same threads as a request of this tenant. Within that request's task, each would
-        // wait for the other. Dropping the set aborts the query.
-        let mut tasks = JoinSet::new();
-        tasks.spawn(self.query_routes.clone().oneshot(request));
-        let Ok(response) = tasks.join_next().await.ok_or("the query did not start")??;
+        // wait for the other.
+        let task = node::spawn_task(self.query_routes.clone().oneshot(request));
+        let Ok(response) = node::AbortOnDrop(task).join().await?;
         let is_success = response.status().is_success();
         let body = to_bytes(response.into_body(), MAX_ANSWER_BYTES).await;
         let body = body.map_err(|_| "there are too many applications")?;

@@ -6,9 +6,10 @@
 use super::meter::ApplicationMeter;
 use super::shares::{DAY_SECONDS, DayShares};
 use access::gate::AccessGate;
+use futures::future::BoxFuture;
 use integrity::usage_reports::load_report;
-use model::TenantId;
 use model::clock::unix_millis;
+use model::{CompactSort, TenantId};
 use objects::{ObjectStorage, ObjectStorageError};
 use querier::Querier;
 use std::collections::BTreeSet;
@@ -33,16 +34,18 @@ struct ApplicationRecorder {
     complete_days: BTreeSet<i64>,
 }
 
-/// Never returns.
-pub async fn record_applications(querier: Querier, store: ObjectStorage, gate: Arc<AccessGate>) {
+/// Never ends.
+pub fn record_applications(querier: Querier, store: ObjectStorage, gate: Arc<AccessGate>) -> BoxFuture<'static, ()> {
     let meter = ApplicationMeter::new(&querier, &gate);
     let mut recorder = ApplicationRecorder { meter, store, complete_days: BTreeSet::new() };
-    loop {
-        tokio::time::sleep(ROUND_INTERVAL.mul_f64(0.5 + rand::random::<f64>())).await;
-        if let Err(error) = recorder.run_round(gate.store.limits(), || unix_millis() / 1000).await {
-            tracing::warn!(%error, "cannot record usage by application, retrying in some minutes");
+    Box::pin(async move {
+        loop {
+            tokio::time::sleep(ROUND_INTERVAL.mul_f64(0.5 + rand::random::<f64>())).await;
+            if let Err(error) = recorder.run_round(gate.store.limits(), || unix_millis() / 1000).await {
+                tracing::warn!(%error, "cannot record usage by application, retrying in some minutes");
+            }
         }
-    }
+    })
 }
 
 impl ApplicationRecorder {
@@ -73,7 +76,7 @@ impl ApplicationRecorder {
         let mut due: Vec<TenantId> = senders.map(|(tenant, _)| tenant).collect();
         due.retain(|tenant| done_seconds(tenant) < until_seconds);
         // Those that the last round did not reach come first.
-        due.sort_by_key(done_seconds);
+        due.compact_sort_by_key(done_seconds);
         // A claim that reaches much further was made by a wrong clock.
         let is_claimed = (1..=2 * MEASURE_TIMEOUT.as_secs().cast_signed()).contains(&(shares.claimed_until - now));
         if due.is_empty() || is_claimed {

@@ -4,7 +4,7 @@
 
 use control::catalog::usage::TenantUsage;
 use integrity::usage_reports::format_day;
-use model::TenantId;
+use model::{CompactSort, TenantId};
 use objects::{ObjectStorage, ObjectStorageError};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -83,7 +83,7 @@ impl TenantShares {
         };
         let named = self.applications.iter().filter(|(name, _)| *name != UNNAMED);
         let mut sizes: Vec<(f64, String)> = named.map(|(name, own)| (size(own), name.clone())).collect();
-        sizes.sort_by(|a, b| b.0.total_cmp(&a.0));
+        sizes.compact_sort_by(|a, b| b.0.total_cmp(&a.0));
         for (_, name) in sizes.into_iter().skip(MAX_APPLICATIONS) {
             let weights = self.applications.remove(&name).unwrap_or_default();
             self.applications.entry(UNNAMED.into()).or_default().add(weights);
