@@ -12,10 +12,10 @@ use crate::{lines, otlp};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
 use encoding::compression::BodyEncoding;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use http_server::otlp::OtlpProtocol;
+use http_server::{POST, RouteTable};
 use model::Reason;
 use outbound::backoff::retry_after_header;
 use std::sync::Arc;
@@ -26,45 +26,47 @@ use wire::prometheus::RemoteWriteVersion;
 /// remote write, also under `/prometheus`, the usual prefix of Grafana's data sources; `POST /api/v2/spans` for
 /// Zipkin, also under `/zipkin`; and the routes of plain lines and OTLP.
 pub fn router(distributor: Arc<Distributor>) -> Router {
-    Router::new()
-        .route("/loki/api/v1/push", post(push_logs))
-        .route("/api/prom/push", post(push_logs))
-        .route("/api/v1/push", post(push_metrics))
-        .route("/api/v1/write", post(push_metrics))
-        .route("/prometheus/api/v1/push", post(push_metrics))
-        .route("/prometheus/api/v1/write", post(push_metrics))
-        .route("/api/v2/spans", post(push_zipkin))
-        .route("/zipkin/api/v2/spans", post(push_zipkin))
-        .with_state(distributor.clone())
+    RouteTable::new(distributor.clone())
+        .route("/loki/api/v1/push", POST, push_logs)
+        .route("/api/prom/push", POST, push_logs)
+        .route("/api/v1/push", POST, push_metrics)
+        .route("/api/v1/write", POST, push_metrics)
+        .route("/prometheus/api/v1/push", POST, push_metrics)
+        .route("/prometheus/api/v1/write", POST, push_metrics)
+        .route("/api/v2/spans", POST, push_zipkin)
+        .route("/zipkin/api/v2/spans", POST, push_zipkin)
+        .into_router()
         .merge(lines::router(distributor.clone()))
         .merge(otlp::router(distributor))
 }
 
 async fn push_logs(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {
     let parse = |headers: &HeaderMap| Ok((loki_content(headers)?, loki_encoding(headers)?));
-    let (_, pushed) = handle_push(&distributor, request, parse).await;
+    let (_, pushed) = handle_push(&distributor, request, &parse).await;
     build_response(&distributor, pushed, false)
 }
 
 async fn push_metrics(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {
     let parse = |headers: &HeaderMap| Ok((remote_write_content(headers)?, remote_write_encoding(headers)?));
-    let (content, pushed) = handle_push(&distributor, request, parse).await;
+    let (content, pushed) = handle_push(&distributor, request, &parse).await;
     build_response(&distributor, pushed, content == Some(PushContent::RemoteWrite(RemoteWriteVersion::V2)))
 }
 
 /// Zipkin's senders expect 202.
 async fn push_zipkin(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {
     let parse = |headers: &HeaderMap| Ok((zipkin_content(headers)?, OtlpProtocol::Json.read_encoding(headers)?));
-    let (_, pushed) = handle_push(&distributor, request, parse).await;
+    let (_, pushed) = handle_push(&distributor, request, &parse).await;
     let response = build_response(&distributor, pushed, false);
     if response.status().is_success() { StatusCode::ACCEPTED.into_response() } else { response }
 }
+
+type HeaderParser = dyn Fn(&HeaderMap) -> Result<(PushContent, BodyEncoding), PushError> + Sync;
 
 /// Handles a push. Returns its content type, if the headers were valid, and the result.
 pub async fn handle_push(
     distributor: &Arc<Distributor>,
     request: Request,
-    parse: impl Fn(&HeaderMap) -> Result<(PushContent, BodyEncoding), PushError>,
+    parse: &HeaderParser,
 ) -> (Option<PushContent>, Result<PushResult, PushError>) {
     let (mut parts, body) = request.into_parts();
     let caller = RequestCaller::take_from(&mut parts.extensions);

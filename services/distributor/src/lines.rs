@@ -18,8 +18,8 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
 use http::{StatusCode, request};
+use http_server::{GET, POST, PUT, RouteTable};
 use line_parameters::LineParameters;
 use line_reader::LineReader;
 use line_upload::{LineUpload, UploadResult};
@@ -28,10 +28,10 @@ use tenancy::RequestCaller;
 
 /// Routes: `POST` and `PUT /ingest/lines?label=NAME=VALUE`, and `GET /.well-known/fastly/logging/challenge`.
 pub fn router(distributor: Arc<Distributor>) -> Router {
-    Router::new()
-        .route("/ingest/lines", post(push_lines).put(push_lines))
-        .route("/.well-known/fastly/logging/challenge", get(answer_fastly_challenge))
-        .with_state(distributor)
+    RouteTable::new(distributor)
+        .route("/ingest/lines", POST.or(PUT), push_lines)
+        .route("/.well-known/fastly/logging/challenge", GET, answer_fastly_challenge)
+        .into_router()
 }
 
 async fn push_lines(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {

@@ -7,10 +7,10 @@
 use crate::counters::add_to_counter;
 use crate::distributor::Distributor;
 use axum::extract::State;
-use axum::routing::post;
 use axum::{Json, Router};
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
+use http_server::{POST, RouteTable};
 use mesh::Mesh;
 use model::{Role, TenantId};
 use serde::{Deserialize, Serialize};
@@ -35,7 +35,7 @@ struct RateReport {
 
 /// The routes for other distributors.
 pub fn peer_router(distributor: Arc<Distributor>) -> Router {
-    Router::new().route("/distributor/accepted", post(receive_report)).with_state(distributor)
+    RouteTable::new(distributor).route("/distributor/accepted", POST, receive_report).into_router()
 }
 
 async fn receive_report(State(distributor): State<Arc<Distributor>>, Json(report): Json<RateReport>) {
