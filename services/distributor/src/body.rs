@@ -167,7 +167,6 @@ pub async fn read_body(
             return Err(over(len, false));
         }
         if let Err(busy) = claim.grow_to(len) {
-            (first, rest) = Default::default();
             drop((first, rest));
             claim.shrink_to(0);
             drain_body(body).await;

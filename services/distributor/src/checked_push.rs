@@ -69,8 +69,6 @@ pub struct SeriesRows {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RefusalSummary {
     pub rows: DiscardedRows,
-    /// Series that were refused completely.
-    pub series: u64,
     /// Rows dropped by relabeling rules (`limits.relabel`). They are not an error.
     pub dropped_by_rules: u64,
     /// The first error text of each reason, in the order in which they occurred.
@@ -103,7 +101,6 @@ impl RefusalSummary {
     /// Adds the rows that an earlier step refused. Their text takes precedence.
     pub fn merge_earlier(&mut self, earlier: RefusalSummary) {
         self.rows.merge(&earlier.rows);
-        self.series += earlier.series;
         self.dropped_by_rules += earlier.dropped_by_rules;
         for (discard, text) in std::mem::replace(&mut self.examples, earlier.examples) {
             self.add(discard, 0, || text);

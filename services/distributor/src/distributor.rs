@@ -125,9 +125,9 @@ impl Distributor {
         }
     }
 
-    /// Follows the elections of replicas until `stopping` completes.
-    pub async fn follow_elections(self: Arc<Self>, stopping: impl Future<Output = ()>) {
-        self.replica_elector.follow_elections(&self.limits, stopping).await;
+    /// Follows the elections of replicas. Never returns.
+    pub async fn follow_elections(self: Arc<Self>) {
+        self.replica_elector.follow_elections(&self.limits).await;
     }
 
     pub fn counters(&self) -> &DistributorCounters {

@@ -238,17 +238,10 @@ impl ReplicaElector {
         }
     }
 
-    /// Follows the elections and sends heartbeats until `stopping` completes. Starts with the first push that needs an
-    /// election.
-    pub async fn follow_elections(&self, limits: &LimitTable, stopping: impl Future<Output = ()>) {
-        let work = async {
-            self.election_needed.notified().await;
-            tokio::join!(self.follow_changes(), self.send_heartbeats(limits))
-        };
-        tokio::select! {
-            () = stopping => {}
-            _ = work => {}
-        }
+    /// Follows the elections and sends heartbeats, from the first push that needs an election on. Never returns.
+    pub async fn follow_elections(&self, limits: &LimitTable) {
+        self.election_needed.notified().await;
+        tokio::join!(self.follow_changes(), self.send_heartbeats(limits));
     }
 
     async fn follow_changes(&self) {

@@ -77,18 +77,15 @@ async fn convert_to_snappy(batches: Vec<ShardBatch>) -> Result<Vec<ShardBatch>, 
         Some(ShardBatch { payload, ..batch })
     };
     let converted = node::spawn_blocking(move || batches.into_iter().map(convert).collect()).await;
-    converted.ok().flatten().ok_or_else(|| AppendError {
-        reason: Reason::Internal,
-        text: "converting a batch to snappy failed".to_owned(),
-        retry_after: None,
-    })
+    let failure = || AppendError::new(Reason::Internal, "converting a batch to snappy failed".to_owned());
+    converted.ok().flatten().ok_or_else(failure)
 }
 
 /// Reads the outcome of each of `count` batches.
 fn read_outcomes(shard: ShardId, count: usize, reply: AppendReply) -> Result<Vec<AppendOutcome>, AppendError> {
     if reply.outcomes.len() != count {
         let text = format!("shard {shard} answered for {} batches of {count}", reply.outcomes.len());
-        return Err(AppendError { reason: Reason::Internal, text, retry_after: None });
+        return Err(AppendError::new(Reason::Internal, text));
     }
     let refusals = |refused: Vec<transport::v1::Refusal>| {
         refused.into_iter().map(|r| RefusedRows { text: r.text, count: r.rows, reason: r.reason }).collect()

@@ -81,7 +81,6 @@ fn check_streams(body: &[u8], rules: &CheckContext<'_>) -> Result<CheckedStreams
             if let Some((discard, text)) = check_stream(stream.labels, limits) {
                 let lines = stream.entries().try_fold(0, |lines, entry| entry.map(|_| lines + 1))?;
                 checked.edits.push(PushEdit { stream: at as u32, action: EditAction::DropStream });
-                checked.refused.series += 1;
                 checked.refused.add(discard, lines, || text);
                 continue;
             }

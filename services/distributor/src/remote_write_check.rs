@@ -153,7 +153,6 @@ impl<'r, 'a> SeriesChecker<'r, 'a> {
         }
         if let SeriesVerdict::Refused(discard, text) = found {
             self.removals.push(SampleRemoval { series: at, kind: RemovalKind::Series, sample: 0 });
-            self.refused.series += 1;
             let rows = series.samples().count() + series.histograms().count();
             self.refused.add(discard, rows as u64, || text);
             return Ok(());

@@ -78,7 +78,7 @@ pub struct AppendError {
 }
 
 impl AppendError {
-    fn new(reason: Reason, text: String) -> AppendError {
+    pub(crate) fn new(reason: Reason, text: String) -> AppendError {
         AppendError { reason, text, retry_after: None }
     }
 }

@@ -97,8 +97,7 @@ impl MemberServer {
         let distributor =
             Arc::new(Distributor::new(settings.distributor.clone(), limits.clone(), leaders, directory.control_link()));
         let gate = start_gate(settings, &directory, limits, distributor.refusals().clone(), node)?;
-        let mut stopping = node.stop_signal();
-        node.spawn("elections", distributor.clone().follow_elections(async move { stopping.wait().await }));
+        node.spawn_until_stop("elections", distributor.clone().follow_elections());
         let routes = distributor::router(distributor.clone());
         let for_members = routes
             .clone()

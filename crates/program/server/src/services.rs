@@ -49,8 +49,7 @@ impl ServiceRoles {
         let control = directory.control_link();
         let distributor = Distributor::new(settings.distributor.clone(), limits.clone(), leaders, control);
         let distributor = Arc::new(distributor);
-        let mut stopping = node.stop_signal();
-        node.spawn("elections", distributor.clone().follow_elections(async move { stopping.wait().await }));
+        node.spawn_until_stop("elections", distributor.clone().follow_elections());
         let gate = start_gate(settings, &directory, limits.clone(), distributor.refusals().clone(), node)?;
         node.spawn_until_stop("access: invitations", access::accounts::watch_invitations(gate.clone()));
         let own = settings.querier.clone().with_data_folder(&settings.data);

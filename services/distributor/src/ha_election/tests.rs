@@ -63,7 +63,7 @@ impl TestControlGroup {
         tokio::spawn(async move {
             let limits =
                 LimitTable::new(&LimitOverrides::new(TenantLimits { ha: ha_settings(), ..TenantLimits::default() }));
-            follows.follow_elections(&limits, std::future::pending()).await;
+            follows.follow_elections(&limits).await;
         });
         elector
     }
