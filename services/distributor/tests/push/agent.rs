@@ -25,6 +25,7 @@ pub struct TestAgent {
     pub distributor: Arc<Distributor>,
     pub shards: Arc<RecordingShards>,
     pub limits: Arc<LimitTable>,
+    pub routes: axum::Router,
 }
 
 #[derive(Debug)]
@@ -49,10 +50,15 @@ impl TestAgent {
         all.extend(defaults.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), value.clone())));
         let overrides: LimitOverrides = serde_json::from_value(overrides).expect("limits");
         let limits = Arc::new(LimitTable::new(&overrides));
+
+        // Unoptimized, filling the default cache takes longer than most tests.
+        let settings = DistributorSettings { known_series: settings.known_series.min(1 << 13), ..settings };
         let append = Arc::clone(&shards) as Arc<dyn ouro_distributor::ShardAppender>;
         let distributor =
             Distributor::new(settings, Arc::clone(&limits), append, transport::link::select_per_request(|| None));
-        TestAgent { distributor: Arc::new(distributor), shards, limits }
+        let distributor = Arc::new(distributor);
+        let routes = access::gate::trust_callers(router(distributor.clone()));
+        TestAgent { distributor, shards, limits, routes }
     }
 
     pub fn with_limits(limits: &str) -> TestAgent {
@@ -68,8 +74,7 @@ impl TestAgent {
     }
 
     pub async fn send(&self, request: Request<Body>) -> AgentResponse {
-        let response =
-            access::gate::trust_callers(router(Arc::clone(&self.distributor))).oneshot(request).await.expect("answers");
+        let response = self.routes.clone().oneshot(request).await.expect("answers");
         let (parts, body) = response.into_parts();
         let text = body.collect().await.expect("a body").to_bytes();
         let text = String::from_utf8_lossy(&text).into_owned();

@@ -7,10 +7,9 @@ use encoding::{gzip, snappy};
 use http_body_util::BodyExt;
 use model::Reason;
 use model::clock::unix_nanos;
-use ouro_distributor::{AppendError, router};
+use ouro_distributor::AppendError;
 use serde_json::{Value, json};
 use std::io::Write;
-use std::sync::Arc;
 use std::time::Duration;
 use tower::ServiceExt;
 use wire::batch::{BodyFormat, ShardBatch};
@@ -180,8 +179,7 @@ async fn call_with_trailers(agent: &TestAgent, encoding: &str, sent: Vec<u8>) ->
     let request =
         Request::post(GRPC_LOGS_PATH).header("content-type", "application/grpc").header("grpc-encoding", encoding);
     let request = request.body(Body::from(sent)).expect("a request");
-    let response =
-        access::gate::trust_callers(router(Arc::clone(&agent.distributor))).oneshot(request).await.expect("answers");
+    let response = agent.routes.clone().oneshot(request).await.expect("answers");
     assert_eq!(
         (response.status().as_u16(), &response.headers()["content-type"]),
         (200, &"application/grpc".parse().expect("a value"))
