@@ -7,6 +7,7 @@ use crate::key_escape::{escape_key, is_escaped, unescape_key};
 use crate::settings::ObjectStorageSettings;
 use crate::store::{ListedObject, ObjectStorage};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io;
@@ -58,32 +59,40 @@ impl ForeignBucket {
     }
 
     /// Lists all objects below `folder`, which may be empty.
-    pub async fn list(&self, folder: &str) -> Result<Vec<ListedObject>, ObjectStorageError> {
-        match self {
-            ForeignBucket::Remote(store) if folder.is_empty() => store.list("").await,
-            ForeignBucket::Remote(store) => store.list(&escape_key(folder.as_bytes())).await,
-            ForeignBucket::Folder { root, timeout } => {
-                let root = root.clone();
-                let start = root.join(folder);
-                run_blocking("list", folder, *timeout, move || list_files(&root, &start)).await
+    pub fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, Result<Vec<ListedObject>, ObjectStorageError>> {
+        Box::pin(async move {
+            match self {
+                ForeignBucket::Remote(store) if folder.is_empty() => store.list("").await,
+                ForeignBucket::Remote(store) => store.list(&escape_key(folder.as_bytes())).await,
+                ForeignBucket::Folder { root, timeout } => {
+                    let root = root.clone();
+                    let start = root.join(folder);
+                    run_blocking("list", folder, *timeout, move || list_files(&root, &start)).await
+                }
             }
-        }
+        })
     }
 
     /// Reads a byte range. The error is `NotFound` too if the key cannot be requested.
-    pub async fn get_range(&self, object: &ListedObject, range: Range<u64>) -> Result<Bytes, ObjectStorageError> {
-        let key = object.key();
-        // A URL with these segments names another object, possibly outside the prefix.
-        if key.split('/').any(|segment| matches!(segment, "." | "..")) {
-            return Err(ObjectStorageError::NotFound { name: key });
-        }
-        match self {
-            ForeignBucket::Remote(store) => store.get_range(&object.name, range).await,
-            ForeignBucket::Folder { root, timeout } => {
-                let path = root.join(OsString::from_vec(unescape_key(&object.name)));
-                run_blocking("read", &key, *timeout, move || Ok(read_at(&File::open(path)?, range)?.into())).await
+    pub fn get_range<'a>(
+        &'a self,
+        object: &'a ListedObject,
+        range: Range<u64>,
+    ) -> BoxFuture<'a, Result<Bytes, ObjectStorageError>> {
+        Box::pin(async move {
+            let key = object.key();
+            // A URL with these segments names another object, possibly outside the prefix.
+            if key.split('/').any(|segment| matches!(segment, "." | "..")) {
+                return Err(ObjectStorageError::NotFound { name: key });
             }
-        }
+            match self {
+                ForeignBucket::Remote(store) => store.get_range(&object.name, range).await,
+                ForeignBucket::Folder { root, timeout } => {
+                    let path = root.join(OsString::from_vec(unescape_key(&object.name)));
+                    run_blocking("read", &key, *timeout, move || Ok(read_at(&File::open(path)?, range)?.into())).await
+                }
+            }
+        })
     }
 }
 

@@ -1,4 +1,6 @@
 //! Opens the configured store, and reads, writes, lists and deletes objects.
+//!
+//! Requests return boxed futures, because an `async fn` is compiled again in each crate that awaits it.
 
 use crate::client::{KeySyntax, object_path, open_client};
 use crate::connector::{describe_with_root_cause, find_cause, is_transient};
@@ -162,10 +164,12 @@ impl ObjectStorage {
     }
 
     /// Like `put`, for bytes that are not in one piece of memory.
-    pub async fn put_body(&self, name: &str, body: UploadBody) -> Result<(), ObjectStorageError> {
-        self.check_owner().await?;
-        self.put_unchecked(name, &body).await?;
-        self.check_owner().await
+    pub fn put_body<'a>(&'a self, name: &'a str, body: UploadBody) -> BoxFuture<'a, Result<(), ObjectStorageError>> {
+        Box::pin(async move {
+            self.check_owner().await?;
+            self.put_unchecked(name, &body).await?;
+            self.check_owner().await
+        })
     }
 
     async fn put_unchecked(&self, name: &str, body: &UploadBody) -> Result<(), ObjectStorageError> {
@@ -183,10 +187,22 @@ impl ObjectStorage {
         }
     }
 
-    pub async fn get(&self, name: &str) -> Result<Bytes, ObjectStorageError> {
-        let path = object_path(name);
-        self.request(StorageOperation::Get, name, Bytes::len, || async { self.client.get(&path).await?.bytes().await })
+    pub fn get<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Bytes, ObjectStorageError>> {
+        Box::pin(async move {
+            let path = object_path(name);
+            self.request(StorageOperation::Get, name, Bytes::len, || async {
+                self.client.get(&path).await?.bytes().await
+            })
             .await
+        })
+    }
+
+    /// Like [`get`](Self::get), but a missing object is `None`.
+    pub async fn get_if_exists(&self, name: &str) -> Result<Option<Bytes>, ObjectStorageError> {
+        match self.get(name).await {
+            Err(ObjectStorageError::NotFound { .. }) => Ok(None),
+            data => data.map(Some),
+        }
     }
 
     /// Reads a byte range. Returns an error if it reaches past the end.
@@ -195,93 +211,103 @@ impl ObjectStorage {
     }
 
     /// Like `get_range`, and adds the cost to `tally`.
-    pub async fn get_range_counted(
-        &self,
-        name: &str,
+    pub fn get_range_counted<'a>(
+        &'a self,
+        name: &'a str,
         range: std::ops::Range<u64>,
-        tally: &ReadCosts,
-    ) -> Result<Bytes, ObjectStorageError> {
-        let path = object_path(name);
-        let len = range.end.saturating_sub(range.start);
-        let get = || self.client.get_range(&path, range.clone());
-        let data = if self.is_local() {
-            self.request(StorageOperation::Read, name, Bytes::len, get).await?
-        } else {
-            let read = || self.requests.hedge_read(len as usize, tally, get);
-            self.with_timeout(StorageOperation::Read, name, self.requests.retry(self.timeout, read)).await?
-        };
-        tracing::trace!(name, start = range.start, len, "read");
-        match data.len() as u64 == len {
-            true => Ok(data),
-            // Stores return a shorter range at the end of an object.
-            false => {
-                let why = format!("the object has only {} of the {len} requested bytes", data.len());
-                Err(ObjectStorageError::Failed { operation: "read", name: name.to_owned(), why })
+        tally: &'a ReadCosts,
+    ) -> BoxFuture<'a, Result<Bytes, ObjectStorageError>> {
+        Box::pin(async move {
+            let path = object_path(name);
+            let len = range.end.saturating_sub(range.start);
+            let get = || self.client.get_range(&path, range.clone());
+            let data = if self.is_local() {
+                self.request(StorageOperation::Read, name, Bytes::len, get).await?
+            } else {
+                let read = || self.requests.hedge_read(len as usize, tally, get);
+                self.with_timeout(StorageOperation::Read, name, self.requests.retry(self.timeout, read)).await?
+            };
+            tracing::trace!(name, start = range.start, len, "read");
+            match data.len() as u64 == len {
+                true => Ok(data),
+                // Stores return a shorter range at the end of an object.
+                false => {
+                    let why = format!("the object has only {} of the {len} requested bytes", data.len());
+                    Err(ObjectStorageError::Failed { operation: "read", name: name.to_owned(), why })
+                }
             }
-        }
+        })
     }
 
-    pub async fn size(&self, name: &str) -> Result<u64, ObjectStorageError> {
-        let path = object_path(name);
-        Ok(self.request(StorageOperation::Head, name, |_| 0, || self.client.head(&path)).await?.size)
+    pub fn size<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<u64, ObjectStorageError>> {
+        Box::pin(async move {
+            let path = object_path(name);
+            Ok(self.request(StorageOperation::Head, name, |_| 0, || self.client.head(&path)).await?.size)
+        })
     }
 
     /// Checks within ten seconds that the store answers, accepts the credentials and has the bucket. Returns the last
     /// failure otherwise. Probes are not counted as requests, and leave the budget of retries to these.
-    pub async fn probe(&self) -> Result<(), ObjectStorageError> {
-        if self.folder.as_ref().is_some_and(|folder| !folder.is_dir()) {
-            return Err(ObjectStorageError::ProbeFailed {
-                why: format!("the folder {} does not exist", self.location),
-            });
-        }
-        let mut failure = String::new();
-        for _ in 0..PROBE_ATTEMPTS {
-            failure = match timeout(PROBE_TIMEOUT, self.client.get(&object_path(PROBE_NAME))).await {
-                Ok(Ok(_) | Err(object_store::Error::NotFound { .. })) => return Ok(()),
-                Ok(Err(error)) => self.describe_failure(&error),
-                Err(_) => format!("no answer within {PROBE_TIMEOUT:?}"),
-            };
-            tokio::time::sleep(PROBE_RETRY_DELAY).await;
-        }
-        Err(ObjectStorageError::ProbeFailed { why: failure })
+    pub fn probe(&self) -> BoxFuture<'_, Result<(), ObjectStorageError>> {
+        Box::pin(async move {
+            if self.folder.as_ref().is_some_and(|folder| !folder.is_dir()) {
+                return Err(ObjectStorageError::ProbeFailed {
+                    why: format!("the folder {} does not exist", self.location),
+                });
+            }
+            let mut failure = String::new();
+            for _ in 0..PROBE_ATTEMPTS {
+                failure = match timeout(PROBE_TIMEOUT, self.client.get(&object_path(PROBE_NAME))).await {
+                    Ok(Ok(_) | Err(object_store::Error::NotFound { .. })) => return Ok(()),
+                    Ok(Err(error)) => self.describe_failure(&error),
+                    Err(_) => format!("no answer within {PROBE_TIMEOUT:?}"),
+                };
+                tokio::time::sleep(PROBE_RETRY_DELAY).await;
+            }
+            Err(ObjectStorageError::ProbeFailed { why: failure })
+        })
     }
 
     /// Deletes an object. Succeeds if there is none.
-    pub async fn delete(&self, name: &str) -> Result<(), ObjectStorageError> {
-        self.check_owner().await?;
-        let path = object_path(name);
-        match self.request(StorageOperation::Delete, name, |_| 0, || self.client.delete(&path)).await {
-            Err(ObjectStorageError::NotFound { .. }) => Ok(()),
-            other => other,
-        }
+    pub fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(), ObjectStorageError>> {
+        Box::pin(async move {
+            self.check_owner().await?;
+            let path = object_path(name);
+            match self.request(StorageOperation::Delete, name, |_| 0, || self.client.delete(&path)).await {
+                Err(ObjectStorageError::NotFound { .. }) => Ok(()),
+                other => other,
+            }
+        })
     }
 
     /// Lists all objects whose names begin with `prefix/`. The time limit applies to each page.
-    pub async fn list(&self, prefix: &str) -> Result<Vec<ListedObject>, ObjectStorageError> {
-        let path = object_path(prefix);
-        let mut all = Vec::<ObjectMeta>::new();
-        loop {
-            // If a page fails, the listing resumes after the last name.
-            let after = all.last().map(|meta| meta.location.clone());
-            let open = || async {
-                let mut rest = match &after {
-                    Some(after) => self.client.list_with_offset(Some(&path), after),
-                    None => self.client.list(Some(&path)),
-                };
-                let first = rest.try_next().await?;
-                Ok((first, rest))
-            };
-            let (mut next, mut rest) = self.request(StorageOperation::List, prefix, |_| 0, open).await?;
+    pub fn list<'a>(&'a self, prefix: &'a str) -> BoxFuture<'a, Result<Vec<ListedObject>, ObjectStorageError>> {
+        Box::pin(async move {
+            let path = object_path(prefix);
+            let mut all = Vec::<ObjectMeta>::new();
             loop {
-                let Some(meta) = next else { return Ok(all.into_iter().map(ListedObject::from).collect()) };
-                all.push(meta);
-                match timeout(self.timeout, rest.try_next()).await {
-                    Ok(Ok(following)) => next = following,
-                    Ok(Err(error)) if self.may_resume_listing(&error, &all) => break,
-                    answer => next = self.check_answer(StorageOperation::List, prefix, answer)?,
+                // If a page fails, the listing resumes after the last name.
+                let after = all.last().map(|meta| meta.location.clone());
+                let open = || async {
+                    let mut rest = match &after {
+                        Some(after) => self.client.list_with_offset(Some(&path), after),
+                        None => self.client.list(Some(&path)),
+                    };
+                    let first = rest.try_next().await?;
+                    Ok((first, rest))
+                };
+                let (mut next, mut rest) = self.request(StorageOperation::List, prefix, |_| 0, open).await?;
+                loop {
+                    let Some(meta) = next else { return Ok(all.into_iter().map(ListedObject::from).collect()) };
+                    all.push(meta);
+                    match timeout(self.timeout, rest.try_next()).await {
+                        Ok(Ok(following)) => next = following,
+                        Ok(Err(error)) if self.may_resume_listing(&error, &all) => break,
+                        answer => next = self.check_answer(StorageOperation::List, prefix, answer)?,
+                    }
                 }
             }
-        }
+        })
     }
 
     /// Whether a failed listing can resume after the names so far. That needs ordered names, which some stores do not
@@ -323,17 +349,26 @@ impl ObjectStorage {
         name: &str,
         answer: Result<Result<T, object_store::Error>, Elapsed>,
     ) -> Result<T, ObjectStorageError> {
-        let operation = operation.name();
-        let limit = self.timeout;
         match answer {
-            Ok(Ok(answer)) => Ok(answer),
-            Ok(Err(object_store::Error::NotFound { .. })) => {
-                Err(ObjectStorageError::NotFound { name: name.to_owned() })
-            }
-            Ok(Err(error)) => {
-                Err(ObjectStorageError::Failed { operation, name: name.to_owned(), why: self.describe_failure(&error) })
-            }
-            Err(_) => Err(ObjectStorageError::Timeout { operation, name: name.to_owned(), limit }),
+            Ok(answer) => answer.map_err(|error| self.convert_error(operation, name, &error)),
+            Err(_) => Err(ObjectStorageError::Timeout {
+                operation: operation.name(),
+                name: name.to_owned(),
+                limit: self.timeout,
+            }),
+        }
+    }
+
+    fn convert_error(
+        &self,
+        operation: StorageOperation,
+        name: &str,
+        error: &object_store::Error,
+    ) -> ObjectStorageError {
+        let name = name.to_owned();
+        match error {
+            object_store::Error::NotFound { .. } => ObjectStorageError::NotFound { name },
+            _ => ObjectStorageError::Failed { operation: operation.name(), name, why: self.describe_failure(error) },
         }
     }
 

@@ -1,6 +1,7 @@
 //! The files in a cache's folder.
 
 use crate::cache::record::{HEADER_BYTES, RecordHeader};
+use model::CompactSort;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::ops::Range;
@@ -24,7 +25,7 @@ pub fn list_file_numbers(folder: &Path) -> io::Result<Vec<u64>> {
             numbers.extend(path.file_stem().and_then(|stem| stem.to_str()?.parse::<u64>().ok()));
         }
     }
-    numbers.sort_unstable();
+    numbers.compact_sort();
     Ok(numbers)
 }
 
