@@ -1,4 +1,4 @@
-//! The encodings that the stored formats of logs and traces share.
+//! The encodings that the stored formats share.
 //!
 //! [`frame`] compresses bytes and adds checksums, [`ints`] encodes columns of integers, and [`fuse`] builds filters.
 //! FORMAT.md in the crate `logs` specifies their bytes.

@@ -19,6 +19,14 @@ impl ContainerMeta {
             ContainerMeta::Block(meta) => meta.signal,
         }
     }
+
+    /// The `created` time of the segment or block.
+    pub fn created(&self) -> i64 {
+        match self {
+            ContainerMeta::Segment(meta) => meta.created,
+            ContainerMeta::Block(meta) => meta.created,
+        }
+    }
 }
 
 /// The origin of a segment.

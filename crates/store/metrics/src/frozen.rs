@@ -6,7 +6,7 @@ use crate::head::MetricHeadState;
 use crate::part::encoder::{MetricEncoder, PartCompressors};
 use crate::view::{SeriesSelector, sort_series};
 use block::TenantPart;
-use model::{SeriesSamples, TenantId, TimeRange};
+use model::{CompactSort, SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -45,7 +45,7 @@ impl FrozenMetrics {
         numbers.sort_unstable();
         numbers.dedup();
         let mut tenants: Vec<TenantId> = numbers.iter().map(|&number| registry.tenant_name(number).clone()).collect();
-        tenants.sort_unstable();
+        tenants.compact_sort();
         tenants
     }
 

@@ -39,7 +39,6 @@ struct HeadGenerations {
     frozen: Vec<Arc<MetricGeneration>>,
     /// Dropped generations that a view may still hold.
     dropped: Vec<Weak<MetricGeneration>>,
-    last_dropped_index: u64,
 }
 
 /// Statistics of a head, including frozen generations.
@@ -127,18 +126,13 @@ impl MetricHead {
         generations.dropped.retain(|generation| generation.strong_count() > 0);
         let dropped: Vec<Arc<MetricGeneration>> = dropped;
         generations.dropped.extend(dropped.iter().map(Arc::downgrade));
-        generations.last_dropped_index = generations.last_dropped_index.max(through);
         drop(generations); // freeing a generation takes long
     }
 
     /// Returns a view of the current samples.
     pub fn view(&self) -> MetricHeadView {
         let generations = self.shared.generations();
-        MetricHeadView {
-            shared: self.shared.clone(),
-            generations: generations.all(),
-            last_dropped_index: generations.last_dropped_index,
-        }
+        MetricHeadView { shared: self.shared.clone(), generations: generations.all() }
     }
 
     pub fn stats(&self) -> MetricHeadStats {

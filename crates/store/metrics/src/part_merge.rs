@@ -11,7 +11,7 @@ use crate::series_merge::SeriesMerge;
 use crate::series_order::compare_labels;
 use crate::settings::MetricStoreSettings;
 use block::TenantPart;
-use model::{Exemplar, Labels, MetricMetadata, SeriesSamples, TenantId, TimeRange};
+use model::{CompactSort, Exemplar, Labels, MetricMetadata, SeriesSamples, TenantId, TimeRange};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::iter::Peekable;
@@ -29,7 +29,7 @@ pub struct MetricMerge {
     tenant: TenantId,
     settings: MetricStoreSettings,
     part_bytes: u64,
-    series: Peekable<SeriesMerge<PartSeriesIter<Arc<MetricPartReader>>, MetricStoreError>>,
+    series: Peekable<SeriesMerge<PartSeriesIter, MetricStoreError>>,
     /// Sorted like the series.
     exemplars: Peekable<IntoIter<(Labels, Vec<Exemplar>)>>,
     /// The first part gets all metadata.
@@ -56,7 +56,7 @@ impl MetricMerge {
             exemplars.extend(reader.exemplars(&[], range)?);
             metadata.extend(reader.metadata()?);
         }
-        exemplars.sort_by(|a, b| compare_labels(&a.0, &b.0)); // stable: exemplars of older inputs come first
+        exemplars.compact_sort_by(|a, b| compare_labels(&a.0, &b.0)); // stable: exemplars of older inputs come first
         exemplars.dedup_by(|later, first| {
             let same = later.0 == first.0;
             if same {

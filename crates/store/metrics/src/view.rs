@@ -16,7 +16,7 @@ use crate::part::series_iter::SeriesProjection;
 use crate::registry::SeriesRegistry;
 use hashbrown::HashSet;
 use label_index::LabelQuery;
-use model::{Exemplar, Labels, Matcher, MetricMetadata, TenantId, TimeRange};
+use model::{CompactCollect, CompactSort, Exemplar, Labels, Matcher, MetricMetadata, TenantId, TimeRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -29,7 +29,6 @@ pub struct MetricHeadView {
     pub(crate) shared: Arc<MetricHeadState>,
     /// Oldest first.
     pub(crate) generations: Vec<Arc<MetricGeneration>>,
-    pub(crate) last_dropped_index: u64,
 }
 
 impl MetricHeadView {
@@ -41,11 +40,6 @@ impl MetricHeadView {
     /// Returns false if the head does not know the tenant. Does not wait while series are added or removed.
     pub fn may_have_tenant(&self, tenant: &TenantId) -> bool {
         self.shared.try_registry().is_none_or(|registry| registry.tenant(tenant).is_some())
-    }
-
-    /// The last log index whose samples are in the object store and not in this view.
-    pub fn last_dropped_index(&self) -> u64 {
-        self.last_dropped_index
     }
 
     /// Returns each series that meets all matchers and has samples within `range` (milliseconds), in the order of
@@ -118,7 +112,7 @@ impl MetricHeadView {
     pub fn metadata(&self, tenant: &TenantId) -> Vec<MetricMetadata> {
         let Some(tenant) = self.shared.registry().tenant(tenant) else { return Vec::new() };
         let all = self.generations.iter().flat_map(|generation| generation.metadata(tenant));
-        all.map(|m| (m.family.clone(), m)).collect::<BTreeMap<_, _>>().into_values().collect()
+        all.map(|m| (m.family.clone(), m)).compact_collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
     /// Returns the exemplars within `range` of the series that meet all matchers, sorted by time.
@@ -130,7 +124,7 @@ impl MetricHeadView {
                 let stripe = generation.read(MetricGeneration::stripe_of(series));
                 found.extend(stripe.exemplars(series).iter().filter(|e| range.contains(e.time)).cloned());
             }
-            found.sort_by_key(|exemplar| exemplar.time);
+            found.compact_sort_by_key(|exemplar| exemplar.time);
             if !found.is_empty() {
                 all.push((self.shared.registry().labels(series), found));
             }

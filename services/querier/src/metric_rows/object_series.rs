@@ -123,7 +123,7 @@ impl MatchedObject {
 
 /// The series of an object while they are read.
 pub struct ObjectSeries {
-    series: PartSeriesIter<Arc<MetricPartReader>>,
+    series: PartSeriesIter,
     /// The bytes of the list of series, and the bytes read that were counted.
     list_bytes: usize,
     counted_bytes: u64,

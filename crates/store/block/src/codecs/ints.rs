@@ -335,6 +335,20 @@ pub fn unpack_page(page: &[u8], (stored, count): (usize, usize), out: &mut Vec<i
     Ok(())
 }
 
+/// Compresses numbers into a standalone pco file, without looking for differences or a common factor.
+pub fn compress_standalone(numbers: &[i64], level: usize) -> Result<Vec<u8>, pco::errors::PcoError> {
+    let config = ChunkConfig::default()
+        .with_compression_level(level)
+        .with_mode_spec(ModeSpec::Classic)
+        .with_delta_spec(DeltaSpec::NoOp);
+    pco::standalone::simple_compress(numbers, &config)
+}
+
+/// Fills `out` from a standalone pco file. Returns false if the file is invalid or has too few numbers.
+pub fn decompress_standalone(data: &[u8], out: &mut [i64]) -> bool {
+    pco::standalone::simple_decompress_into(data, out).is_ok_and(|progress| progress.n_processed == out.len())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

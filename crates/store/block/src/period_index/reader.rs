@@ -25,6 +25,10 @@ impl<'r> PeriodIndex<'r> {
         size: u64,
         read: impl Fn(Range<u64>) -> Result<Bytes, PeriodIndexError> + 'r,
     ) -> Result<PeriodIndex<'r>, PeriodIndexError> {
+        PeriodIndex::open_boxed(size, Box::new(read))
+    }
+
+    fn open_boxed(size: u64, read: RangeReader<'r>) -> Result<PeriodIndex<'r>, PeriodIndexError> {
         let root_end = size.saturating_sub(TRAILER_BYTES);
         let trailer = read(root_end..size)?;
         let mut trailer = ByteCursor::new(&trailer);
@@ -41,7 +45,7 @@ impl<'r> PeriodIndex<'r> {
             sources.push(start..end);
         }
         let directories = decode_entries(&mut root, root_end - root_bytes)?;
-        Ok(PeriodIndex { read: Box::new(read), sources, directories })
+        Ok(PeriodIndex { read, sources, directories })
     }
 
     pub fn from_bytes(bytes: Bytes) -> Result<PeriodIndex<'r>, PeriodIndexError> {

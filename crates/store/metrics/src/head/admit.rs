@@ -7,6 +7,7 @@ use crate::error::MetricStoreError;
 use crate::generation::SampleReader;
 use crate::registry::{RegistryEpoch, SeriesRegistry};
 use hashbrown::{HashMap, HashSet};
+use model::duration::saturating_millis;
 use model::{Histogram, Labels, SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
 use wire::batch::BodyFormat;
@@ -235,7 +236,7 @@ impl SampleCheck<'_> {
         let newest = self.newest;
         let window_end = newest.min(self.bounds.now_ms.unwrap_or(i64::MAX));
         if let Some(window) = self.bounds.out_of_order_window
-            && time < window_end.saturating_sub(i64::try_from(window.as_millis()).unwrap_or(i64::MAX))
+            && time < window_end.saturating_sub(saturating_millis(window))
         {
             return self.refuse(RefusalReason::TooOld, at, time, &value, || {
                 format!(

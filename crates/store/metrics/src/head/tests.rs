@@ -175,7 +175,6 @@ fn views_keep_their_samples() {
     assert_eq!((frozen.last_index(), frozen.rows()), (7, 1));
     head.drop_frozen(7);
     assert_eq!((times(&before), times(&between), times(&head.view())), (vec![1], vec![1, 2], vec![2]));
-    assert_eq!((between.last_dropped_index(), head.view().last_dropped_index()), (0, 7));
     // A view keeps its series registered until it is dropped.
     head.freeze(8);
     head.drop_frozen(8);

@@ -1,7 +1,6 @@
 //! Finds the pages of a part that are damaged. Frames that many pages depend on are corrected if one bit has flipped.
 
 use super::reader::MetricPartReader;
-use super::series_iter::{PartSeriesIter, SeriesProjection};
 use super::{FORMAT_VERSION, section};
 use crate::error::MetricStoreError;
 use block::{FrameChecksum, PartDamage, PartSections};
@@ -72,7 +71,7 @@ impl MetricPartReader {
 
     fn count_page_rows(&self, page: usize) -> Result<u64, MetricStoreError> {
         let numbers = self.pages_places[page].numbers.clone().collect();
-        let mut all = PartSeriesIter::new(self, numbers, TimeRange::ALL, SeriesProjection::default());
+        let mut all = self.read_series(numbers, TimeRange::ALL);
         let mut rows = 0;
         while let Some(series) = all.next_unlabelled()? {
             rows += series.map_or(0, |series| series.times.len() + series.histograms.len()) as u64;

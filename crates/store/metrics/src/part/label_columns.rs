@@ -3,9 +3,9 @@
 use super::frame::{self, FrameWriter};
 use crate::error::{MetricStoreError, corrupt};
 use encoding::cursor::ByteCursor;
-use encoding::varint::put_varint;
+use encoding::varint::{put_bytes, put_varint};
 use hashbrown::HashMap;
-use model::Labels;
+use model::{CompactSort, Labels};
 use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
@@ -77,16 +77,15 @@ impl LabelColumnsWriter {
         self.series += 1;
     }
 
-    pub fn finish(self, frames: &mut FrameWriter) -> Result<EncodedLabelColumns, MetricStoreError> {
+    pub fn finish(mut self, frames: &mut FrameWriter) -> Result<EncodedLabelColumns, MetricStoreError> {
         let mut names: Vec<(Box<str>, usize)> = self.names.into_iter().collect();
-        names.sort_unstable();
+        names.compact_sort();
         let mut entries = Vec::new();
         let mut frame_entries = Vec::new();
         let mut out = Vec::new();
         let mut raw = Vec::new();
-        let mut columns: Vec<Option<LabelColumnBuilder>> = self.columns.into_iter().map(Some).collect();
         for (name, at) in names {
-            let Some(column) = columns[at].take() else { continue };
+            let column = std::mem::take(&mut self.columns[at]);
             entries.push(ColumnEntry { name, frame: frame_entries.len() as u32, offset: raw.len() as u32 });
             column.encode(self.series, &mut raw);
             if raw.len() >= MIN_FRAME_BYTES {
@@ -142,8 +141,7 @@ impl LabelColumnBuilder {
             ranks[*number as usize] = rank;
             let shared = last.bytes().zip(value.bytes()).take_while(|(a, b)| a == b).count();
             put_varint(out, shared as u64);
-            put_varint(out, (value.len() - shared) as u64);
-            out.extend_from_slice(&value.as_bytes()[shared..]);
+            put_bytes(out, &value.as_bytes()[shared..]);
             last = value;
         }
         if values.len() == 1 && self.entries.len() == series as usize {

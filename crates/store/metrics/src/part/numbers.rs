@@ -1,26 +1,22 @@
 //! Encodes runs of integers, with pco or with bit packing per group, whichever is smaller.
 
 use crate::error::{MetricStoreError, corrupt};
+use block::codecs::ints;
 use encoding::cursor::ByteCursor;
-use encoding::varint::{put_signed, put_varint};
-use pco::ChunkConfig;
+use encoding::varint::{put_bytes, put_signed};
 
 const METHOD_PCO: u8 = 0;
 const METHOD_PACKED: u8 = 1;
 
 /// Compresses integers with reused buffers.
 pub struct NumberEncoder {
-    config: ChunkConfig,
+    level: usize,
     packed: Vec<u8>,
 }
 
 impl NumberEncoder {
     pub fn new(level: usize) -> NumberEncoder {
-        let config = ChunkConfig::default()
-            .with_compression_level(level.min(12))
-            .with_mode_spec(pco::ModeSpec::Classic)
-            .with_delta_spec(pco::DeltaSpec::NoOp);
-        NumberEncoder { config, packed: Vec::new() }
+        NumberEncoder { level: level.min(12), packed: Vec::new() }
     }
 
     /// Appends `numbers`. `groups` has the lengths of consecutive groups with similar numbers. Neither the total nor
@@ -33,18 +29,16 @@ impl NumberEncoder {
         pack_groups(numbers, groups, &mut self.packed);
         // The header of pco is larger than a short run.
         if self.packed.len() > 64 {
-            let better = pco::standalone::simple_compress(numbers, &self.config)
+            let better = ints::compress_standalone(numbers, self.level)
                 .map_err(|e| MetricStoreError::Compress { why: e.to_string() })?;
             if better.len() < self.packed.len() {
                 out.push(METHOD_PCO);
-                put_varint(out, better.len() as u64);
-                out.extend_from_slice(&better);
+                put_bytes(out, &better);
                 return Ok(());
             }
         }
         out.push(METHOD_PACKED);
-        put_varint(out, self.packed.len() as u64);
-        out.extend_from_slice(&self.packed);
+        put_bytes(out, &self.packed);
         Ok(())
     }
 }
@@ -65,9 +59,8 @@ pub fn decode_run((method, data): (u8, &[u8]), groups: &[usize], out: &mut Vec<i
         METHOD_PCO => {
             // pco overwrites everything, so zeros are written only where `out` grows.
             out.resize(n, 0i64);
-            match pco::standalone::simple_decompress_into(data, out) {
-                Ok(progress) if progress.n_processed == n => {}
-                _ => return corrupt("a run of numbers does not decompress"),
+            if !ints::decompress_standalone(data, out) {
+                return corrupt("a run of numbers does not decompress");
             }
         }
         METHOD_PACKED => {

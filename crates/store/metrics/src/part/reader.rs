@@ -31,6 +31,7 @@ const TIME_VECTOR_BYTES: usize = 32;
 
 /// One tenant's samples in a segment or block. Holds the directory and the label columns that were used so far. Can be
 /// shared between threads.
+#[derive(Clone)]
 pub struct MetricPartReader {
     pub(super) sections: Arc<dyn PartSections>,
     pub(super) pieces: PartPieces,
@@ -141,11 +142,7 @@ impl MetricPartReader {
 
     /// Returns a reader of the same part that reads through other sections.
     pub fn with_sections(&self, wrap: impl FnOnce(Arc<dyn PartSections>) -> Arc<dyn PartSections>) -> MetricPartReader {
-        MetricPartReader {
-            sections: wrap(self.sections.clone()),
-            pieces: self.pieces.clone(),
-            state: self.state.clone(),
-        }
+        MetricPartReader { sections: wrap(self.sections.clone()), ..self.clone() }
     }
 
     /// Lets this reader and those derived from it keep decoded pieces of pages in a cache.
@@ -197,12 +194,12 @@ impl MetricPartReader {
 
     /// Returns each series that meets all matchers and has samples within `range` (milliseconds), in the order of
     /// [`crate::compare_labels`].
-    pub fn select(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-    ) -> Result<PartSeriesIter<&MetricPartReader>, MetricStoreError> {
-        Ok(PartSeriesIter::new(self, self.matching_series(matchers)?, range, SeriesProjection::default()))
+    pub fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<PartSeriesIter, MetricStoreError> {
+        Ok(self.read_series(self.matching_series(matchers)?, range))
+    }
+
+    pub(super) fn read_series(&self, numbers: Vec<u32>, range: TimeRange) -> PartSeriesIter {
+        PartSeriesIter::new(Arc::new(self.clone()), numbers, range, SeriesProjection::default())
     }
 
     /// Maximum memory that `find_series` uses temporarily, in bytes.

@@ -10,7 +10,7 @@ use crate::error::{MetricStoreError, corrupt};
 use bytes::Bytes;
 use hashbrown::HashMap;
 use model::{Labels, SeriesSamples, TimeRange};
-use std::ops::{Deref, Range};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// Two pages with at most this many bytes between them are read at once.
@@ -44,8 +44,8 @@ pub struct SeriesProjection {
 }
 
 /// Returns series one by one. A page is read when its first series is needed.
-pub struct PartSeriesIter<R> {
-    reader: R,
+pub struct PartSeriesIter {
+    reader: Arc<MetricPartReader>,
     range: TimeRange,
     projection: SeriesProjection,
     numbers: Vec<u32>,
@@ -59,7 +59,7 @@ pub struct PartSeriesIter<R> {
     labels: Option<LabelSetReader>,
     /// All labels, for callers that compare the order of series.
     all_labels: Option<LabelSetReader>,
-    vectors: TimeVectorCache<R>,
+    vectors: TimeVectorCache,
     /// Position and bytes of the last read in the section of pages.
     read: Option<(u64, Bytes)>,
     /// Index of the first series whose page is not prefetched yet.
@@ -72,13 +72,13 @@ pub struct PartSeriesIter<R> {
     failed: bool,
 }
 
-impl<R: Deref<Target = MetricPartReader> + Clone> PartSeriesIter<R> {
+impl PartSeriesIter {
     pub(super) fn new(
-        reader: R,
+        reader: Arc<MetricPartReader>,
         numbers: Vec<u32>,
         range: TimeRange,
         projection: SeriesProjection,
-    ) -> PartSeriesIter<R> {
+    ) -> PartSeriesIter {
         let vectors = TimeVectorCache { reader: reader.clone(), pages: HashMap::new(), bytes: 0, last: None };
         PartSeriesIter {
             reader,
@@ -103,7 +103,7 @@ impl<R: Deref<Target = MetricPartReader> + Clone> PartSeriesIter<R> {
     }
 
     /// Prefetches about this many bytes at most, and at least one read.
-    pub fn with_prefetch_limit(self, max_bytes: usize) -> PartSeriesIter<R> {
+    pub fn with_prefetch_limit(self, max_bytes: usize) -> PartSeriesIter {
         PartSeriesIter { max_prefetched_bytes: max_bytes.max(1), ..self }
     }
 
@@ -284,13 +284,13 @@ impl<R: Deref<Target = MetricPartReader> + Clone> PartSeriesIter<R> {
     }
 }
 
-impl<R: Deref<Target = MetricPartReader> + Clone> Iterator for PartSeriesIter<R> {
+impl Iterator for PartSeriesIter {
     type Item = Result<SeriesSamples, MetricStoreError>;
 
     /// Returns the next series with samples within the range, with its labels.
     fn next(&mut self) -> Option<Result<SeriesSamples, MetricStoreError>> {
         while !self.failed {
-            let labelled = |mut series: SeriesSamples, select: &mut PartSeriesIter<R>| {
+            let labelled = |mut series: SeriesSamples, select: &mut PartSeriesIter| {
                 series.labels = Some(select.last_labels()?);
                 Ok(series)
             };
@@ -359,15 +359,15 @@ impl LabelSetReader {
 }
 
 /// Time vectors, read page by page.
-struct TimeVectorCache<R> {
-    reader: R,
+struct TimeVectorCache {
+    reader: Arc<MetricPartReader>,
     pages: HashMap<usize, Arc<TimeVectorPage>>,
     bytes: usize,
     /// The last vector. Neighbouring series often have the same.
     last: Option<(u32, Arc<[i64]>)>,
 }
 
-impl<R: Deref<Target = MetricPartReader>> TimeVectors for TimeVectorCache<R> {
+impl TimeVectors for TimeVectorCache {
     fn get(&mut self, number: u32) -> Result<Arc<[i64]>, MetricStoreError> {
         if let Some((_, vector)) = self.last.as_ref().filter(|(last, _)| *last == number) {
             return Ok(vector.clone());
@@ -385,7 +385,7 @@ impl<R: Deref<Target = MetricPartReader>> TimeVectors for TimeVectorCache<R> {
     }
 }
 
-impl<R: Deref<Target = MetricPartReader>> TimeVectorCache<R> {
+impl TimeVectorCache {
     fn find_vector(&mut self, number: u32) -> Result<Arc<[i64]>, MetricStoreError> {
         let ranges = &self.reader.times_places;
         let Some(at) = find_range(ranges, number) else { return corrupt("a series refers to an unknown time vector") };

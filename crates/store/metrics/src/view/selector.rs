@@ -6,6 +6,7 @@ use crate::head::MetricHeadState;
 use crate::registry::{RegistryEpoch, SeriesRegistry, selected_metric};
 use hashbrown::HashMap;
 use model::labels::METRIC_NAME;
+use model::rows::retain_flagged;
 use model::{Matcher, TenantId, TimeRange};
 use std::sync::{Arc, RwLockReadGuard};
 
@@ -90,8 +91,7 @@ impl SeriesSelector<'_> {
         for generation in self.overlapping() {
             generation.flag_present(series, self.range, &mut flags);
         }
-        let mut flags = flags.iter();
-        series.retain(|_| flags.next() == Some(&true));
+        retain_flagged(series, &flags);
     }
 }
 

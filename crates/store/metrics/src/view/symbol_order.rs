@@ -5,6 +5,7 @@ use crate::head::MetricHeadState;
 use crate::registry::SeriesRegistry;
 use crate::series_order::{BUCKET_LABEL, compare_bounds};
 use hashbrown::HashMap;
+use model::CompactSort;
 use model::labels::METRIC_NAME;
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -23,7 +24,7 @@ pub fn sort_series(shared: &MetricHeadState, series: &[u32]) -> Vec<u32> {
     }
     let mut metrics: Vec<_> = by_metric.into_iter().collect();
     let registry = shared.registry();
-    metrics.sort_unstable_by_key(|(metric, _)| metric.map(|metric| registry.symbols().text(metric)));
+    metrics.compact_sort_by_key(|(metric, _)| metric.map(|metric| registry.symbols().text(metric)));
     drop(registry);
     for (_, own) in metrics.iter_mut().filter(|(_, own)| own.len() > 1) {
         sort_within_metric(shared.registry(), own);
@@ -53,8 +54,8 @@ fn sort_within_metric(registry: RwLockReadGuard<'_, SeriesRegistry>, series: &mu
         }
         keys.push((from..labels.len(), bound, number));
     }
-    let text_ranks = texts.ranks(|a, b| symbols.text(a).cmp(symbols.text(b)));
-    let bound_ranks = bounds.ranks(|a, b| compare_bounds(symbols.text(a), symbols.text(b)));
+    let text_ranks = texts.ranks(&|a, b| symbols.text(a).cmp(symbols.text(b)));
+    let bound_ranks = bounds.ranks(&|a, b| compare_bounds(symbols.text(a), symbols.text(b)));
     drop(registry); // sorting takes long, and new series would wait for the lock
     labels.iter_mut().for_each(|index| *index = text_ranks[*index as usize]);
     keys.sort_unstable_by_key(|(own, bound, _)| (&labels[own.clone()], bound.map(|at| bound_ranks[at as usize])));
@@ -74,7 +75,7 @@ impl SymbolRanks {
     }
 
     /// Returns the rank of each index, given an order of symbols.
-    fn ranks(self, compare: impl Fn(u32, u32) -> Ordering) -> Vec<u32> {
+    fn ranks(self, compare: &dyn Fn(u32, u32) -> Ordering) -> Vec<u32> {
         let mut sorted: Vec<(u32, u32)> = self.0.into_iter().collect();
         sorted.sort_unstable_by(|a, b| compare(a.0, b.0));
         let mut ranks = vec![0; sorted.len()];

@@ -52,7 +52,7 @@ impl FoundSeries {
     }
 
     /// Reads the series that have samples within `range` (milliseconds).
-    pub fn read(self, range: TimeRange, projection: SeriesProjection) -> PartSeriesIter<Arc<MetricPartReader>> {
+    pub fn read(self, range: TimeRange, projection: SeriesProjection) -> PartSeriesIter {
         PartSeriesIter::new(self.reader, self.numbers, range, projection)
     }
 

@@ -8,7 +8,6 @@ use crate::error::{MetricStoreError, corrupt};
 use crate::part::label_columns::{LabelColumn, LabelCursor};
 use crate::part::page_cache::PagePiece;
 use crate::part::page_layout::PageLayout;
-use crate::part::series_iter::{PartSeriesIter, SeriesProjection};
 use model::{Labels, Matcher, TimeRange};
 use std::sync::Arc;
 
@@ -123,7 +122,7 @@ impl<'r> TimeFilter<'r> {
             }
         }
 
-        let mut pages = PartSeriesIter::new(reader, uncached.clone(), self.range, SeriesProjection::default());
+        let mut pages = reader.read_series(uncached.clone(), self.range);
         for (page, series) in split_by_page(reader, &uncached) {
             let layout = pages.next_layout()?;
             self.decide_by_layout(page, &layout, series, &mut listed)?;
