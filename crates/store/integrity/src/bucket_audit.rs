@@ -1,9 +1,9 @@
 //! Compares a catalog with the bucket: every object must exist, and no log entry may be in two segments.
 
-use model::ShardId;
+use model::{CompactSort, ShardId};
 use objects::ListedObject;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{HashMap, HashSet};
 
 /// An object that the catalog names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,24 +38,18 @@ impl BucketAudit {
                 Some(_) => {}
             }
         }
-        let mut by_shard: BTreeMap<ShardId, Vec<(u64, u64, &str)>> = BTreeMap::new();
-        for object in named {
-            if let Some((shard, after, through)) = object.entries {
-                by_shard.entry(shard).or_default().push((after, through, &object.name));
+
+        let mut segments: Vec<_> = named.iter().filter_map(|object| Some((object.entries?, &object.name))).collect();
+        segments.compact_sort();
+        for pair in segments.windows(2) {
+            let ((shard, _, through), name) = pair[0];
+            let ((next_shard, after, _), next_name) = pair[1];
+            if shard == next_shard && after < through {
+                faults.push(format!("{name} and {next_name}: both have entry {} of shard {shard}", after + 1));
             }
         }
-        for (shard, mut all) in by_shard {
-            all.sort_unstable();
-            for two in all.windows(2).filter(|two| two[1].0 < two[0].1) {
-                faults.push(format!(
-                    "{} and {}: both have entry {} of shard {shard}",
-                    two[0].2,
-                    two[1].2,
-                    two[1].0 + 1
-                ));
-            }
-        }
-        let names: BTreeSet<&str> = named.iter().map(|object| object.name.as_str()).collect();
+
+        let names: HashSet<&str> = named.iter().map(|object| object.name.as_str()).collect();
         let unnamed = listed.iter().filter(|object| !names.contains(object.name.as_str())).cloned().collect();
         BucketAudit { faults, unnamed }
     }

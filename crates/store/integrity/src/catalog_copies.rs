@@ -6,6 +6,8 @@
 use crate::compression::{compress_json, decompress};
 use crate::error::IntegrityError;
 use control::catalog::Catalog;
+use futures::future::BoxFuture;
+use model::CompactSort;
 use objects::ObjectStorage;
 
 pub const COPIES_FOLDER: &str = "catalog";
@@ -13,14 +15,16 @@ pub const COPIES_FOLDER: &str = "catalog";
 const MAX_COPIES: usize = 3;
 
 /// Writes a copy and deletes the oldest ones.
-pub async fn save_copy(store: &ObjectStorage, catalog: &Catalog) -> Result<(), IntegrityError> {
-    let copy = catalog.clone();
-    let data = run_blocking(move || compress_json(&copy)).await??;
-    store.put(&copy_name(catalog.version()), data.into()).await?;
-    for old in list_copies(store).await?.into_iter().skip(MAX_COPIES) {
-        store.delete(&old).await?;
-    }
-    Ok(())
+pub fn save_copy<'a>(store: &'a ObjectStorage, catalog: &'a Catalog) -> BoxFuture<'a, Result<(), IntegrityError>> {
+    Box::pin(async move {
+        let copy = catalog.clone();
+        let data = run_blocking(move || compress_json(&copy)).await??;
+        store.put(&copy_name(catalog.version()), data.into()).await?;
+        for old in list_copies(store).await?.into_iter().skip(MAX_COPIES) {
+            store.delete(&old).await?;
+        }
+        Ok(())
+    })
 }
 
 /// Deletes the copies of higher versions, which another catalog has left. A rebuild would prefer them.
@@ -37,8 +41,7 @@ pub async fn read_newest_copy(
     mut damaged: impl FnMut(String),
 ) -> Result<Option<Catalog>, IntegrityError> {
     for name in list_copies(store).await? {
-        let data = store.get(&name).await?;
-        match run_blocking(move || decode_copy(&data)).await? {
+        match read_copy(store, &name).await? {
             Ok(catalog) => return Ok(Some(catalog)),
             Err(why) => damaged(format!("{name}: {why}")),
         }
@@ -47,8 +50,16 @@ pub async fn read_newest_copy(
 }
 
 /// A large catalog takes seconds.
-async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, IntegrityError> {
+pub(crate) async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, IntegrityError> {
     tokio::task::spawn_blocking(work).await.map_err(|error| IntegrityError::Ended { why: error.to_string() })
+}
+
+/// The inner error says why the copy is damaged.
+async fn read_copy(store: &ObjectStorage, name: &str) -> Result<Result<Catalog, String>, IntegrityError> {
+    let data = store.get(name).await?;
+    run_blocking(move || decode_copy(&data)).await
 }
 
 fn copy_name(version: u64) -> String {
@@ -64,7 +75,7 @@ fn is_copy_name(name: &str) -> bool {
 async fn list_copies(store: &ObjectStorage) -> Result<Vec<String>, IntegrityError> {
     let mut names: Vec<String> = store.list(COPIES_FOLDER).await?.into_iter().map(|object| object.name).collect();
     names.retain(|name| is_copy_name(name));
-    names.sort_unstable_by(|a, b| b.cmp(a));
+    names.compact_sort_by(|a, b| b.cmp(a));
     Ok(names)
 }
 

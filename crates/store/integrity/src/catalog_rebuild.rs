@@ -9,7 +9,8 @@ use crate::error::IntegrityError;
 use crate::segment_entry::segment_entry;
 use block::{ContainerMeta, SegmentReader};
 use control::catalog::{Catalog, CatalogCommand, CatalogReply, ObjectName, SegmentEntry, object_name::OBJECT_FOLDERS};
-use model::ShardId;
+use futures::future::BoxFuture;
+use model::{CompactSort, ShardId};
 use objects::{ListedObject, ObjectStorage};
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -26,39 +27,41 @@ pub struct RebuiltCatalog {
 }
 
 /// Reads the newest copy and adds the segments that continue it. Does not change the bucket.
-pub async fn rebuild_catalog(store: &ObjectStorage) -> Result<RebuiltCatalog, IntegrityError> {
-    let mut faults = Vec::new();
-    let copy = catalog_copies::read_newest_copy(store, |fault| faults.push(fault)).await?;
-    let mut rebuilt =
-        RebuiltCatalog { copy_version: copy.as_ref().map(Catalog::version), faults, ..RebuiltCatalog::default() };
-    let mut catalog = copy.unwrap_or_default();
-    let mut listed: Vec<ListedObject> = Vec::new();
-    for folder in OBJECT_FOLDERS {
-        listed.extend(store.list(folder).await?);
-    }
-    let there: HashSet<&str> = listed.iter().map(|object| object.name.as_str()).collect();
-    let named = catalog.segments().map(|segment| &segment.name).chain(catalog.blocks().map(|block| &block.name));
-    let missing = named.filter(|name| !there.contains(name.as_str()));
-    rebuilt.faults.extend(missing.map(|name| format!("{name} is missing")));
-    if rebuilt.copy_version.is_none() && listed.iter().any(|object| object.name.starts_with("blocks/")) {
-        rebuilt.faults.push("there are blocks, but no copy of a catalog that names them".to_owned());
-    }
-
-    let names: Vec<ObjectName> = listed.iter().filter_map(|object| ObjectName::parse(&object.name)).collect();
-    for name in continuing_segments(&catalog, &names) {
-        match read_segment_entry(store, name.to_string()).await {
-            Ok(segment) => match catalog.apply(&CatalogCommand::Add { segment }.encode()) {
-                CatalogReply::Done { .. } => rebuilt.added_segments += 1,
-                // Happens if an earlier segment is damaged.
-                other => rebuilt.faults.push(format!("{name} was not added: {other:?}")),
-            },
-            Err(error) => rebuilt.faults.push(format!("{name}: {error}")),
+pub fn rebuild_catalog(store: &ObjectStorage) -> BoxFuture<'_, Result<RebuiltCatalog, IntegrityError>> {
+    Box::pin(async move {
+        let mut faults = Vec::new();
+        let copy = catalog_copies::read_newest_copy(store, |fault| faults.push(fault)).await?;
+        let mut rebuilt =
+            RebuiltCatalog { copy_version: copy.as_ref().map(Catalog::version), faults, ..RebuiltCatalog::default() };
+        let mut catalog = copy.unwrap_or_default();
+        let mut listed: Vec<ListedObject> = Vec::new();
+        for folder in OBJECT_FOLDERS {
+            listed.extend(store.list(folder).await?);
         }
-    }
-    let (epoch, logs) = highest_used(&names);
-    catalog.resume(epoch, &logs);
-    rebuilt.catalog = catalog;
-    Ok(rebuilt)
+        let there: HashSet<&str> = listed.iter().map(|object| object.name.as_str()).collect();
+        let named = catalog.segments().map(|segment| &segment.name).chain(catalog.blocks().map(|block| &block.name));
+        let missing = named.filter(|name| !there.contains(name.as_str()));
+        rebuilt.faults.extend(missing.map(|name| format!("{name} is missing")));
+        if rebuilt.copy_version.is_none() && listed.iter().any(|object| object.name.starts_with("blocks/")) {
+            rebuilt.faults.push("there are blocks, but no copy of a catalog that names them".to_owned());
+        }
+
+        let names: Vec<ObjectName> = listed.iter().filter_map(|object| ObjectName::parse(&object.name)).collect();
+        for name in continuing_segments(&catalog, &names) {
+            match read_segment_entry(store, name.to_string()).await {
+                Ok(segment) => match catalog.apply(&CatalogCommand::Add { segment }.encode()) {
+                    CatalogReply::Done { .. } => rebuilt.added_segments += 1,
+                    // Happens if an earlier segment is damaged.
+                    other => rebuilt.faults.push(format!("{name} was not added: {other:?}")),
+                },
+                Err(error) => rebuilt.faults.push(format!("{name}: {error}")),
+            }
+        }
+        let (epoch, logs) = highest_used(&names);
+        catalog.resume(epoch, &logs);
+        rebuilt.catalog = catalog;
+        Ok(rebuilt)
+    })
 }
 
 /// The segments in the bucket that continue the catalog, in the order in which it accepts them.
@@ -79,11 +82,11 @@ pub async fn find_later_segments(
 /// Reads the directory of a segment or block. Also returns the size of the object.
 pub(crate) async fn open_object(store: &ObjectStorage, name: &str) -> Result<(SegmentReader, u64), IntegrityError> {
     let object = store.object(name);
-    let opened = tokio::task::spawn_blocking(move || {
+    let opened = catalog_copies::run_blocking(move || {
         let bytes = object.size().map_err(block::BlockError::from)?;
         Ok::<_, IntegrityError>((SegmentReader::open(object)?, bytes))
     });
-    opened.await.map_err(|error| IntegrityError::Ended { why: error.to_string() })?
+    opened.await?
 }
 
 async fn read_segment_entry(store: &ObjectStorage, name: String) -> Result<SegmentEntry, IntegrityError> {
@@ -105,7 +108,7 @@ fn continuing_segments<'a>(catalog: &Catalog, names: &'a [ObjectName]) -> Vec<&'
     }
     let mut found = Vec::new();
     for (shard, mut all) in by_shard {
-        all.sort_unstable_by_key(|(after, through, _)| (*after, *through));
+        all.compact_sort_by_key(|(after, through, _)| (*after, *through));
         // For each index: the end of the longest chain from there, and the first segment of that chain.
         let mut reach: HashMap<u64, (u64, u64, &ObjectName)> = HashMap::new();
         for (after, through, name) in all.into_iter().rev().filter(|(after, through, _)| after < through) {

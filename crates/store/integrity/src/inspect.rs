@@ -2,7 +2,7 @@
 
 use crate::error::IntegrityError;
 use block::{ContainerMeta, ObjectSource, PartEntry, PartSections, SegmentReader};
-use model::{TenantId, TimeRange};
+use model::{CompactSort, TenantId, TimeRange};
 use serde::Serialize;
 use signals::{PartContents, RegisteredSignal, SignalRegistry};
 use std::collections::HashMap;
@@ -69,10 +69,7 @@ pub fn inspect_object(
     let segment = SegmentReader::open(object)?;
     let directory = segment.directory();
     let signal = signals.get(directory.meta.signal()).map_err(IntegrityError::UnknownSignal)?;
-    let created = match &directory.meta {
-        ContainerMeta::Segment(meta) => meta.created,
-        ContainerMeta::Block(meta) => meta.created,
-    };
+    let created = directory.meta.created();
     let mut parts = Vec::with_capacity(directory.parts.len());
     for entry in &directory.parts {
         if let Some(sections) = segment.tenant_sections(&entry.tenant) {
@@ -119,7 +116,7 @@ fn sum_by_name(sizes: Vec<(String, u64)>) -> Vec<ContentSize> {
     }
     let mut contents: Vec<ContentSize> = by_name.into_iter().map(|(what, bytes)| ContentSize { what, bytes }).collect();
     contents.retain(|content| content.bytes > 0);
-    contents.sort_by(|a, b| b.bytes.cmp(&a.bytes).then_with(|| a.what.cmp(&b.what)));
+    contents.compact_sort_by(|a, b| b.bytes.cmp(&a.bytes).then_with(|| a.what.cmp(&b.what)));
     contents
 }
 

@@ -2,7 +2,9 @@
 
 use control::catalog::Catalog;
 use control::catalog::usage::{DAY_MS, DayUsage};
+use futures::future::BoxFuture;
 use jiff::Timestamp;
+use model::CompactCollect;
 use objects::{ObjectStorage, ObjectStorageError};
 use std::collections::BTreeSet;
 
@@ -23,22 +25,21 @@ fn report_name(day: i64) -> String {
 }
 
 /// A day without a report is empty.
-pub async fn load_report(store: &ObjectStorage, day: i64) -> Result<DayUsage, ObjectStorageError> {
-    let name = report_name(day);
-    match store.get(&name).await {
-        Ok(json) => serde_json::from_slice(&json).map_err(|error| ObjectStorageError::Failed {
+pub fn load_report(store: &ObjectStorage, day: i64) -> BoxFuture<'_, Result<DayUsage, ObjectStorageError>> {
+    Box::pin(async move {
+        let name = report_name(day);
+        let Some(json) = store.get_if_exists(&name).await? else { return Ok(DayUsage::new()) };
+        serde_json::from_slice(&json).map_err(|error| ObjectStorageError::Failed {
             operation: "decode",
             name,
             why: error.to_string(),
-        }),
-        Err(ObjectStorageError::NotFound { .. }) => Ok(DayUsage::new()),
-        Err(error) => Err(error),
-    }
+        })
+    })
 }
 
 /// Writes the reports of recent days that differ from the catalog.
 pub async fn save_reports(store: &ObjectStorage, catalog: &Catalog, today: i64) -> Result<(), ObjectStorageError> {
-    for day in catalog.recent_usage_days().chain([today]).collect::<BTreeSet<_>>() {
+    for day in catalog.recent_usage_days().chain([today]).compact_collect::<BTreeSet<_>>() {
         let saved = load_report(store, day).await?;
         let mut report = saved.clone();
         catalog.update_usage(&mut report, day, today);

@@ -7,7 +7,7 @@ use crate::backup::{MAX_CONCURRENT_COPIES, TransferProgress};
 use crate::catalog_copies;
 use crate::ownership::OwnerMarker;
 use futures::{StreamExt, TryStreamExt, stream};
-use objects::{ObjectStorage, ObjectStorageError};
+use objects::ObjectStorage;
 use std::collections::HashSet;
 
 /// Holds the id of the backup from the first write of a restore to the last.
@@ -67,8 +67,6 @@ pub async fn check_restore_finished(store: &ObjectStorage) -> Result<(), BackupE
 
 /// The id of the backup that the store has only a part of.
 pub async fn unfinished_restore(store: &ObjectStorage) -> Result<Option<String>, BackupError> {
-    match store.get(UNFINISHED_MARKER).await {
-        Err(ObjectStorageError::NotFound { .. }) => Ok(None),
-        id => Ok(Some(String::from_utf8_lossy(&id?).into_owned())),
-    }
+    let id = store.get_if_exists(UNFINISHED_MARKER).await?;
+    Ok(id.map(|id| String::from_utf8_lossy(&id).into_owned()))
 }

@@ -55,10 +55,7 @@ impl HeartbeatWatch {
             return Ok((marker, OwnerActivity::Running));
         }
         let requested_at = Instant::now();
-        let heartbeat = match store.get(HEARTBEAT_OBJECT).await {
-            Err(ObjectStorageError::NotFound { .. }) => Bytes::new(),
-            heartbeat => heartbeat?,
-        };
+        let heartbeat = store.get_if_exists(HEARTBEAT_OBJECT).await?.unwrap_or_default();
         let first = earlier.filter(|seen| seen.marker == marker).unwrap_or_else(|| SeenHeartbeat {
             marker: marker.clone(),
             heartbeat: heartbeat.clone(),

@@ -30,10 +30,7 @@ pub struct BucketClaim {
 
 impl OwnerMarker {
     pub async fn read(store: &ObjectStorage) -> Result<OwnerMarker, ObjectStorageError> {
-        let json = match store.get(MARKER_OBJECT).await {
-            Err(ObjectStorageError::NotFound { .. }) => return Ok(OwnerMarker::Missing),
-            json => json?,
-        };
+        let Some(json) = store.get_if_exists(MARKER_OBJECT).await? else { return Ok(OwnerMarker::Missing) };
         Ok(match serde_json::from_slice(&json) {
             Ok(Some(claim)) => OwnerMarker::Claimed(claim),
             Ok(None) => OwnerMarker::Vacant,

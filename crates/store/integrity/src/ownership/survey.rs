@@ -5,10 +5,9 @@ use super::marker::OwnerMarker;
 use crate::catalog_copies::read_newest_copy;
 use crate::catalog_rebuild::open_object;
 use crate::error::IntegrityError;
-use block::ContainerMeta;
 use control::catalog::object_name::{OBJECT_FOLDERS, is_derived};
 use control::catalog::{Catalog, InstallationId, ObjectName};
-use model::Reason;
+use model::{CompactSort, Reason};
 use objects::ObjectStorage;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
@@ -160,11 +159,7 @@ impl BucketSurvey {
             Err(IntegrityError::Block(error)) if error.reason() != Reason::Unavailable => return Ok(false),
             Err(error) => return Err(error),
         };
-        let created = match &reader.directory().meta {
-            ContainerMeta::Segment(meta) => meta.created,
-            ContainerMeta::Block(meta) => meta.created,
-        };
-        Ok(created == object.created)
+        Ok(reader.directory().meta.created() == object.created)
     }
 }
 
@@ -183,6 +178,6 @@ fn expected_objects(catalog: &Catalog) -> Vec<ExpectedObject<'_>> {
         order: block.place.order,
     });
     let mut objects: Vec<_> = segments.chain(blocks).collect();
-    objects.sort_by_key(|object| Reverse(object.order));
+    objects.compact_sort_by_key(|object| Reverse(object.order));
     objects
 }
