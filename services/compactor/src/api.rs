@@ -8,12 +8,12 @@ use crate::merge_progress::MergeStatus;
 use crate::retention::{HeldRows, expired_objects};
 use crate::tenant_deletion;
 use axum::extract::{DefaultBodyLimit, Query, State};
-use axum::http::{StatusCode, header};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
-use axum::{Extension, Router};
+use axum::{Extension, Json, Router};
 use control::catalog::Catalog;
 use control::catalog::imports::MAX_UPLOAD_BYTES;
+use http_server::{GET, POST, RouteTable, limit_bodies};
 use integrity::CatalogObject;
 use model::clock::unix_millis;
 use model::{Signal, TenantId};
@@ -24,18 +24,19 @@ use tenancy::RequestCaller;
 
 /// Returns the route `/catalog` and those under `/compactor`. The two for deleting a tenant are Mimir's.
 pub fn router(compactor: Compactor) -> Router {
-    let upload = post(backfill::upload_block).layer(DefaultBodyLimit::max(MAX_UPLOAD_BYTES.as_usize()));
-    Router::new()
-        .route("/catalog", get(list_objects))
-        .route("/compactor/status", get(compactor_status))
-        .route("/compactor/expired", get(list_expired))
-        .route("/compactor/held", get(list_held_rows))
-        .route("/compactor/confirm", post(confirm_expiry))
-        .route("/compactor/delete_tenant", post(tenant_deletion::delete_tenant))
-        .route("/compactor/delete_tenant_status", get(tenant_deletion::deletion_status))
-        .route("/compactor/import", upload.get(backfill::import_status))
-        .route("/compactor/import_done", post(backfill::save_catalog))
-        .with_state(compactor)
+    let routes = RouteTable::new(compactor)
+        .route("/catalog", GET, list_objects)
+        .route("/compactor/status", GET, compactor_status)
+        .route("/compactor/expired", GET, list_expired)
+        .route("/compactor/held", GET, list_held_rows)
+        .route("/compactor/confirm", POST, confirm_expiry)
+        .route("/compactor/delete_tenant", POST, tenant_deletion::delete_tenant)
+        .route("/compactor/delete_tenant_status", GET, tenant_deletion::deletion_status)
+        .route("/compactor/import", POST, backfill::upload_block)
+        .route("/compactor/import", GET, backfill::import_status)
+        .route("/compactor/import_done", POST, backfill::save_catalog);
+    // Only uploads have a body.
+    limit_bodies(routes.into_router(), DefaultBodyLimit::max(MAX_UPLOAD_BYTES.as_usize()))
 }
 
 /// Answers with all objects in the catalog: `[{name, bytes, rows, entries}]`. For segments, `entries` is `[shard,
@@ -150,7 +151,8 @@ async fn list_expired(State(compactor): State<Compactor>, Query(wanted): Query<E
     let is_asked = |tenant: &TenantId| wanted.tenant.as_ref().is_none_or(|asked| asked == tenant);
     let retention = |tenant: &TenantId| {
         let changes = periods.iter().filter(|_| is_asked(tenant));
-        changes.fold(compactor.retention(tenant), |retention, (signal, period)| retention.with_period(*signal, *period))
+        let configured = compactor.limits(tenant).retention.clone();
+        changes.fold(configured, |retention, (signal, period)| retention.with_period(*signal, *period))
     };
     json_response(compactor.read_catalog().await.map(|catalog| {
         let names = expired_objects(&catalog, unix_millis(), retention);
@@ -199,10 +201,7 @@ async fn confirm_expiry(
 
 pub fn json_response<T: Serialize>(result: Result<T, CompactorError>) -> Response {
     match result {
-        Ok(answer) => match serde_json::to_string(&answer) {
-            Ok(text) => ([(header::CONTENT_TYPE, "application/json")], text).into_response(),
-            Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response(),
-        },
+        Ok(answer) => Json(answer).into_response(),
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
     }
 }

@@ -16,8 +16,8 @@ use control::catalog::usage::DAY_MS;
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, CompactionLease, ObjectName, RowPlace};
 use control::state::FeatureVersion;
 use integrity::{IntegrityError, LoadedObject};
-use model::Signal;
 use model::clock::unix_millis;
+use model::{CompactCollect, Signal};
 use node::WorkKind;
 use objects::UploadBody;
 use signals::SignalRegistry;
@@ -56,7 +56,7 @@ pub async fn import_status(
     Query(ImportTarget { tenant, signal }): Query<ImportTarget>,
 ) -> Result<Response, BackfillError> {
     let catalog = read_current_catalog(&compactor.merger).await?;
-    let receipts: BTreeSet<_> = catalog.import_receipts(&tenant, signal).copied().collect();
+    let receipts: BTreeSet<_> = catalog.import_receipts(&tenant, signal).copied().compact_collect();
     let limits = compactor.limits(&tenant);
     Ok(json_response(Ok(ImportStatus {
         receipts: receipts.into_iter().collect(),

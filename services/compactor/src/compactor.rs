@@ -14,6 +14,7 @@ use crate::salvage::SalvageLoop;
 use crate::scrubber::ObjectScrubber;
 use crate::settings::CompactorSettings;
 use control::catalog::{Catalog, CatalogCommand, CatalogReply};
+use futures::future::BoxFuture;
 use mesh::ShardDirectory;
 use model::TenantId;
 use node::{ComputePools, StopSignal};
@@ -22,7 +23,7 @@ use signals::SignalRegistry;
 use std::path::PathBuf;
 use std::sync::Arc;
 use telemetry::Exposition;
-use tenancy::{LimitTable, RetentionSettings, TenantLimits};
+use tenancy::{LimitTable, TenantLimits};
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -54,16 +55,18 @@ impl Compactor {
     }
 
     /// Runs until the process stops.
-    pub async fn run(self, stopping: StopSignal) {
-        let merger = self.merger.clone();
-        let short_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Short);
-        let long_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Long);
-        tokio::select! {
-            () = Box::pin(short_jobs.run()) => {}
-            () = Box::pin(long_jobs.run()) => {}
-            () = merger.retention.watch_held_rows(&merger.control) => {}
-            () = self.merge_and_maintain(stopping) => {}
-        }
+    pub fn run(self, stopping: StopSignal) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let merger = self.merger.clone();
+            let short_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Short);
+            let long_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Long);
+            tokio::select! {
+                () = Box::pin(short_jobs.run()) => {}
+                () = Box::pin(long_jobs.run()) => {}
+                () = merger.retention.watch_held_rows(&merger.control) => {}
+                () = self.merge_and_maintain(stopping) => {}
+            }
+        })
     }
 
     /// Starts after one interval, so that a process that restarts repeatedly causes no load.
@@ -104,10 +107,6 @@ impl Compactor {
             CatalogReply::Delete { reply, .. } => Ok(reply),
             other => Err(CompactorError::Refused(format!("{other:?}"))),
         }
-    }
-
-    pub fn retention(&self, tenant: &TenantId) -> RetentionSettings {
-        self.merger.limits.tenant_limits(tenant).retention.clone()
     }
 
     /// Returns the running merge.

@@ -6,7 +6,7 @@ use control::catalog::Catalog;
 use integrity::{IntegrityError, LoadedObject, PartCondition, PartFinding, SalvagedObject};
 use model::lock;
 use node::{ComputePools, WorkKind};
-use objects::{ObjectStorage, ObjectStorageError};
+use objects::ObjectStorage;
 use signals::SignalRegistry;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -147,10 +147,7 @@ impl DamagedObjects {
 
     /// Returns the bytes of an object and their hash, or neither if it is missing.
     async fn read(&self, name: &str) -> Result<(Option<Bytes>, Option<u64>), CompactorError> {
-        let data = match self.store.get(name).await {
-            Err(ObjectStorageError::NotFound { .. }) => return Ok((None, None)),
-            data => data?,
-        };
+        let Some(data) = self.store.get_if_exists(name).await? else { return Ok((None, None)) };
         let hashed = data.clone();
         let hash = self.compute.run(WorkKind::Compactions, move || xxh3_64(&hashed)).await;
         Ok((Some(data), Some(hash)))

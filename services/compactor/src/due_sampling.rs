@@ -3,14 +3,15 @@
 //! A block lists the version of the rule that it was sampled by among those of its shorter retentions.
 
 use control::catalog::{BlockEntry, Catalog, MergeInputs};
-use model::{Signal, TenantId, TimeRange};
+use model::duration::saturating_millis;
+use model::{PerSignal, Signal, TenantId, TimeRange};
 use signals::SamplingRule;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 #[derive(Debug, Default)]
 pub struct DueSampling {
-    rules: BTreeMap<TenantId, BTreeMap<Signal, SamplingRule>>,
+    rules: BTreeMap<TenantId, PerSignal<SamplingRule>>,
     /// In Unix milliseconds.
     now: i64,
     flush_margin: Duration,
@@ -32,17 +33,17 @@ impl DueSampling {
         flush_margin: Duration,
         rule_of: impl Fn(&TenantId, Signal) -> Option<SamplingRule>,
     ) -> DueSampling {
-        let mut rules: BTreeMap<TenantId, BTreeMap<Signal, SamplingRule>> = BTreeMap::new();
+        let mut rules: BTreeMap<TenantId, PerSignal<SamplingRule>> = BTreeMap::new();
         for (tenant, signal, _) in catalog.blocks_by_tenant() {
             if let Some(rule) = rule_of(tenant, signal) {
-                rules.entry(tenant.clone()).or_default().insert(signal, rule);
+                *rules.entry(tenant.clone()).or_default().slot(signal) = Some(rule);
             }
         }
         DueSampling { rules, now, flush_margin }
     }
 
     fn rule(&self, block: &BlockEntry) -> Option<SamplingRule> {
-        self.rules.get(&block.tenant)?.get(&block.signal).copied()
+        self.rules.get(&block.tenant)?.get(block.signal).copied()
     }
 
     /// Whether a block is still to be sampled, now or later.
@@ -57,7 +58,7 @@ impl DueSampling {
         let newest = if newest > self.now && block.created >= oldest { block.created } else { newest };
         // Until then, rows that must be kept together with its own can still arrive.
         let min_age = |rule: SamplingRule| rule.after.max(rule.reach.saturating_add(self.flush_margin));
-        let is_old = |rule: SamplingRule| newest < self.now.saturating_sub(to_millis(min_age(rule)));
+        let is_old = |rule: SamplingRule| newest < self.now.saturating_sub(saturating_millis(min_age(rule)));
         self.is_unsampled(block) && self.rule(block).is_some_and(is_old)
     }
 
@@ -76,7 +77,7 @@ pub fn find_neighbours(catalog: &Catalog, inputs: &MergeInputs, reach: Duration)
     let Some(BlockEntry { tenant, signal, .. }) = inputs.blocks.first().map(|block| &**block) else {
         return Vec::new();
     };
-    let reach = to_millis(reach).saturating_mul(signal.units_per_milli());
+    let reach = saturating_millis(reach).saturating_mul(signal.units_per_milli());
     let widened = |block: &BlockEntry| TimeRange::new(block.min.saturating_sub(reach), block.max.saturating_add(reach));
     let range = inputs.blocks.iter().map(|block| widened(block)).fold(TimeRange::EMPTY, TimeRange::union);
     let segments =
@@ -84,10 +85,6 @@ pub fn find_neighbours(catalog: &Catalog, inputs: &MergeInputs, reach: Duration)
     let blocks = catalog.tenant_blocks(tenant, *signal).iter().filter(|block| block.has_rows(tenant, range));
     let others = blocks.filter(|block| inputs.blocks.iter().all(|input| input.name != block.name));
     segments.map(|segment| segment.name.clone()).chain(others.map(|block| block.name.clone())).collect()
-}
-
-fn to_millis(duration: Duration) -> i64 {
-    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use crate::error::CompactorError;
 use crate::failed_inputs::FailedInputs;
 use crate::lease::{self, HeldLease, LeaseResult};
 use crate::merge_planner::{MergeJob, MergePlanner};
-use crate::merger::BlockMerger;
+use crate::merger::{BlockMerger, MergeSummary};
 use crate::peer_merges::PeerMerges;
 use control::catalog::Catalog;
 use model::TenantId;
@@ -179,15 +179,11 @@ impl MergeLoop {
             Ok(done) => {
                 self.counters.add_merge(&done);
                 self.catalog_version = done.catalog_version;
-                let inputs = done.inputs;
-                let blocks = done.blocks;
-                let rows = done.rows;
-                let bytes = done.bytes;
+                let MergeSummary { inputs, blocks, rows, bytes, .. } = done;
                 let took = begun.elapsed();
                 tracing::info!(%signal, level, inputs, blocks, rows, raw = done.raw_bytes, bytes, ?took, "merged");
                 Ok(())
             }
-            Err(error @ CompactorError::LeaseLost { .. }) => Err(error),
             Err(error) if error.is_transient() => Err(error),
             Err(error) => {
                 self.counters.failures.fetch_add(1, Ordering::Relaxed);

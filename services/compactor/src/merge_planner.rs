@@ -11,7 +11,8 @@ use crate::damaged_objects::DamagedObject;
 use crate::due_deletes::DueDeletes;
 use crate::settings::CompactorSettings;
 use control::catalog::{BlockEntry, Catalog, MergeInputs, RowPlace, SegmentEntry};
-use model::{Signal, TenantId};
+use model::duration::saturating_millis;
+use model::{CompactSort, Signal, TenantId};
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -133,7 +134,7 @@ impl MergePlanner<'_> {
     /// Returns the segments of a signal, oldest rows first, and the positions of blocks among them.
     fn segments_in_order(&self, signal: Signal) -> (Vec<&Arc<SegmentEntry>>, Vec<RowPlace>) {
         let mut all: Vec<_> = self.catalog.segments().filter(|s| s.shard.signal == signal).collect();
-        all.sort_by_key(|segment| segment.place());
+        all.compact_sort_by_key(|segment| segment.place());
         let Some(oldest) = all.first().map(|segment| segment.place()) else { return (all, Vec::new()) };
         let places = self.blocks_by_tenant(signal).flat_map(|(_, blocks)| blocks).map(|block| block.place);
         (all, sort_places(places.filter(|place| *place > oldest)))
@@ -262,14 +263,13 @@ impl MergePlanner<'_> {
 
     /// Returns the length of a window in milliseconds.
     fn window_millis(&self, wider: u8) -> i64 {
-        let first = i64::try_from(self.settings.window.as_millis()).unwrap_or(i64::MAX).max(1);
+        let first = saturating_millis(self.settings.window).max(1);
         first.saturating_mul(i64::from(WINDOW_GROWTH).pow(wider.into()))
     }
 
     /// Whether the window of `created` has ended, and all its segments are old enough to be merged.
     fn is_window_over(&self, created: i64, wider: u8) -> bool {
-        let millis = |duration: std::time::Duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-        let current = self.window(self.now.saturating_sub(millis(self.settings.segment_age)), wider);
+        let current = self.window(self.now.saturating_sub(saturating_millis(self.settings.segment_age)), wider);
         // A time in the future means that a clock was wrong, here or where the object was written.
         self.window(created, wider) < current || self.window(created, wider) > self.window(self.now, wider)
     }
@@ -282,7 +282,7 @@ impl MergePlanner<'_> {
 
 fn sort_places(places: impl Iterator<Item = RowPlace>) -> Vec<RowPlace> {
     let mut places: Vec<RowPlace> = places.collect();
-    places.sort();
+    places.sort_unstable();
     places
 }
 

@@ -3,17 +3,17 @@
 use crate::merge_planner::MergeJob;
 use model::{TenantId, lock};
 use serde::Serialize;
-use std::collections::BTreeMap;
 use std::sync::Mutex;
 use tokio::time::Instant;
 
-/// The running merges of one compactor by the epoch of their lease: one job, and possibly the rebuild of damaged
-/// blocks.
+/// The running merges of one compactor: one job, and possibly the rebuild of damaged blocks.
 #[derive(Debug, Default)]
-pub struct MergeProgress(Mutex<BTreeMap<u64, RunningMerge>>);
+pub struct MergeProgress(Mutex<Vec<RunningMerge>>);
 
 #[derive(Debug)]
 struct RunningMerge {
+    /// The epoch of its lease.
+    epoch: u64,
     merge: MergeStatus,
     since: Instant,
 }
@@ -35,7 +35,10 @@ pub struct MergeStatus {
 }
 
 /// Marks a merge as running until it is dropped.
-pub struct ProgressGuard<'p>(&'p MergeProgress, u64);
+pub struct ProgressGuard<'p> {
+    all: &'p Mutex<Vec<RunningMerge>>,
+    epoch: u64,
+}
 
 impl MergeProgress {
     pub fn begin(&self, job: &MergeJob, epoch: u64) -> ProgressGuard<'_> {
@@ -50,19 +53,15 @@ impl MergeProgress {
             tenant: None,
             seconds: 0,
         };
-        self.update(|all| drop(all.insert(epoch, RunningMerge { merge, since: Instant::now() })));
-        ProgressGuard(self, epoch)
+        lock(&self.0).push(RunningMerge { epoch, merge, since: Instant::now() });
+        ProgressGuard { all: &self.0, epoch }
     }
 
     /// Returns the merge that has been running longest.
     pub fn oldest_merge(&self) -> Option<MergeStatus> {
         let all = lock(&self.0);
-        let (_, running) = all.first_key_value()?;
+        let running = all.iter().min_by_key(|running| running.epoch)?;
         Some(MergeStatus { seconds: running.since.elapsed().as_secs(), ..running.merge.clone() })
-    }
-
-    fn update(&self, change: impl FnOnce(&mut BTreeMap<u64, RunningMerge>)) {
-        change(&mut lock(&self.0));
     }
 }
 
@@ -77,17 +76,15 @@ impl ProgressGuard<'_> {
     }
 
     fn update(&self, change: impl FnOnce(&mut MergeStatus)) {
-        self.0.update(|all| {
-            if let Some(running) = all.get_mut(&self.1) {
-                change(&mut running.merge);
-            }
-        });
+        if let Some(running) = lock(self.all).iter_mut().find(|running| running.epoch == self.epoch) {
+            change(&mut running.merge);
+        }
     }
 }
 
 impl Drop for ProgressGuard<'_> {
     fn drop(&mut self) {
-        self.0.update(|all| drop(all.remove(&self.1)));
+        lock(self.all).retain(|running| running.epoch != self.epoch);
     }
 }
 

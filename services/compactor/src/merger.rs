@@ -14,7 +14,7 @@ use block::{BlockMeta, PartSections, SegmentReader, TenantPart};
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
 use control::deletes::DeleteRequest;
 use integrity::loss_marker::{LossMarker, MARKER_SERIAL_BIT};
-use model::{TenantId, TimeRange};
+use model::{CompactCollect, TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::{ObjectStorage, UploadBody};
 use signals::{MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
@@ -252,18 +252,14 @@ impl BlockMerger {
             flushed: flushed.iter().map(|(shard, through)| (shard.index, *through)).collect(),
         };
         let tenant = part.tenant.clone();
-        let rows = part.rows;
-        let raw_bytes = part.raw_bytes;
-        let times = part.times;
+        let TenantPart { rows, raw_bytes, times: TimeRange { min, max }, .. } = part;
         let name = ObjectName::block(&tenant, signal, epoch, serial).to_string();
         let data = UploadBody::Pieces(block::write_block_pieces(meta, part));
-        let min = times.min;
-        let max = times.max;
         let bytes = data.size_bytes() as u64;
         // After rows were deleted or lost, an import must be able to add them again.
         let keeps_receipts = without.is_empty() && job.damaged.is_none();
         let imported = inputs.blocks.iter().filter(|block| keeps_receipts && block.tenant == tenant);
-        let imports: BTreeSet<_> = imported.flat_map(|block| block.imports.iter().copied()).collect();
+        let imports: BTreeSet<_> = imported.flat_map(|block| block.imports.iter().copied()).compact_collect();
         let without = without.iter().map(|request| request.version).collect();
         let shortened = passed.iter().filter(|passed| max <= passed.end).map(|passed| passed.version).collect();
         let entry = BlockEntry {

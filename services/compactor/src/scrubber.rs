@@ -8,7 +8,7 @@ use crate::derived::check_derived;
 use crate::error::CompactorError;
 use crate::merger::BlockMerger;
 use control::catalog::Catalog;
-use objects::ObjectStorageError;
+use model::{CompactCollect, CompactSort};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,7 +48,7 @@ impl ObjectScrubber {
     pub fn new(merger: Arc<BlockMerger>, counters: Arc<CompactorCounters>) -> ObjectScrubber {
         let now = Instant::now();
         // Perhaps only a querier has met their damage.
-        let rechecks = merger.settings.accepted_losses.iter().map(|name| (name.clone(), now)).collect();
+        let rechecks = merger.settings.accepted_losses.iter().map(|name| (name.clone(), now)).compact_collect();
         ObjectScrubber { merger, counters, saved: None, rechecks, next_pass: now, next_read: now }
     }
 
@@ -86,10 +86,8 @@ impl ObjectScrubber {
 
     /// Without readable progress, a pass starts from the beginning.
     async fn load_progress(&self) -> Result<ScrubProgress, CompactorError> {
-        match self.merger.store.get(PROGRESS_OBJECT).await {
-            Err(ObjectStorageError::NotFound { .. }) => Ok(ScrubProgress::default()),
-            json => Ok(serde_json::from_slice(&json?).unwrap_or_default()),
-        }
+        let json = self.merger.store.get_if_exists(PROGRESS_OBJECT).await?.unwrap_or_default();
+        Ok(serde_json::from_slice(&json).unwrap_or_default())
     }
 
     async fn recheck_damaged(&mut self, catalog: &Catalog, deadline: Instant) -> Result<(), CompactorError> {
@@ -100,7 +98,7 @@ impl ObjectScrubber {
         self.rechecks.retain(|name, _| catalog.contains(name));
 
         let mut due: Vec<_> = self.rechecks.iter().map(|(name, time)| (*time, name.clone())).collect();
-        due.sort();
+        due.compact_sort();
         for (time, name) in due {
             if time > now || self.next_read >= deadline {
                 break;

@@ -66,17 +66,12 @@ async fn head_has_no_rows(
         async move {
             let mut messages =
                 ReadClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES).select(select).await?;
-            let mut is_clear = true;
             while let Some(message) = messages.get_mut().message().await? {
-                match message.reply {
-                    Some(Reply::Position(_)) => {}
-                    _ => {
-                        is_clear = false;
-                        break;
-                    }
+                if !matches!(message.reply, Some(Reply::Position(_))) {
+                    return Ok(false);
                 }
             }
-            Ok(is_clear)
+            Ok(true)
         }
     };
     Ok(directory.call_leader(shard, Instant::now() + LEADER_TIMEOUT, call).await?)

@@ -7,7 +7,8 @@ use super::job::{DerivedJob, DerivedScope, JobLength};
 use crate::merge_planner::{MAX_LEVEL, is_small_block};
 use crate::settings::CompactorSettings;
 use control::catalog::{BlockEntry, Catalog, DerivedEntry};
-use model::{Signal, TenantId};
+use model::duration::saturating_millis;
+use model::{CompactSort, Signal, TenantId};
 use signals::DerivedKind;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
@@ -110,7 +111,7 @@ impl<'a> DerivedPlanner<'a> {
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for ((window, tenant, signal), mut sources) in parts.into_iter().rev() {
             if sources.iter().map(|source| source.bytes).sum::<u64>() >= min_bytes {
-                sources.sort_by_key(|source| Reverse((source.order, source.name)));
+                sources.compact_sort_by_key(|source| Reverse((source.order, source.name)));
                 groups.entry((tenant, signal)).or_default().push(SourceGroup { window, sources });
             }
         }
@@ -173,7 +174,7 @@ impl<'a> DerivedPlanner<'a> {
 
     fn tier_job(&self, scope: &DerivedScope, objects: &mut [&Arc<DerivedEntry>]) -> Option<DerivedJob> {
         let tier_objects = if scope.kind.profile().is_prompt { PROMPT_TIER_OBJECTS } else { TIER_OBJECTS };
-        objects.sort_by_key(|entry| (entry.level, entry.max));
+        objects.compact_sort_by_key(|entry| (entry.level, entry.max));
         let tier = objects.chunk_by(|a, b| a.level == b.level).find(|tier| {
             // A result that is too large for another merge should be as full as it can be.
             let stays_small = tier.iter().map(|entry| entry.bytes).sum::<u64>() <= scope.kind.profile().max_bytes / 2;
@@ -187,7 +188,7 @@ impl<'a> DerivedPlanner<'a> {
         if !self.is_closed(window) {
             return None;
         }
-        objects.sort_by_key(|entry| entry.bytes);
+        objects.compact_sort_by_key(|entry| entry.bytes);
         let is_worthwhile = |last: &usize| {
             objects[*last].bytes / MAX_SIZE_RATIO <= objects[..*last].iter().map(|entry| entry.bytes).sum::<u64>()
         };
@@ -200,7 +201,7 @@ impl<'a> DerivedPlanner<'a> {
     }
 
     fn window(&self, created: i64) -> i64 {
-        created.div_euclid(i64::try_from(self.settings.window.as_millis()).unwrap_or(i64::MAX).max(1))
+        created.div_euclid(saturating_millis(self.settings.window).max(1))
     }
 
     fn window_of(&self, entry: &DerivedEntry) -> Option<i64> {
@@ -211,7 +212,7 @@ impl<'a> DerivedPlanner<'a> {
     /// Whether the last merges of a window have had their time.
     fn is_closed(&self, window: i64) -> bool {
         let delay = self.settings.segment_age.saturating_add(self.settings.interval.saturating_mul(2));
-        window < self.window(self.now.saturating_sub(i64::try_from(delay.as_millis()).unwrap_or(i64::MAX)))
+        window < self.window(self.now.saturating_sub(saturating_millis(delay)))
     }
 }
 

@@ -16,7 +16,7 @@ use integrity::compression::{compress_json, decompress};
 use mesh::ShardDirectory;
 use model::{TenantId, lock};
 use node::ClockJumpLimits;
-use objects::{ObjectStorage, ObjectStorageError};
+use objects::ObjectStorage;
 use signals::SignalRegistry;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -183,10 +183,7 @@ impl RetentionGuard {
 
     /// Returns `None` if it is missing or damaged.
     async fn read_ledger(&self) -> Result<Option<RetentionLedger>, CompactorError> {
-        let data = match self.store.get(LEDGER_NAME).await {
-            Err(ObjectStorageError::NotFound { .. }) => return Ok(None),
-            data => data?,
-        };
+        let Some(data) = self.store.get_if_exists(LEDGER_NAME).await? else { return Ok(None) };
         let decoded = decompress(&data).and_then(|json| Ok(serde_json::from_slice(&json)?));
         Ok(decoded.inspect_err(|error| tracing::warn!(object = LEDGER_NAME, %error, "damaged object ignored")).ok())
     }

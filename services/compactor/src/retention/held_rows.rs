@@ -2,7 +2,8 @@
 
 use super::ledger::RetentionLedger;
 use control::catalog::Catalog;
-use model::{Signal, TenantId, TimeRange};
+use model::duration::saturating_millis;
+use model::{CompactCollect, Signal, TenantId, TimeRange};
 use serde::Serialize;
 use settings::duration::format;
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,7 +51,7 @@ pub fn find_held_rows(catalog: &Catalog, ledger: &RetentionLedger) -> Vec<HeldRo
             rows: held().map(|part| part.rows).sum(),
             bytes: held().map(|part| part.bytes).sum(),
             remaining_seconds: remaining.as_secs(),
-            causes: ranges.into_iter().map(|range| range.cause).collect(),
+            causes: ranges.into_iter().map(|range| range.cause).compact_collect(),
         });
     }
     found
@@ -77,7 +78,7 @@ fn find_held_ranges(ledger: &RetentionLedger, tenant: &TenantId, signal: Signal)
     let applied = ledger.rules(tenant);
     let applied = applied.of_signal(signal);
     let oldest_kept = |now_ms: i64, period: Duration| {
-        let period_ms = i64::try_from(period.as_millis()).unwrap_or(i64::MAX);
+        let period_ms = saturating_millis(period);
         now_ms.saturating_sub(period_ms).saturating_mul(signal.units_per_milli())
     };
 

@@ -2,7 +2,7 @@
 
 use super::rules::{ConfiguredRules, ExpiryRules};
 use control::deletes::{DeleteCommand, DeleteRequest, DeleteRequests};
-use model::{Signal, TenantId};
+use model::{CompactCollect, Signal, TenantId};
 use node::{ClockJumpLimits, SteadyClock};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -62,7 +62,7 @@ impl RetentionLedger {
             wall_ms: inputs.wall_ms,
             defaults: RuleHistory::default(),
             tenants: BTreeMap::new(),
-            delete_arrivals: stated_times.map(|stated| (stated, DeleteArrival::at(stated))).collect(),
+            delete_arrivals: stated_times.map(|stated| (stated, DeleteArrival::at(stated))).compact_collect(),
         };
         ledger.advance(Duration::ZERO, inputs);
         ledger
@@ -105,7 +105,7 @@ impl RetentionLedger {
             DeleteArrival { earliest_ms: arrival.earliest_ms.min(now_ms), latest_ms: arrival.latest_ms.min(now_ms) }
         };
         let stated_times = deletes.open_requests().map(|(_, request)| request.created);
-        self.delete_arrivals = stated_times.map(|stated| (stated, arrival_of(stated))).collect();
+        self.delete_arrivals = stated_times.map(|stated| (stated, arrival_of(stated))).compact_collect();
     }
 
     /// Ends the waits for the rules of one tenant, or those of all tenants and the wait for the clock.

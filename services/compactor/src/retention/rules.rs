@@ -1,6 +1,6 @@
 //! The limits of a tenant that destroy rows: retentions, shorter retentions and sampling.
 
-use model::{Signal, TenantId};
+use model::{CompactCollect, Signal, TenantId};
 use serde::{Deserialize, Serialize};
 use signals::{SamplingRule, SignalRegistry};
 use std::collections::BTreeMap;
@@ -40,7 +40,7 @@ impl ConfiguredRules {
             ExpiryRules::new(&limits.retention, |signal| signals.get(signal).ok()?.sampling_rule(limits))
         };
         let named = table.named_tenants().into_iter();
-        let tenants = named.map(|tenant| (tenant.clone(), rules_of(&table.tenant_limits(&tenant)))).collect();
+        let tenants = named.map(|tenant| (tenant.clone(), rules_of(&table.tenant_limits(&tenant)))).compact_collect();
         ConfiguredRules { defaults: rules_of(&table.default_limits()), tenants }
     }
 
@@ -66,7 +66,7 @@ impl ExpiryRules {
 
     fn from_fn(rules_of: impl Fn(Signal) -> SignalRules) -> ExpiryRules {
         let all = Signal::all().map(|signal| (signal, rules_of(signal)));
-        ExpiryRules(all.filter(|(_, rules)| *rules != SignalRules::default()).collect())
+        ExpiryRules(all.filter(|(_, rules)| *rules != SignalRules::default()).compact_collect())
     }
 
     pub fn of_signal(&self, signal: Signal) -> &SignalRules {
