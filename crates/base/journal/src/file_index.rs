@@ -6,8 +6,9 @@ use crate::group_log::RecordLocation;
 use crate::index::JournalIndex;
 use crate::journal_file::JournalFile;
 use crate::record::{FileSalt, u32_at, u64_at};
-use bytes::{BufMut, Bytes};
+use bytes::{Buf, BufMut, Bytes};
 use model::GroupId;
+use std::collections::HashSet;
 
 /// The length of the trailer at the end of a sealed file.
 ///
@@ -86,18 +87,18 @@ pub(crate) fn decode(mut bytes: Bytes) -> Option<Vec<RecordedGroup>> {
 }
 
 fn decode_group(bytes: &mut Bytes) -> Option<RecordedGroup> {
-    let group = GroupId(bytes.try_get_u64_le_opt()?);
-    let first = bytes.try_get_u64_le_opt()?;
-    let last = bytes.try_get_u64_le_opt()?;
-    let hard_state = match bytes.try_get_u32_le_opt()? {
+    let group = GroupId(bytes.try_get_u64_le().ok()?);
+    let first = bytes.try_get_u64_le().ok()?;
+    let last = bytes.try_get_u64_le().ok()?;
+    let hard_state = match bytes.try_get_u32_le().ok()? {
         NO_STATE => None,
-        len => Some(bytes.take_slice(len as usize)?),
+        len => Some(take_slice(bytes, len as usize)?),
     };
-    let start = bytes.try_get_u64_le_opt()?;
-    let count = bytes.try_get_u32_le_opt()? as usize;
-    let runs = bytes.try_get_u32_le_opt()? as usize;
-    let runs = bytes.take_slice(runs.checked_mul(12)?)?;
-    let places = bytes.take_slice(count.checked_mul(8)?)?;
+    let start = bytes.try_get_u64_le().ok()?;
+    let count = bytes.try_get_u32_le().ok()? as usize;
+    let runs = bytes.try_get_u32_le().ok()? as usize;
+    let runs = take_slice(bytes, runs.checked_mul(12)?)?;
+    let places = take_slice(bytes, count.checked_mul(8)?)?;
     start.checked_add(count as u64)?;
     if first == 0 || last == u64::MAX || last.checked_add(1)? < first {
         return None;
@@ -116,28 +117,13 @@ fn decode_group(bytes: &mut Bytes) -> Option<RecordedGroup> {
     Some(RecordedGroup { group, first, last, hard_state, entries })
 }
 
-/// Reads that return `None` at the end instead of panicking.
-trait TryTake {
-    fn take_slice(&mut self, len: usize) -> Option<Bytes>;
-    fn try_get_u32_le_opt(&mut self) -> Option<u32>;
-    fn try_get_u64_le_opt(&mut self) -> Option<u64>;
-}
-
-impl TryTake for Bytes {
-    fn take_slice(&mut self, len: usize) -> Option<Bytes> {
-        (len <= self.len()).then(|| self.split_to(len))
-    }
-    fn try_get_u32_le_opt(&mut self) -> Option<u32> {
-        self.take_slice(4).map(|bytes| u32_at(&bytes, 0))
-    }
-    fn try_get_u64_le_opt(&mut self) -> Option<u64> {
-        self.take_slice(8).map(|bytes| u64_at(&bytes, 0))
-    }
+fn take_slice(bytes: &mut Bytes, len: usize) -> Option<Bytes> {
+    (len <= bytes.len()).then(|| bytes.split_to(len))
 }
 
 /// Applies the recorded state of a file to the index. Removes groups that are not in it.
 pub(crate) fn apply_groups(index: &mut JournalIndex, segment: u32, groups: Vec<RecordedGroup>) {
-    let known: std::collections::BTreeSet<GroupId> = groups.iter().map(|state| state.group).collect();
+    let known: HashSet<GroupId> = groups.iter().map(|state| state.group).collect();
     let JournalIndex { logs, entry_counts, .. } = index;
     logs.retain(|group, log| {
         if !known.contains(group) {

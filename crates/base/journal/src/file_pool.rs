@@ -2,7 +2,7 @@
 
 use crate::error::{JournalError, is_full};
 use crate::journal_dir::JournalDir;
-use crate::journal_file::JournalFile;
+use crate::journal_file::{JournalFile, open_for_writing};
 use crate::settings::{JournalSettings, MIN_FILE_BYTES};
 use std::fs::{self, File};
 use std::io;
@@ -66,8 +66,7 @@ impl FilePool {
     pub(crate) fn adopt(&self, spares: Vec<PathBuf>) -> Result<(), JournalError> {
         let mut state = self.state();
         for path in spares {
-            let file =
-                File::options().read(true).write(true).open(&path).map_err(JournalError::io_error("open", &path))?;
+            let file = open_for_writing(&path)?;
             let size = file.metadata().map_err(JournalError::io_error("open", &path))?.len();
             match size == self.segment && (state.spares.len() as u64) < self.keep {
                 true => state.spares.push(SpareFile { file, path, size }),
@@ -232,7 +231,7 @@ impl FilePool {
     }
 
     fn need_reserve(&self, state: &mut FilePoolState) -> io::Result<()> {
-        match state.reserved || self.restore(state) {
+        match self.restore(state) {
             true => Ok(()),
             false => Err(io::ErrorKind::StorageFull.into()),
         }
@@ -258,6 +257,6 @@ impl FilePool {
     }
 
     fn state(&self) -> MutexGuard<'_, FilePoolState> {
-        self.state.lock().expect("nothing panics while it holds the pool")
+        model::lock(&self.state)
     }
 }

@@ -149,13 +149,7 @@ impl Journal {
             return Ok(());
         }
         self.reader.index().check(&round.ops)?;
-        if self.reader.index().has_unused(Some(self.newest)) {
-            // An earlier attempt failed for lack of space.
-            self.flush_pending();
-        }
-        if !round.urgent && self.pool.live.load(Relaxed) > self.settings.max_size.0 {
-            return Err(self.full_error(false));
-        }
+        self.check_size_limit(round.urgent)?;
         self.commit(round.ops, round.urgent)
     }
 
@@ -244,12 +238,8 @@ impl Journal {
 
     fn prepare_room(&mut self, records: usize, bytes: u64, urgent: bool) -> Result<(), JournalError> {
         self.check_poison()?;
-        if self.reader.index().has_unused(Some(self.newest)) {
-            self.flush_pending();
-        }
-        if !urgent && self.pool.live.load(Relaxed) > self.settings.max_size.0 {
-            return Err(self.full_error(false));
-        }
+        self.check_size_limit(urgent)?;
+
         let head = file_index::head_size(&self.reader.index());
         let records = (records + self.pending.len()) as u64;
         let needed = bytes + records * (HEADER_BYTES as u64 + 8 + ENTRY_COST + GROUP_COST);
@@ -262,6 +252,18 @@ impl Journal {
             true => self.prepare(needed, head),
             false => self.prepare(needed, head + records * GROUP_COST),
         }
+    }
+
+    /// Frees unused files, and then fails if the journal is too large for a round that is not urgent.
+    fn check_size_limit(&mut self, urgent: bool) -> Result<(), JournalError> {
+        if self.reader.index().has_unused(Some(self.newest)) {
+            // An earlier attempt failed for lack of space.
+            self.flush_pending();
+        }
+        if !urgent && self.pool.live.load(Relaxed) > self.settings.max_size.0 {
+            return Err(self.full_error(false));
+        }
+        Ok(())
     }
 
     fn check_poison(&self) -> Result<(), JournalError> {

@@ -161,7 +161,7 @@ impl JournalFile {
     }
 }
 
-fn open_for_writing(path: &Path) -> Result<File, JournalError> {
+pub(crate) fn open_for_writing(path: &Path) -> Result<File, JournalError> {
     File::options().read(true).write(true).open(path).map_err(JournalError::io_error("open", path))
 }
 

@@ -77,6 +77,11 @@ impl Journal {
         }
     }
 
+    /// Any failure but a full disk stops the journal.
+    fn write_error(&mut self, error: &io::Error) -> JournalError {
+        if is_full(error) { self.full_error(true) } else { self.poison("write", error) }
+    }
+
     fn seal_file(&mut self, active: &ActiveFile) -> Result<(), JournalError> {
         let segment = &active.segment;
         let index = file_index::encode(&self.reader.index(), Some(segment.number()));
@@ -84,11 +89,7 @@ impl Journal {
         let written = segment
             .write(&self.disk, &index, u64::from(active.end))
             .and_then(|()| segment.write(&self.disk, &trailer, segment.capacity - TRAILER_BYTES as u64));
-        match written {
-            Ok(()) => {}
-            Err(error) if is_full(&error) => return Err(self.full_error(true)),
-            Err(error) => return Err(self.poison("write", &error)),
-        }
+        written.map_err(|error| self.write_error(&error))?;
         self.disk.sync_file(&segment.file).map_err(|error| self.poison("sync", &error))
     }
 
@@ -108,11 +109,7 @@ impl Journal {
         bytes.extend_from_slice(&JournalRecordHeader::for_op(&head, salt, FILE_HEADER_BYTES, 0, true).encode(salt));
         bytes.extend_from_slice(&head.payload);
         bytes.resize((u64::from(FILE_HEADER_BYTES) + head.size()) as usize, 0);
-        match segment.write(&self.disk, &bytes, 0) {
-            Ok(()) => {}
-            Err(error) if is_full(&error) => return Err(self.full_error(true)),
-            Err(error) => return Err(self.poison("write", &error)),
-        }
+        segment.write(&self.disk, &bytes, 0).map_err(|error| self.write_error(&error))?;
         let synced = self.disk.sync_file(&segment.file);
         let named = synced.and_then(|()| self.disk.rename(&spare.path, &segment.path));
         named.map_err(|error| self.poison("begin a segment", &error))?;

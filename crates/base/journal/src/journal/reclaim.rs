@@ -13,8 +13,8 @@ use crate::index::JournalIndex;
 use crate::record::{HEADER_BYTES, RecordOp, padded};
 use crate::round::JournalRound;
 use crate::settings::MIN_FILE_BYTES;
-use model::GroupId;
-use std::collections::{BTreeMap, BTreeSet};
+use model::{CompactSort, GroupId};
+use std::collections::{BTreeMap, HashMap};
 
 /// A journal is quiet if it wrote less than this fraction of a file since the last call: 64 KiB by default.
 const QUIET_DIVISOR: u64 = 512;
@@ -65,9 +65,10 @@ impl Journal {
         let is_retired = index.segments.contains_key(&self.newest) && self.pool.is_retired(self.newest);
         let replaces_newest = is_retired || (is_quiet && is_oversized && files.contains(&self.newest));
         if !replaces_newest {
-            files.remove(&self.newest);
+            files.retain(|file| *file != self.newest);
         }
-        let has_entry_in_files = |group: &GroupId| index.logs[group].places().any(|at| files.contains(&at.segment));
+        let has_entry_in_files =
+            |group: &GroupId| index.logs[group].places().any(|at| files.binary_search(&at.segment).is_ok());
         let copied: Vec<GroupId> = logs.into_iter().filter(has_entry_in_files).collect();
         drop(index);
         if replaces_newest {
@@ -107,7 +108,7 @@ impl Journal {
     fn redirect_handles(&self, originals: Vec<StoredRecord>, copies: &[RecordOp]) {
         let index = self.reader.index();
         let mut files = BTreeMap::new();
-        let mut copied = BTreeMap::new();
+        let mut copied = HashMap::new();
         for (StoredRecord { file, place }, copy) in originals.into_iter().zip(copies) {
             files.insert(place.segment, file);
             copied.insert((place.segment, place.offset), copy);
@@ -125,7 +126,7 @@ impl Journal {
 fn find_short_logs(index: &JournalIndex, budget: u64) -> Vec<GroupId> {
     let sized = index.logs.iter().filter_map(|(group, log)| Some((copy_cost(log, budget)?, *group)));
     let mut logs: Vec<(u64, GroupId)> = sized.collect();
-    logs.sort_unstable();
+    logs.compact_sort();
     let mut total = 0;
     let fitting = logs.into_iter().take_while(|(cost, _)| {
         total += cost;
@@ -143,7 +144,8 @@ fn copy_cost(log: &GroupIndex, limit: u64) -> Option<u64> {
 }
 
 /// The files in which no other group has an entry.
-fn find_files_held_by(index: &JournalIndex, groups: &[GroupId]) -> BTreeSet<u32> {
+/// The numbers ascend.
+fn find_files_held_by(index: &JournalIndex, groups: &[GroupId]) -> Vec<u32> {
     let mut counts: BTreeMap<u32, u64> = BTreeMap::new();
     for place in groups.iter().flat_map(|group| index.logs[group].places()) {
         *counts.entry(place.segment).or_default() += 1;
