@@ -46,9 +46,12 @@ impl<'c> OtlpWriter<'c> {
     /// Appends spans as an `ExportTraceServiceRequest`, which has the fields of Tempo's `Trace`. Several can be
     /// concatenated. Spans of one resource and scope keep their order.
     pub fn write_request(&self, out: &mut Vec<u8>, spans: impl IntoIterator<Item = (TraceId, u32)>) {
+        self.write_collected(out, spans.into_iter().collect());
+    }
+
+    fn write_collected(&self, out: &mut Vec<u8>, mut spans: Vec<(TraceId, u32)>) {
         let resource_of = |(_, row): &(TraceId, u32)| self.number(NumberField::Resource, *row) as u32;
         let scope_of = |(_, row): &(TraceId, u32)| self.number(NumberField::Scope, *row) as u32;
-        let mut spans: Vec<_> = spans.into_iter().collect();
         spans.sort_by_key(|span| (resource_of(span), scope_of(span)));
         for spans in spans.chunk_by(|a, b| resource_of(a) == resource_of(b)) {
             put_message(out, 1, |out| {

@@ -21,12 +21,9 @@ pub fn read_frame(message: &[u8]) -> Result<Vec<SourceSeries>, DecodeError> {
 /// Reads an uncompressed `prometheus.ReadResponse`. Each of its results has the layout of a write request.
 pub fn read_response(body: &[u8]) -> Result<Vec<SourceSeries>, DecodeError> {
     let mut all = Vec::new();
-    for field in ProtobufFields::new(body) {
-        let field = field?;
-        if field.number == 1 {
-            for series in prometheus::series(field.bytes()?, RemoteWriteVersion::V1) {
-                all.push(read_samples(&series?)?);
-            }
+    for field in ProtobufFields::new(body).with_number(1) {
+        for series in prometheus::series(field?.bytes()?, RemoteWriteVersion::V1) {
+            all.push(read_samples(&series?)?);
         }
     }
     Ok(all)

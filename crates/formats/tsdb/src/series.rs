@@ -3,7 +3,7 @@
 use crate::error::{SourceDamage, TsdbError, check_size};
 use model::histogram::ResetHint;
 use model::rows::HistogramSample;
-use model::{ByteSize, Histogram, Labels, SeriesSamples, TimeRange};
+use model::{ByteSize, CompactSort, Histogram, Labels, SeriesSamples, TimeRange};
 use std::sync::Arc;
 use wire::prometheus::chunk::{ChunkSamples, decode_samples};
 
@@ -117,7 +117,7 @@ fn append_kept<T>(out: &mut Vec<(i64, T)>, mut samples: Vec<(i64, T)>, range: Ti
 
 fn drop_repeats<T>(samples: &mut Vec<(i64, T)>) {
     if !samples.is_sorted_by(|a, b| a.0 < b.0) {
-        samples.sort_by_key(|(time, _)| *time);
+        samples.compact_sort_by_key(|(time, _)| *time);
         samples.dedup_by_key(|(time, _)| *time);
     }
 }

@@ -32,7 +32,7 @@ use bytes::Bytes;
 use filter_lookup::KnownFilters;
 pub use layout_cache::LayoutCache;
 use layout_cache::PartLayouts;
-use model::{LabelSets, Labels, Matcher, PackedLabels, TimeCutoff, TimeRange};
+use model::{CompactSort, LabelSets, Labels, Matcher, PackedLabels, TimeCutoff, TimeRange};
 pub use pages::{LogPageIter, VisitedRows};
 use row_group::{ExpectedReads, RoundedTimes, RowGroupLayout, RowGroupReader};
 pub use runs::{GroupTimes, StreamRun, StreamSpan};
@@ -195,7 +195,7 @@ impl LogPartReader {
     fn order_groups(&self, wanted: &[bool], quota: &RowQuota) -> Vec<usize> {
         let times = (0..self.0.index.groups.len()).map(|group| (self.stream_times(wanted, group), group));
         let mut ranked: Vec<_> = times.filter(|(times, _)| !times.is_empty()).collect();
-        ranked.sort_by_key(|(times, _)| quota.rank(*times));
+        ranked.compact_sort_by_key(|(times, _)| quota.rank(*times));
         ranked.into_iter().map(|(_, group)| group).collect()
     }
 

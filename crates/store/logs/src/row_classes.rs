@@ -1,6 +1,7 @@
 //! The class of each row: labels such as its level, which an annotator has derived from it.
 
 use crate::annotator::ClassTable;
+use crate::column::rank_by_frequency;
 use crate::error::LogStoreError;
 use crate::row_numbers::{RowNumbers, write_row_numbers};
 use block::codecs::frame::{self, FrameCompressor};
@@ -21,10 +22,8 @@ pub fn encode_classes(
     // Frequent classes get small numbers.
     let mut counts = vec![0u32; table.labels.len()];
     rows.iter().for_each(|class| counts[*class as usize] += 1);
-    let mut order: Vec<u32> = (0..counts.len() as u32).filter(|class| counts[*class as usize] > 0).collect();
-    order.sort_by_key(|class| std::cmp::Reverse(counts[*class as usize]));
-    let mut ranks = vec![0; counts.len()];
-    order.iter().zip(0..).for_each(|(class, rank)| ranks[*class as usize] = rank);
+    let (mut order, ranks) = rank_by_frequency(&counts);
+    order.retain(|class| counts[*class as usize] > 0);
     let numbers = ints::encode(&rows.iter().map(|class| ranks[*class as usize]).collect::<Vec<i64>>(), page_ends)?;
 
     let mut header = vec![table.version];

@@ -1,13 +1,13 @@
 //! Assigns numbers to the distinct texts of a column.
 
+use super::text_arena::TextArena;
 use crate::short_text::are_equal;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Distinct texts, numbered in order of their first use.
 #[derive(Default)]
 pub struct TextDictionary {
-    text: Vec<u8>,
-    ends: Vec<u32>,
+    texts: TextArena,
     hashes: Vec<u32>,
     /// Open-addressing hash table: number + 1 of a text, or 0 if free. Its length is a power of two, and at most half
     /// of it is used.
@@ -17,38 +17,36 @@ pub struct TextDictionary {
 
 impl TextDictionary {
     pub fn clear(&mut self) {
-        self.text.clear();
-        self.ends.clear();
+        self.texts.clear();
         self.hashes.clear();
         self.table.iter_mut().for_each(|position| *position = 0);
         self.last_number = 0;
     }
 
     pub fn len(&self) -> usize {
-        self.ends.len()
+        self.texts.len()
     }
 
     #[inline]
     pub fn get(&self, number: u32) -> &[u8] {
-        let start = if number == 0 { 0 } else { self.ends[number as usize - 1] as usize };
-        &self.text[start..self.ends[number as usize] as usize]
+        self.texts.get(number as usize)
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &[u8]> + Clone {
-        (0..self.ends.len() as u32).map(|number| self.get(number))
+        self.texts.iter()
     }
 
     /// Returns the number of a text. Adds the text if it is new.
     #[inline(always)]
     pub fn intern(&mut self, text: &[u8]) -> u32 {
-        if (self.last_number as usize) < self.ends.len() && are_equal(self.get(self.last_number), text) {
+        if (self.last_number as usize) < self.texts.len() && are_equal(self.get(self.last_number), text) {
             return self.last_number;
         }
         self.look_up(text)
     }
 
     fn look_up(&mut self, text: &[u8]) -> u32 {
-        if self.table.len() < self.ends.len() * 2 + 16 {
+        if self.table.len() < self.texts.len() * 2 + 16 {
             self.grow();
         }
         let hash = xxh3_64(text) as u32;
@@ -67,10 +65,9 @@ impl TextDictionary {
             }
             at = (at + 1) & mask;
         }
-        let number = self.ends.len() as u32;
+        let number = self.texts.len() as u32;
         self.table[at] = number + 1;
-        self.text.extend_from_slice(text);
-        self.ends.push(self.text.len() as u32);
+        self.texts.push(text);
         self.hashes.push(hash);
         self.last_number = number;
         number

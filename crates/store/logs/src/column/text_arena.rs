@@ -21,12 +21,17 @@ impl TextArena {
         self.ends.push(self.text.len() as u32);
     }
 
+    pub fn len(&self) -> usize {
+        self.ends.len()
+    }
+
+    #[inline]
     pub fn get(&self, at: usize) -> &[u8] {
         let start = if at == 0 { 0 } else { self.ends[at - 1] as usize };
         &self.text[start..self.ends[at] as usize]
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &[u8]> {
+    pub fn iter(&self) -> impl Iterator<Item = &[u8]> + Clone {
         (0..self.ends.len()).map(|at| self.get(at))
     }
 }

@@ -9,6 +9,7 @@ use crate::search_index::{TextTerm, fold_case, visit_terms};
 use crate::selection::LineSelection;
 use block::period_index::KeyQuery;
 use log_columns::{RequiredText, TextCondition};
+use model::{CompactCollect, CompactSort};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::ops::{Range, RangeInclusive};
@@ -45,7 +46,7 @@ fn all(parts: impl Iterator<Item = KeyQuery>) -> Option<KeyQuery> {
 
 /// Takes conditions with the lengths of their terms.
 fn all_of_longest(mut terms: Vec<(usize, KeyQuery)>) -> Option<KeyQuery> {
-    terms.sort_by_key(|(len, _)| Reverse(*len));
+    terms.compact_sort_by_key(|(len, _)| Reverse(*len));
     all(terms.into_iter().take(MAX_TERMS).map(|(_, query)| query))
 }
 
@@ -130,7 +131,7 @@ impl SearchedName {
         let last = (name.len() + usize::from(self.ends_name)).saturating_sub(CODED_BYTES);
         let hashed = HASHED_LENGTHS.iter().map(|len| name.len().saturating_sub(*len));
         let start_near = |at: usize| suffix_starts(name).rfind(|start| *start <= at);
-        let starts: BTreeSet<usize> = hashed.chain([0, last / 2, last]).filter_map(start_near).collect();
+        let starts: BTreeSet<usize> = hashed.chain([0, last / 2, last]).filter_map(start_near).compact_collect();
 
         let of_suffix = |start: usize| {
             let keys = suffix_keys(&name[start..]);
