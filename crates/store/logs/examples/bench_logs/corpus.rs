@@ -4,6 +4,7 @@
 //! bytes, u16 tenant length, tenant, snappy-compressed PushRequest}`, little-endian. Takes search texts from
 //! `logs-manifest.json`, if it exists.
 
+use crate::{command_argument, cpu_seconds, peak_memory};
 use block::{MemorySections, PartSections};
 use bytes::{Buf, Bytes};
 use model::{BatchId, LogPage, Matcher, TenantId};
@@ -13,19 +14,6 @@ use std::sync::Arc;
 use std::time::Instant;
 use wire::batch::BatchHeader;
 use xxhash_rust::xxh3::xxh3_128;
-
-/// User and system time of this process, in seconds.
-fn cpu_seconds() -> f64 {
-    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    let fields: Vec<&str> = stat.rsplit(") ").next().unwrap_or("").split(' ').collect();
-    let ticks: f64 = [11, 12].iter().filter_map(|at| fields.get(*at)?.parse::<f64>().ok()).sum();
-    ticks / 100.0
-}
-
-fn peak_memory() -> String {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    status.lines().find(|line| line.starts_with("VmHWM")).unwrap_or("").to_owned()
-}
 
 struct LogCorpus {
     batches: Vec<(BatchHeader, Bytes)>,
@@ -68,8 +56,8 @@ fn digest(labels: &str, time: i64, line: &str) -> u128 {
     xxh3_128(line.as_bytes()).wrapping_mul(3) ^ xxh3_128(labels.as_bytes()).wrapping_add(time as u128).wrapping_mul(7)
 }
 
-fn main() {
-    let dir = std::env::args().nth(1).expect("usage: corpus DIR");
+pub fn main() {
+    let dir = command_argument(1).expect("usage: corpus DIR");
     let corpus = load(&dir);
     let gb = corpus.raw as f64 / 1e9;
     println!(

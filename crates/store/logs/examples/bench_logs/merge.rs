@@ -1,8 +1,9 @@
 //! Flushes generated logs as several segments, merges them, prints the cost and the savings, and compares the rows.
 //!
-//! Usage: `logs-merge [SEGMENTS] [MEGABYTES EACH]`. Generates access logs as JSON and application logs as text, in 60
+//! Usage: `merge [SEGMENTS] [MEGABYTES EACH]`. Generates access logs as JSON and application logs as text, in 60
 //! streams.
 
+use crate::{command_argument, cpu_seconds, memory_mib};
 use block::{MemorySections, TenantPart};
 use bytes::Bytes;
 use model::{BatchId, TenantId, TimeRange};
@@ -10,20 +11,6 @@ use ouro_logs::{LineSelection, LogHead, LogMerge, LogPartReader, LogStoreSetting
 use std::sync::Arc;
 use wire::batch::BatchHeader;
 use xxhash_rust::xxh3::xxh3_128;
-
-/// User and system time of this process, in seconds.
-fn cpu_seconds() -> f64 {
-    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    let fields: Vec<&str> = stat.rsplit(") ").next().unwrap_or("").split(' ').collect();
-    let ticks: f64 = [11, 12].iter().filter_map(|at| fields.get(*at)?.parse::<f64>().ok()).sum();
-    ticks / 100.0
-}
-
-fn resident_mib(key: &str) -> f64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find(|line| line.starts_with(key)).unwrap_or_default();
-    line.split_whitespace().nth(1).and_then(|n| n.parse::<f64>().ok()).unwrap_or(0.0) / 1024.0
-}
 
 /// A deterministic pseudo-random number.
 fn mix(n: u64) -> u64 {
@@ -121,8 +108,8 @@ fn digest<'a>(readers: impl IntoIterator<Item = &'a LogPartReader>) -> (u64, u12
     (rows, sum)
 }
 
-fn main() {
-    let argument = |at, default| std::env::args().nth(at).and_then(|text| text.parse().ok()).unwrap_or(default);
+pub fn main() {
+    let argument = |at, default| command_argument(at).and_then(|text| text.parse().ok()).unwrap_or(default);
     let segments: u64 = argument(1, 24);
     let megabytes: u64 = argument(2, 40);
     let settings = LogStoreSettings { verify: false, ..LogStoreSettings::default() };
@@ -138,7 +125,7 @@ fn main() {
     );
     let inputs: Vec<LogPartReader> = parts.into_iter().map(open).collect();
     let start = cpu_seconds();
-    let idle = resident_mib("VmRSS:");
+    let idle = memory_mib("VmRSS:");
     let merge = LogMerge::new(TenantId::anonymous(), &inputs, TimeRange::ALL, 512 << 20, &settings).expect("begins");
     let merged: Vec<TenantPart> = merge.collect::<Result<_, _>>().expect("merges");
     let spent = cpu_seconds() - start;
@@ -147,8 +134,8 @@ fn main() {
         "merge: {:.3} CPU-s/GB, {} parts; memory {idle:.0} MiB before, {:.0} MiB after, peak of all {:.0} MiB",
         spent / gb,
         merged.len(),
-        resident_mib("VmRSS:"),
-        resident_mib("VmHWM:")
+        memory_mib("VmRSS:"),
+        memory_mib("VmHWM:")
     );
     let ratio = |bytes: u64| raw as f64 / bytes as f64;
     println!("before {before} bytes (ratio {:.2}), after {after} bytes (ratio {:.2})", ratio(before), ratio(after));

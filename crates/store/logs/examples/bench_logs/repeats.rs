@@ -1,7 +1,5 @@
 //! Measures what removing duplicates costs if there are none: when reading a head, flushing and merging, with one and
 //! with several agents per stream.
-//!
-//! Run it with `cargo run --release -p ouro-logs --example logs-repeats`.
 
 use block::MemorySections;
 use bytes::Bytes;
@@ -55,7 +53,7 @@ fn measure(what: &str, mut work: impl FnMut() -> u64) {
     println!("{:8.1} ms {each:7.0} ns a line  {what}", best.as_secs_f64() * 1e3);
 }
 
-fn main() {
+pub fn main() {
     let settings = LogStoreSettings { verify: false, ..LogStoreSettings::default() };
     let tenant = TenantId::anonymous();
     for agents in [1, 8] {

@@ -1,6 +1,7 @@
 //! Encodes lines that are hard to compress or split, and prints the cost of each kind. None may take many times as long
 //! as usual logs.
 
+use crate::{command_argument, cpu_seconds};
 use bytes::Bytes;
 use model::{BatchId, TenantId};
 use ouro_logs::{LogHead, LogStoreSettings};
@@ -104,15 +105,8 @@ fn mixed_types(random: &mut RandomNumbers, n: u64) -> String {
     format!("{{\"n\":{n},\"v\":{value},\"w\":\"{value}\"}}")
 }
 
-/// User and system time of this process, in seconds.
-fn cpu_seconds() -> f64 {
-    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    let fields: Vec<&str> = stat.rsplit(") ").next().unwrap_or("").split(' ').collect();
-    [11, 12].iter().filter_map(|at| fields.get(*at)?.parse::<f64>().ok()).sum::<f64>() / 100.0
-}
-
-fn main() {
-    let only = std::env::args().nth(1).unwrap_or_default();
+pub fn main() {
+    let only = command_argument(1).unwrap_or_default();
     let kinds: [(&str, MakeLine, u64); 8] = [
         ("30 optional keys", optional_keys, 200_000),
         ("variable arrays", arrays, 300_000),

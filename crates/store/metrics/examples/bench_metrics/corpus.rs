@@ -3,6 +3,7 @@
 //! Usage: `corpus DIR`. Reads every `metrics-*.blk` in DIR, each a sequence of `u32 body length, u32 samples, u32 raw
 //! bytes, u16 tenant length, tenant, body` (little-endian). A body is a snappy-compressed remote write 1.0 request.
 
+use crate::{command_argument, memory_mib, thread_cpu_time};
 use block::MemorySections;
 use model::{BatchId, Matcher, Signal, TenantId, TimeRange};
 use ouro_metrics::{AdmissionLimits, MetricHead, MetricPartReader, MetricStoreSettings};
@@ -12,8 +13,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use wire::batch::{BatchHeader, BodyFormat};
 
-fn main() {
-    let dir = std::env::args().nth(1).unwrap_or_else(|| "bench-data".into());
+pub fn main() {
+    let dir = command_argument(1).unwrap_or_else(|| "bench-data".into());
     let mut files: Vec<PathBuf> = std::fs::read_dir(&dir)
         .expect("the folder is readable")
         .filter_map(|entry| Some(entry.ok()?.path()))
@@ -22,7 +23,7 @@ fn main() {
         })
         .collect();
     files.sort();
-    let idle = resident_mib();
+    let idle = memory_mib("VmRSS:");
     let head = MetricHead::new(MetricStoreSettings::default());
     let tenant = TenantId::anonymous();
     let mut spent = [Duration::ZERO; 3];
@@ -71,14 +72,14 @@ fn main() {
     }
     let stats = head.stats();
     println!("head                     {} B/series by its count, {stats:?}", stats.memory_bytes / stats.series);
-    println!("resident                 {:.1} MiB (idle {:.1})", resident_mib(), idle);
+    println!("resident                 {:.1} MiB (idle {:.1})", memory_mib("VmRSS:"), idle);
     read_head(&head, &tenant);
 
     let start = thread_cpu_time();
     let frozen = head.freeze(index);
     let parts: Vec<block::TenantPart> = frozen.encode().collect::<Result<_, _>>().expect("encodes");
     println!("cut and encode           {:8.3} CPU-s/M samples", (thread_cpu_time() - start).as_secs_f64() / million);
-    println!("resident after encoding  {:.1} MiB, peak {:.1}", resident_mib(), process_status("VmHWM:"));
+    println!("resident after encoding  {:.1} MiB, peak {:.1}", memory_mib("VmRSS:"), memory_mib("VmHWM:"));
     let part = &parts[0];
     let total: usize = part.sections.iter().map(|(_, data)| data.len()).sum();
     for (kind, data) in &part.sections {
@@ -220,20 +221,4 @@ fn next_body(file: &mut impl std::io::Read) -> Option<(u32, Vec<u8>)> {
     let mut body = vec![0; number(0) as usize];
     file.read_exact(&mut body).ok()?;
     Some((number(4), body))
-}
-
-/// CPU time of this thread, since other processes may share the machine.
-fn thread_cpu_time() -> Duration {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
-    Duration::new(now.tv_sec as u64, now.tv_nsec as u32)
-}
-
-fn resident_mib() -> f64 {
-    process_status("VmRSS:")
-}
-
-fn process_status(key: &str) -> f64 {
-    let text = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = text.lines().find(|line| line.starts_with(key)).unwrap_or_default();
-    line.split_whitespace().nth(1).and_then(|n| n.parse::<f64>().ok()).unwrap_or(0.0) / 1024.0
 }

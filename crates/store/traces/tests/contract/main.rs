@@ -1,6 +1,7 @@
-//! The stored format of spans: what goes in comes out, damage is reported, and queries read little.
+//! The head and the stored format of spans: what goes in comes out, damage is reported, and queries read little.
 
 mod damage;
+mod head;
 mod reads;
 mod round_trip;
 mod sample;

@@ -1,8 +1,9 @@
 //! Prints what a head spends on the samples of one series, by the order in which they arrive. The cost of a sample must
 //! not grow with their number.
 //!
-//! Usage: `metrics-late-samples [SAMPLES] [SAMPLES A PUSH]`.
+//! Usage: `late-samples [SAMPLES] [SAMPLES A PUSH]`.
 
+use crate::{command_argument, thread_cpu_time};
 use encoding::protobuf::put_bytes;
 use model::{BatchId, Labels, TenantId, TimeRange};
 use ouro_metrics::{AdmissionLimits, MetricHead, MetricStoreSettings};
@@ -10,8 +11,8 @@ use std::time::Duration;
 use wire::batch::{BatchHeader, BodyFormat};
 use wire::prometheus::write::{put_labels, put_sample};
 
-fn main() {
-    let argument = |at: usize, default: i64| std::env::args().nth(at).map_or(default, |n| n.parse().expect("a number"));
+pub fn main() {
+    let argument = |at: usize, default: i64| command_argument(at).map_or(default, |n| n.parse().expect("a number"));
     let most = argument(1, 1_000_000);
     let push_samples = argument(2, 2_000) as usize;
     println!("{:28} {:>9} {:>22}", "order", "samples", "CPU s per million");
@@ -65,10 +66,4 @@ fn encode_body(times: &[i64]) -> Vec<u8> {
     let mut body = Vec::new();
     put_bytes(&mut body, 1, &series);
     body
-}
-
-/// CPU time of this thread, since other processes may share the machine.
-fn thread_cpu_time() -> Duration {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
-    Duration::new(now.tv_sec as u64, now.tv_nsec as u32)
 }

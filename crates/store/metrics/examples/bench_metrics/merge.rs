@@ -1,14 +1,14 @@
 //! Encodes generated samples as several segments, merges them, prints the cost and the savings, and compares the
 //! samples.
 //!
-//! Usage: `metrics-merge [SEGMENTS] [SERIES] [SAMPLES EACH]`. Generates counters, gauges and constants, scraped every
+//! Usage: `merge [SEGMENTS] [SERIES] [SAMPLES EACH]`. Generates counters, gauges and constants, scraped every
 //! 15 s.
 
+use crate::{command_argument, peak_memory, thread_cpu_time};
 use block::{MemorySections, TenantPart};
 use model::{Labels, SeriesSamples, TenantId, TimeRange};
 use ouro_metrics::{MetricEncoder, MetricMerge, MetricPartReader, MetricStoreSettings, compare_labels};
 use std::sync::Arc;
-use std::time::Duration;
 
 /// A deterministic pseudo-random number.
 fn mix(n: u64) -> u64 {
@@ -49,17 +49,6 @@ fn open(part: TenantPart) -> Arc<MetricPartReader> {
     Arc::new(MetricPartReader::open(Arc::new(MemorySections(part.sections))).expect("opens"))
 }
 
-/// CPU time of this thread.
-fn thread_cpu_time() -> Duration {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
-    Duration::new(now.tv_sec as u64, now.tv_nsec as u32)
-}
-
-fn peak_memory() -> String {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    status.lines().find(|line| line.starts_with("VmHWM")).unwrap_or_default().to_owned()
-}
-
 /// The number of samples and a checksum of them, independent of their order.
 fn digest<'a>(readers: impl IntoIterator<Item = &'a Arc<MetricPartReader>>) -> (u64, u64) {
     let mut rows = 0;
@@ -75,8 +64,8 @@ fn digest<'a>(readers: impl IntoIterator<Item = &'a Arc<MetricPartReader>>) -> (
     (rows, sum)
 }
 
-fn main() {
-    let argument = |at, default| std::env::args().nth(at).and_then(|text| text.parse().ok()).unwrap_or(default);
+pub fn main() {
+    let argument = |at, default| command_argument(at).and_then(|text| text.parse().ok()).unwrap_or(default);
     let segments: u64 = argument(1, 24);
     let series: u64 = argument(2, 20_000);
     let count: u64 = argument(3, 60);
