@@ -7,56 +7,19 @@ use access::gate::AccessGate;
 use anyhow::Context;
 use axum::Router;
 use axum::http::{HeaderMap, Uri, header};
+use futures::future::LocalBoxFuture;
 use http_server::HttpServer;
-use mesh::ShardDirectory;
 use model::Role;
 use node::ProcessNode;
-use objects::ObjectStorage;
-use querier::Querier;
 use std::net::{Ipv6Addr, UdpSocket};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::Exposition;
-use tenancy::{LimitTable, RefusalLog};
 use tokio::sync::oneshot;
 
 /// Requests wait this long for a process that is starting, before they get 503.
 const MAX_START_WAIT: Duration = Duration::from_millis(500);
-
-pub fn start_gate(
-    settings: &OuroSettings,
-    directory: &ShardDirectory,
-    limits: Arc<LimitTable>,
-    refusals: Arc<RefusalLog>,
-    node: &ProcessNode,
-) -> anyhow::Result<Arc<AccessGate>> {
-    AccessGate::start(&settings.access, directory.control_link(), limits, refusals, node).map_err(Into::into)
-}
-
-pub fn web_router(settings: &OuroSettings, querier: &Querier, store: &ObjectStorage, gate: &Arc<AccessGate>) -> Router {
-    web::api::router(web::api::WebBackends {
-        settings: settings.web.clone(),
-        querier: querier.clone(),
-        store: store.clone(),
-        gate: gate.clone(),
-        is_exposed: settings.is_open_to_network(),
-        write_locks: web::api::WriteLocks::default(),
-    })
-}
-
-pub fn start_usage_recorder(
-    settings: &OuroSettings,
-    querier: &Querier,
-    store: &ObjectStorage,
-    gate: &Arc<AccessGate>,
-    node: &ProcessNode,
-) {
-    if settings.web.usage_by_application {
-        let recording = web::api::record_applications(querier.clone(), store.clone(), gate.clone());
-        node.spawn_until_stop("usage by application", recording);
-    }
-}
 
 pub struct ApiPort {
     server: HttpServer,
@@ -82,7 +45,7 @@ impl ApiPort {
         &self,
         settings: &OuroSettings,
         node: &ProcessNode,
-        start: impl Future<Output = anyhow::Result<T>>,
+        start: LocalBoxFuture<'_, anyhow::Result<T>>,
     ) -> anyhow::Result<Option<T>> {
         let server = self.server.try_clone(&settings.http)?;
         let page = readiness_page(settings, node);

@@ -18,7 +18,9 @@ use model::Role;
 use node::{FileCheck, ProcessFault, ProcessNode};
 use settings::{SettingsError, SettingsSources};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
+use tenancy::LimitTable;
 
 /// How often a waiting task checks whether the settings file was corrected.
 const CORRECTION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -104,8 +106,13 @@ fn describe_refusal(why: &str, fallback: &str) -> String {
     format!("{why}; {fallback} is used instead")
 }
 
+/// Returns the limits of all tenants. They follow the settings file.
+pub fn watch_limits(running: &OuroSettings, role: Option<Role>, node: &ProcessNode) -> anyhow::Result<Arc<LimitTable>> {
+    Ok(node.watch_limits(running.overrides()?, builtin_signals::check_limits, file_check(running, role, node)))
+}
+
 /// For a process that has started from the fallback with `running`, returns the check that its settings file has failed.
-pub fn file_check(running: &OuroSettings, role: Option<Role>, node: &ProcessNode) -> Option<FileCheck> {
+fn file_check(running: &OuroSettings, role: Option<Role>, node: &ProcessNode) -> Option<FileCheck> {
     let fallback = node.sources().fallback_in_use()?.to_owned();
     let running = running.clone();
     Some(Box::new(move |sources| {

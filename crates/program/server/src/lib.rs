@@ -1,8 +1,9 @@
 //! Assembles the services into a server: all of them in one process, or one as a member of a cluster. In reading order:
 //!
 //! - `settings` has the settings of all services. `fallback` chooses the file that they come from.
-//! - `single_process` runs all `services` in one process; `member` runs one of them in a cluster. Both serve their routes
-//!   on an `api_port`. Queriers forward `operator_routes`, and `unknown_route` answers what a process does not serve.
+//! - `single_process` runs all `services` in one process; `member` runs one of them in a cluster. Both use the
+//!   `service_starter`, and serve their routes on an `api_port`. Queriers forward `operator_routes`, and
+//!   `unknown_route` answers what a process does not serve.
 //! - `openapi` serves the description of all routes.
 //! - `readiness` feeds `/ready`. `status` serves it with `/metrics` and `/config` in a single process.
 //! - `observe` stores Ouro's own logs and metrics, and exports its traces. `doctor_report` describes the process
@@ -23,6 +24,7 @@ mod openapi;
 mod operator_routes;
 mod preflight;
 mod readiness;
+mod service_starter;
 mod services;
 mod settings;
 mod single_process;

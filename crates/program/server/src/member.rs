@@ -1,16 +1,16 @@
 //! Runs one service as a member of a cluster. On the port for members, certificates take the place of the access gate.
 
-use crate::api_port::{ApiPort, start_gate, start_usage_recorder, web_router};
+use crate::api_port::ApiPort;
 use crate::doctor_report::start_reporter;
 use crate::observe::{self, ObservedProcess};
 use crate::readiness::{open_watched_store, readiness_page};
+use crate::service_starter::ServiceStarter;
 use crate::settings::OuroSettings;
 use crate::{banner, fallback, operator_routes};
 use access::gate::{AccessGate, trust_callers};
 use axum::Router;
-use compactor::Compactor;
 use control::placement::PlacementTable;
-use distributor::{Distributor, LeaderAppender};
+use futures::future::LocalBoxFuture;
 use ingester::{BucketGuard, ClusterJoinOptions, Ingester};
 use mesh::{JoiningMember, Mesh, OfferedLimits, ShardDirectory, StatusPages};
 use model::Role;
@@ -20,7 +20,6 @@ use querier::Querier;
 use ruler::{Ruler, RulerBackend};
 use std::sync::Arc;
 use telemetry::{CapturedLog, Exposition};
-use tenancy::LimitTable;
 use tokio::sync::watch;
 use tonic::service::Routes;
 
@@ -44,6 +43,19 @@ struct StartedMember {
     handover: ShutdownHandover,
     /// A querier also collects the facts for `ouro doctor`.
     querier: Option<Querier>,
+}
+
+impl StartedMember {
+    fn new(
+        mesh: Mesh,
+        starter: &ServiceStarter<'_>,
+        gate: Arc<AccessGate>,
+        routes: Router,
+        write_metrics: MetricsWriter,
+    ) -> StartedMember {
+        let table = starter.directory.watch();
+        StartedMember { mesh, table, gate, routes, write_metrics, handover: ShutdownHandover::Nothing, querier: None }
+    }
 }
 
 /// What a member hands over to others before it leaves.
@@ -79,25 +91,22 @@ impl MemberServer {
         }
     }
 
-    async fn start(&self) -> anyhow::Result<StartedMember> {
+    fn start(&self) -> LocalBoxFuture<'_, anyhow::Result<StartedMember>> {
         match self.role {
-            Role::Distributor => self.start_distributor().await,
-            Role::Ingester => self.start_ingester().await,
-            Role::Querier => self.start_querier().await,
-            Role::Compactor => self.start_compactor().await,
-            Role::Ruler => self.start_ruler().await,
+            Role::Distributor => Box::pin(self.start_distributor()),
+            Role::Ingester => Box::pin(self.start_ingester()),
+            Role::Querier => Box::pin(self.start_querier()),
+            Role::Compactor => Box::pin(self.start_compactor()),
+            Role::Ruler => Box::pin(self.start_ruler()),
         }
     }
 
     async fn start_distributor(&self) -> anyhow::Result<StartedMember> {
-        let MemberServer { settings, node, .. } = self;
-        let (joining, directory) = self.join().await?;
-        let limits = self.watch_limits()?;
-        let leaders = Arc::new(LeaderAppender::new(directory.clone()));
-        let distributor =
-            Arc::new(Distributor::new(settings.distributor.clone(), limits.clone(), leaders, directory.control_link()));
-        let gate = start_gate(settings, &directory, limits, distributor.refusals().clone(), node)?;
-        node.spawn_until_stop("elections", distributor.clone().follow_elections());
+        let node = &self.node;
+        let (joining, starter) = self.join().await?;
+        let distributor = starter.start_distributor();
+        let gate = starter.start_gate(distributor.refusals().clone())?;
+
         let routes = distributor::router(distributor.clone());
         let for_members = routes
             .clone()
@@ -106,21 +115,13 @@ impl MemberServer {
         let mesh = joining.serve(Routes::default(), trust_callers(for_members), node);
         node.spawn_until_stop("ingestion rates", distributor::share_rates(distributor.clone(), mesh.clone()));
         let write_metrics = Box::new(move |out: &mut _| distributor.write_metrics(out));
-        Ok(StartedMember {
-            mesh,
-            table: directory.watch(),
-            gate,
-            routes,
-            write_metrics,
-            handover: ShutdownHandover::Nothing,
-            querier: None,
-        })
+        Ok(StartedMember::new(mesh, &starter, gate, routes, write_metrics))
     }
 
     async fn start_ingester(&self) -> anyhow::Result<StartedMember> {
         let MemberServer { settings, node, .. } = self;
         let store = open_watched_store(settings, node)?;
-        let limits = self.watch_limits()?;
+        let limits = fallback::watch_limits(settings, Some(self.role), node)?;
         let options = ClusterJoinOptions {
             data: &settings.data,
             settings: &settings.ingester,
@@ -131,7 +132,8 @@ impl MemberServer {
         };
         let (ingester, mesh) = Ingester::join(options, limits.clone(), store.clone(), node).await?;
         let directory = self.follow_placement(&mesh);
-        let gate = start_gate(settings, &directory, limits, Arc::default(), node)?;
+        let gate = ServiceStarter { settings, node, directory: directory.clone(), limits }.start_gate(Arc::default())?;
+
         let routes = ingester::flush_router(directory.clone())
             .merge(ingester.control().snapshot_router())
             .merge(ingester.bucket_claims().router())
@@ -141,106 +143,71 @@ impl MemberServer {
         let table = ingester.control().table();
         let measured = ingester.clone();
         let write_metrics = with_store_metrics(store, move |out| measured.write_metrics(out));
-        Ok(StartedMember {
-            mesh,
-            table,
-            gate,
-            routes,
-            write_metrics,
-            handover: ShutdownHandover::Leadership(ingester),
-            querier: None,
-        })
+        let handover = ShutdownHandover::Leadership(ingester);
+        Ok(StartedMember { mesh, table, gate, routes, write_metrics, handover, querier: None })
     }
 
     async fn start_querier(&self) -> anyhow::Result<StartedMember> {
         let MemberServer { settings, node, .. } = self;
         let store = open_watched_store(settings, node)?;
-        let (joining, directory) = self.join().await?;
+        let (joining, starter) = self.join().await?;
         let store = BucketGuard::for_member(store, joining.mesh(), node).store();
-        let limits = self.watch_limits()?;
-        let gate = start_gate(settings, &directory, limits.clone(), Arc::default(), node)?;
-        let own = settings.querier.clone().with_data_folder(&settings.data);
-        let querier = Querier::new(directory.clone(), Some(joining.mesh().clone()), store.clone(), limits, &own, node);
-        start_usage_recorder(settings, &querier, &store, &gate, node);
+        let gate = starter.start_gate(Arc::default())?;
+        let querier = starter.start_querier(Some(joining.mesh().clone()), &store);
         let for_rulers = gate.protect_internal(querier::ruler_router(querier.clone()));
         let mesh = joining.serve(querier.peer_services(), for_rulers, node);
-        node.spawn_until_stop("access: invitations", access::accounts::watch_invitations(gate.clone()));
+
+        let directory = &starter.directory;
         let for_operators = operator_routes::proxy_router(mesh.clone())
             .merge(ingester::recovery_router(mesh.clone(), directory.clone()))
             .merge(ingester::flush_router(directory.clone()));
-        let routes = querier::router(querier.clone())
-            .merge(web_router(settings, &querier, &store, &gate))
+        let routes = starter
+            .start_user_api(&querier, &store, &gate)
             .merge(ingester::drain_router(mesh.clone(), directory.clone()))
             .merge(operator_routes::refuse_tenants(for_operators, settings.access.mode))
             .merge(ruler::proxy_router(mesh.clone()))
-            .merge(access::accounts::router(gate.clone()))
             .merge(access::accounts::refusal_router(gate.clone(), Some(mesh.clone())));
         let measured = querier.clone();
         let write_metrics = with_store_metrics(store, move |out| measured.write_metrics(out));
-        Ok(StartedMember {
-            mesh,
-            table: directory.watch(),
-            gate,
-            routes,
-            write_metrics,
-            handover: ShutdownHandover::Nothing,
-            querier: Some(querier),
-        })
+        Ok(StartedMember { querier: Some(querier), ..StartedMember::new(mesh, &starter, gate, routes, write_metrics) })
     }
 
     async fn start_compactor(&self) -> anyhow::Result<StartedMember> {
         let MemberServer { settings, node, .. } = self;
         let store = open_watched_store(settings, node)?;
-        let (joining, directory) = self.join().await?;
+        let (joining, starter) = self.join().await?;
         let store = BucketGuard::for_member(store, joining.mesh(), node).store();
-        let limits = self.watch_limits()?;
-        let gate = start_gate(settings, &directory, limits.clone(), Arc::default(), node)?;
-        let compute = node.compute().clone();
-        let scratch = (store.clone(), settings.data.join("scratch"));
-        let signals = settings.compactor_signals();
-        let compactor =
-            Compactor::new(settings.compactor.clone(), signals, directory.clone(), scratch, limits, compute);
+        let gate = starter.start_gate(Arc::default())?;
+        let compactor = starter.create_compactor(&store);
+
         let routes = compactor::router(compactor.clone());
         let mesh = joining.serve(Routes::default(), operator_routes::accept_forwarded(routes.clone()), node);
         fallback::spawn_compactor(compactor.clone(), node);
         let write_metrics = with_store_metrics(store, move |out| compactor.write_metrics(out));
-        Ok(StartedMember {
-            mesh,
-            table: directory.watch(),
-            gate,
-            routes,
-            write_metrics,
-            handover: ShutdownHandover::Nothing,
-            querier: None,
-        })
+        Ok(StartedMember::new(mesh, &starter, gate, routes, write_metrics))
     }
 
     async fn start_ruler(&self) -> anyhow::Result<StartedMember> {
-        let MemberServer { settings, node, .. } = self;
-        let (joining, directory) = self.join().await?;
-        let backend = RulerBackend::Cluster(joining.mesh().clone());
-        let limits = self.watch_limits()?;
-        let gate = start_gate(settings, &directory, limits.clone(), Arc::default(), node)?;
-        let ruler = Ruler::open(&settings.ruler, backend, directory.control_link(), limits, node)?;
+        let (joining, starter) = self.join().await?;
+        let gate = starter.start_gate(Arc::default())?;
+        let ruler = starter.start_ruler(RulerBackend::Cluster(joining.mesh().clone()))?;
+
         let routes = ruler::router(ruler.clone());
         let measured = ruler.clone();
         let for_members = gate.protect_internal(ruler::peer_router(ruler.clone()));
-        let mesh = joining.serve(Routes::default(), for_members, node);
+        let mesh = joining.serve(Routes::default(), for_members, &self.node);
         let write_metrics = Box::new(move |out: &mut _| measured.write_metrics(out));
         let handover = ShutdownHandover::RuleLeases(ruler);
-        Ok(StartedMember { mesh, table: directory.watch(), gate, routes, write_metrics, handover, querier: None })
-    }
-
-    fn watch_limits(&self) -> anyhow::Result<Arc<LimitTable>> {
-        let MemberServer { role, settings, node, .. } = self;
-        settings.watch_limits(node, fallback::file_check(settings, Some(*role), node))
+        Ok(StartedMember { handover, ..StartedMember::new(mesh, &starter, gate, routes, write_metrics) })
     }
 
     /// Binds the port for members, with a new random id.
-    async fn join(&self) -> anyhow::Result<(JoiningMember, ShardDirectory)> {
-        let joining = Mesh::open(&self.settings.cluster, &self.settings.tls, self.role, mesh::random_id()).await?;
+    async fn join(&self) -> anyhow::Result<(JoiningMember, ServiceStarter<'_>)> {
+        let MemberServer { role, settings, node, .. } = self;
+        let joining = Mesh::open(&settings.cluster, &settings.tls, *role, mesh::random_id()).await?;
         let directory = self.follow_placement(joining.mesh());
-        Ok((joining, directory))
+        let limits = fallback::watch_limits(settings, Some(*role), node)?;
+        Ok((joining, ServiceStarter { settings, node, directory, limits }))
     }
 
     fn follow_placement(&self, mesh: &Mesh) -> ShardDirectory {
@@ -261,6 +228,7 @@ impl MemberServer {
         if *role == Role::Ingester {
             port.accept_local_logins(&gate, &settings.data, node);
         }
+
         let write_port_metrics = port.metrics_writer(gate.clone());
         let measured = node.clone();
         let write_metrics = Arc::new(move |out: &mut Exposition| {
@@ -272,6 +240,7 @@ impl MemberServer {
         let readiness = readiness_page(settings, node);
         let pages = StatusPages { mesh: mesh.clone(), table, config, readiness, write_metrics };
         let routes = routes.merge(mesh::router(pages.clone()));
+
         let measured = pages.clone();
         let exposition = Box::new(move || measured.exposition());
         let reporter = start_reporter(settings, node, &gate, Some(pages), exposition.clone());
@@ -282,6 +251,7 @@ impl MemberServer {
         });
         let facts = facts.map(|facts| operator_routes::refuse_tenants(facts, settings.access.mode));
         let routes = routes.merge(facts.unwrap_or_default());
+
         observe::start(settings, node, ObservedProcess { role: Some(*role), captured, exposition, distributor: None })?;
         banner::announce_member(mesh.me(), &port.url, routes.clone(), node);
         port.serve(routes, Some(*role), &gate, node).await;

@@ -18,7 +18,7 @@ pub fn readiness_page(settings: &OuroSettings, node: &ProcessNode) -> ReadinessP
 
 /// Opens the object store and keeps probing it, so that an outage is reported before a flush or a query needs the store.
 pub fn open_watched_store(settings: &OuroSettings, node: &ProcessNode) -> anyhow::Result<ObjectStorage> {
-    let store = settings.open_store()?;
+    let store = ObjectStorage::open(&settings.objects, &settings.data.join("objects"))?;
     let probed = store.clone();
     let health = node.health().clone();
     node.spawn_until_stop("object store probes", async move {

@@ -8,8 +8,6 @@ mod zero_limits;
 use ::settings::{SettingsError, SettingsSources};
 use access::gate::AccessMode;
 use model::{InvalidSetting, Role, ShardCounts, TenantId};
-use node::{FileCheck, ProcessNode};
-use objects::{ObjectStorage, ObjectStorageError};
 use own_telemetry::{ObserveSettings, TraceSettings};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
@@ -17,8 +15,7 @@ use signals::SignalRegistry;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
-use tenancy::{LimitOverrides, LimitTable, TenantLimits};
+use tenancy::{LimitOverrides, TenantLimits};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -157,7 +154,7 @@ impl OuroSettings {
         ingester::ClusterIdentity::new(&self.cluster, &self.ingester.placement)
     }
 
-    fn overrides(&self) -> Result<LimitOverrides, InvalidSetting> {
+    pub(crate) fn overrides(&self) -> Result<LimitOverrides, InvalidSetting> {
         LimitOverrides::from_settings(self.limits.clone(), self.tenants.clone())?.with_templates(
             self.limit_templates.clone(),
             self.access.groups.values().flat_map(|group| group.assignments()).collect(),
@@ -167,11 +164,6 @@ impl OuroSettings {
     /// The signals with the encoding of segments.
     pub fn ingester_signals(&self) -> SignalRegistry {
         builtin_signals::registry(&self.ingester.logs, &self.ingester.metrics, &self.ingester.traces)
-    }
-
-    /// The signals with the encoding of blocks.
-    pub fn compactor_signals(&self) -> SignalRegistry {
-        builtin_signals::registry(&self.compactor.logs, &self.compactor.metrics, &self.compactor.traces)
     }
 
     /// Whether other machines can act as any tenant.
@@ -188,17 +180,6 @@ impl OuroSettings {
             }
             AccessMode::Open => "Access is open to this machine; before you share it, start with --access tokens\n",
         }
-    }
-
-    /// Returns the limits of all tenants. They follow the settings file.
-    pub fn watch_limits(&self, node: &ProcessNode, file_check: Option<FileCheck>) -> anyhow::Result<Arc<LimitTable>> {
-        let overrides = self.overrides()?;
-        Ok(node.watch_limits(overrides, builtin_signals::check_limits, file_check))
-    }
-
-    /// Opens the object store: `objects.url`, or a folder within the data folder.
-    pub fn open_store(&self) -> Result<ObjectStorage, ObjectStorageError> {
-        ObjectStorage::open(&self.objects, &self.data.join("objects"))
     }
 
     /// Formats the settings as TOML, without secrets.

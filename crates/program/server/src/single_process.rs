@@ -18,9 +18,10 @@ use telemetry::CapturedLog;
 pub async fn serve(settings: OuroSettings, node: ProcessNode, captured: CapturedLog) -> anyhow::Result<()> {
     let start = Instant::now();
     let port = ApiPort::bind(&settings).await?;
-    let opening = ServiceRoles::open(&settings, &node);
-    let Some(roles) = port.answer_while_starting(&settings, &node, opening).await? else { return Ok(()) };
+    let opening = Box::pin(ServiceRoles::open(&settings, &node));
+    let Some((roles, app)) = port.answer_while_starting(&settings, &node, opening).await? else { return Ok(()) };
     port.accept_local_logins(&roles.gate, &settings.data, &node);
+
     let write_port_metrics = port.metrics_writer(roles.gate.clone());
     let process = ProcessStatus {
         roles: roles.clone(),
@@ -28,7 +29,7 @@ pub async fn serve(settings: OuroSettings, node: ProcessNode, captured: Captured
         settings: Arc::new(settings.clone()),
         write_port_metrics,
     };
-    let app = roles.router(&settings).merge(status::router(process.clone()));
+    let app = app.merge(status::router(process.clone()));
     let distributor = Some(trust_callers(distributor::router(roles.distributor.clone())));
     let exposition = Box::new(move || process.exposition());
     let reporter = start_reporter(&settings, &node, &roles.gate, None, exposition.clone());
@@ -36,9 +37,11 @@ pub async fn serve(settings: OuroSettings, node: ProcessNode, captured: Captured
     let app = app.merge(operator_routes::refuse_tenants(operator_pages, settings.access.mode));
     let app = app.merge(doctor::fact_router(reporter, roles.querier.clone()));
     observe::start(&settings, &node, ObservedProcess { role: None, captured, exposition, distributor })?;
+
     tracing::info!(version = env!("CARGO_PKG_VERSION"), listen = %port.url, data = %settings.data.display(), "ready");
     banner::print_banner(&settings, &port.local_url(), &roles.gate, start.elapsed()).await;
     port.serve(app, None, &roles.gate, &node).await;
+
     tracing::info!("stopping");
     roles.ruler.wait_until_left().await;
     roles.ingester.shutdown().await;

@@ -1,0 +1,81 @@
+//! Starts services, in the same way for a single process and for a member of a cluster.
+
+use crate::settings::OuroSettings;
+use access::gate::AccessGate;
+use axum::Router;
+use compactor::Compactor;
+use distributor::{Distributor, LeaderAppender};
+use mesh::{Mesh, ShardDirectory};
+use node::ProcessNode;
+use objects::ObjectStorage;
+use querier::Querier;
+use ruler::{Ruler, RulerBackend};
+use std::sync::Arc;
+use tenancy::{LimitTable, RefusalLog};
+
+/// What all services of a process share.
+pub struct ServiceStarter<'a> {
+    pub settings: &'a OuroSettings,
+    pub node: &'a ProcessNode,
+    pub directory: ShardDirectory,
+    pub limits: Arc<LimitTable>,
+}
+
+impl ServiceStarter<'_> {
+    pub fn start_gate(&self, refusals: Arc<RefusalLog>) -> anyhow::Result<Arc<AccessGate>> {
+        let ServiceStarter { settings, node, directory, limits } = self;
+        Ok(AccessGate::start(&settings.access, directory.control_link(), limits.clone(), refusals, node)?)
+    }
+
+    pub fn start_distributor(&self) -> Arc<Distributor> {
+        let ServiceStarter { settings, node, directory, limits } = self;
+        let leaders = Arc::new(LeaderAppender::new(directory.clone()));
+        let control = directory.control_link();
+        let distributor = Arc::new(Distributor::new(settings.distributor.clone(), limits.clone(), leaders, control));
+
+        let mut stopping = node.stop_signal();
+        node.spawn("elections", distributor.clone().follow_elections(async move { stopping.wait().await }));
+        distributor
+    }
+
+    /// `mesh` is `None` in a single process.
+    pub fn start_querier(&self, mesh: Option<Mesh>, store: &ObjectStorage) -> Querier {
+        let ServiceStarter { settings, node, directory, limits } = self;
+        let own = settings.querier.clone().with_data_folder(&settings.data);
+        Querier::new(directory.clone(), mesh, store.clone(), limits.clone(), &own, node)
+    }
+
+    /// Returns the routes for queries, accounts and the web interface, and starts their tasks.
+    pub fn start_user_api(&self, querier: &Querier, store: &ObjectStorage, gate: &Arc<AccessGate>) -> Router {
+        let ServiceStarter { settings, node, .. } = self;
+        node.spawn_until_stop("access: invitations", access::accounts::watch_invitations(gate.clone()));
+        if settings.web.usage_by_application {
+            let recording = web::api::record_applications(querier.clone(), store.clone(), gate.clone());
+            node.spawn_until_stop("usage by application", recording);
+        }
+
+        let backends = web::api::WebBackends {
+            settings: settings.web.clone(),
+            querier: querier.clone(),
+            store: store.clone(),
+            gate: gate.clone(),
+            is_exposed: settings.is_open_to_network(),
+            write_locks: web::api::WriteLocks::default(),
+        };
+        querier::router(querier.clone()).merge(web::api::router(backends)).merge(access::accounts::router(gate.clone()))
+    }
+
+    /// [`crate::fallback::spawn_compactor`] runs it.
+    pub fn create_compactor(&self, store: &ObjectStorage) -> Compactor {
+        let ServiceStarter { settings, node, directory, limits } = self;
+        let own = settings.compactor.clone();
+        let signals = builtin_signals::registry(&own.logs, &own.metrics, &own.traces);
+        let scratch = (store.clone(), settings.data.join("scratch"));
+        Compactor::new(own, signals, directory.clone(), scratch, limits.clone(), node.compute().clone())
+    }
+
+    pub fn start_ruler(&self, backend: RulerBackend) -> anyhow::Result<Ruler> {
+        let ServiceStarter { settings, node, directory, limits } = self;
+        Ok(Ruler::open(&settings.ruler, backend, directory.control_link(), limits.clone(), node)?)
+    }
+}
