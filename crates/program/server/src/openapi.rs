@@ -3,8 +3,8 @@
 use anyhow::{Context, bail, ensure};
 use axum::Router;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use http::{StatusCode, header};
+use http_server::{GET, RouteTable};
 use serde_json::{Map, Value, json};
 use settings::yaml::{self, YamlLimits};
 use std::sync::LazyLock;
@@ -50,12 +50,12 @@ const PARTS: &[(&str, &str)] = embed! {
 static DOCUMENT: LazyLock<anyhow::Result<String>> = LazyLock::new(|| Ok(build_document(PARTS)?.to_string()));
 
 pub fn router() -> Router {
-    Router::new().route("/openapi.json", get(serve_document))
+    RouteTable::new(()).route("/openapi.json", GET, serve_document).into_router()
 }
 
 async fn serve_document() -> Response {
     // The first request parses the files.
-    match tokio::task::spawn_blocking(|| &*DOCUMENT).await {
+    match node::spawn_blocking(|| &*DOCUMENT).await {
         Ok(Ok(text)) => ([(header::CONTENT_TYPE, "application/json")], text.as_str()).into_response(),
         Ok(Err(error)) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error:#}\n")).into_response(),
         Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),

@@ -9,13 +9,13 @@ use axum::body::{Body, Bytes};
 use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodFilter, get, on};
 use axum::{Extension, Json, Router};
 use cluster::ClusterMember;
 use doctor::ProcessReporter;
 use futures::{StreamExt, stream};
 use http::request::Parts;
 use http::{Method, StatusCode};
+use http_server::{GET, POST, RouteTable, limit_bodies, wrap_routes};
 use mesh::{ForwardedRequest, Mesh};
 use model::Role;
 use model::tenant::ANONYMOUS;
@@ -36,22 +36,21 @@ type ForwardResult = Result<Response, (StatusCode, String)>;
 
 /// Returns the routes of a querier.
 pub fn proxy_router(mesh: Mesh) -> Router {
-    let forward_to = |role, method| on(method, move |mesh, caller, head, body| forward(role, mesh, caller, head, body));
-    Router::new()
-        .route("/snapshot", forward_to(Role::Ingester, MethodFilter::GET))
-        .route("/catalog/adopt", forward_to(Role::Ingester, MethodFilter::POST))
-        .route("/catalog", forward_to(Role::Compactor, MethodFilter::GET))
-        .route("/compactor/expired", forward_to(Role::Compactor, MethodFilter::GET))
-        .route("/compactor/held", forward_to(Role::Compactor, MethodFilter::GET))
-        .route("/compactor/confirm", forward_to(Role::Compactor, MethodFilter::POST))
-        .route("/compactor/delete_tenant", forward_to(Role::Compactor, MethodFilter::POST))
-        .route("/compactor/delete_tenant_status", forward_to(Role::Compactor, MethodFilter::GET))
-        .route("/compactor/import", forward_to(Role::Compactor, MethodFilter::GET.or(MethodFilter::POST)))
-        .route("/compactor/import_done", forward_to(Role::Compactor, MethodFilter::POST))
-        .route("/compactor/status", get(collect_statuses))
-        // The gate has limited the bodies.
-        .route_layer(DefaultBodyLimit::disable())
-        .with_state(mesh)
+    let forward_to = |role| move |mesh, caller, head, body| forward(role, mesh, caller, head, body);
+    let routes = RouteTable::new(mesh)
+        .route("/snapshot", GET, forward_to(Role::Ingester))
+        .route("/catalog/adopt", POST, forward_to(Role::Ingester))
+        .route("/catalog", GET, forward_to(Role::Compactor))
+        .route("/compactor/expired", GET, forward_to(Role::Compactor))
+        .route("/compactor/held", GET, forward_to(Role::Compactor))
+        .route("/compactor/confirm", POST, forward_to(Role::Compactor))
+        .route("/compactor/delete_tenant", POST, forward_to(Role::Compactor))
+        .route("/compactor/delete_tenant_status", GET, forward_to(Role::Compactor))
+        .route("/compactor/import", GET.or(POST), forward_to(Role::Compactor))
+        .route("/compactor/import_done", POST, forward_to(Role::Compactor))
+        .route("/compactor/status", GET, collect_statuses);
+    // The gate has limited the bodies.
+    limit_bodies(routes.into_router(), DefaultBodyLimit::disable())
 }
 
 /// Returns the routes of the operator's pages. They lie under `/api`, which proxies pass, so they need
@@ -67,19 +66,19 @@ pub fn refuse_tenants(routes: Router, mode: AccessMode) -> Router {
     if mode != AccessMode::Open {
         return routes;
     }
-    routes.route_layer(axum::middleware::from_fn(async |request: Request, next: Next| {
+    wrap_routes(routes, async |request: Request, next: Next| {
         let names_tenant = request.headers().get_all(TENANT_HEADER).iter().any(|tenant| tenant != ANONYMOUS);
         if names_tenant && !request.uri().path().starts_with("/compactor/delete_tenant") {
             let why = "this route is for operators; send the request without a tenant\n";
             return (StatusCode::FORBIDDEN, why).into_response();
         }
         next.run(request).await
-    }))
+    })
 }
 
 /// Wraps routes on the port for members. Their caller is the administrator whom the querier names.
 pub fn accept_forwarded(routes: Router) -> Router {
-    routes.layer(tower::util::MapRequestLayer::new(|mut request: Request| {
+    wrap_routes(routes, |mut request, next| {
         let name = mesh::forwarded_actor(request.headers());
         let grants = AccessGrants { admin: true, ..AccessGrants::default() };
         let credential = Arc::new(VerifiedCredential { name, grants, token_expires: None });
@@ -87,8 +86,8 @@ pub fn accept_forwarded(routes: Router) -> Router {
         let caller =
             RequestCaller::verified(credential, Arc::new(move || Some(current.clone())), request.headers(), None);
         request.extensions_mut().insert(caller);
-        request
-    }))
+        next.run(request)
+    })
 }
 
 async fn forward(

@@ -7,7 +7,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::IntoResponse;
-use axum::routing::get;
+use http_server::{GET, RouteTable};
 use node::ProcessNode;
 use std::sync::Arc;
 use telemetry::Exposition;
@@ -22,11 +22,11 @@ pub struct ProcessStatus {
 }
 
 pub fn router(process: ProcessStatus) -> Router {
-    Router::new()
-        .route("/ready", get(ready))
-        .route("/metrics", get(metrics))
-        .route("/config", get(config))
-        .with_state(process)
+    RouteTable::new(process)
+        .route("/ready", GET, ready)
+        .route("/metrics", GET, metrics)
+        .route("/config", GET, config)
+        .into_router()
 }
 
 async fn ready(State(process): State<ProcessStatus>, uri: Uri, headers: HeaderMap) -> (StatusCode, String) {

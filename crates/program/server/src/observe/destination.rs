@@ -63,7 +63,7 @@ impl PushDestination {
     }
 
     /// Warns once for each outage, because the warning is itself a line to be sent.
-    pub async fn send(&mut self, path: &str, protobuf: impl Into<Bytes>) -> Result<(), SendFailure> {
+    pub async fn send(&mut self, path: &str, protobuf: Vec<u8>) -> Result<(), SendFailure> {
         let (error, is_transient) = match self.transport.post(path, self.headers.clone(), protobuf.into()).await {
             Ok(status) if status.is_success() => {
                 self.failures_in_a_row = 0;

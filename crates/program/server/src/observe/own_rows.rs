@@ -4,6 +4,7 @@ use crate::observe::destination::PushDestination;
 use encoding::protobuf::{put_bytes, put_double, put_uint};
 use http::HeaderMap;
 use http::header::{CONTENT_ENCODING, HeaderValue};
+use model::CompactSort;
 use model::clock::unix_millis;
 use model::tenant::OURO_TENANT;
 use std::collections::BTreeMap;
@@ -120,8 +121,10 @@ fn metrics_body(meters: &[ExposedMetric], instance: Option<&str>, now: i64) -> V
 /// `metadata = 3 {type = 1, metric_family_name = 2, help = 4}`, once for each name.
 fn put_metadata(request: &mut Vec<u8>, meters: &[ExposedMetric]) {
     let mut message = Vec::new();
-    let families: BTreeMap<&str, &ExposedMetric> = meters.iter().map(|meter| (meter.name, meter)).collect();
-    for (name, meter) in families {
+    let mut families = Vec::from_iter(meters.iter().rev());
+    families.compact_sort_by_key(|meter| meter.name);
+    families.dedup_by_key(|meter| meter.name);
+    for meter in families {
         message.clear();
         let kind = match meter.kind {
             ExposedKind::Counter => 1,
@@ -129,7 +132,7 @@ fn put_metadata(request: &mut Vec<u8>, meters: &[ExposedMetric]) {
             ExposedKind::Histogram => 3,
         };
         put_uint(&mut message, 1, kind);
-        put_bytes(&mut message, 2, name.as_bytes());
+        put_bytes(&mut message, 2, meter.name.as_bytes());
         put_bytes(&mut message, 4, meter.help.as_bytes());
         put_bytes(request, 3, &message);
     }

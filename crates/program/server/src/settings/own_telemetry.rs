@@ -78,7 +78,7 @@ impl TraceSettings {
 }
 
 fn check_url(key: &str, url: &str) -> Result<(), InvalidSetting> {
-    let is_valid = |url: url::Url| ["http", "https"].contains(&url.scheme()) && url.query().is_none();
+    let is_valid = |url: reqwest::Url| ["http", "https"].contains(&url.scheme()) && url.query().is_none();
     match url.is_empty() || url.parse().is_ok_and(is_valid) {
         true => Ok(()),
         false => Err(InvalidSetting::new(key, "must have the form http[s]://host[:port][/path]")),
