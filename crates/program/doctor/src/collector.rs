@@ -7,18 +7,19 @@ mod cluster_status;
 mod member_reports;
 mod tenant_search;
 
-use crate::facts::{ClockOffset, ClockSpan, InstallationFacts, MissingReport, ProcessFacts, RingFacts};
+use crate::facts::{ClockOffset, ClockSpan, InstallationFacts, MissingReport, ProcessFacts, RingFacts, TenantFacts};
 use crate::reporter::ProcessReporter;
+use axum::Router;
 use axum::extract::{Query, State};
-use axum::http::StatusCode;
-use axum::routing::get;
-use axum::{Json, Router};
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use http_server::{GET, RouteTable};
 use mesh::StatusPages;
 use model::TenantId;
 use querier::Querier;
 use serde::Deserialize;
-use serde_json::Value;
 use std::sync::Arc;
+use tenant_search::search_tenants;
 
 /// The name of a single process in findings.
 const SINGLE_PROCESS: &str = "the server";
@@ -40,38 +41,26 @@ struct FactParams {
 
 /// The route of a querier or a single process. The caller must restrict it to the administrator.
 pub fn fact_router(reporter: Arc<ProcessReporter>, querier: Querier) -> Router {
-    Router::new().route("/doctor", get(collect_facts)).with_state(FactCollector::new(reporter, querier))
+    RouteTable::new(FactCollector::new(reporter, querier)).route("/doctor", GET, serve_facts).into_router()
 }
 
 /// The route for the web interface, under the same conditions.
 pub fn cluster_router(reporter: Arc<ProcessReporter>, querier: Querier) -> Router {
     let collector = FactCollector::new(reporter, querier);
-    Router::new().route("/api/v1/ouro/cluster", get(cluster_status::describe_cluster)).with_state(collector)
+    RouteTable::new(collector).route("/api/v1/ouro/cluster", GET, cluster_status::describe_cluster).into_router()
 }
 
-async fn collect_facts(
-    State(collector): State<FactCollector>,
-    Query(params): Query<FactParams>,
-) -> Result<Json<InstallationFacts>, (StatusCode, String)> {
-    let start_ms = model::clock::unix_millis();
-    let failure = |error: serde_json::Error| (StatusCode::INTERNAL_SERVER_ERROR, error.to_string());
-    let (processes, overview) = collector.describe_processes().await.map_err(failure)?;
-    // Takes the way through JSON, as the command does with the `/ring` of an older server.
-    let ring = Option::<RingFacts>::deserialize(overview).map_err(failure)?;
-    // Without a leader, tenants would be missing from the list, and queries would wait until their deadline.
-    let (catalog, tenants) = match ring.as_ref().is_some_and(RingFacts::lacks_leader) {
-        true => (Err(NO_LEADER.to_owned()), Err(NO_LEADER.to_owned())),
-        false => {
-            let FactCollector { reporter, querier, query_routes } = &collector;
-            let limits = reporter.sources.gate.store.limits();
-            tokio::join!(
-                catalog_summary::summarize_catalog(querier, limits, params.tenant.as_ref()),
-                tenant_search::search_tenants(querier, query_routes.clone(), limits, params.tenant.clone()),
-            )
-        }
-    };
-    let clock = ClockSpan::since(start_ms);
-    Ok(Json(InstallationFacts { ring, processes, catalog, tenants, clock, caller_clock: ClockOffset::default() }))
+async fn serve_facts(State(collector): State<FactCollector>, Query(params): Query<FactParams>) -> Response {
+    let collected = collector.collect_facts(Some(params)).await;
+    json_response(collected.and_then(|(facts, _)| serde_json::to_vec(&facts)))
+}
+
+/// `axum::Json` has another writer than the reports of members, so it would compile their serializers again.
+fn json_response(body: serde_json::Result<Vec<u8>>) -> Response {
+    match body {
+        Ok(body) => ([(header::CONTENT_TYPE, "application/json")], body).into_response(),
+        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
+    }
 }
 
 impl FactCollector {
@@ -80,15 +69,40 @@ impl FactCollector {
         FactCollector { reporter, querier, query_routes }
     }
 
-    /// Also returns the JSON of `/ring`, which is `null` for a single process.
-    async fn describe_processes(&self) -> serde_json::Result<(Vec<ProcessFacts>, Value)> {
+    /// Searches tenants only with `search`. Also returns the JSON of `/ring`, which is `null` for a single process.
+    async fn collect_facts(&self, search: Option<FactParams>) -> serde_json::Result<(InstallationFacts, Vec<u8>)> {
+        let start_ms = model::clock::unix_millis();
+        let (processes, overview) = self.describe_processes().await?;
+        // Takes the way through JSON, as the command does with the `/ring` of an older server.
+        let ring: Option<RingFacts> = serde_json::from_slice(&overview)?;
+
+        let limits = self.reporter.sources.gate.store.limits();
+        let only = search.as_ref().and_then(|search| search.tenant.as_ref());
+        let searching = async {
+            match &search {
+                Some(_) => search_tenants(&self.querier, self.query_routes.clone(), limits, only.cloned()).await,
+                None => Ok(TenantFacts::default()),
+            }
+        };
+        // Without a leader, tenants would be missing from the list, and queries would wait until their deadline.
+        let (catalog, tenants) = match ring.as_ref().is_some_and(RingFacts::lacks_leader) {
+            true => (Err(NO_LEADER.to_owned()), Err(NO_LEADER.to_owned())),
+            false => tokio::join!(catalog_summary::summarize_catalog(&self.querier, limits, only), searching),
+        };
+
+        let clock = ClockSpan::since(start_ms);
+        let caller_clock = ClockOffset::default();
+        Ok((InstallationFacts { ring, processes, catalog, tenants, clock, caller_clock }, overview))
+    }
+
+    async fn describe_processes(&self) -> serde_json::Result<(Vec<ProcessFacts>, Vec<u8>)> {
         let Some(pages) = &self.reporter.sources.member else {
-            return Ok((vec![self.describe_self().await], Value::Null));
+            return Ok((vec![self.describe_self().await], b"null".to_vec()));
         };
         let table = pages.table.borrow().clone();
         let (processes, overview) =
             tokio::join!(self.describe_members(pages), mesh::collect_overview(&pages.mesh, &table));
-        Ok((processes, serde_json::to_value(overview)?))
+        Ok((processes, serde_json::to_vec(&overview)?))
     }
 
     async fn describe_members(&self, pages: &StatusPages) -> Vec<ProcessFacts> {
@@ -102,7 +116,7 @@ impl FactCollector {
     async fn describe_self(&self) -> ProcessFacts {
         let me = self.reporter.sources.member.as_ref().map(|pages| pages.mesh.me());
         let reporter = self.reporter.clone();
-        let making = tokio::task::spawn_blocking(move || reporter.report());
+        let making = node::spawn_blocking(move || reporter.report());
         let report = match tokio::time::timeout(member_reports::REPORT_TIMEOUT, making).await {
             Ok(made) => made.map_err(|_| MissingReport::StartingOrStopping),
             Err(_) => Err(member_reports::timeout_error()),

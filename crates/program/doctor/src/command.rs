@@ -80,7 +80,7 @@ impl PageClient {
         if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
             bail!("{answer}; set OURO_TOKEN or --token-file to an administrator's token");
         }
-        let reason = match serde_json::from_str::<InstallationFacts>(&body) {
+        let reason = match serde_json::from_slice::<InstallationFacts>(body.as_bytes()) {
             Ok(mut facts) => {
                 facts.caller_clock = ClockOffset::default().against(ClockOffset::of_server(request, facts.clock));
                 return Ok(checks::check_installation(&facts));
@@ -92,7 +92,8 @@ impl PageClient {
         if !ready.starts_with("ready") && !ready.starts_with("not ready") {
             bail!("{answer}; --address must name a querier or a single process, and a proxy must pass /doctor on");
         }
-        let ring = self.get("/ring", PAGE_TIMEOUT).await.ok().and_then(|(_, body)| serde_json::from_str(&body).ok());
+        let ring = self.get("/ring", PAGE_TIMEOUT).await.ok();
+        let ring = ring.and_then(|(_, body)| serde_json::from_slice(body.as_bytes()).ok());
         Ok(checks::check_status_pages(&StatusPageFacts { address: self.address.clone(), reason, ready, ring }))
     }
 

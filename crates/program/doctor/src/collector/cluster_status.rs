@@ -1,51 +1,34 @@
 //! `GET /api/v1/ouro/cluster`: members, shards and findings for the web interface. The page asks for it repeatedly, so
 //! it leaves out the search for agents, which queries every tenant.
 
-use super::{FactCollector, NO_LEADER, catalog_summary};
+use super::{FactCollector, json_response};
 use crate::checks::check_installation;
-use crate::facts::{ClockOffset, ClockSpan, InstallationFacts, ProcessFacts, RingFacts, TenantFacts};
+use crate::facts::ProcessFacts;
 use crate::findings::AreaDiagnosis;
-use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
-use serde::{Deserialize, Serialize};
+use axum::response::Response;
+use serde::Serialize;
 use serde_json::Value;
 
 #[derive(Serialize)]
-pub struct ClusterStatus {
+struct ClusterStatus {
     /// The JSON of `/ring`, or `null` for a single process.
     ring: Value,
     processes: Vec<ProcessFacts>,
     areas: Vec<AreaDiagnosis>,
 }
 
-pub async fn describe_cluster(
-    State(collector): State<FactCollector>,
-) -> Result<Json<ClusterStatus>, (StatusCode, String)> {
-    let status = collect_status(&collector).await;
-    status.map(Json).map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))
+pub async fn describe_cluster(State(collector): State<FactCollector>) -> Response {
+    json_response(encode_status(&collector).await)
 }
 
-async fn collect_status(collector: &FactCollector) -> serde_json::Result<ClusterStatus> {
-    let start_ms = model::clock::unix_millis();
-    let (mut processes, overview) = collector.describe_processes().await?;
-    let ring = Option::<RingFacts>::deserialize(&overview)?;
-    let limits = collector.reporter.sources.gate.store.limits();
-    let catalog = match ring.as_ref().is_some_and(RingFacts::lacks_leader) {
-        true => Err(NO_LEADER.to_owned()),
-        false => catalog_summary::summarize_catalog(&collector.querier, limits, None).await,
-    };
-    let facts = InstallationFacts {
-        ring,
-        processes: processes.clone(),
-        catalog,
-        tenants: Ok(TenantFacts::default()),
-        clock: ClockSpan::since(start_ms),
-        caller_clock: ClockOffset::default(),
-    };
+async fn encode_status(collector: &FactCollector) -> serde_json::Result<Vec<u8>> {
+    let (facts, overview) = collector.collect_facts(None).await?;
     let mut areas = check_installation(&facts);
     areas.retain(|area| area.area != "agents");
+
+    let mut processes = facts.processes;
     // The findings have what matters of these, and they can be many.
     processes.iter_mut().flat_map(|process| &mut process.report).for_each(|report| report.refusals.clear());
-    Ok(ClusterStatus { ring: overview, processes, areas })
+    serde_json::to_vec(&ClusterStatus { ring: serde_json::from_slice(&overview)?, processes, areas })
 }

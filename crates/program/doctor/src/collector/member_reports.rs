@@ -1,10 +1,10 @@
 //! Fetches the reports of other members over the port for members.
 
 use crate::facts::{ClockOffset, ClockSpan, MissingReport, ProcessFacts, ProcessReport};
+use axum::body::{Body, to_bytes};
 use cluster::ClusterMember;
 use futures::{StreamExt, stream};
 use http::StatusCode;
-use http_body_util::{BodyExt, Limited};
 use mesh::Mesh;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -46,8 +46,8 @@ async fn fetch_report(link: ServiceLink) -> Result<ProcessReport, MissingReport>
     if response.status() == StatusCode::SERVICE_UNAVAILABLE {
         return Err(MissingReport::StartingOrStopping);
     }
-    let body = Limited::new(response.into_body(), MAX_REPORT_BYTES).collect().await.map_err(invalid_report)?;
-    serde_json::from_slice(&body.to_bytes()).map_err(invalid_report)
+    let body = to_bytes(Body::new(response.into_body()), MAX_REPORT_BYTES).await.map_err(invalid_report)?;
+    serde_json::from_slice(&body).map_err(invalid_report)
 }
 
 fn invalid_report(error: impl std::fmt::Display) -> MissingReport {
