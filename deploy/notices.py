@@ -24,7 +24,6 @@ STANDARD_LICENCES = {
     "pco": "Apache-2.0",
     "pear": "Apache-2.0",
     "raft-proto": "Apache-2.0",
-    "tonic-prost": "MIT",
 }
 
 
