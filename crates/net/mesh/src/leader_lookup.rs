@@ -37,7 +37,7 @@ where
 }
 
 /// Asks these replicas for the leader of a group. Returns `None` if it is still `silent` or unknown.
-pub async fn find_leader(replicas: impl IntoIterator<Item = ServiceLink>, group: u64, silent: u64) -> Option<u64> {
+pub async fn find_leader(replicas: Vec<ServiceLink>, group: u64, silent: u64) -> Option<u64> {
     let mut asked = JoinSet::new();
     for link in replicas {
         asked.spawn(async move {

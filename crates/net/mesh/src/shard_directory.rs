@@ -6,6 +6,7 @@ use crate::group_reports::GroupReports;
 use crate::leader_lookup;
 use crate::mesh::Mesh;
 use control::placement::PlacementTable;
+use futures::future::BoxFuture;
 use model::clock::unix_millis;
 use model::{GroupId, Role, ShardId, lock};
 use outbound::backoff::RetryBackoff;
@@ -203,19 +204,27 @@ impl ShardDirectory {
 
     /// Returns the node that leads instead of the unresponsive node `silent`. `known` is the known leader at the time
     /// of the request.
-    async fn find_new_leader(&self, mesh: &Mesh, shard: ShardId, silent: u64, known: Option<u64>) -> Option<u64> {
-        // Another request may have found the new leader already.
-        let learned = self.leader(shard).filter(|node| *node != silent);
-        if learned.is_some() && learned != known {
-            return learned;
-        }
-        let _permit = self.inner.questions.try_acquire().ok()?;
-        let table = self.table();
-        let others = table.shard(shard)?.nodes.iter().filter(|node| **node != silent);
-        let links = others.filter_map(|node| mesh.link_to(*node));
-        let leader = leader_lookup::find_leader(links, shard.group().0, silent).await?;
-        self.leaders().insert(shard, leader);
-        Some(leader)
+    fn find_new_leader<'a>(
+        &'a self,
+        mesh: &'a Mesh,
+        shard: ShardId,
+        silent: u64,
+        known: Option<u64>,
+    ) -> BoxFuture<'a, Option<u64>> {
+        Box::pin(async move {
+            // Another request may have found the new leader already.
+            let learned = self.leader(shard).filter(|node| *node != silent);
+            if learned.is_some() && learned != known {
+                return learned;
+            }
+            let _permit = self.inner.questions.try_acquire().ok()?;
+            let table = self.table();
+            let others = table.shard(shard)?.nodes.iter().filter(|node| **node != silent);
+            let links = others.filter_map(|node| mesh.link_to(*node)).collect();
+            let leader = leader_lookup::find_leader(links, shard.group().0, silent).await?;
+            self.leaders().insert(shard, leader);
+            Some(leader)
+        })
     }
 
     fn leader(&self, shard: ShardId) -> Option<u64> {

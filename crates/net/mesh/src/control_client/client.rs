@@ -1,10 +1,14 @@
 //! The client of the service `ControlPlane`.
+//!
+//! Every role uses it, so its large futures are boxed and know no type of part. They are then compiled only here.
 
 use crate::control_client::part_copy::{PartCopy, SharedPart, WatchOptions};
-use crate::control_client::released_calls;
+use crate::control_client::released_calls::{self, FetchedPart};
 use bytes::Bytes;
 use control::state::{ControlPart, apply_page};
+use futures::future::BoxFuture;
 use model::{Reason, lock};
+use std::any::Any;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -29,11 +33,14 @@ pub struct ControlGroupClient {
 }
 
 /// An update that an ingester has begun to send.
-pub struct PartUpdate<P>(UpdateProgress<P>);
+pub struct PartUpdate<P> {
+    older: PartCopy<P>,
+    progress: UpdateProgress,
+}
 
-enum UpdateProgress<P> {
-    Complete(PartCopy<P>),
-    Streaming { older: PartCopy<P>, stream: Box<Streaming<WatchReply>> },
+enum UpdateProgress {
+    Complete(FetchedPart),
+    Streaming { shared: Option<SharedPart>, stream: Box<Streaming<WatchReply>> },
 }
 
 impl ControlGroupClient {
@@ -57,15 +64,17 @@ impl ControlGroupClient {
         self.send_command(CommitPartRequest { tag: tag.into(), command, forwarded: true }).await
     }
 
-    async fn send_command(&self, request: CommitPartRequest) -> Result<Bytes, Status> {
-        let has_released_calls = released_calls::has_part(request.tag);
-        if !(has_released_calls && self.has_older_ingesters()) {
-            match self.service().commit(request.clone()).await {
-                Err(status) if has_released_calls && self.is_from_older_ingester(&status) => {}
-                result => return Ok(result?.into_inner().reply),
+    fn send_command(&self, request: CommitPartRequest) -> BoxFuture<'_, Result<Bytes, Status>> {
+        Box::pin(async move {
+            let has_released_calls = released_calls::has_part(request.tag);
+            if !(has_released_calls && self.has_older_ingesters()) {
+                match self.service().commit(request.clone()).await {
+                    Err(status) if has_released_calls && self.is_from_older_ingester(&status) => {}
+                    result => return Ok(result?.into_inner().reply),
+                }
             }
-        }
-        released_calls::commit(self.link.clone(), request).await
+            released_calls::commit(self.link.clone(), request).await
+        })
     }
 
     /// Returns the copy, brought up to date.
@@ -83,19 +92,6 @@ impl ControlGroupClient {
         copy: &PartCopy<P>,
         options: WatchOptions,
     ) -> Result<PartUpdate<P>, Status> {
-        let has_released_calls = released_calls::has_part(P::TAG.into());
-        let limit = options.max_wait + options.confirmation.timeout() + MESSAGE_TIMEOUT;
-        if !(has_released_calls && self.has_older_ingesters()) {
-            match within(limit, self.watch(copy, options)).await {
-                Err(status) if has_released_calls && self.is_from_older_ingester(&status) => {}
-                result => return result,
-            }
-        }
-        let updated = within(limit, released_calls::update(self.link.clone(), copy, options)).await?;
-        Ok(PartUpdate(UpdateProgress::Complete(updated)))
-    }
-
-    async fn watch<P: ControlPart>(&self, copy: &PartCopy<P>, options: WatchOptions) -> Result<PartUpdate<P>, Status> {
         let request = WatchRequest {
             tag: P::TAG.into(),
             position: copy.position,
@@ -105,10 +101,32 @@ impl ControlGroupClient {
             confirm_timeout_ms: options.confirmation.timeout().as_millis() as u32,
             needs_confirmation: options.confirmation.is_required(),
         };
+        let progress = self.request_update(request, &*copy.part, options).await?;
+        Ok(PartUpdate { older: copy.clone(), progress })
+    }
+
+    fn request_update<'a>(
+        &'a self,
+        request: WatchRequest,
+        own: &'a (dyn Any + Send + Sync),
+        options: WatchOptions,
+    ) -> BoxFuture<'a, Result<UpdateProgress, Status>> {
+        Box::pin(async move {
+            let has_released_calls = released_calls::has_part(request.tag);
+            let limit = options.max_wait + options.confirmation.timeout() + MESSAGE_TIMEOUT;
+            if !(has_released_calls && self.has_older_ingesters()) {
+                match within(limit, self.watch(request)).await {
+                    Err(status) if has_released_calls && self.is_from_older_ingester(&status) => {}
+                    result => return result,
+                }
+            }
+            within(limit, released_calls::fetch(self.link.clone(), own, options)).await.map(UpdateProgress::Complete)
+        })
+    }
+
+    async fn watch(&self, request: WatchRequest) -> Result<UpdateProgress, Status> {
         let (_, stream, mut extensions) = self.service().watch(request).await?.into_parts();
-        let shared = extensions.remove().and_then(|SharedPart(part)| part.downcast().ok());
-        let older = PartCopy { part: shared.unwrap_or_else(|| copy.part.clone()), ..*copy };
-        Ok(PartUpdate(UpdateProgress::Streaming { older, stream: Box::new(stream) }))
+        Ok(UpdateProgress::Streaming { shared: extensions.remove(), stream: Box::new(stream) })
     }
 
     fn service(&self) -> ControlPlaneClient {
@@ -134,11 +152,16 @@ impl ControlGroupClient {
 impl<P: ControlPart> PartUpdate<P> {
     /// Receives all changes. The copy that they were requested for stays as it is.
     pub async fn finish(self) -> Result<PartCopy<P>, Status> {
-        let (mut copy, mut stream) = match self.0 {
-            UpdateProgress::Complete(copy) => return Ok(copy),
-            UpdateProgress::Streaming { older, stream } => (older, stream),
+        let mut copy = self.older;
+        let (shared, mut stream) = match self.progress {
+            UpdateProgress::Complete(fetched) => return Ok(fetched.replace_copy(copy)),
+            UpdateProgress::Streaming { shared, stream } => (shared, stream),
         };
-        while let Some(reply) = within(MESSAGE_TIMEOUT, stream.message()).await? {
+        if let Some(part) = shared.and_then(|SharedPart(part)| part.downcast().ok()) {
+            copy.part = part;
+        }
+
+        while let Some(reply) = next_reply(&mut stream).await? {
             if reply.starts_empty {
                 copy.part = Arc::default();
             }
@@ -151,13 +174,17 @@ impl<P: ControlPart> PartUpdate<P> {
             }
             if let Some(end) = reply.end {
                 // Without its trailers, the stream would be reset.
-                let _ = within(MESSAGE_TIMEOUT, stream.message()).await;
+                let _ = next_reply(&mut stream).await;
                 let position = end.position.or(copy.position);
                 return Ok(PartCopy { part: copy.part, is_confirmed: end.is_confirmed, position });
             }
         }
         Err(grpc_status(Reason::Unavailable, format!("an ingester stopped while it sent the part {}", P::NAME)))
     }
+}
+
+fn next_reply(stream: &mut Streaming<WatchReply>) -> BoxFuture<'_, Result<Option<WatchReply>, Status>> {
+    Box::pin(within(MESSAGE_TIMEOUT, stream.message()))
 }
 
 async fn within<T>(limit: Duration, call: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {

@@ -60,7 +60,7 @@ pub(crate) async fn commit(link: ServiceLink, request: CommitPartRequest) -> Res
 }
 
 /// What an older ingester has answered.
-struct FetchedPart {
+pub(crate) struct FetchedPart {
     /// `None` if the caller keeps its copy.
     part: Option<Arc<dyn Any + Send + Sync>>,
     is_confirmed: bool,
@@ -70,21 +70,21 @@ impl FetchedPart {
     fn new(part: Option<impl ControlPart>, is_confirmed: bool) -> FetchedPart {
         FetchedPart { part: part.map(|part| Arc::new(part) as _), is_confirmed }
     }
+
+    pub(crate) fn replace_copy<P: ControlPart>(self, copy: PartCopy<P>) -> PartCopy<P> {
+        let FetchedPart { part, is_confirmed } = self;
+        match part.and_then(|part| part.downcast().ok()) {
+            Some(part) => PartCopy { part, is_confirmed, position: None },
+            None => PartCopy { is_confirmed, ..copy },
+        }
+    }
 }
 
-pub(crate) async fn update<P: ControlPart>(
+pub(crate) async fn fetch(
     link: ServiceLink,
-    copy: &PartCopy<P>,
+    own: &(dyn Any + Send + Sync),
     options: WatchOptions,
-) -> Result<PartCopy<P>, Status> {
-    let FetchedPart { part, is_confirmed } = fetch(link, &*copy.part, options).await?;
-    Ok(match part.and_then(|part| part.downcast().ok()) {
-        Some(part) => PartCopy { part, is_confirmed, position: None },
-        None => PartCopy { is_confirmed, ..copy.clone() },
-    })
-}
-
-async fn fetch(link: ServiceLink, own: &(dyn Any + Send + Sync), options: WatchOptions) -> Result<FetchedPart, Status> {
+) -> Result<FetchedPart, Status> {
     if let Some(catalog) = own.downcast_ref() {
         fetch_catalog(link, catalog, options).await
     } else if let Some(table) = own.downcast_ref() {
