@@ -1,5 +1,6 @@
 //! What the control group replicates: state machines without I/O. A module uses only those listed below it.
 //!
+//! - [`new_state`] lists the parts.
 //! - [`shard_tenants`] says which heads can have a tenant's rows.
 //! - [`placement`] decides which ingesters hold which shard, by the consistent hashing of [`ring`].
 //! - [`catalog`] lists the stored objects, and [`deletes`] the rows that tenants want removed.
@@ -9,6 +10,7 @@
 //! - [`state`] holds the parts together, and says what a part implements.
 
 pub mod alerting_store;
+mod all_parts;
 pub mod catalog;
 pub mod credentials;
 pub mod deletes;
@@ -18,3 +20,5 @@ pub mod ring;
 pub mod rule_leases;
 pub mod shard_tenants;
 pub mod state;
+
+pub use all_parts::new_state;

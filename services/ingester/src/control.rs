@@ -1,4 +1,4 @@
-//! The control group: a Raft group whose state has the parts that `state` lists. Every ingester has a replica. The
+//! The control group: a Raft group whose state has the parts of `control`. Every ingester has a replica. The
 //! initial ingesters vote, the others are learners.
 //!
 //! - `service` lets other members commit commands and keep copies; `watch` finds what a copy lacks.
@@ -16,13 +16,11 @@ mod initial_signals;
 mod released;
 mod secret_removal;
 mod service;
-mod state;
 mod watch;
 
 pub(crate) use backup::StateRestore;
 pub(crate) use secret_removal::SecretRemoval;
 pub(crate) use service::SameProcess;
-pub(crate) use state::new_state;
 
 use crate::error::IngesterError;
 use crate::leadership;

@@ -4,7 +4,7 @@
 use crate::bucket_owner::BucketClaims;
 use crate::catch_up;
 use crate::cluster_identity::ClusterIdentity;
-use crate::control::{self, ControlReplica};
+use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::groups::GroupsService;
 use crate::ingester::{Ingester, OpenedLog};

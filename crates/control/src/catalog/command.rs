@@ -5,7 +5,7 @@ use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry};
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::state::Catalog;
 use model::TenantId;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "snake_case")]
@@ -13,7 +13,10 @@ pub enum CatalogCommand {
     /// Adds the segment of a flush. Accepted only if it begins where the shard's last segment ended.
     Add { segment: SegmentEntry },
     /// Restores a whole catalog, if this one is empty. Only older releases propose it: a log entry holds no large one.
-    Restore { catalog: Box<Catalog> },
+    Restore {
+        #[serde(deserialize_with = "deserialize_catalog")]
+        catalog: Box<Catalog>,
+    },
     /// Sets the id of the installation. Replicas of older versions refuse this command, so it must not change the
     /// version or the outcome of any other command.
     Identify { installation: InstallationId },
@@ -81,6 +84,12 @@ pub enum CatalogReply {
     Fenced { epoch: u64 },
     /// The command is malformed or not allowed; `why` is the reason.
     Refused { why: String },
+}
+
+/// Takes a detour over JSON text. Inside a tagged enum, serde would compile a second parser for all of the catalog.
+fn deserialize_catalog<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Box<Catalog>, D::Error> {
+    let json = serde_json::Value::deserialize(deserializer)?.to_string();
+    serde_json::from_slice(json.as_bytes()).map(Box::new).map_err(serde::de::Error::custom)
 }
 
 impl CatalogCommand {

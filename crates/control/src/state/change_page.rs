@@ -36,6 +36,7 @@ fn encode_page(changes: impl Iterator<Item = impl serde::Serialize>) -> Result<O
 }
 
 /// Applies all changes of a page, or none.
+#[inline(never)] // Fully optimized crates share only the generic functions that are marked so.
 pub fn apply_page<P: ControlPart>(part: &mut P, page: &[u8]) -> Result<(), ControlStateError> {
     let changes: Vec<P::Change> = match page.first() {
         Some(b'[') => serde_json::from_slice(page)?,

@@ -23,7 +23,7 @@ pub fn gets_whole_catalog<T>(request: &Request<T>) -> bool {
 
 /// The groups of later signals stay, since they are only numbers.
 pub fn encode_placement(table: &PlacementTable) -> Vec<u8> {
-    let mut json = serde_json::to_value(table).unwrap_or_default();
+    let mut json: Value = serde_json::from_slice(&table.encode()).unwrap_or_default();
     for field in ["readable", "writable"] {
         if let Some(Value::Object(counts)) = json.get_mut(field) {
             counts.retain(|name, _| !is_later_signal(name));
@@ -39,7 +39,7 @@ pub fn encode_catalog(catalog: &Catalog) -> Vec<u8> {
     if !has_later_shards && !Signal::all().any(has_requests) {
         return catalog.encode();
     }
-    let mut json = serde_json::to_value(catalog).unwrap_or_default();
+    let mut json: Value = serde_json::from_slice(&catalog.encode()).unwrap_or_default();
     remove_later_entries(&mut json);
     json.to_string().into_bytes()
 }

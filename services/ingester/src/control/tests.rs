@@ -7,6 +7,7 @@ use consensus::{NoPeers, NodeId};
 use control::alerting_store::{AlertingCommand, AlertingStore, DocumentKey};
 use control::catalog::{CatalogCommand, InstallationId};
 use control::credentials::{CredentialCommand, CredentialState};
+use control::new_state;
 use control::state::collections::value_change;
 use http_body_util::BodyExt;
 use mesh::PeerIdentity;

@@ -1,14 +1,14 @@
 //! Valid, damaged and random log entries.
 
 use super::*;
-use control::alerting_store::{AlertingCommand, AlertingStore, DocumentKey};
-use control::catalog::{Catalog, CatalogCommand, CatalogReply, CompactionLease};
-use control::credentials::{CredentialCommand, CredentialState};
-use control::deletes::{DeleteCommand, DeleteReply};
-use control::ha_tracker::{ElectionCommand, ReplicaElections};
-use control::placement::{PlacementCommand, PlacementTable};
-use control::rule_leases::{LeaseCommand, RuleLeases};
-use control::state::{ChangeLog, ClusterCommand, ControlPart, FeatureVersion, apply_page, encode_entry, encode_pages};
+use crate::alerting_store::{AlertingCommand, AlertingStore, DocumentKey};
+use crate::catalog::{Catalog, CatalogCommand, CatalogReply, CompactionLease};
+use crate::credentials::{CredentialCommand, CredentialState};
+use crate::deletes::{DeleteCommand, DeleteReply};
+use crate::ha_tracker::{ElectionCommand, ReplicaElections};
+use crate::placement::{PlacementCommand, PlacementTable};
+use crate::rule_leases::{LeaseCommand, RuleLeases};
+use crate::state::{ChangeLog, ClusterCommand, ControlPart, FeatureVersion, apply_page, encode_entry, encode_pages};
 use model::{GroupId, ShardCounts, ShardId, Signal, TenantId};
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -153,7 +153,7 @@ fn a_removed_tenant_is_in_no_part() {
 #[test]
 fn open_requests_prevent_the_deletion_of_a_tenant_only_while_old_replicas_would_refuse_it() {
     let mut state = new_state();
-    for number in 0..control::deletes::MAX_OPEN_REQUESTS {
+    for number in 0..crate::deletes::MAX_OPEN_REQUESTS {
         apply_delete(&mut state, delete_command("a", &number.to_string()));
     }
     assert!(matches!(apply_delete(&mut state, delete_command("a", "")), DeleteReply::Full { .. }));
@@ -167,7 +167,7 @@ fn any_name() -> impl Strategy<Value = String> {
 }
 
 fn any_catalog_command() -> impl Strategy<Value = Vec<u8>> {
-    use control::catalog::{BlockEntry, RowPlace, SegmentEntry, TenantEntry};
+    use crate::catalog::{BlockEntry, RowPlace, SegmentEntry, TenantEntry};
     let shard = || {
         (any::<bool>(), 0..3u32)
             .prop_map(|(logs, index)| ShardId::new(if logs { Signal::Logs } else { Signal::Metrics }, index))
@@ -295,7 +295,7 @@ fn any_alerting_command() -> impl Strategy<Value = Vec<u8>> {
 fn any_credential_command() -> impl Strategy<Value = Vec<u8>> {
     let command = (any_name(), any_tenant(), 0..4, 0..9u64).prop_map(|(id, tenant, kind, now)| {
         let scope = json!({"tenants": [tenant], "rights": ["read"]});
-        let hash = control::credentials::SecretHash::of(&id);
+        let hash = crate::credentials::SecretHash::of(&id);
         let record = json!({"kind": "session", "id": id, "hash": hash, "name": "", "scope": scope, "groups": [],
             "created_by": "", "created": now, "expires": now + 3, "last_used": null});
         match kind {
