@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use futures::{StreamExt, stream};
 use mesh::ShardDirectory;
-use model::ShardId;
+use model::{CompactSort, ShardId};
 use serde::Deserialize;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -64,7 +64,7 @@ pub(crate) async fn flush_shards(
     let flush = async |shard| flush_shard(directory, shard, wait, deadline).await.err().map(|why| (shard, why));
     let flushes = stream::iter(shards).map(flush).buffer_unordered(MAX_CONCURRENT_FLUSHES);
     let mut failed: Vec<_> = flushes.filter_map(std::future::ready).collect().await;
-    failed.sort_unstable();
+    failed.compact_sort();
     failed
 }
 

@@ -7,7 +7,6 @@ use crate::ingester::Ingester;
 use crate::settings::PlacementSettings;
 use mesh::{GroupReports, Mesh};
 use model::GroupId;
-use std::collections::BTreeSet;
 
 /// Fails with the reason if the other ingesters cannot take over. Returns a warning if they have too few zones.
 pub(crate) async fn check_other_ingesters(mesh: &Mesh, settings: &PlacementSettings) -> Result<Option<String>, String> {
@@ -35,7 +34,8 @@ pub(crate) async fn check_other_ingesters(mesh: &Mesh, settings: &PlacementSetti
             ));
         }
     }
-    let zones = BTreeSet::from_iter(zones);
+    zones.sort_unstable();
+    zones.dedup();
     Ok((!zones.contains(&me.zone) && zones.len() < settings.replicas)
         .then(|| format!("no ingester remains in zone {}, so shards will have several replicas in one zone", me.zone)))
 }

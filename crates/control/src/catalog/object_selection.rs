@@ -40,7 +40,7 @@ impl Catalog {
             }
             found.push((block.place, &block.name));
         }
-        found.sort();
+        found.sort_unstable();
         Ok(found.into_iter().map(|(_, name)| name.clone()).collect())
     }
 

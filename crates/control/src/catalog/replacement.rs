@@ -2,7 +2,7 @@
 
 use crate::catalog::entry::{BlockEntry, RowPlace, SegmentEntry};
 use crate::catalog::state::Catalog;
-use model::{ShardId, Signal, TenantId};
+use model::{CompactCollect, ShardId, Signal, TenantId};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
@@ -36,18 +36,18 @@ impl MergeInputs {
         let segments = self.segments.iter().map(|s| (s.place(), &s.name));
         let mut names: Vec<(RowPlace, &String)> =
             segments.chain(self.blocks.iter().map(|b| (b.place, &b.name))).collect();
-        names.sort();
+        names.sort_unstable();
         names.into_iter().map(|(_, name)| name.clone()).collect()
     }
 
     pub fn signals(&self) -> BTreeSet<Signal> {
         let segments = self.segments.iter().map(|s| s.shard.signal);
-        segments.chain(self.blocks.iter().map(|b| b.signal)).collect()
+        segments.chain(self.blocks.iter().map(|b| b.signal)).compact_collect()
     }
 
     pub fn tenants(&self) -> BTreeSet<&TenantId> {
         let segments = self.segments.iter().flat_map(|s| &s.tenants).map(|entry| &entry.tenant);
-        segments.chain(self.blocks.iter().map(|b| &b.tenant)).collect()
+        segments.chain(self.blocks.iter().map(|b| &b.tenant)).compact_collect()
     }
 
     /// The time of a tenant's newest row.

@@ -1,6 +1,7 @@
 //! Chooses the members that should hold a shard.
 
 use consistent_hash::{Node, RingHash, StaticHashRing};
+use model::CompactSort;
 use std::hash::{Hash, Hasher};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -25,8 +26,11 @@ pub struct HashRing {
 impl HashRing {
     /// Builds a ring. The order of the members does not matter; duplicate names count once.
     pub fn new(members: impl IntoIterator<Item = RingMember>) -> HashRing {
-        let mut members: Vec<RingMember> = members.into_iter().collect();
-        members.sort_by(|a, b| (&a.name, &a.zone).cmp(&(&b.name, &b.zone)));
+        HashRing::from_list(members.into_iter().collect())
+    }
+
+    fn from_list(mut members: Vec<RingMember>) -> HashRing {
+        members.compact_sort_by(|a, b| (&a.name, &a.zone).cmp(&(&b.name, &b.zone)));
         members.dedup_by(|a, b| a.name == b.name);
         let mut zones: Vec<&str> = members.iter().map(|member| member.zone.as_str()).collect();
         zones.sort_unstable();

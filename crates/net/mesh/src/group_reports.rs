@@ -4,7 +4,7 @@ use crate::mesh::Mesh;
 use cluster::ClusterMember;
 use control::placement::{DiskHealth, SyncTimes};
 use futures::future::join_all;
-use model::{GroupId, Role};
+use model::{CompactCollect, GroupId, Role};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +58,7 @@ impl GroupReports {
             Some((member.id, SyncTimes { latest_ms, usual_ms, worst_ms }))
         });
         let all: Vec<SyncTimes> = measured.clone().map(|(_, times)| times).collect();
-        measured.map(|(node, times)| (node, (times.judge(&all), times))).collect()
+        measured.map(|(node, times)| (node, (times.judge(&all), times))).compact_collect()
     }
 
     /// The status of a group as one node reports it.

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use cluster::ClusterSettings;
 use futures::{StreamExt, stream};
 use identity::{ExpectedPeer, OwnIdentity, PeerConnector};
-use model::Role;
+use model::{CompactSort, Role};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -57,7 +57,7 @@ pub async fn fetch_seed_limits(cluster: &ClusterSettings, identity: &OwnIdentity
     let answers: Vec<_> = stream::iter(seeds).map(ask).buffer_unordered(MAX_CONCURRENT_SEEDS).collect().await;
 
     let mut offers: Vec<LimitOffer> = answers.into_iter().flatten().collect();
-    offers.sort_by_key(|offer| offer.role != role);
+    offers.compact_sort_by_key(|offer| offer.role != role);
     offers
 }
 

@@ -5,6 +5,7 @@ use crate::error::IngesterError;
 use crate::shard_snapshot::FlushPosition;
 use bytes::Bytes;
 use consensus::CommittedEntry;
+use model::CompactCollect;
 use signals::PayloadLocation;
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
@@ -27,7 +28,8 @@ impl LocalShard {
                 v1::AppendReply::default()
             }
             Ok(ShardLogEntry::GuestsKept(kept)) => {
-                state.listed_guests = kept.into_iter().filter(|tenant| state.listed_guests.contains(tenant)).collect();
+                state.listed_guests =
+                    kept.into_iter().filter(|tenant| state.listed_guests.contains(tenant)).compact_collect();
                 v1::AppendReply::default()
             }
             Err(error) => {

@@ -13,7 +13,7 @@ use crate::snapshot::SnapshotDirectory;
 use crate::state_machine::NodeId;
 use bytes::Bytes;
 use journal::{Journal, JournalEntry, JournalError, JournalReader, JournalRound, JournalSurvey};
-use model::GroupId;
+use model::{CompactCollect, GroupId};
 use raft::eraftpb::ConfChangeType;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -66,7 +66,8 @@ impl GroupPlanner<'_> {
         // The membership of a replica that is catching up may be long past.
         let is_current = !plan.state.is_rebuilding && plan.last >= plan.state.removed_last.1;
         let voters = self.find_voters(&plan);
-        plan.is_only_voter = !self.has_peers || (is_current && voters == Some(BTreeSet::from([self.me.0])));
+        plan.is_only_voter =
+            !self.has_peers || (is_current && voters.as_ref().is_some_and(|ids| ids.iter().eq([&self.me.0])));
 
         if plan.is_only_voter {
             self.keep_readable(&mut plan, lost_snapshot);
@@ -122,7 +123,7 @@ impl GroupPlanner<'_> {
     fn find_voters(&self, plan: &GroupPlan) -> Option<BTreeSet<u64>> {
         let reader = &self.survey.reader;
         let state = &plan.state;
-        let mut voters: BTreeSet<u64> = state.base.members.voters.iter().copied().collect();
+        let mut voters: BTreeSet<u64> = state.base.members.voters.iter().copied().compact_collect();
         for index in state.tracked.range(state.base.index + 1..).copied().take_while(|index| *index <= plan.last) {
             let Ok(record) = reader.read(plan.group, index) else {
                 reader.read_remains(plan.group, index).kind.filter(|kind| !is_member_change(*kind))?;
