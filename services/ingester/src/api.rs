@@ -4,8 +4,8 @@ use axum::Router;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
 use futures::{StreamExt, stream};
+use http_server::{POST, RouteTable};
 use mesh::ShardDirectory;
 use model::{CompactSort, ShardId};
 use serde::Deserialize;
@@ -28,7 +28,7 @@ struct FlushParams {
 
 /// `POST /flush`, optionally with `wait=true`. In a cluster, ingesters and queriers serve it.
 pub fn flush_router(directory: ShardDirectory) -> Router {
-    Router::new().route("/flush", post(flush)).with_state(directory)
+    RouteTable::new(directory).route("/flush", POST, flush).into_router()
 }
 
 /// Returns 204, or 503 with a line for each shard that was not flushed.

@@ -2,10 +2,10 @@
 
 use axum::extract::{Path, Query, State};
 use axum::http::{Method, StatusCode};
-use axum::routing::get;
 use axum::{Json, Router};
 use cluster::ClusterMember;
 use control::placement::PlacementTable;
+use http_server::{DELETE, GET, POST, RouteTable};
 use mesh::{GroupReports, Mesh, ShardDirectory};
 use model::{GroupId, Role};
 use serde::{Deserialize, Serialize};
@@ -34,7 +34,7 @@ struct DrainParams {
 }
 
 pub fn drain_router(mesh: Mesh, directory: ShardDirectory) -> Router {
-    Router::new().route("/ring/drain/{member}", get(drain).post(drain).delete(drain)).with_state((mesh, directory))
+    RouteTable::new((mesh, directory)).route("/ring/drain/{member}", GET.or(POST).or(DELETE), drain).into_router()
 }
 
 async fn drain(

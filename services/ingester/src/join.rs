@@ -87,10 +87,7 @@ impl Ingester {
         let open_failed = |cause| IngesterError::OpenLog { folder: folder.clone(), cause: Box::new(cause) };
         let host = RaftHost::open(&folder, me, settings.consensus.clone(), Arc::new(transport));
         let host = host.map_err(|error| open_failed(IngesterError::RaftHost(error)))?;
-        node.spawn(
-            "ingester: peers not reached",
-            mesh_transport::report_unreached(host.clone(), unreached, node.stop_signal()),
-        );
+        node.spawn_until_stop("ingester: peers not reached", mesh_transport::report_unreached(host.clone(), unreached));
         let joining_node = JoiningNode { host, me, mesh, settings, signals, shards, recovery_ledger };
         let (ingester, services) = Ingester::start(joining_node, limits, store, node).map_err(open_failed)?;
         let for_queriers = ingester.control().snapshot_router().merge(ingester.bucket_claims().router());

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use consensus::{NodeId, RaftHost, RaftTransport};
 use mesh::{Mesh, PeerIdentity};
 use model::lock;
-use node::StopSignal;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -122,15 +121,9 @@ impl PeerStream {
 }
 
 /// Reports unreachable peers to Raft.
-pub async fn report_unreached(host: RaftHost, mut unreached: mpsc::Receiver<NodeId>, mut stopping: StopSignal) {
-    loop {
-        tokio::select! {
-            () = stopping.wait() => return,
-            node = unreached.recv() => match node {
-                Some(node) => host.report_unreachable(node),
-                None => return,
-            },
-        }
+pub async fn report_unreached(host: RaftHost, mut unreached: mpsc::Receiver<NodeId>) {
+    while let Some(node) = unreached.recv().await {
+        host.report_unreachable(node);
     }
 }
 

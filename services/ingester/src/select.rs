@@ -66,7 +66,7 @@ pub async fn select_from_head(
     }
     let (sender, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
     let compute = compute.clone();
-    tokio::task::spawn_blocking(move || {
+    node::spawn_blocking(move || {
         let _permit = permit;
         // A closed channel means that the reader is gone.
         let channel = sender.clone();

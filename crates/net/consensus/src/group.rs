@@ -186,7 +186,7 @@ impl RaftGroup {
         let files = Arc::clone(&self.shared.files);
         let group = slot.group;
         let written = base.clone();
-        self.run_blocking(move || files.write(group, &written, &snapshot)).await?;
+        self.run_blocking(Box::new(move || files.write(group, &written, &snapshot))).await?;
         fail::fail_point!("consensus::compact_after_snapshot");
         let slot = Arc::clone(slot);
         let cut = |answer| {
@@ -196,14 +196,14 @@ impl RaftGroup {
         let files = Arc::clone(&self.shared.files);
         if let Err(error @ ConsensusError::Removed { .. }) = done {
             // The group's other files were removed before.
-            self.run_blocking(move || files.remove(group, through)).await?;
+            self.run_blocking(Box::new(move || files.remove(group, through))).await?;
             return Err(error);
         }
         done?;
-        self.run_blocking(move || {
+        self.run_blocking(Box::new(move || {
             files.remove_before(group, through);
             Ok(())
-        })
+        }))
         .await
     }
 
@@ -337,7 +337,7 @@ impl RaftGroup {
     /// Runs work that syncs files, which takes milliseconds, outside the async threads.
     async fn run_blocking(
         &self,
-        work: impl FnOnce() -> Result<(), ConsensusError> + Send + 'static,
+        work: Box<dyn FnOnce() -> Result<(), ConsensusError> + Send>,
     ) -> Result<(), ConsensusError> {
         if self.shared.simulation_seed.is_some() {
             return work();

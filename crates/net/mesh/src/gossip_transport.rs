@@ -43,7 +43,7 @@ pub(crate) async fn send_packets(links: LinkPool, mut outgoing: OutgoingPackets)
             let mut client = GossipClient::new(
                 links.link_to(&LinkTarget { address: address.clone(), expect: ExpectedPeer::default() }),
             );
-            tokio::spawn(async move {
+            node::spawn_task(async move {
                 let _places = (place, any);
                 match timeout(REQUEST_TIMEOUT, client.tell(GossipRequest { packets })).await {
                     Ok(Ok(_)) => {}

@@ -5,7 +5,7 @@
 use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
-use axum::routing::get;
+use http_server::{GET, RouteTable};
 use std::sync::{Arc, OnceLock, Weak};
 
 /// Returns the encoded report. It may block.
@@ -21,12 +21,12 @@ impl OwnReport {
     }
 
     pub fn router(&self) -> Router {
-        Router::new().route("/doctor/report", get(send_report)).with_state(self.clone())
+        RouteTable::new(self.clone()).route("/doctor/report", GET, send_report).into_router()
     }
 }
 
 /// Answers 503 while the member starts or stops.
 async fn send_report(State(report): State<OwnReport>) -> Result<Vec<u8>, StatusCode> {
     let encoder = report.0.get().and_then(Weak::upgrade).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-    tokio::task::spawn_blocking(move || encoder()).await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)
+    node::spawn_blocking(move || encoder()).await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)
 }

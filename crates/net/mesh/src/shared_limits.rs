@@ -6,10 +6,10 @@ use crate::link_pool::{self, LinkTarget};
 use axum::Router;
 use axum::body::Body;
 use axum::http::{StatusCode, Uri};
-use axum::routing::get;
 use bytes::Bytes;
 use cluster::ClusterSettings;
 use futures::{StreamExt, stream};
+use http_server::{GET, RouteTable};
 use identity::{ExpectedPeer, OwnIdentity, PeerConnector};
 use model::{CompactSort, Role};
 use std::sync::{Arc, OnceLock};
@@ -37,7 +37,7 @@ impl OwnLimits {
 
     pub fn router(self) -> Router {
         let send = move || async move { self.0.get().map(|limits| limits.borrow().clone()).unwrap_or_default() };
-        Router::new().route("/settings/limits", get(send))
+        RouteTable::new(()).route("/settings/limits", GET, send).into_router()
     }
 }
 

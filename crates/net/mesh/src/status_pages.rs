@@ -6,10 +6,10 @@ use crate::readiness::ReadinessPage;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{Html, IntoResponse, Response};
-use axum::routing::get;
 use axum::{Json, Router};
 use cluster::{ClusterMember, MemberList};
 use control::placement::PlacementTable;
+use http_server::{GET, RouteTable};
 use std::fmt::Write;
 use std::sync::Arc;
 use telemetry::Exposition;
@@ -40,12 +40,12 @@ impl StatusPages {
 }
 
 pub fn router(page: StatusPages) -> Router {
-    Router::new()
-        .route("/ready", get(ready))
-        .route("/metrics", get(metrics))
-        .route("/config", get(async |State(page): State<StatusPages>| page.config.to_string()))
-        .route("/ring", get(ring))
-        .with_state(page)
+    RouteTable::new(page)
+        .route("/ready", GET, ready)
+        .route("/metrics", GET, metrics)
+        .route("/config", GET, async |State(page): State<StatusPages>| page.config.to_string())
+        .route("/ring", GET, ring)
+        .into_router()
 }
 
 async fn ready(State(page): State<StatusPages>, uri: Uri, headers: HeaderMap) -> (StatusCode, String) {

@@ -5,11 +5,11 @@ use crate::error::IngesterError;
 use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
-use axum::routing::post;
+use http_server::{POST, RouteTable};
 
 impl BucketClaims {
     pub fn router(&self) -> Router {
-        Router::new().route("/catalog/adopt", post(adopt_bucket)).with_state(self.clone())
+        RouteTable::new(self.clone()).route("/catalog/adopt", POST, adopt_bucket).into_router()
     }
 }
 

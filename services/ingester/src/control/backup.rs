@@ -6,9 +6,9 @@ use crate::error::IngesterError;
 use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
-use axum::routing::get;
 use control::catalog::Catalog;
 use control::state::{AnyPart, ClusterCommand, ControlPart, ControlStateError, FeatureVersion, encode_restore_entry};
+use http_server::{GET, RouteTable};
 use integrity::backup::{BackupError, ControlSnapshot, restored_part_object};
 use objects::{ObjectStorage, ObjectStorageError};
 use std::time::Duration;
@@ -19,7 +19,7 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
 impl ControlReplica {
     /// `GET /snapshot`: the parts that are backed up, with every change that was committed before the request.
     pub fn snapshot_router(&self) -> Router {
-        Router::new().route("/snapshot", get(serve_snapshot)).with_state(self.clone())
+        RouteTable::new(self.clone()).route("/snapshot", GET, serve_snapshot).into_router()
     }
 
     pub(crate) async fn take_snapshot(&self) -> Result<ControlSnapshot, IngesterError> {

@@ -6,10 +6,10 @@ use crate::ingester::Ingester;
 use crate::stop_guard::StopNote;
 use axum::extract::{Query, State};
 use axum::http::{Method, StatusCode};
-use axum::routing::get;
 use axum::{Json, Router};
 use control::placement::PlacementTable;
 use futures::future::try_join_all;
+use http_server::{GET, POST, RouteTable};
 use mesh::{GroupReports, Mesh, ShardDirectory};
 use model::GroupId;
 use serde::Deserialize;
@@ -30,7 +30,7 @@ struct RecoveryParams {
 
 /// `/ring/recover`: `GET` shows the plan, and `POST` carries it out.
 pub fn recovery_router(mesh: Mesh, directory: ShardDirectory) -> Router {
-    Router::new().route("/ring/recover", get(serve_recovery).post(serve_recovery)).with_state((mesh, directory))
+    RouteTable::new((mesh, directory)).route("/ring/recover", GET.or(POST), serve_recovery).into_router()
 }
 
 async fn serve_recovery(
