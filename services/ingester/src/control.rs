@@ -27,8 +27,8 @@ use crate::leadership;
 use crate::peers::IngesterPeers;
 use bytes::Bytes;
 use consensus::{CommittedEntry, RaftGroup, RaftHost, StateMachine};
-use control::catalog::Catalog;
-use control::placement::PlacementTable;
+use control::catalog::{Catalog, CatalogCommand, CatalogReply};
+use control::placement::{PlacementCommand, PlacementReply, PlacementTable};
 use control::state::{
     ChangeLog, ClusterCommand, ClusterReply, ControlPart, ControlState, FeatureVersion, encode_entry,
 };
@@ -266,13 +266,8 @@ impl ControlReplica {
     }
 
     /// Commits a catalog command.
-    pub async fn commit_catalog(
-        &self,
-        command: &control::catalog::CatalogCommand,
-    ) -> Result<control::catalog::CatalogReply, IngesterError> {
-        Ok(control::catalog::CatalogReply::decode(
-            &self.commit_command(Catalog::TAG, command.encode().into(), true).await?,
-        ))
+    pub async fn commit_catalog(&self, command: &CatalogCommand) -> Result<CatalogReply, IngesterError> {
+        Ok(CatalogReply::decode(&self.commit_command(Catalog::TAG, command.encode().into(), true).await?))
     }
 
     /// Commits a command that concerns all parts.
@@ -295,23 +290,17 @@ impl ControlReplica {
 
     /// Begins groups with these voters; this node must lead. The log of a shard that has segments in the catalog
     /// continues after the last of them.
-    pub async fn begin_groups(
-        &self,
-        groups: Vec<(GroupId, Vec<u64>)>,
-    ) -> Result<control::placement::PlacementReply, IngesterError> {
+    pub async fn begin_groups(&self, groups: Vec<(GroupId, Vec<u64>)>) -> Result<PlacementReply, IngesterError> {
         let catalog = self.catalog();
         let through = |group: GroupId| ShardId::from_group(group).map_or(0, |shard| catalog.shard(shard).through);
         let after = groups.iter().map(|(group, _)| (*group, through(*group))).filter(|(_, after)| *after > 0).collect();
-        self.commit_placement(&control::placement::PlacementCommand::Place { groups, after }).await
+        self.commit_placement(&PlacementCommand::Place { groups, after }).await
     }
 
     /// Commits a placement command; this node must lead.
-    pub async fn commit_placement(
-        &self,
-        command: &control::placement::PlacementCommand,
-    ) -> Result<control::placement::PlacementReply, IngesterError> {
+    pub async fn commit_placement(&self, command: &PlacementCommand) -> Result<PlacementReply, IngesterError> {
         let reply = self.commit_command(PlacementTable::TAG, command.encode().into(), false).await?;
-        Ok(control::placement::PlacementReply::decode(&reply))
+        Ok(PlacementReply::decode(&reply))
     }
 
     /// This node must lead. The entry is urgent: a full disk can only free space by committing it.

@@ -202,3 +202,14 @@ mod tests {
         }
     }
 }
+
+impl From<IngesterError> for tonic::Status {
+    fn from(error: IngesterError) -> tonic::Status {
+        error.status()
+    }
+}
+
+/// The status for a malformed request.
+pub(crate) fn bad_request(error: impl std::fmt::Display) -> tonic::Status {
+    transport::status::grpc_status(Reason::BadInput, error.to_string())
+}

@@ -1,7 +1,7 @@
 //! Reports the state of this node's groups, and changes the members of those that it leads.
 
 use crate::drain;
-use crate::error::IngesterError;
+use crate::error::{IngesterError, bad_request};
 use crate::ingester::Ingester;
 use crate::recovery;
 use crate::settings::PlacementSettings;
@@ -71,10 +71,6 @@ pub struct GroupsService {
     pub syncs: watch::Receiver<SyncReport>,
 }
 
-fn bad_request(error: impl std::fmt::Display) -> Status {
-    status::grpc_status(Reason::BadInput, error.to_string())
-}
-
 /// Lets the caller try again until its deadline while the control group elects a leader.
 fn retry_without_control(error: IngesterError) -> Status {
     match error {
@@ -107,22 +103,22 @@ impl Groups for GroupsService {
     }
 
     async fn record_recovery(&self, request: Request<RecoveryRecord>) -> Result<Response<RecordRecoveryReply>, Status> {
-        self.ingester.recovery_ledger().store_record(request.into_inner()).map_err(|e| e.status())?;
+        self.ingester.recovery_ledger().store_record(request.into_inner())?;
         Ok(Response::new(RecordRecoveryReply {}))
     }
 
     async fn force_leader(&self, request: Request<ForceLeaderRequest>) -> Result<Response<ForceLeaderReply>, Status> {
         let ForceLeaderRequest { group, term, check_only } = request.into_inner();
-        recovery::check_object_store(&self.ingester, GroupId(group)).await.map_err(|e| e.status())?;
+        recovery::check_object_store(&self.ingester, GroupId(group)).await?;
         if !check_only {
-            recovery::force_leader(&self.ingester, &self.mesh, GroupId(group), term).await.map_err(|e| e.status())?;
+            recovery::force_leader(&self.ingester, &self.mesh, GroupId(group), term).await?;
         }
         Ok(Response::new(ForceLeaderReply {}))
     }
 
     async fn standby(&self, request: Request<StandbyRequest>) -> Result<Response<StandbyReply>, Status> {
         let reply = self.ingester.standby_heads().answer(request.into_inner()).await;
-        reply.map(Response::new).map_err(|e| e.status())
+        reply.map(Response::new).map_err(Status::from)
     }
 
     async fn list_guest(&self, request: Request<ListGuestRequest>) -> Result<Response<ListGuestReply>, Status> {
@@ -151,13 +147,13 @@ impl Groups for GroupsService {
             Some(false) if ingester.evicts_replicas() => drain::set_draining(ingester, mesh, false).await,
             _ => {}
         }
-        let groups = drain::remaining_groups(ingester).await.map_err(|e| e.status())?;
+        let groups = drain::remaining_groups(ingester).await?;
         Ok(Response::new(DrainReply { draining: ingester.evicts_replicas(), groups, warnings }))
     }
 
     async fn change(&self, request: Request<ChangeRequest>) -> Result<Response<ChangeReply>, Status> {
         let request = request.into_inner();
-        let group = self.ingester.group(GroupId(request.group)).map_err(|e| e.status())?;
+        let group = self.ingester.group(GroupId(request.group))?;
         let node = NodeId(request.node);
         let changing = async {
             match request.change() {

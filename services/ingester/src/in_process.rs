@@ -12,10 +12,9 @@ use transport::v1::read_server::ReadServer;
 impl Ingester {
     pub fn in_process_link(&self) -> link::ServiceLink {
         let routes = self.services().prepare();
-        link::in_memory(tower::service_fn(move |mut request: http::Request<Body>| {
-            let routes = routes.clone();
+        link::in_memory(routes.map_request(|mut request: http::Request<Body>| {
             request.extensions_mut().insert(SameProcess);
-            async move { routes.oneshot(request).await.map(|response| response.map(Body::new)) }
+            request
         }))
     }
 

@@ -391,7 +391,6 @@ impl Ingester {
             &inner.counters,
             inner.health.has_fault(ProcessFault::Upload),
             inner.in_flight.used(),
-            inner.counters.failures.load(Ordering::Relaxed),
         );
         crate::own_metrics::write_limits(out, &inner.memory, inner.journal_limit);
         crate::own_metrics::write_disk(out, &inner.host, inner.journal_limit);

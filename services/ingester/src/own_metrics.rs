@@ -13,14 +13,18 @@ pub fn write_counters(
     counts: &FlushCounters,
     away: bool,
     in_flight: u64,
-    failures: u64,
 ) {
     let load = |count: &std::sync::atomic::AtomicU64| count.load(Ordering::Relaxed);
     out.counter("ouro_flush_segments_total", "Segments written to the object store.", &[], load(&counts.segments));
     out.counter("ouro_flush_rows_total", "Rows written to the object store.", &[], load(&counts.rows));
     out.counter("ouro_flush_raw_bytes_total", "Bytes of rows before encoding.", &[], load(&counts.raw_bytes));
     out.counter("ouro_flush_bytes_total", "Bytes of segments.", &[], load(&counts.bytes));
-    out.counter("ouro_flush_failures_total", "Failed flush attempts; their rows stay in the log.", &[], failures);
+    out.counter(
+        "ouro_flush_failures_total",
+        "Failed flush attempts; their rows stay in the log.",
+        &[],
+        load(&counts.failures),
+    );
     let away = f64::from(u8::from(away));
     out.gauge("ouro_object_store_unreachable", "1 while flushes cannot reach the object store.", &[], away);
     out.gauge("ouro_ingester_in_flight_bytes", "Batches being logged and applied.", &[], in_flight as f64);

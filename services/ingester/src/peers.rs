@@ -52,7 +52,7 @@ impl IngesterPeers {
 
     /// Forwards a command for the part with this tag to the leader of the control group.
     pub async fn forward_command(&self, node: u64, tag: u8, command: Bytes) -> Result<Bytes, IngesterError> {
-        await_reply(node, self.control.with_link(self.link(node)?).forward(tag, command)).await
+        await_reply(node, COMMIT_TIMEOUT, self.control.with_link(self.link(node)?).forward(tag, command)).await
     }
 
     /// Adds all changes that were committed before the call to a copy of the catalog. Asks a random ingester.
@@ -116,15 +116,19 @@ impl IngesterPeers {
     /// Asks the leader of a shard to flush it soon, without waiting for it.
     pub async fn request_flush(&self, node: u64, shard: ShardId) -> Result<(), IngesterError> {
         let request = FlushRequest { wait: false, shard: Some(rows::encode_shard(shard)) };
-        await_reply(node, IngestClient::new(self.link(node)?).flush(request)).await.map(drop)
+        await_reply(node, COMMIT_TIMEOUT, IngestClient::new(self.link(node)?).flush(request)).await.map(drop)
     }
 }
 
-async fn await_reply<T>(node: u64, call: impl Future<Output = tonic::Result<T>>) -> Result<T, IngesterError> {
-    let why = match timeout(COMMIT_TIMEOUT, call).await {
+pub async fn await_reply<T>(
+    node: u64,
+    limit: Duration,
+    call: impl Future<Output = tonic::Result<T>>,
+) -> Result<T, IngesterError> {
+    let why = match timeout(limit, call).await {
         Ok(Ok(reply)) => return Ok(reply),
         Ok(Err(status)) => status.message().to_owned(),
-        Err(_) => format!("it did not answer within {COMMIT_TIMEOUT:?}"),
+        Err(_) => format!("it did not answer within {limit:?}"),
     };
     Err(IngesterError::PeerFailed { node, why })
 }

@@ -7,6 +7,7 @@ use crate::catalog_rebuild;
 use crate::control::{ControlReplica, StateRestore};
 use crate::error::IngesterError;
 use crate::ingester::Ingester;
+use crate::peers::await_reply;
 use crate::recovery::RecoveryLedger;
 use crate::settings::PlacementSettings;
 use bytes::Bytes;
@@ -309,14 +310,7 @@ impl PlacementLoop {
     async fn change_group(&self, group: GroupId, leader: u64, node: u64, change: Change) -> Result<(), IngesterError> {
         let link = self.mesh.link_to(leader).ok_or(IngesterError::UnknownPeer { node: leader })?;
         let request = ChangeRequest { group: group.0, change: change.into(), node };
-        match timeout(CHANGE_TIMEOUT, GroupsClient::new(link).change(request)).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(status)) => Err(IngesterError::PeerFailed { node: leader, why: status.message().to_owned() }),
-            Err(_) => Err(IngesterError::PeerFailed {
-                node: leader,
-                why: format!("it did not answer within {CHANGE_TIMEOUT:?}"),
-            }),
-        }
+        await_reply(leader, CHANGE_TIMEOUT, GroupsClient::new(link).change(request)).await.map(drop)
     }
 
     /// Removes ingesters from the placement that are gone for good and hold no group.

@@ -1,6 +1,7 @@
 //! Delete requests, which are part of the catalog, and the removal of a deleted tenant from all parts.
 
 use super::ControlReplica;
+use crate::error::bad_request;
 use control::catalog::{CatalogCommand, CatalogReply};
 use control::deletes::{DeleteCommand, DeleteReply};
 use control::state::ClusterCommand;
@@ -10,10 +11,9 @@ use transport::{status, v1};
 
 /// Commits a delete command that tenants may issue.
 pub async fn commit_delete(control: &ControlReplica, request: v1::DeleteRequest) -> Result<v1::DeleteReply, Status> {
-    let bad = |why: String| status::grpc_status(Reason::BadInput, why);
-    let command: DeleteCommand = serde_json::from_slice(&request.command).map_err(|e| bad(e.to_string()))?;
+    let command: DeleteCommand = serde_json::from_slice(&request.command).map_err(bad_request)?;
     if !command.is_allowed_for_tenants() {
-        return Err(bad("only the compactor may finish delete requests".into()));
+        return Err(bad_request("only the compactor may finish delete requests"));
     }
     if request.by_tenant
         && let DeleteCommand::Cancel { tenant, request, .. } = &command
@@ -24,14 +24,14 @@ pub async fn commit_delete(control: &ControlReplica, request: v1::DeleteRequest)
     }
 
     let command = CatalogCommand::Delete { command, epoch: None };
-    let reply = control.commit_catalog(&command).await.map_err(|e| e.status())?;
+    let reply = control.commit_catalog(&command).await?;
     inform_queries(control, &command, &reply).await?;
     match reply {
         CatalogReply::Delete { reply, version } => {
             let reply = serde_json::to_vec(&reply).unwrap_or_default().into();
             Ok(v1::DeleteReply { reply, version })
         }
-        other => Err(bad(format!("the catalog refused a delete request: {other:?}"))),
+        other => Err(bad_request(format!("the catalog refused a delete request: {other:?}"))),
     }
 }
 
@@ -54,16 +54,16 @@ pub async fn inform_queries(
 
 /// Removes a tenant whose deletion is open. A late call must not hit the next tenant of that name.
 pub async fn remove_tenant(control: &ControlReplica, tenant: &str) -> Result<(), Status> {
-    let tenant = TenantId::new(tenant).map_err(|error| status::grpc_status(Reason::BadInput, error.to_string()))?;
+    let tenant = TenantId::new(tenant).map_err(bad_request)?;
     if open_tenant_deletions(control, &tenant).await?.is_empty() {
-        return Err(status::grpc_status(Reason::BadInput, format!("tenant {tenant} is not being deleted")));
+        return Err(bad_request(format!("tenant {tenant} is not being deleted")));
     }
-    control.commit_to_cluster(&ClusterCommand::RemoveTenant { tenant }).await.map_err(|error| error.status())
+    control.commit_to_cluster(&ClusterCommand::RemoveTenant { tenant }).await.map_err(Status::from)
 }
 
 /// Returns the versions of the open requests to delete all rows of a tenant.
 async fn open_tenant_deletions(control: &ControlReplica, tenant: &TenantId) -> Result<Vec<u64>, Status> {
-    let catalog = control.confirmed_catalog().await.map_err(|error| error.status())?;
+    let catalog = control.confirmed_catalog().await?;
     let requests = catalog.deletes().tenant_requests(tenant).iter();
     Ok(requests
         .filter(|request| request.is_open() && request.is_whole_tenant())

@@ -58,13 +58,13 @@ impl Control for ControlReplica {
         };
         let v1::CatalogRequest { at_least, known, confirmed } = request.into_inner();
         if confirmed {
-            self.confirm(CATALOG_CONFIRM_TIMEOUT).await.map_err(|error| error.status())?;
+            self.confirm(CATALOG_CONFIRM_TIMEOUT).await?;
         }
         let catalog = self.catalog_at_least(at_least).await;
         let version = catalog.version();
         let json = match version == known {
             true => Vec::new(),
-            false => run_blocking(move || encode(&catalog)).await.map_err(|error| error.status())?,
+            false => run_blocking(move || encode(&catalog)).await?,
         };
         Ok(Response::new(v1::CatalogReply { version, catalog: json.into() }))
     }
@@ -148,7 +148,7 @@ impl Alerting for ControlReplica {
     }
 
     async fn fetch(&self, request: Request<v1::FetchAlertingRequest>) -> Result<Response<v1::FetchAlertingReply>> {
-        self.confirm(ALERTING_CONFIRM_TIMEOUT).await.map_err(|error| error.status())?;
+        self.confirm(ALERTING_CONFIRM_TIMEOUT).await?;
         let update = self.part::<AlertingStore>().update_since(request.into_inner().known);
         Ok(Response::new(v1::FetchAlertingReply { update: serde_json::to_vec(&update).unwrap_or_default().into() }))
     }

@@ -46,8 +46,8 @@ impl ControlReplica {
 
     /// Commits the command of another member, whose right to it is checked already.
     pub(super) async fn commit_for_member(&self, tag: u8, command: Bytes, forwarded: bool) -> Result<Bytes, Status> {
-        self.check_started().map_err(|error| error.status())?;
-        let reply = self.commit_command(tag, command.clone(), !forwarded).await.map_err(|error| error.status())?;
+        self.check_started()?;
+        let reply = self.commit_command(tag, command.clone(), !forwarded).await?;
         // Compactors commit the deletion of a tenant this way.
         if tag == Catalog::TAG
             && !forwarded
@@ -91,7 +91,7 @@ impl ControlPlane for ControlReplica {
 
     async fn watch(&self, request: Request<WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
         let tag = self.check_access(&request, request.get_ref().tag, |part, role| part.readers.contains(&role))?;
-        let update = self.find_update(tag, request.get_ref()).await.map_err(|error| error.status())?;
+        let update = self.find_update(tag, request.get_ref()).await?;
         let CopyUpdate { part, pages, end } = update;
         let (replies, stream) = mpsc::channel(MAX_QUEUED_PAGES);
         let mut response = Response::new(ReceiverStream::new(stream));

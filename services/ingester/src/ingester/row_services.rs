@@ -2,7 +2,7 @@
 
 use super::{Ingester, IngesterShared};
 use crate::append;
-use crate::error::IngesterError;
+use crate::error::{IngesterError, bad_request};
 use crate::select::{self, SelectMessages};
 use model::{ByteSize, TenantId, TimeRange};
 use signals::ShardQuery;
@@ -34,19 +34,17 @@ impl Ingester {
     }
 
     async fn select(&self, request: v1::SelectRequest) -> Result<SelectMessages, Status> {
-        let bad = |e: rows::MalformedMessage| status::grpc_status(model::Reason::BadInput, e.to_string());
         let kind = request.kind();
         let parts = request.parts();
-        let shard = rows::decode_shard(request.shard).map_err(bad)?;
+        let shard = rows::decode_shard(request.shard).map_err(bad_request)?;
         let has_regex = request.matchers.iter().any(rows::is_regex);
         let decoding = async move { rows::decode_matchers(request.matchers) };
         let matchers =
             if has_regex { self.inner.compute.poll_fairly(&request.tenant, decoding).await } else { decoding.await };
         let query = ShardQuery {
-            tenant: TenantId::new(&request.tenant)
-                .map_err(|e| status::grpc_status(model::Reason::BadInput, e.to_string()))?,
+            tenant: TenantId::new(&request.tenant).map_err(bad_request)?,
             kind,
-            matchers: matchers.map_err(bad)?,
+            matchers: matchers.map_err(bad_request)?,
             range: TimeRange::new(request.min_time, request.max_time),
             contains: request.contains,
             limit: usize::try_from(request.limit).ok().filter(|limit| *limit > 0),
@@ -60,11 +58,11 @@ impl Ingester {
             times_only: request.times_only,
         };
         let inner = &self.inner;
-        let shard = inner.shards.find(shard).map_err(|e| e.status())?;
+        let shard = inner.shards.find(shard)?;
         inner.head_reads.fetch_add(1, Ordering::Relaxed);
         let messages =
             select::select_from_head(&shard, query, &inner.read_permits, &inner.compute, &inner.guests).await;
-        messages.map_err(|e| e.status())
+        messages.map_err(Status::from)
     }
 }
 
@@ -72,14 +70,13 @@ impl Ingester {
 impl v1::ingest_server::Ingest for Ingester {
     async fn append(&self, request: Request<v1::AppendRequest>) -> Result<Response<v1::AppendReply>, Status> {
         let reply = Ingester::append(self, request.into_inner()).await;
-        reply.map(Response::new).map_err(|e| e.status())
+        reply.map(Response::new).map_err(Status::from)
     }
 
     async fn flush(&self, request: Request<v1::FlushRequest>) -> Result<Response<v1::FlushReply>, Status> {
         let v1::FlushRequest { wait, shard } = request.into_inner();
-        let shard =
-            rows::decode_shard(shard).map_err(|e| status::grpc_status(model::Reason::BadInput, e.to_string()))?;
-        Ingester::flush_shard(self, shard, wait).await.map_err(|e| e.status())?;
+        let shard = rows::decode_shard(shard).map_err(bad_request)?;
+        Ingester::flush_shard(self, shard, wait).await?;
         Ok(Response::new(v1::FlushReply {}))
     }
 }
