@@ -18,7 +18,5 @@ mod target_nodes;
 pub use disk_health::{DiskHealth, SyncHistory, SyncTimes};
 pub use plan::{GroupReplicas, MemberProgress, PlacementRules, PlacementStep, plan_steps};
 pub use shard_growth::{ShardGrowth, include_shards};
-pub use table::{
-    GroupPlacement, KnownIngester, PlacementCommand, PlacementDecodeError, PlacementReply, PlacementTable,
-};
+pub use table::{GroupPlacement, KnownIngester, PlacementCommand, PlacementReply, PlacementTable};
 pub use target_nodes::{PlacementIngester, select_first_voters};

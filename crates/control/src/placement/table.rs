@@ -80,11 +80,6 @@ pub enum PlacementReply {
     Refused { why: String },
 }
 
-/// The bytes are not a valid table.
-#[derive(Debug, thiserror::Error)]
-#[error("the placement cannot be read: {0}")]
-pub struct PlacementDecodeError(#[from] serde_json::Error);
-
 impl PlacementCommand {
     pub fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_default()
@@ -207,10 +202,6 @@ impl PlacementTable {
         serde_json::to_vec(self).unwrap_or_default()
     }
 
-    pub fn decode(bytes: &[u8]) -> Result<PlacementTable, PlacementDecodeError> {
-        Ok(serde_json::from_slice(bytes)?)
-    }
-
     /// The shards of `shards` that have no group yet.
     pub fn missing_shards(&self, shards: ShardCounts) -> Vec<ShardId> {
         shards.all_shards().filter(|shard| self.shard(*shard).is_none()).collect()
@@ -311,7 +302,7 @@ mod tests {
         let placed = table.group(GROUP).expect("placed");
         assert_eq!((placed.first.as_slice(), placed.nodes.as_slice()), (&[3, 1, 2][..], &[2, 3, 9][..]));
         assert_eq!(placed.after, 5);
-        assert_eq!(PlacementTable::decode(&table.encode()).expect("reads"), table);
+        assert_eq!(serde_json::from_slice::<PlacementTable>(&table.encode()).expect("reads"), table);
     }
 
     #[test]
@@ -336,6 +327,6 @@ mod tests {
             assert!(matches!(table.apply(command), PlacementReply::Refused { .. }));
         }
         assert_eq!(table.version(), 0);
-        assert!(PlacementTable::decode(b"[").is_err());
+        assert!(serde_json::from_slice::<PlacementTable>(b"[").is_err());
     }
 }
