@@ -60,7 +60,7 @@ enum SimulatorEvent {
 }
 
 /// The properties of a member that all others should see.
-type MemberView = (String, u64, String, u64, bool);
+type MemberView<'a> = (&'a str, u64, &'a str, u64, bool);
 
 impl GossipSimulator {
     pub fn new(seed: u64, settings: ClusterSettings) -> GossipSimulator {
@@ -249,15 +249,18 @@ impl GossipSimulator {
             Some((at, host, host.gossip.as_ref()?))
         };
         let hosts = self.hosts.len();
-        let expected: BTreeSet<MemberView> =
+        let expected: BTreeSet<MemberView<'_>> =
             (0..hosts).filter_map(running).map(|(_, _, gossip)| member_view(gossip.me())).collect();
         for (at, host, gossip) in (*first..hosts).chain(0..*first).filter_map(running) {
             let members = host.published.clone().unwrap_or_else(|| gossip.members());
-            let found: BTreeSet<MemberView> = members.iter().map(|member| member_view(member)).collect();
-            if found != expected {
+            // Both are sorted by name.
+            let found = || members.iter().map(|member| member_view(member));
+            if !found().eq(expected.iter().copied()) {
+                let found = BTreeSet::from_iter(found());
                 *first = at;
-                let names =
-                    |set: Vec<&MemberView>| set.iter().map(|seen| format!("{seen:?}")).collect::<Vec<_>>().join(" ");
+                let names = |set: Vec<&MemberView<'_>>| {
+                    set.iter().map(|seen| format!("{seen:?}")).collect::<Vec<_>>().join(" ")
+                };
                 return Err(format!(
                     "{} misses [{}], lists too much [{}]",
                     gossip.me().name,
@@ -297,6 +300,6 @@ pub fn address(host: usize) -> String {
     format!("10.0.{}.{}:4100", host / 250, host % 250)
 }
 
-fn member_view(member: &ClusterMember) -> MemberView {
-    (member.name.clone(), member.id, member.address.clone(), member.incarnation, member.draining)
+fn member_view(member: &ClusterMember) -> MemberView<'_> {
+    (&member.name, member.id, &member.address, member.incarnation, member.draining)
 }
