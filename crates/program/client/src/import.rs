@@ -19,32 +19,32 @@ mod upload;
 pub use args::ImportArgs;
 
 use anyhow::ensure;
+use model::Signal;
 use progress::ImportProgress;
-use source::ImportSource;
-use std::collections::BTreeMap;
+use source::TenantSources;
 use tenant_import::TenantImport;
 use upload::ImportServer;
 
 pub async fn import_rows(args: ImportArgs) -> anyhow::Result<()> {
     let progress = ImportProgress::new();
-    if let Some(location) = &args.blocks {
-        import_tenants(blocks::open_sources(location, &args, &progress).await?, &args, &progress).await?;
-    } else if let Some(url) = &args.remote_read {
-        import_tenants(remote_read::open_sources(url, &args)?, &args, &progress).await?;
-    } else if let Some(url) = &args.loki {
-        import_tenants(loki::open_sources(url, &args)?, &args, &progress).await?;
-    }
+    let (sources, signal) = match (&args.blocks, &args.remote_read, &args.loki) {
+        (Some(location), ..) => (blocks::open_sources(location, &args, &progress).await?, Signal::Metrics),
+        (_, Some(url), _) => (remote_read::open_sources(url, &args)?, Signal::Metrics),
+        (.., Some(url)) => (loki::open_sources(url, &args)?, Signal::Logs),
+        _ => return Ok(()),
+    };
+    import_tenants(sources, signal, &args, &progress).await?;
     progress.finish()
 }
 
-/// The keys are the tenants of the source. Without tenants, the only key is empty.
-async fn import_tenants<S: ImportSource>(
-    sources: BTreeMap<String, S>,
+async fn import_tenants(
+    sources: TenantSources,
+    signal: Signal,
     args: &ImportArgs,
     progress: &ImportProgress,
 ) -> anyhow::Result<()> {
     for (old, _) in &args.rename {
-        ensure!(sources.contains_key(old), "--rename: {old:?} is not among the imported tenants");
+        ensure!(sources.iter().any(|(name, _)| name == old), "--rename: {old:?} is not among the imported tenants");
     }
     ensure!(
         args.server.tenant.is_none() || sources.len() == 1,
@@ -55,7 +55,7 @@ async fn import_tenants<S: ImportSource>(
     let server = ImportServer::new(args)?;
     let mut imports = Vec::new();
     for (name, source) in sources {
-        imports.push(TenantImport::plan(source, args.target_tenant(&name)?, args, &server, progress).await?);
+        imports.push(TenantImport::plan(source, signal, args.target_tenant(&name)?, args, &server, progress).await?);
     }
     for import in imports {
         import.run().await?;

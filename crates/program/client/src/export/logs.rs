@@ -14,6 +14,7 @@ use super::windows::QueryWindows;
 use crate::http::{ApiClient, RequestError};
 use anyhow::{Context, bail};
 use futures::StreamExt;
+use futures::future::LocalBoxFuture;
 use futures::stream::FuturesOrdered;
 use logql::LogqlExpr;
 use logql::ast::LogExpr;
@@ -36,14 +37,14 @@ const MAX_CONCURRENT_WINDOWS: usize = 4;
 
 /// Receives lines in time order.
 pub trait LineSink {
-    async fn add_lines(&mut self, lines: Vec<ExportedLine>) -> anyhow::Result<()>;
+    fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>>;
 
     fn line_count(&self) -> u64;
 }
 
 impl LineSink for ParquetTable<ExportedLine> {
-    async fn add_lines(&mut self, lines: Vec<ExportedLine>) -> anyhow::Result<()> {
-        self.add_rows(lines).await
+    fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>> {
+        Box::pin(self.add_rows(lines))
     }
 
     fn line_count(&self) -> u64 {
@@ -56,7 +57,7 @@ pub async fn export_lines(
     client: &ApiClient,
     query: &LogExpr,
     range: &Range<i64>,
-    sink: &mut impl LineSink,
+    sink: &mut dyn LineSink,
     progress: &mut ExportProgress,
 ) -> anyhow::Result<()> {
     let source = LineFetcher::new(client, progress).await?;

@@ -2,13 +2,11 @@
 
 use crate::connection::ConnectionArgs;
 use crate::export::range::parse_time;
-use crate::http::ApiClient;
 use crate::source_access::SourceAccessArgs;
 use anyhow::{Context, ensure};
 use control::catalog::usage::DAY_MS;
 use model::clock::{unix_millis, unix_nanos};
 use model::{Labels, Signal, TenantId, TimeRange};
-use std::collections::BTreeMap;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -114,13 +112,5 @@ impl ImportArgs {
             }
         }
         labels
-    }
-
-    /// Returns a client for each tenant of the source. None of them has Ouro's token.
-    pub(super) fn source_clients(&self, url: &str) -> anyhow::Result<BTreeMap<String, ApiClient>> {
-        if self.source_tenant.is_empty() {
-            return Ok([(String::new(), self.source_access.connect(url, "")?)].into());
-        }
-        self.source_tenant.iter().map(|tenant| Ok((tenant.clone(), self.source_access.connect(url, tenant)?))).collect()
     }
 }

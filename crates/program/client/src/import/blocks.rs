@@ -4,10 +4,11 @@ use super::args::ImportArgs;
 use super::block_listing::{ListedBlock, list_blocks, open_bucket};
 use super::progress::ImportProgress;
 use super::sample_parts::SampleParts;
-use super::source::{ImportSource, SourceWindow, cut_range};
+use super::source::{ImportSource, SourceWindow, TenantSources, WindowRead, cut_range};
 use super::upload::WindowUpload;
 use anyhow::{Context, ensure};
 use control::catalog::usage::DAY_MS;
+use futures::future::LocalBoxFuture;
 use model::{Matcher, Signal, TimeRange};
 use objects::ForeignBucket;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -16,7 +17,7 @@ use std::collections::btree_map::Entry;
 use std::rc::Rc;
 use tsdb::{BlockScan, TsdbBlock};
 
-pub struct BlockSource {
+struct BlockSource {
     bucket: Rc<ForeignBucket>,
     matchers: Vec<Matcher>,
     blocks: Vec<ListedBlock>,
@@ -28,7 +29,7 @@ pub async fn open_sources(
     location: &str,
     args: &ImportArgs,
     progress: &ImportProgress,
-) -> anyhow::Result<BTreeMap<String, BlockSource>> {
+) -> anyhow::Result<TenantSources> {
     let matchers = args.selector.as_deref().map(promql::parse_selector).transpose().context("invalid --match")?;
     let range = args.time_range(Signal::Metrics)?;
     // All files of a day are open. If the limit stays too low, the errors say so.
@@ -45,7 +46,7 @@ pub async fn open_sources(
     }
     ensure!(!tenants.is_empty(), "--blocks has no blocks; it must contain ULID/meta.json or TENANT/ULID/meta.json");
 
-    let mut sources = BTreeMap::new();
+    let mut sources = TenantSources::new();
     for (tenant, listed) in tenants {
         let (downsampled, blocks): (Vec<_>, Vec<_>) = listed.into_iter().partition(|block| block.meta.is_downsampled());
         let has_samples = |day| blocks.iter().any(|block| block.meta.times().overlaps(day));
@@ -54,7 +55,8 @@ pub async fn open_sources(
                 .report_error(format!("cannot read {}: it is downsampled, and its raw samples are gone", block.name));
         }
         let matchers = matchers.clone().unwrap_or_default();
-        sources.insert(tenant, BlockSource { bucket: bucket.clone(), matchers, blocks, opened: BTreeMap::new() });
+        let source = BlockSource { bucket: bucket.clone(), matchers, blocks, opened: BTreeMap::new() };
+        sources.push((tenant, Box::new(source)));
     }
     Ok(sources)
 }
@@ -65,8 +67,6 @@ fn days_of(block: &ListedBlock, range: TimeRange) -> impl Iterator<Item = TimeRa
 }
 
 impl ImportSource for BlockSource {
-    const SIGNAL: Signal = Signal::Metrics;
-
     fn windows(&self, range: TimeRange) -> Vec<SourceWindow> {
         let width = |range: TimeRange| range.max.abs_diff(range.min) as f64 + 1.0;
         let mut days = BTreeMap::new();
@@ -83,35 +83,38 @@ impl ImportSource for BlockSource {
         days.into_values().collect()
     }
 
-    async fn read(&mut self, range: TimeRange, upload: &mut WindowUpload<'_>) -> anyhow::Result<()> {
-        self.open_blocks(range).await;
-        let mut blocks = Vec::new();
-        for (at, block) in &self.opened {
-            match block {
-                Ok(block) => blocks.push(block),
-                Err(error) => upload.report_error(&self.blocks[*at].name, error),
+    fn read<'a>(&'a mut self, range: TimeRange, upload: &'a mut WindowUpload<'_>) -> WindowRead<'a> {
+        Box::pin(async move {
+            self.open_blocks(range).await;
+            let mut blocks = Vec::new();
+            for (at, block) in &self.opened {
+                match block {
+                    Ok(block) => blocks.push(block),
+                    Err(error) => upload.report_error(&self.blocks[*at].name, error),
+                }
             }
-        }
 
-        let mut scan = BlockScan::new(&blocks, range);
-        let mut parts = SampleParts::new(range, upload);
-        for series in scan.by_ref().filter(|series| Matcher::all_match(&self.matchers, &series.labels)) {
-            parts.add_series(series).await?;
-        }
-        parts.finish().await?;
-        for (name, error) in scan.damage {
-            upload.report_error(&name, error);
-        }
-        Ok(())
+            let mut scan = BlockScan::new(&blocks, range);
+            let mut parts = SampleParts::new(range, upload);
+            for series in scan.by_ref().filter(|series| Matcher::all_match(&self.matchers, &series.labels)) {
+                parts.add_series(series).await?;
+            }
+            parts.finish().await?;
+            for (name, error) in scan.damage {
+                upload.report_error(&name, error);
+            }
+            Ok(())
+        })
     }
 
     /// Only whole blocks have a count.
-    async fn count_rows(&self, range: TimeRange) -> Option<u64> {
+    fn count_rows(&self, range: TimeRange) -> LocalBoxFuture<'_, Option<u64>> {
         let mut metas = self.blocks.iter().map(|block| &block.meta).filter(|meta| meta.times().overlaps(range));
-        metas.try_fold(0u64, |rows, meta| {
+        let rows = metas.try_fold(0u64, |rows, meta| {
             let is_whole = self.matchers.is_empty() && meta.times().intersect(range) == meta.times();
             rows.checked_add(meta.samples().filter(|_| is_whole)?)
-        })
+        });
+        Box::pin(std::future::ready(rows))
     }
 }
 

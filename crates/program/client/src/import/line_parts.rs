@@ -3,6 +3,7 @@
 use super::upload::WindowUpload;
 use crate::export::logs::{ByteArrayPairs, ExportedLine, LineSink};
 use bytes::Bytes;
+use futures::future::LocalBoxFuture;
 use logs::{LogHead, LogStoreSettings, StoredPayload};
 use model::{BatchId, Labels, TimeRange};
 use std::collections::BTreeMap;
@@ -48,18 +49,20 @@ pub struct LineParts<'u, 'a> {
 }
 
 impl LineSink for LineParts<'_, '_> {
-    async fn add_lines(&mut self, lines: Vec<ExportedLine>) -> anyhow::Result<()> {
-        for line in lines {
-            // A part ends between two times, so that it has the same lines in each run.
-            let limit = if line.time == self.last_time { 2 * PART_BYTES } else { PART_BYTES };
-            if self.part_bytes >= limit {
-                self.encode_part().await?;
-            } else if self.batch_bytes >= BATCH_BYTES {
-                self.apply_batch()?;
+    fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>> {
+        Box::pin(async move {
+            for line in lines {
+                // A part ends between two times, so that it has the same lines in each run.
+                let limit = if line.time == self.last_time { 2 * PART_BYTES } else { PART_BYTES };
+                if self.part_bytes >= limit {
+                    self.encode_part().await?;
+                } else if self.batch_bytes >= BATCH_BYTES {
+                    self.apply_batch()?;
+                }
+                self.add_line(&line)?;
             }
-            self.add_line(&line)?;
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     fn line_count(&self) -> u64 {

@@ -2,47 +2,43 @@
 
 use super::args::ImportArgs;
 use super::sample_parts::SampleParts;
-use super::source::{ImportSource, SourceWindow, equal_windows};
+use super::source::{ImportSource, SourceWindow, TenantSources, WindowRead, connect_sources, equal_windows};
 use super::upload::{WindowUpload, with_retries};
 use crate::http::{ApiClient, RequestError};
 use crate::remote_read::{ReadResponse, decode_failure};
 use anyhow::Context;
-use model::{Matcher, Signal, TimeRange};
-use std::collections::BTreeMap;
+use futures::future::LocalBoxFuture;
+use model::{Matcher, TimeRange};
 use tsdb::remote_read::{read_frame, read_response};
 
 const ALL_SERIES: &str = r#"{__name__=~".+"}"#;
 
-pub struct RemoteSource {
+struct RemoteSource {
     client: ApiClient,
     origin: String,
     matchers: Vec<Matcher>,
     window_ms: i64,
 }
 
-pub fn open_sources(url: &str, args: &ImportArgs) -> anyhow::Result<BTreeMap<String, RemoteSource>> {
+pub fn open_sources(url: &str, args: &ImportArgs) -> anyhow::Result<TenantSources> {
     let matchers = promql::parse_selector(args.selector.as_deref().unwrap_or(ALL_SERIES)).context("invalid --match")?;
-    let sources = args.source_clients(url)?.into_iter().map(|(tenant, client)| {
-        let origin = format!("{url} {tenant}");
-        (tenant, RemoteSource { client, origin, matchers: matchers.clone(), window_ms: args.window_ms })
-    });
-    Ok(sources.collect())
+    connect_sources(url, args, &|client, origin| {
+        Box::new(RemoteSource { client, origin, matchers: matchers.clone(), window_ms: args.window_ms })
+    })
 }
 
 impl ImportSource for RemoteSource {
-    const SIGNAL: Signal = Signal::Metrics;
-
     fn windows(&self, range: TimeRange) -> Vec<SourceWindow> {
         equal_windows(range, self.window_ms, &self.origin)
     }
 
-    async fn read(&mut self, range: TimeRange, upload: &mut WindowUpload<'_>) -> anyhow::Result<()> {
-        with_retries(async || self.read_once(range, upload).await).await
+    fn read<'a>(&'a mut self, range: TimeRange, upload: &'a mut WindowUpload<'_>) -> WindowRead<'a> {
+        Box::pin(with_retries(async move || self.read_once(range, upload).await))
     }
 
     /// PromQL does not count staleness markers.
-    async fn count_rows(&self, _: TimeRange) -> Option<u64> {
-        None
+    fn count_rows(&self, _: TimeRange) -> LocalBoxFuture<'_, Option<u64>> {
+        Box::pin(std::future::ready(None))
     }
 }
 

@@ -1,19 +1,24 @@
 //! What all sources have in common.
 
+use super::args::ImportArgs;
 use super::upload::WindowUpload;
-use model::{Signal, TimeRange};
+use crate::http::ApiClient;
+use futures::future::LocalBoxFuture;
+use model::TimeRange;
+
+/// By the tenant's name in the source, sorted. Without tenants, the only name is empty.
+pub type TenantSources = Vec<(String, Box<dyn ImportSource>)>;
+pub type WindowRead<'a> = LocalBoxFuture<'a, anyhow::Result<()>>;
 
 /// The rows of one tenant in another system.
 pub trait ImportSource {
-    const SIGNAL: Signal;
-
     /// Divides the range, oldest first.
     fn windows(&self, range: TimeRange) -> Vec<SourceWindow>;
 
-    async fn read(&mut self, range: TimeRange, upload: &mut WindowUpload<'_>) -> anyhow::Result<()>;
+    fn read<'a>(&'a mut self, range: TimeRange, upload: &'a mut WindowUpload<'_>) -> WindowRead<'a>;
 
     /// Returns how many rows the source says that it has in the range, if it can tell.
-    async fn count_rows(&self, range: TimeRange) -> Option<u64>;
+    fn count_rows(&self, range: TimeRange) -> LocalBoxFuture<'_, Option<u64>>;
 }
 
 pub struct SourceWindow {
@@ -23,6 +28,23 @@ pub struct SourceWindow {
     pub origin: String,
     /// The expected number of rows, or 1 if that is unknown.
     pub weight: u64,
+}
+
+/// Calls `open` with a client and the origin for each tenant behind a URL. No client has Ouro's token.
+pub fn connect_sources(
+    url: &str,
+    args: &ImportArgs,
+    open: &dyn Fn(ApiClient, String) -> Box<dyn ImportSource>,
+) -> anyhow::Result<TenantSources> {
+    let mut tenants = if args.source_tenant.is_empty() { vec![String::new()] } else { args.source_tenant.clone() };
+    tenants.sort_unstable();
+    tenants.dedup();
+
+    let connect = |tenant: String| {
+        let source = open(args.source_access.connect(url, &tenant)?, format!("{url} {tenant}"));
+        Ok((tenant, source))
+    };
+    tenants.into_iter().map(connect).collect()
 }
 
 /// Cuts a range at the multiples of `width`.

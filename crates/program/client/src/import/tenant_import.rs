@@ -8,11 +8,11 @@ use crate::export::range::format_time;
 use anyhow::Context;
 use control::catalog::imports::{ImportReceipt, ImportStatus};
 use indicatif::HumanCount;
-use model::{TenantId, TimeRange};
+use model::{Signal, TenantId, TimeRange};
 use std::collections::HashMap;
 
-pub struct TenantImport<'a, S> {
-    source: S,
+pub struct TenantImport<'a> {
+    source: Box<dyn ImportSource>,
     target: UploadTarget<'a>,
     /// Covers all windows within the retention.
     range: TimeRange,
@@ -22,21 +22,21 @@ pub struct TenantImport<'a, S> {
     read_rows: u64,
 }
 
-impl<'a, S: ImportSource> TenantImport<'a, S> {
+impl<'a> TenantImport<'a> {
     pub async fn plan(
-        source: S,
+        source: Box<dyn ImportSource>,
+        signal: Signal,
         tenant: TenantId,
         args: &'a ImportArgs,
         server: &'a ImportServer,
         progress: &'a ImportProgress,
-    ) -> anyhow::Result<TenantImport<'a, S>> {
-        let signal = S::SIGNAL;
+    ) -> anyhow::Result<TenantImport<'a>> {
         let mut windows = source.windows(args.time_range(signal)?);
         let status = server.fetch_status(&tenant, signal).await?;
         // Whole windows, because one that the moving retention cuts would have other rows in each run.
         let expired = windows.partition_point(|window| window.range.max < status.oldest_time);
         if let Some(last) = windows.drain(..expired).next_back() {
-            let end = Self::format_time(last.range.max + 1);
+            let end = format_signal_time(last.range.max + 1, signal);
             progress.print(&format!(
                 "warning: {tenant}: skipping all before {end}, which has expired (limits.retention.{signal})"
             ));
@@ -70,15 +70,15 @@ impl<'a, S: ImportSource> TenantImport<'a, S> {
             }
         }
         if count > 0 {
-            let range = Self::format_range(self.range);
+            let range = self.format_range(self.range);
             progress.print(&format!("{tenant}: {range}, {} of {count} windows to read", self.missing.len()));
         }
     }
 
     pub async fn run(mut self) -> anyhow::Result<()> {
         for window in &self.missing {
-            let place =
-                || format!("the import of {} stopped in {}", self.target.tenant, Self::format_range(window.range));
+            let range = self.format_range(window.range);
+            let place = || format!("the import of {} stopped in {range}", self.target.tenant);
             let mut upload = WindowUpload::new(&self.target, window_id(window, self.target.args), window.weight);
             self.source.read(window.range, &mut upload).await.with_context(place)?;
             self.read_rows += upload.read_rows;
@@ -89,13 +89,13 @@ impl<'a, S: ImportSource> TenantImport<'a, S> {
 
     async fn compare_counts(&self) -> anyhow::Result<()> {
         let UploadTarget { server, progress, tenant, status, .. } = &self.target;
-        let read = format_rows(self.read_rows, S::SIGNAL);
+        let read = format_rows(self.read_rows, self.target.signal);
         let stated = self.source.count_rows(self.range).await;
         let of_stated = stated.map(|rows| format!(" of {} in the source", HumanCount(rows))).unwrap_or_default();
 
         let unique: u64 = self.receipts.iter().map(|receipt| receipt.rows).sum();
         let dropped = HumanCount(self.read_rows.saturating_sub(unique));
-        let stored = self.count_stored(&server.fetch_status(tenant, S::SIGNAL).await?);
+        let stored = self.count_stored(&server.fetch_status(tenant, self.target.signal).await?);
         let new = HumanCount(unique - self.count_stored(status));
         let outcome = if server.is_dry_run { format!("would add {new}") } else { format!("added {new}") };
         progress.print(&format!(
@@ -116,13 +116,14 @@ impl<'a, S: ImportSource> TenantImport<'a, S> {
         self.receipts.iter().filter(|receipt| status.has_upload(receipt.id)).map(|receipt| receipt.rows).sum()
     }
 
-    fn format_range(range: TimeRange) -> String {
-        format!("{} to {}", Self::format_time(range.min), Self::format_time(range.max + 1))
+    fn format_range(&self, range: TimeRange) -> String {
+        let [start, end] = [range.min, range.max + 1].map(|time| format_signal_time(time, self.target.signal));
+        format!("{start} to {end}")
     }
+}
 
-    fn format_time(time: i64) -> String {
-        format_time(time * (1_000_000 / S::SIGNAL.units_per_milli()))
-    }
+fn format_signal_time(time: i64, signal: Signal) -> String {
+    format_time(time * (1_000_000 / signal.units_per_milli()))
 }
 
 /// Hashes all that decides which rows a window has.

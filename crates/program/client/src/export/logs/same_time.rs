@@ -12,7 +12,7 @@ pub async fn write_lines_at(
     source: &LineFetcher<'_>,
     query: &LogExpr,
     time: i64,
-    sink: &mut impl LineSink,
+    sink: &mut dyn LineSink,
     progress: &mut ExportProgress,
 ) -> anyhow::Result<()> {
     let mut parts = vec![query.clone()];
