@@ -77,12 +77,8 @@ pub async fn export_lines(
         let mut lines = match answer {
             Ok(lines) => lines,
             Err(error) => {
-                match error.is_too_large.then(|| windows.split_window(&window)).flatten() {
-                    Some(halves) => halves.into_iter().rev().for_each(|half| answers.push_front(ask(half))),
-                    None => {
-                        progress.wait_to_retry(error).await?;
-                        answers.push_front(ask(window));
-                    }
+                for again in windows.plan_retry(window, error, progress).await? {
+                    answers.push_front(ask(again));
                 }
                 continue;
             }

@@ -55,13 +55,7 @@ pub async fn export_samples(
         if let Some((labels, time)) = last {
             written.add_partial(window.end, labels, time);
         }
-        match error.is_too_large.then(|| windows.split_window(&window)).flatten() {
-            Some([first, second]) => again.extend([second, first]),
-            None => {
-                progress.wait_to_retry(error).await?;
-                again.push(window);
-            }
-        }
+        again.extend(windows.plan_retry(window, error, progress).await?);
     }
     Ok(())
 }

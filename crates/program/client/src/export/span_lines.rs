@@ -39,13 +39,7 @@ pub async fn export_spans(
                 spans += write_lines(request, LINE_BYTES, out)?;
                 progress.advance_to(window.end, spans);
             }
-            Err(error) => match error.is_too_large.then(|| windows.split_window(&window)).flatten() {
-                Some([first, second]) => repeated.extend([second, first]),
-                None => {
-                    progress.wait_to_retry(error).await?;
-                    repeated.push(window);
-                }
-            },
+            Err(error) => repeated.extend(windows.plan_retry(window, error, progress).await?),
         }
     }
     out.flush()?;

@@ -1,5 +1,7 @@
 //! Divides a time range into windows, each as wide as one response can hold.
 
+use super::progress::ExportProgress;
+use crate::http::RequestError;
 use std::ops::Range;
 
 /// Maximum growth from one window to the next.
@@ -30,8 +32,22 @@ impl QueryWindows {
         self.width = (wanted as i64).max(self.min_width);
     }
 
+    /// Returns what to request in place of a failed window, the earliest last: its halves if it was too large, or else
+    /// itself after a pause.
+    pub async fn plan_retry(
+        &mut self,
+        window: Range<i64>,
+        error: RequestError,
+        progress: &mut ExportProgress,
+    ) -> anyhow::Result<Vec<Range<i64>>> {
+        match error.is_too_large.then(|| self.split_window(&window)).flatten() {
+            Some([first, second]) => Ok(vec![second, first]),
+            None => progress.wait_to_retry(error).await.map(|()| vec![window]),
+        }
+    }
+
     /// Splits a window whose response was too large. Returns `None` if it cannot be narrower.
-    pub fn split_window(&mut self, window: &Range<i64>) -> Option<[Range<i64>; 2]> {
+    fn split_window(&mut self, window: &Range<i64>) -> Option<[Range<i64>; 2]> {
         let half = window.end.saturating_sub(window.start) / 2;
         if half < self.min_width {
             return None;
