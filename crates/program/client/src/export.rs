@@ -14,6 +14,7 @@ mod windows;
 pub use args::ExportArgs;
 
 use crate::http::ApiClient;
+use crate::interrupts::InterruptSignals;
 use crate::language::{QueryLanguage, choose_language, is_traceql};
 use anyhow::{Context, anyhow, bail};
 use logql::ast::LogExpr;
@@ -22,11 +23,11 @@ use model::{ByteSize, Matcher};
 use parquet_table::{ParquetTable, TableRow};
 use progress::ExportProgress;
 use range::format_time;
-use std::io;
 use std::ops::Range;
 use std::time::Instant;
 use target::{ExportTarget, is_stdout};
-use tokio::signal::unix::{Signal, SignalKind, signal};
+
+const INTERRUPTED: &str = "it was interrupted; run it again, with a shorter range if it takes too long";
 
 /// The rows to export.
 enum ExportSelection {
@@ -48,12 +49,12 @@ pub async fn export_rows(args: ExportArgs) -> anyhow::Result<()> {
     let range = range::parse_range(&args, unix_nanos())?;
     let client = ApiClient::new(&args.server)?;
     // From here on, signals end the export in an orderly way, so that the temporary file is removed.
-    let signals = [SignalKind::interrupt(), SignalKind::terminate()].map(signal);
+    let mut signals = InterruptSignals::listen().context("cannot install signal handlers")?;
     let target = ExportTarget::new(args.output_path(), args.force)?;
     let started = Instant::now();
     let done = tokio::select! {
         done = write_rows(&client, rows, range.clone(), target, file_metadata(&args, &range)) => done,
-        stopped = wait_for_signal(signals) => Err(stopped),
+        () = signals.wait() => Err(anyhow!(INTERRUPTED)),
     };
     let done = done.with_context(|| match is_stdout(args.output_path()) {
         true => "the output is incomplete".to_owned(),
@@ -125,18 +126,6 @@ async fn finish_table<R: TableRow>(table: ParquetTable<R>) -> anyhow::Result<Exp
     let rows = table.count();
     let bytes = table.finish().await?.persist()?;
     Ok(ExportSummary { rows, name: R::NAME, bytes })
-}
-
-/// Returns after SIGINT or SIGTERM.
-async fn wait_for_signal(signals: [io::Result<Signal>; 2]) -> anyhow::Error {
-    let [Ok(mut interrupt), Ok(mut terminate)] = signals else {
-        return anyhow!("cannot install signal handlers");
-    };
-    tokio::select! {
-        _ = interrupt.recv() => {}
-        _ = terminate.recv() => {}
-    }
-    anyhow!("it was interrupted; run it again, with a shorter range if it takes too long")
 }
 
 fn format_summary(done: &ExportSummary, args: &ExportArgs, seconds: f64) -> String {

@@ -12,6 +12,7 @@ mod connection;
 mod export;
 pub mod http;
 mod import;
+mod interrupts;
 pub mod language;
 mod push;
 mod remote_read;
@@ -23,6 +24,7 @@ pub use connection::{ConnectionArgs, DEFAULT_ADDRESS};
 pub use export::ExportArgs;
 pub use export::range::parse_time;
 pub use import::ImportArgs;
+pub use interrupts::InterruptSignals;
 pub use push::PushArgs;
 pub use tls::explain_tls_failure;
 

@@ -20,6 +20,7 @@ mod window_file;
 
 pub use args::PushArgs;
 
+use crate::interrupts::InterruptSignals;
 use ::follow::LogFile;
 use anyhow::{Context, anyhow, bail};
 use batch::{BatchReader, input_id};
@@ -38,7 +39,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use whole_file::WholeFile;
@@ -57,7 +57,7 @@ pub async fn push_lines(args: PushArgs) -> anyhow::Result<()> {
     }
     let ending = Arc::new(watch::Sender::new(None));
     let stop = Arc::new(AtomicBool::new(false));
-    tokio::spawn(stop_by_signal(Arc::clone(&ending), Arc::clone(&stop), args.wait)?);
+    tokio::spawn(stop_by_signal(InterruptSignals::listen()?, Arc::clone(&ending), Arc::clone(&stop), args.wait));
     match &args.file {
         Some(path) if args.follow => push_growing(&args, path, &ending).await,
         Some(path) => {
@@ -80,27 +80,19 @@ fn stdin_file() -> std::io::Result<File> {
 }
 
 /// The first signal ends the input, the second one the process.
-fn stop_by_signal(
+async fn stop_by_signal(
+    mut signals: InterruptSignals,
     ending: Arc<watch::Sender<PushDeadline>>,
     stop: Arc<AtomicBool>,
     wait: Duration,
-) -> anyhow::Result<impl Future<Output = ()>> {
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    Ok(async move {
-        for is_first in [true, false] {
-            tokio::select! {
-                _ = interrupt.recv() => {}
-                _ = terminate.recv() => {}
-            }
-            if is_first {
-                stop.store(true, Ordering::Relaxed);
-                ending.send_replace(Some((Instant::now(), wait.min(MAX_WAIT_AFTER_SIGNAL))));
-            }
-        }
-        eprintln!("ouro: interrupted before all lines were stored");
-        std::process::exit(1);
-    })
+) {
+    signals.wait().await;
+    stop.store(true, Ordering::Relaxed);
+    ending.send_replace(Some((Instant::now(), wait.min(MAX_WAIT_AFTER_SIGNAL))));
+
+    signals.wait().await;
+    eprintln!("ouro: interrupted before all lines were stored");
+    std::process::exit(1);
 }
 
 /// Sends a file as it is now. It is read only as fast as the lines are stored.

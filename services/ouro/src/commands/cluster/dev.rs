@@ -7,12 +7,12 @@ mod monitoring;
 use super::certs;
 use crate::args::DevArgs;
 use anyhow::{Context, bail};
+use client::InterruptSignals;
 use member::{CLUSTER_NAME, ClusterPlan, MemberProcess};
 use model::Role;
 use serde_json::json;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use tokio::signal::unix::{SignalKind, signal};
 
 /// Maximum time until the cluster accepts pushes and queries.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -34,12 +34,10 @@ pub async fn run_cluster(args: DevArgs) -> anyhow::Result<()> {
         members.push(MemberProcess::start(&program, &data, planned)?);
     }
     // From here on, all members are stopped in any case.
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
+    let mut signals = InterruptSignals::listen()?;
     let result = tokio::select! {
         result = watch_members(&args, &plan, &data, &program, &mut members) => result,
-        _ = interrupt.recv() => Ok(()),
-        _ = terminate.recv() => Ok(()),
+        () = signals.wait() => Ok(()),
     };
     if !args.json {
         println!("stopping all members");
