@@ -4,8 +4,10 @@ use crate::connection::ConnectionArgs;
 use crate::tls::explain_tls_failure;
 use anyhow::{Context, anyhow};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use reqwest::Method;
 use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
+use serde::de::DeserializeOwned;
 use std::time::Duration;
 
 /// Maximum duration of a request.
@@ -38,6 +40,17 @@ impl RequestError {
     pub fn interrupted(source: anyhow::Error) -> RequestError {
         RequestError { source, is_retryable: true, is_too_large: true }
     }
+}
+
+impl From<RequestError> for anyhow::Error {
+    fn from(error: RequestError) -> anyhow::Error {
+        error.source
+    }
+}
+
+/// Parses a response in JSON.
+pub fn parse_response<T: DeserializeOwned>(body: &[u8]) -> anyhow::Result<T> {
+    serde_json::from_slice(body).context("cannot parse the response")
 }
 
 /// Normalizes an address to the start of URLs. The default scheme is HTTP.
@@ -89,14 +102,16 @@ impl ApiClient {
     }
 
     pub async fn get(&self, path: &str, params: &[(&str, String)]) -> anyhow::Result<String> {
-        let request = self.request(path, params).map_err(|error| error.source)?;
-        Ok(self.send(request.timeout(REQUEST_TIMEOUT)).await.map_err(|error| error.source)?.text().await?)
+        self.fetch_text(self.request(path, params)?).await
+    }
+
+    pub async fn get_json<T: DeserializeOwned>(&self, path: &str, params: &[(&str, String)]) -> anyhow::Result<T> {
+        parse_response(self.get(path, params).await?.as_bytes())
     }
 
     /// Sends a request that changes something, and returns the text of the response.
     pub async fn change(&self, method: Method, path: &str, body: String) -> anyhow::Result<String> {
-        let request = self.http.request(method, format!("{}{path}", self.address)).body(body);
-        Ok(self.send(request.timeout(REQUEST_TIMEOUT)).await.map_err(|error| error.source)?.text().await?)
+        self.fetch_text(self.http.request(method, format!("{}{path}", self.address)).body(body)).await
     }
 
     /// Sends a GET request with a header. The error tells whether to retry.
@@ -137,6 +152,11 @@ impl ApiClient {
             .with_context(|| format!("--address {} is not a URL", self.address))
             .map_err(RequestError::permanent)?;
         Ok(self.http.get(url))
+    }
+
+    /// Boxed, because the future of each command would otherwise contain it.
+    fn fetch_text(&self, request: reqwest::RequestBuilder) -> BoxFuture<'_, anyhow::Result<String>> {
+        Box::pin(async move { Ok(self.send(request.timeout(REQUEST_TIMEOUT)).await?.text().await?) })
     }
 
     async fn send(&self, request: reqwest::RequestBuilder) -> Result<reqwest::Response, RequestError> {

@@ -149,7 +149,7 @@ impl ComparedSystems {
 
 async fn fetch(client: &ApiClient, path: &str, params: &[(&str, String)]) -> anyhow::Result<Vec<u8>> {
     let read = async {
-        let mut response = client.open_stream(path, params, "application/json").await.map_err(|error| error.source)?;
+        let mut response = client.open_stream(path, params, "application/json").await?;
         let mut body = Vec::new();
         while let Some(chunk) = response.chunk().await? {
             body.extend_from_slice(&chunk);

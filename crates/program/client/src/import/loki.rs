@@ -49,8 +49,7 @@ impl ImportSource for LokiSource {
                 let query =
                     format!("sum(count_over_time({:#}[{}ms]))", self.query, (window.max + 1 - window.min) / 1_000_000);
                 let params = [("query", query), ("time", window.max.to_string())];
-                let answer: Value =
-                    serde_json::from_str(&self.client.get("/loki/api/v1/query", &params).await.ok()?).ok()?;
+                let answer: Value = self.client.get_json("/loki/api/v1/query", &params).await.ok()?;
                 for series in answer["data"]["result"].as_array()? {
                     rows = rows.saturating_add(series["value"][1].as_str()?.parse::<f64>().ok()? as u64);
                 }

@@ -1,8 +1,7 @@
 //! `ouro compactor`: shows the work of the compactor and expired objects, and deletes tenants.
 
 use crate::args::{CompactorSubcommand, ConnectionArgs, DeleteTenantArgs, ExpiredArgs, ShowArgs};
-use crate::commands::cluster::ring::{array_items, format_value};
-use crate::output::json_output::fetch_or_print;
+use crate::output::json_output::{array_items, fetch_or_print, format_value};
 use crate::output::table::format_table;
 use client::http::ApiClient;
 use model::ByteSize;

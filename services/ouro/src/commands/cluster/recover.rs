@@ -20,12 +20,10 @@ pub struct RecoverArgs {
 }
 
 pub async fn recover_groups(args: RecoverArgs) -> anyhow::Result<()> {
-    let mut query = url::form_urlencoded::Serializer::new(String::new());
-    if !args.members.is_empty() {
-        query.append_pair("give_up", &args.members.join(","));
-    }
+    let members = model::percent::encode_query(&args.members.join(","));
+    let query = if args.members.is_empty() { String::new() } else { format!("give_up={members}") };
     let method = if args.yes { Method::POST } else { Method::GET };
-    let path = format!("/ring/recover?{}", query.finish());
+    let path = format!("/ring/recover?{query}");
     let text = ApiClient::new(&args.server)?.change(method, &path, String::new()).await?;
     let plan = serde_json::from_str(&text).context("--address must be that of a querier or an ingester")?;
     print!("{}", describe_plan(&plan, args.yes));

@@ -1,18 +1,13 @@
 //! `ouro ring` and `ouro shards`: list the members and the shards of a cluster.
 
 use crate::args::ShowArgs;
+use crate::output::json_output::{array_items, fetch_or_print, format_value};
 use crate::output::table::format_table;
-use client::http::ApiClient;
 use serde_json::Value;
 
 /// Lists the members.
 pub async fn show_ring(args: ShowArgs) -> anyhow::Result<()> {
-    let text = ApiClient::new(&args.server)?.get("/ring", &[]).await?;
-    if args.json {
-        println!("{text}");
-        return Ok(());
-    }
-    let ring: Value = serde_json::from_str(&text)?;
+    let Some(ring) = fetch_or_print::<Value>(&args, "/ring").await? else { return Ok(()) };
     let mut rows: Vec<Vec<String>> =
         array_items(&ring["members"]["live"]).map(|member| member_row(member, true)).collect();
     rows.extend(array_items(&ring["members"]["down"]).map(|lost| member_row(&lost["member"], false)));
@@ -27,12 +22,7 @@ pub async fn show_ring(args: ShowArgs) -> anyhow::Result<()> {
 
 /// Lists the shards.
 pub async fn show_shards(args: ShowArgs) -> anyhow::Result<()> {
-    let text = ApiClient::new(&args.server)?.get("/ring", &[]).await?;
-    if args.json {
-        println!("{text}");
-        return Ok(());
-    }
-    let ring: Value = serde_json::from_str(&text)?;
+    let Some(ring) = fetch_or_print::<Value>(&args, "/ring").await? else { return Ok(()) };
     let rows: Vec<Vec<String>> = array_items(&ring["groups"]).map(shard_row).collect();
     print!("{}", format_table(&["shard", "leader", "term", "entries", "replicas (lag)", "state"], &rows));
     let silent: Vec<String> = array_items(&ring["silent"]).map(format_value).collect();
@@ -82,18 +72,6 @@ fn shard_row(group: &Value) -> Vec<String> {
         replicas.join(", "),
         state.to_owned(),
     ]
-}
-
-pub fn array_items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-pub fn format_value(value: &Value) -> String {
-    match value {
-        Value::String(text) => text.clone(),
-        Value::Null => "-".to_owned(),
-        other => other.to_string(),
-    }
 }
 
 #[cfg(test)]

@@ -1,11 +1,10 @@
 //! Explains empty query results: names the metric, label or value that does not exist, and similar ones that do.
 
+use crate::commands::rows::query_response::fetch_names;
 use client::http::ApiClient;
 use client::language::QueryLanguage;
 use logql::ast::{LogqlExpr, MetricExpr};
 use model::{MatchOp, Matcher};
-use promql::ast::{ExprKind, PromqlExpr};
-use serde::Deserialize;
 use std::time::Duration;
 
 /// Maximum number of names in a message.
@@ -28,12 +27,6 @@ pub struct EmptyResult<'a> {
 enum QueriedSignal {
     Logs,
     Metrics,
-}
-
-#[derive(Deserialize)]
-struct NamesResponse {
-    #[serde(default)]
-    data: Vec<String>,
 }
 
 impl QueriedSignal {
@@ -135,8 +128,7 @@ impl EmptyResult<'_> {
     async fn fetch_names(&self, signal: QueriedSignal, path: &str, since: Duration) -> Option<Vec<String>> {
         let seconds = |time: Duration| time.as_secs().to_string();
         let range = [("start", seconds(self.now.saturating_sub(since))), ("end", seconds(self.now) + ".999")];
-        let text = self.client.get(&format!("{}{path}", signal.api_path()), &range).await.ok()?;
-        serde_json::from_str::<NamesResponse>(&text).ok().map(|names| names.data)
+        fetch_names(self.client, &format!("{}{path}", signal.api_path()), &range).await.ok()
     }
 }
 
@@ -163,20 +155,13 @@ fn list_similar(what: &str, wanted: &str, names: &[String]) -> String {
 fn query_selectors(language: QueryLanguage, query: &str) -> Option<Vec<Vec<Matcher>>> {
     let mut found = Vec::new();
     match language {
-        QueryLanguage::Metrics => metric_selectors(&promql::parse(query).ok()?, &mut found),
+        QueryLanguage::Metrics => found.extend(promql::parse(query).ok()?.selectors().into_iter().map(Vec::from)),
         _ => match logql::parse(query).ok()? {
             LogqlExpr::Log(log) => found.push(log.matchers),
             LogqlExpr::Metric(metric) => log_selectors(&metric, &mut found),
         },
     }
     Some(found)
-}
-
-fn metric_selectors(expr: &PromqlExpr, found: &mut Vec<Vec<Matcher>>) {
-    if let ExprKind::Selector(selector) | ExprKind::Range(selector, _) = &expr.kind {
-        found.push(selector.matchers.clone());
-    }
-    expr.children().into_iter().for_each(|child| metric_selectors(child, found));
 }
 
 fn log_selectors(metric: &MetricExpr, found: &mut Vec<Vec<Matcher>>) {

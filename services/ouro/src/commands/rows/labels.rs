@@ -1,25 +1,17 @@
 //! `ouro labels`: lists the labels of a tenant's lines, and their values.
 
 use crate::args::LabelsArgs;
+use crate::commands::rows::query_response::fetch_names;
 use crate::output::table::format_table;
 use crate::output::terminal::printable;
-use crate::output::time_range::LookbackRange;
-use anyhow::Context;
 use client::http::ApiClient;
-use serde::Deserialize;
 
 /// Maximum number of values shown for a label.
 const MAX_EXAMPLES: usize = 5;
 
-#[derive(Deserialize)]
-struct LabelNamesResponse {
-    #[serde(default)]
-    data: Vec<String>,
-}
-
 pub async fn show_labels(args: LabelsArgs) -> anyhow::Result<()> {
     let client = ApiClient::new(&args.look.server)?;
-    let range = args.look.range.resolve()?;
+    let range = args.look.range.resolve()?.params();
     if let Some(name) = &args.name {
         let values = fetch_names(&client, &format!("/loki/api/v1/label/{name}/values"), &range).await?;
         values.iter().for_each(|value| println!("{}", printable(value)));
@@ -47,11 +39,6 @@ pub async fn show_labels(args: LabelsArgs) -> anyhow::Result<()> {
     print!("{}", printable(&format_table(&["label", "values", "such as"], &cells)));
     println!("\nto see lines:  {}", printable(&example));
     Ok(())
-}
-
-async fn fetch_names(client: &ApiClient, path: &str, range: &LookbackRange) -> anyhow::Result<Vec<String>> {
-    let text = client.get(path, &range.params()).await?;
-    Ok(serde_json::from_str::<LabelNamesResponse>(&text).context("cannot parse the response")?.data)
 }
 
 fn format_examples(values: &[String]) -> String {

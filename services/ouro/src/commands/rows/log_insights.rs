@@ -3,8 +3,7 @@
 use crate::args::InsightArgs;
 use crate::commands::rows::query_response::format_local_time;
 use crate::output::table::format_table;
-use crate::output::terminal::printable;
-use anyhow::Context;
+use crate::output::terminal::{print_warnings, printable};
 use client::http::ApiClient;
 use insights::{
     ApplicationFinding, ChangeKind, ChangeReport, ErrorReport, FieldChange, HealthFinding, PatternChange, PatternReport,
@@ -117,8 +116,7 @@ async fn fetch_report<T: DeserializeOwned>(
     let mut params = args.look.range.resolve()?.params();
     params.extend(args.service.iter().map(|service| ("query", format!("{{service_name={}}}", model::quoted(service)))));
     params.extend(option);
-    let text = ApiClient::new(&args.look.server)?.get(&format!("/api/v1/ouro/{endpoint}"), &params).await?;
-    serde_json::from_str(&text).context("cannot parse the response")
+    ApiClient::new(&args.look.server)?.get_json(&format!("/api/v1/ouro/{endpoint}"), &params).await
 }
 
 fn change_row(PatternChange { pattern, change, expected, .. }: &PatternChange) -> Vec<String> {
@@ -151,10 +149,6 @@ fn format_message(PatternReport { title, text, companions, explanation, .. }: &P
 
 fn format_time(seconds: i64) -> String {
     format_local_time(seconds.saturating_mul(1_000_000_000)).replace(".000", "")
-}
-
-fn print_warnings(warnings: &[String]) {
-    warnings.iter().for_each(|warning| eprintln!("warning: {}", printable(warning)));
 }
 
 fn print_table(header: &[&str], rows: Vec<Vec<String>>, omitted: usize) {

@@ -3,7 +3,6 @@
 use crate::args::MetricsArgs;
 use crate::output::table::format_table;
 use crate::output::terminal::printable;
-use anyhow::Context;
 use client::http::ApiClient;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -42,10 +41,11 @@ pub async fn show_metrics(args: MetricsArgs) -> anyhow::Result<()> {
     let client = ApiClient::new(&args.look.server)?;
     let mut params = args.look.range.resolve()?.params();
     params.push(("limit", METRIC_LIMIT.to_string()));
-    let statistics: TsdbStatistics = get_data(&client, "/prometheus/api/v1/status/tsdb", &params).await?;
-    let families: MetadataByFamily = get_data(&client, "/prometheus/api/v1/metadata", &[]).await?;
+    let statistics: DataResponse<TsdbStatistics> = client.get_json("/prometheus/api/v1/status/tsdb", &params).await?;
+    let families: DataResponse<MetadataByFamily> = client.get_json("/prometheus/api/v1/metadata", &[]).await?;
+
     let word = args.word.unwrap_or_default();
-    let rows = metric_rows(statistics.series_count_by_metric_name, &families, &word);
+    let rows = metric_rows(statistics.data.series_count_by_metric_name, &families.data, &word);
     let Some(first) = rows.first() else {
         let what = if word.is_empty() { "samples".to_owned() } else { format!("metrics with {word:?} in their name") };
         eprintln!("ouro: {}", args.look.no_rows_message(&what));
@@ -54,15 +54,6 @@ pub async fn show_metrics(args: MetricsArgs) -> anyhow::Result<()> {
     print!("{}", printable(&format_table(&["metric", "series", "type", "meaning"], &rows)));
     println!("\nto see values:  {}", args.look.server.client_command("query", &first[0]));
     Ok(())
-}
-
-async fn get_data<T: for<'a> Deserialize<'a>>(
-    client: &ApiClient,
-    path: &str,
-    params: &[(&str, String)],
-) -> anyhow::Result<T> {
-    let text = client.get(path, params).await?;
-    Ok(serde_json::from_str::<DataResponse<T>>(&text).context("cannot parse the response")?.data)
 }
 
 /// Returns name, series, type and description of the metrics whose name contains `word`, sorted by name.

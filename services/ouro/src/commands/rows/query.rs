@@ -9,8 +9,8 @@ use crate::commands::rows::search_progress::search_lines;
 use crate::commands::rows::traces::{run_trace_query, show_trace};
 use crate::output::terminal::printable;
 use crate::output::time_range::{LookbackRange, format_seconds};
-use anyhow::{Context, bail};
-use client::http::ApiClient;
+use anyhow::bail;
+use client::http::{ApiClient, parse_response};
 use client::language::{
     QueryLanguage, as_trace_id, choose_language, is_plain_text, is_traceql, resembles_traceql, with_double_quotes,
 };
@@ -47,7 +47,7 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
     let text = send_query(&client, &args, language, range).await?;
     // The text is valid PromQL, so it is a trace id only if no metric has that name.
     if let Some(id) = trace_id
-        && serde_json::from_str::<QueryResponse>(&text).is_ok_and(|answer| answer.data.is_empty())
+        && parse_response::<QueryResponse>(text.as_bytes()).is_ok_and(|answer| answer.data.is_empty())
     {
         return show_trace(&client, id, args.json).await;
     }
@@ -55,7 +55,7 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
         println!("{}", text.trim_end());
         return Ok(());
     }
-    let answer: QueryResponse = serde_json::from_str(&text).context("cannot parse the response")?;
+    let answer: QueryResponse = parse_response(text.as_bytes())?;
     for warning in answer.warnings.iter().chain(&answer.infos) {
         eprintln!("ouro: {}", printable(warning));
     }

@@ -1,6 +1,7 @@
 //! `ouro query --explain`: the plans of a LogQL query, and what it skipped and read.
 
 use anyhow::Context;
+use client::http::parse_response;
 use serde::Deserialize;
 
 #[derive(Deserialize)]
@@ -45,7 +46,7 @@ struct ExplainedCounts {
 
 /// Formats the explanation in the JSON response to a query. Fails if it has none.
 pub fn format_explanation(response: &str) -> anyhow::Result<String> {
-    let response: ExplainedResponse = serde_json::from_str(response).context("cannot parse the response")?;
+    let response: ExplainedResponse = parse_response(response.as_bytes())?;
     let explanation = response.data.explain.context("the server returned no plan; --explain needs a newer server")?;
 
     let mut paragraphs: Vec<String> = explanation.plans.iter().map(format_plan).collect();

@@ -1,5 +1,6 @@
 //! Responses of the query APIs, as far as the client shows them.
 
+use client::http::ApiClient;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -66,6 +67,17 @@ pub struct MatrixSeries {
 pub struct HistogramSummary {
     pub count: String,
     pub sum: String,
+}
+
+#[derive(Deserialize)]
+struct NamesResponse {
+    #[serde(default)]
+    data: Vec<String>,
+}
+
+/// Fetches the names of labels, or the values of one.
+pub async fn fetch_names(client: &ApiClient, path: &str, params: &[(&str, String)]) -> anyhow::Result<Vec<String>> {
+    Ok(client.get_json::<NamesResponse>(path, params).await?.data)
 }
 
 /// Formats a label set as `name{a="1", b="2"}`.

@@ -2,14 +2,14 @@
 
 use crate::args::ShowArgs;
 use crate::output::json_output::fetch_or_print;
-use crate::output::terminal::printable;
+use crate::output::terminal::{print_warnings, printable};
 use crate::output::time_range::format_relative;
 use access::accounts::RefusalReport;
 use tenancy::{REFUSAL_HOURS, RefusalEntry};
 
 pub async fn show_refusals(args: ShowArgs) -> anyhow::Result<()> {
     let Some(report) = fetch_or_print::<RefusalReport>(&args, "/api/v1/ouro/refused").await? else { return Ok(()) };
-    report.warnings.iter().for_each(|warning| eprintln!("warning: {}", printable(warning)));
+    print_warnings(&report.warnings);
     if report.refused.is_empty() {
         println!("nothing of {} was refused in the last {REFUSAL_HOURS} hours", args.server.describe_tenant());
         println!("If rows are missing, check the sender's address, token and tenant, and the time range of the query.");

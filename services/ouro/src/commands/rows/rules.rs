@@ -1,7 +1,7 @@
 //! `ouro rules`: checks and tests rule files, and brings a server's saved rules in line with them.
 
 use crate::args::{ConnectionArgs, ShowArgs};
-use crate::output::json_output::fetch_or_print;
+use crate::output::json_output::{array_items, fetch_or_print};
 use crate::output::table::format_table;
 use crate::output::terminal::printable;
 use anyhow::ensure;
@@ -161,8 +161,8 @@ async fn list_rules(show: &ShowArgs) -> anyhow::Result<()> {
     let Some(answer) = fetch_or_print::<Value>(show, "/prometheus/api/v1/rules").await? else { return Ok(()) };
     let text = |value: &Value, default: &str| printable(value.as_str().unwrap_or(default)).into_owned();
     let mut rows = Vec::new();
-    for group in items(&answer["data"]["groups"]) {
-        for rule in items(&group["rules"]) {
+    for group in array_items(&answer["data"]["groups"]) {
+        for rule in array_items(&group["rules"]) {
             let state = text(rule.get("lastError").unwrap_or(&rule["state"]), "recording");
             rows.push(vec![
                 text(&group["source"], "file"),
@@ -173,15 +173,11 @@ async fn list_rules(show: &ShowArgs) -> anyhow::Result<()> {
             ]);
         }
     }
-    items(&answer["warnings"]).for_each(|warning| eprintln!("warning: {}", text(warning, "")));
+    array_items(&answer["warnings"]).for_each(|warning| eprintln!("warning: {}", text(warning, "")));
     if rows.is_empty() {
         eprintln!("this tenant has no rules; add some with `ouro rules sync FILE`");
         return Ok(());
     }
     print_lines(&format_table(&["SOURCE", "NAMESPACE", "GROUP", "RULE", "STATE"], &rows));
     Ok(())
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
 }

@@ -4,7 +4,7 @@ use crate::commands::rows::query_response::{QueryData, StreamResult, format_loca
 use crate::commands::rows::result_table::format_data;
 use crate::output::terminal::printable;
 use anyhow::{Context, anyhow, bail};
-use client::http::ApiClient;
+use client::http::{ApiClient, parse_response};
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use serde::Deserialize;
 use std::time::Duration;
@@ -47,8 +47,7 @@ struct RunningSearch {
 /// Returns the server's answer to a log query. If that fails or is cancelled, prints the lines that were found.
 pub async fn search_lines(client: &ApiClient, path: &str, mut params: Vec<(&str, String)>) -> anyhow::Result<String> {
     params.push(("progress", "true".to_owned()));
-    let opened = within_deadline(client.open_stream(path, &params, "*/*")).await?;
-    let response = opened.map_err(|error| error.source)?;
+    let response = within_deadline(client.open_stream(path, &params, "*/*")).await??;
     if response.headers().get("content-type").is_none_or(|kind| kind != "application/x-ndjson") {
         return Ok(within_deadline(response.text()).await??);
     }
@@ -99,7 +98,7 @@ impl RunningSearch {
             }
 
             let line = std::mem::take(&mut self.unfinished_line);
-            match serde_json::from_slice(&line).context("cannot parse the response")? {
+            match parse_response(&line)? {
                 SearchMessage::Success {} => return Ok(Some(String::from_utf8(line)?)),
                 SearchMessage::Error { error } => bail!("{}", printable(&error)),
                 SearchMessage::Running { progress, data } => {

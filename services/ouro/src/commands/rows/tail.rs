@@ -4,7 +4,7 @@ use crate::args::TailArgs;
 use crate::commands::rows::query_response::{LabelStrings, format_local_time, series_name};
 use crate::output::terminal::printable;
 use anyhow::{Context, bail};
-use client::http::ApiClient;
+use client::http::{ApiClient, parse_response};
 use client::language::with_double_quotes;
 use model::clock::unix_nanos;
 use outbound::backoff::RetryBackoff;
@@ -118,7 +118,7 @@ impl TailRowReader {
                 bail!("a row of the response has more than {MAX_ROW_BYTES} bytes");
             }
             if part.ends_with(b"\n") {
-                rows.push(serde_json::from_slice(&self.rest).context("cannot parse the response")?);
+                rows.push(parse_response(&self.rest)?);
                 self.rest.clear();
             }
         }

@@ -84,8 +84,7 @@ async fn fetch_message<M: Message + Default>(
     path: &str,
     params: QueryParams<'_>,
 ) -> anyhow::Result<M> {
-    let body =
-        client.get_bytes(path, params, ("Accept", "application/protobuf")).await.map_err(|error| error.source)?;
+    let body = client.get_bytes(path, params, ("Accept", "application/protobuf")).await?;
     M::decode(body).context("cannot parse the response")
 }
 

@@ -1,6 +1,7 @@
 //! Log lines as rows of a Parquet file, and their format in Loki's API.
 
 use crate::export::parquet_table::{LeafColumn, TableRow};
+use crate::http::parse_response;
 use anyhow::{Context, bail};
 use parquet::data_type::ByteArray;
 use serde::Deserialize;
@@ -97,7 +98,7 @@ struct EntryLabels {
 
 /// Parses a response with `categorize-labels`. Returns the lines in time order. A partial response is an error.
 pub fn parse_lines(answer: &[u8]) -> anyhow::Result<Vec<ExportedLine>> {
-    let answer: LogsResponse = serde_json::from_slice(answer).context("cannot parse the response")?;
+    let answer: LogsResponse = parse_response(answer)?;
     if !answer.warnings.is_empty() {
         bail!("the response is incomplete: {}", answer.warnings.join("; "));
     }

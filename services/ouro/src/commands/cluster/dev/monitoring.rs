@@ -1,6 +1,7 @@
 //! Lets the cluster of `ouro dev` monitor itself, as tenant `ouro`.
 
 use model::tenant::OURO_TENANT;
+use reqwest::{Method, StatusCode};
 use std::time::Duration;
 
 const DASHBOARD: &str = include_str!("../../../../../../deploy/dashboards/ouro.json");
@@ -17,8 +18,8 @@ pub async fn save_dashboard(query_url: &str) {
         let client = outbound::client_builder().timeout(SAVE_TIMEOUT).build()?;
         let url = format!("{query_url}/api/v1/ouro/dashboards/ouro-cluster");
         let request = |method| client.request(method, &url).header(tenancy::TENANT_HEADER, OURO_TENANT);
-        if request(http::Method::GET).send().await?.status() == http::StatusCode::NOT_FOUND {
-            request(http::Method::PUT).body(DASHBOARD).send().await?.error_for_status()?;
+        if request(Method::GET).send().await?.status() == StatusCode::NOT_FOUND {
+            request(Method::PUT).body(DASHBOARD).send().await?.error_for_status()?;
         }
         anyhow::Ok(())
     };
