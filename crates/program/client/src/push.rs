@@ -57,7 +57,7 @@ pub async fn push_lines(args: PushArgs) -> anyhow::Result<()> {
     }
     let ending = Arc::new(watch::Sender::new(None));
     let stop = Arc::new(AtomicBool::new(false));
-    tokio::spawn(stop_by_signal(InterruptSignals::listen()?, Arc::clone(&ending), Arc::clone(&stop), args.wait));
+    node::spawn_task(stop_by_signal(InterruptSignals::listen()?, Arc::clone(&ending), Arc::clone(&stop), args.wait));
     match &args.file {
         Some(path) if args.follow => push_growing(&args, path, &ending).await,
         Some(path) => {
@@ -111,7 +111,6 @@ async fn push_file(
     let decoder = LineDecoder::new(args.line_options()?, unix_nanos());
     let batches = BatchReader::new(decoder, &args.label_text()?, input_id(name));
     let log = LogFile::new(file)?;
-    let report = report.clone();
     let mut file = WholeFile { log, batches, report, has_ended: false, damage: None };
     let mut fault = None;
     while let Some(batch) = file.next_batch() {

@@ -1,7 +1,7 @@
 //! `ouro kubernetes flush`: the hook before an uninstall. Afterwards no row is only on the volumes.
 
 use crate::api::{NamespaceApi, ObjectKind};
-use crate::object::{FileObjects, is_ready, name_of, text_at};
+use crate::object::{FileObjects, is_deleted, is_ready, name_of, text_at};
 use crate::server_access::{HTTP_PORT, ServerAccess, TokenLocation, https_secret, send_to_server};
 use anyhow::Context;
 use serde_json::Value;
@@ -30,7 +30,7 @@ pub async fn flush_release(args: FlushHookArgs) -> anyhow::Result<()> {
     let pods = args.api.list(ObjectKind::Pod, &args.selector).await?;
     // A pod that is about to stop may be gone before the flush is done.
     let ready = pods.iter().filter(|pod| is_ready(pod));
-    let Some(pod) = ready.min_by_key(|pod| !pod["metadata"]["deletionTimestamp"].is_null()) else {
+    let Some(pod) = ready.min_by_key(|pod| is_deleted(pod)) else {
         println!("no ingester is ready, so nothing was flushed; recent rows stay on the volumes");
         return Ok(());
     };

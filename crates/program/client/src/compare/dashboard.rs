@@ -3,7 +3,7 @@
 use super::systems::{ComparedRange, ComparedSystems, SCRAPE_SECONDS};
 use crate::language::{QueryLanguage, choose_language};
 use anyhow::{Context, ensure};
-use model::RuleLanguage;
+use model::{CompactCollect, RuleLanguage};
 use regex::Regex;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -101,7 +101,8 @@ impl DashboardVariables {
             texts.extend(forms.map(|(suffix, unit)| (format!("__{name}{suffix}"), format!("{seconds}{unit}"))));
         }
         texts.extend_from_slice(given);
-        DashboardVariables(texts.into_iter().map(|(name, text)| (name, Ok(VariableSelection::Text(text)))).collect())
+        let selections = texts.into_iter().map(|(name, text)| (name, Ok(VariableSelection::Text(text))));
+        DashboardVariables(selections.compact_collect())
     }
 
     /// The saved selection counts while it is among the options. Else it is "All" or the first option.

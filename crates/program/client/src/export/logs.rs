@@ -18,9 +18,9 @@ use futures::future::LocalBoxFuture;
 use futures::stream::FuturesOrdered;
 use logql::LogqlExpr;
 use logql::ast::LogExpr;
+use node::spawn_blocking;
 use std::ops::Range;
 use std::time::Duration;
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 const QUERY_PATH: &str = "/loki/api/v1/query_range";

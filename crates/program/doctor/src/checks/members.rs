@@ -102,7 +102,8 @@ pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
 
 pub fn check_ring(ring: &RingFacts, findings: &mut FindingList) {
     let lost = ring.members.down.iter().map(|lost| &lost.member).filter(|member| !member.draining);
-    for name in lost.map(|member| member.name.as_str()).chain(ring.absent_ingesters()).compact_collect::<BTreeSet<_>>()
+    for name in
+        lost.map(|member| member.name.as_str()).chain(ring.absent_ingesters()).compact_collect::<BTreeSet<&str>>()
     {
         findings.add(LOST, name, "");
     }

@@ -4,6 +4,8 @@ use super::pod_inputs::{PodInputs, PodResolver};
 use super::revision::NewRevision;
 use super::sandbox::PodSandbox;
 use crate::object::{FileObjects, component_of};
+use model::CompactCollect;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -14,10 +16,10 @@ type FindingsByText<'a> = BTreeMap<String, BTreeSet<&'a str>>;
 pub fn find_problems(revision: &NewRevision, objects: &FileObjects, scratch: &Path) -> anyhow::Result<Vec<String>> {
     let resolver = PodResolver { objects, later_secrets: &revision.plan.later_secrets };
     // The ingesters of all zones have the same settings.
-    let workloads: BTreeMap<_, _> = revision.plan.workloads.iter().map(|it| (component_of(it), it)).collect();
+    let workloads = revision.plan.workloads.iter().map(|workload| (component_of(workload), workload));
     let mut problems = FindingsByText::new();
     let mut warnings = FindingsByText::new();
-    for (component, workload) in workloads {
+    for (component, workload) in workloads.compact_collect::<BTreeMap<&str, &Value>>() {
         let findings = check_pod(resolver.resolve(&workload["spec"]["template"]), scratch)?;
         for (all, texts) in [(&mut problems, findings.problems), (&mut warnings, findings.warnings)] {
             for text in texts {

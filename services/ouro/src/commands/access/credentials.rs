@@ -9,7 +9,7 @@ use access::accounts::{CredentialSummary, GroupSummary, TokenRequest};
 use anyhow::Context;
 use client::http::ApiClient;
 use control::credentials::{AccessScope, GroupMapping, SecretToken};
-use model::TenantId;
+use model::{CompactCollect, TenantId};
 use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -68,11 +68,11 @@ pub async fn run_groups_command(command: GroupsSubcommand) -> anyhow::Result<()>
 
 pub(super) fn parse_scope(args: &ScopeArgs) -> anyhow::Result<AccessScope> {
     let names = args.server.tenant.iter().flat_map(|names| names.split([',', '|']));
-    let tenants = names.map(|name| TenantId::new(name.trim())).collect::<Result<_, _>>().context("--tenant")?;
+    let tenants: Vec<_> = names.map(|name| TenantId::new(name.trim())).collect::<Result<_, _>>().context("--tenant")?;
     Ok(AccessScope {
-        tenants,
+        tenants: tenants.into_iter().compact_collect(),
         all_tenants: args.all_tenants,
-        rights: args.rights.iter().copied().collect(),
+        rights: args.rights.iter().copied().compact_collect(),
         admin: args.admin,
     })
 }

@@ -1,6 +1,7 @@
 //! Responses of the query APIs, as far as the client shows them.
 
 use client::http::ApiClient;
+use model::CompactSort;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -101,7 +102,7 @@ pub fn lines_by_time(streams: Vec<StreamResult>) -> Vec<(i64, String, String)> {
             stream.values.into_iter().rev().map(|(time, line)| (time.parse().unwrap_or(0), labels.clone(), line)),
         );
     }
-    lines.sort_by_key(|(time, _, _)| *time);
+    lines.compact_sort_by_key(|(time, _, _)| *time);
     lines
 }
 

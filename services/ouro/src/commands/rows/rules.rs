@@ -6,7 +6,7 @@ use crate::output::table::format_table;
 use crate::output::terminal::printable;
 use anyhow::ensure;
 use client::http::ApiClient;
-use model::RuleLanguage;
+use model::{CompactCollect, RuleLanguage};
 use reqwest::Method;
 use ruler::{GroupText, NamespaceTexts};
 use serde_json::Value;
@@ -137,8 +137,8 @@ impl RuleSyncArgs {
 }
 
 fn describe_changes(namespace: &str, saved: &[GroupText], wanted: &[GroupText]) -> String {
-    let by_name = |groups: &[GroupText]| {
-        BTreeMap::from_iter(groups.iter().map(|group| (group.name.clone().unwrap_or_default(), group.to_yaml())))
+    let by_name = |groups: &[GroupText]| -> BTreeMap<String, String> {
+        groups.iter().map(|group| (group.name.clone().unwrap_or_default(), group.to_yaml())).compact_collect()
     };
     let saved = by_name(saved);
     let wanted = by_name(wanted);
@@ -150,7 +150,7 @@ fn describe_changes(namespace: &str, saved: &[GroupText], wanted: &[GroupText]) 
             format!("update {namespace}/{name}\n{}", TextDiff::from_lines(old, new).unified_diff())
         }
     };
-    BTreeSet::from_iter(saved.keys().chain(wanted.keys())).into_iter().map(describe).collect()
+    saved.keys().chain(wanted.keys()).compact_collect::<BTreeSet<&String>>().into_iter().map(describe).collect()
 }
 
 fn print_lines(text: &str) {

@@ -6,6 +6,7 @@ use crate::output::terminal::printable;
 use anyhow::{Context, anyhow, bail};
 use client::http::{ApiClient, parse_response};
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
+use model::CompactSort;
 use serde::Deserialize;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -60,7 +61,7 @@ pub async fn search_lines(client: &ApiClient, path: &str, mut params: Vec<(&str,
     };
     bar.finish_and_clear();
     // The handler of the signal stays installed.
-    tokio::spawn(async {
+    node::spawn_task(async {
         if tokio::signal::ctrl_c().await.is_ok() {
             std::process::exit(INTERRUPTED_STATUS);
         }
@@ -122,7 +123,7 @@ impl RunningSearch {
     fn preview(&self) -> String {
         let values = self.streams.iter().flat_map(|stream| &stream.values);
         let mut lines: Vec<(i64, &str)> = values.map(|(time, line)| (time.parse().unwrap_or(0), &**line)).collect();
-        lines.sort_unstable();
+        lines.compact_sort();
 
         let row = |(time, line): &(i64, &str)| {
             let start: String = printable(line).replace(['\n', '\t'], " ").chars().take(PREVIEW_CHARACTERS).collect();

@@ -91,9 +91,7 @@ async fn verify_tenant_absent(all: Vec<(String, LocatedObject)>, tenant: TenantI
                 found += 1;
                 progress.suspend(|| println!("{text}: derived from rows of {tenant}"));
             }
-        } else if let Some(rows) =
-            tokio::task::spawn_blocking(move || integrity::count_tenant_rows(object, &own)).await??
-        {
+        } else if let Some(rows) = node::spawn_blocking(move || integrity::count_tenant_rows(object, &own)).await?? {
             found += 1;
             progress.suspend(|| println!("{text}: {rows} rows of {tenant}"));
         }
@@ -119,7 +117,7 @@ async fn read_objects(all: Vec<(String, LocatedObject)>) -> anyhow::Result<usize
     let count = all.len();
     for (text, LocatedObject { object, name }) in all {
         let signals = builtin_signals::default_registry();
-        match tokio::task::spawn_blocking(move || integrity::verify_object(object, name.as_deref(), &signals)).await? {
+        match node::spawn_blocking(move || integrity::verify_object(object, name.as_deref(), &signals)).await? {
             Ok(whole) => {
                 bytes += whole.bytes;
                 rows += whole.rows;

@@ -1,6 +1,7 @@
 //! The limits in the files of Loki or Mimir.
 
 use anyhow::{Context, ensure};
+use model::CompactCollect;
 use settings::yaml::{self, YamlLimits, YamlNode};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,7 +68,8 @@ impl OldLimits {
         let is_empty = overrides.entries().is_empty() && overrides.text.is_empty();
         ensure!(is_empty || overrides.get("overrides").is_some(), "the file of {flag} has no `overrides`");
         let entries = overrides.get("overrides").map(YamlNode::entries).unwrap_or_default();
-        let mut tenants = BTreeMap::from_iter(entries.iter().map(|(name, limits)| (name.text.clone(), limits.clone())));
+        let tenants = entries.iter().map(|(name, limits)| (name.text.clone(), limits.clone()));
+        let mut tenants: BTreeMap<_, _> = tenants.compact_collect();
 
         // Without authentication, Loki has one tenant. Its agents name none, so Ouro gives it another name.
         if config.get("auth_enabled").and_then(|node| yaml::parse_bool(&node.text)) == Some(false)

@@ -137,7 +137,8 @@ impl CapacityPlan {
         let bucket_bytes = mean.per_second(BUCKET_BYTES) * args.retention.as_secs_f64() + stored.derived_bytes();
         let traffic_bytes = mean.per_second(writes.journal_bytes) * ZONE_CROSSINGS * 30.0 * DAY_SECONDS;
         let sum = |each: fn(&ServiceSize) -> f64| services.iter().map(|size| size.replicas * each(size)).sum::<f64>();
-        let monthly_costs = BTreeMap::from([
+        let mut monthly_costs = BTreeMap::new();
+        monthly_costs.extend([
             ("cores", sum(|size| size.cores) * args.prices.core_price),
             ("memory", sum(|size| size.memory_gib) * args.prices.memory_price),
             ("disks", sum(|size| size.disk_gib) * args.prices.disk_price),
