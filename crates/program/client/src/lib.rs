@@ -1,8 +1,8 @@
 //! The client of Ouro's HTTP API, and the commands that move many rows: `push`, `import` and `export`.
 //! `compare` checks an import by queries.
 //!
-//! Release builds optimize this crate, but not the other commands in `ouro`. An `async fn` is compiled in the crate
-//! that awaits it, so these commands return boxed futures.
+//! An `async fn` is compiled in the crate that awaits it, and `ouro` is compiled again for each commit. So these
+//! commands return boxed futures.
 
 #[macro_use]
 extern crate printing;
@@ -19,7 +19,7 @@ mod remote_read;
 mod source_access;
 mod tls;
 
-pub use compare::{CompareArgs, EXIT_UNPROVEN, compare_answers};
+pub use compare::{CompareArgs, EXIT_UNPROVEN};
 pub use connection::{ConnectionArgs, DEFAULT_ADDRESS};
 pub use export::ExportArgs;
 pub use export::range::parse_time;
@@ -29,6 +29,12 @@ pub use push::PushArgs;
 pub use tls::explain_tls_failure;
 
 use futures::future::LocalBoxFuture;
+use std::process::ExitCode;
+
+#[inline(never)]
+pub fn compare_answers(args: CompareArgs) -> LocalBoxFuture<'static, anyhow::Result<ExitCode>> {
+    Box::pin(compare::compare_answers(args))
+}
 
 #[inline(never)]
 pub fn push_lines(args: PushArgs) -> LocalBoxFuture<'static, anyhow::Result<()>> {

@@ -23,7 +23,9 @@ mod round_trip;
 mod server_access;
 mod supervisor;
 
-pub use rollout::{RolloutArgs, roll_out};
+pub use rollout::RolloutArgs;
+
+use futures::future::LocalBoxFuture;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum KubernetesSubcommand {
@@ -42,13 +44,20 @@ pub enum KubernetesSubcommand {
     Owner(prepare::BucketOwnerArgs),
 }
 
-pub async fn run_kubernetes_command(command: KubernetesSubcommand) -> anyhow::Result<()> {
+#[inline(never)]
+pub fn roll_out(args: RolloutArgs) -> LocalBoxFuture<'static, anyhow::Result<()>> {
+    Box::pin(rollout::roll_out(args))
+}
+
+/// Returns a boxed future, so that the hooks are compiled here and not in the program's crate.
+#[inline(never)]
+pub fn run_kubernetes_command(command: KubernetesSubcommand) -> LocalBoxFuture<'static, anyhow::Result<()>> {
     match command {
-        KubernetesSubcommand::Prepare(args) => prepare::prepare_revision(args).await,
-        KubernetesSubcommand::Renew(args) => certificates::renew_certificates(args).await,
-        KubernetesSubcommand::Flush(args) => flush::flush_release(args).await,
-        KubernetesSubcommand::Supervise(args) => supervisor::supervise_ingesters(args).await,
-        KubernetesSubcommand::Test(args) => round_trip::test_round_trip(args).await,
-        KubernetesSubcommand::Owner(args) => prepare::print_bucket_owner(args).await,
+        KubernetesSubcommand::Prepare(args) => Box::pin(prepare::prepare_revision(args)),
+        KubernetesSubcommand::Renew(args) => Box::pin(certificates::renew_certificates(args)),
+        KubernetesSubcommand::Flush(args) => Box::pin(flush::flush_release(args)),
+        KubernetesSubcommand::Supervise(args) => Box::pin(supervisor::supervise_ingesters(args)),
+        KubernetesSubcommand::Test(args) => Box::pin(round_trip::test_round_trip(args)),
+        KubernetesSubcommand::Owner(args) => Box::pin(prepare::print_bucket_owner(args)),
     }
 }
