@@ -5,12 +5,12 @@ use crate::guest_tenants::GuestTenants;
 use crate::shard::LocalShard;
 use crate::zstd_readers::ZstdReaders;
 use bytes::Bytes;
+use consensus::{ByteCharge, ByteGauge};
 use model::{BatchId, ByteSize, TenantId};
 use node::{ComputePools, WorkKind};
 use prost::Message;
 use signals::{AdmittedBatch, DecodedBatch, ShardHead, SignalError};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tenancy::LimitTable;
 use tracing::Instrument;
@@ -23,36 +23,23 @@ pub const REPLAY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Bytes of batches that are being logged and applied, with their limit.
 #[derive(Debug)]
 pub struct InFlightBytes {
-    used: AtomicU64,
+    gauge: Arc<ByteGauge>,
     limit: ByteSize,
 }
 
-/// Returns its bytes on drop.
-pub struct InFlightCharge<'a>(&'a InFlightBytes, u64);
-
 impl InFlightBytes {
     pub fn new(limit: ByteSize) -> InFlightBytes {
-        InFlightBytes { used: AtomicU64::new(0), limit }
+        InFlightBytes { gauge: Arc::default(), limit }
     }
 
     pub fn used(&self) -> u64 {
-        self.used.load(Ordering::Relaxed)
+        self.gauge.used()
     }
 
     /// Charges a request. A request over the limit is accepted if nothing else is in flight.
-    pub fn charge(&self, bytes: u64) -> Result<InFlightCharge<'_>, IngesterError> {
-        let used = self.used.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        let charge = InFlightCharge(self, bytes);
-        match used > self.limit.0 && used > bytes {
-            true => Err(IngesterError::TooManyInFlight { used: ByteSize(used), limit: self.limit }),
-            false => Ok(charge),
-        }
-    }
-}
-
-impl Drop for InFlightCharge<'_> {
-    fn drop(&mut self) {
-        self.0.used.fetch_sub(self.1, Ordering::Relaxed);
+    pub fn charge(&self, bytes: u64) -> Result<ByteCharge, IngesterError> {
+        ByteCharge::try_new(&self.gauge, bytes, self.limit.0)
+            .map_err(|others| IngesterError::TooManyInFlight { used: ByteSize(others + bytes), limit: self.limit })
     }
 }
 

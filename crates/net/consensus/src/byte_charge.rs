@@ -5,17 +5,17 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// The sum of all charges that are alive.
 #[derive(Debug, Default)]
-pub(crate) struct ByteGauge(AtomicU64);
+pub struct ByteGauge(AtomicU64);
 
 impl ByteGauge {
-    pub(crate) fn used(&self) -> u64 {
+    pub fn used(&self) -> u64 {
         self.0.load(Relaxed)
     }
 }
 
 /// Returns its bytes to the gauge on drop.
 #[derive(Debug)]
-pub(crate) struct ByteCharge {
+pub struct ByteCharge {
     gauge: Arc<ByteGauge>,
     bytes: u64,
 }
@@ -28,9 +28,9 @@ impl ByteCharge {
 
     /// Charges `bytes` if the sum stays within `limit`; otherwise returns the bytes already in use. A single charge
     /// over the limit is accepted when nothing else is in use.
-    pub(crate) fn try_new(gauge: &Arc<ByteGauge>, bytes: u64, limit: u64) -> Result<ByteCharge, u64> {
-        let charge = ByteCharge::new(gauge, bytes);
-        let before = gauge.used().saturating_sub(bytes);
+    pub fn try_new(gauge: &Arc<ByteGauge>, bytes: u64, limit: u64) -> Result<ByteCharge, u64> {
+        let before = gauge.0.fetch_add(bytes, Relaxed);
+        let charge = ByteCharge { gauge: Arc::clone(gauge), bytes };
         match before > 0 && before + bytes > limit {
             true => Err(before),
             false => Ok(charge),

@@ -50,6 +50,7 @@ pub mod stepper;
 mod truncation;
 
 pub use crate::settings::ConsensusSettings;
+pub use byte_charge::{ByteCharge, ByteGauge};
 pub use error::ConsensusError;
 pub use group::{AppliedProposal, ForcedLeadership, RaftGroup};
 pub use group_slot::GroupStatus;

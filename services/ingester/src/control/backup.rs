@@ -10,7 +10,7 @@ use control::catalog::Catalog;
 use control::state::{AnyPart, ClusterCommand, ControlPart, ControlStateError, FeatureVersion, encode_restore_entry};
 use http_server::{GET, RouteTable};
 use integrity::backup::{BackupError, ControlSnapshot, restored_part_object};
-use objects::{ObjectStorage, ObjectStorageError};
+use objects::ObjectStorage;
 use std::time::Duration;
 
 /// How long a snapshot waits for a majority to confirm this node's copy.
@@ -55,10 +55,7 @@ impl StateRestore<'_> {
         let state = self.control.state();
         for kind in state.parts().iter().filter(|part| part.info.is_backed_up && part.info.tag != Catalog::TAG) {
             let name = restored_part_object(kind.info.name);
-            let json = match store.get(&name).await {
-                Err(ObjectStorageError::NotFound { .. }) => continue,
-                json => json?,
-            };
+            let Some(json) = store.get_if_exists(&name).await? else { continue };
             let damaged = |error| IngesterError::CatalogRebuild { why: format!("repair or delete {name}: {error}") };
             let kind = kind.clone();
             self.restore_part(run_blocking(move || kind.decode_backup(&json, now)).await?.map_err(damaged)?).await?;

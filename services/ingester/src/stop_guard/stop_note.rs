@@ -42,10 +42,7 @@ impl StopNote {
 
     /// Ignores a note after which rows were flushed, as by a version that does not remove it. Lists the bucket.
     pub async fn read_if_current(store: &ObjectStorage) -> Result<Option<StopNote>, IngesterError> {
-        let json = match store.get(NOTE_OBJECT).await {
-            Err(ObjectStorageError::NotFound { .. }) => return Ok(None),
-            json => json?,
-        };
+        let Some(json) = store.get_if_exists(NOTE_OBJECT).await? else { return Ok(None) };
         let damaged = |error| IngesterError::CatalogRebuild { why: format!("repair or delete {NOTE_OBJECT}: {error}") };
         let note: StopNote = serde_json::from_slice(&json).map_err(damaged)?;
         let catalog = node::poll_blocking(integrity::rebuild_catalog(store)).await?.catalog;
