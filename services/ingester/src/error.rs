@@ -56,8 +56,6 @@ pub enum IngesterError {
     #[error(transparent)]
     Store(#[from] objects::ObjectStorageError),
     #[error(transparent)]
-    Catalog(#[from] control::catalog::CatalogError),
-    #[error(transparent)]
     Integrity(#[from] integrity::IntegrityError),
     #[error(transparent)]
     Backup(#[from] integrity::backup::BackupError),
@@ -135,8 +133,7 @@ impl IngesterError {
             IngesterError::WrongSignal { .. } | IngesterError::ZstdNotReadable { .. } => Reason::BadInput,
             IngesterError::Signal(error) => error.reason(),
             IngesterError::Store(error) => error.reason(),
-            IngesterError::Catalog(_)
-            | IngesterError::CommandRefused { .. }
+            IngesterError::CommandRefused { .. }
             | IngesterError::SegmentRefused { .. }
             | IngesterError::Snapshot(_)
             | IngesterError::LogEntry { .. } => Reason::Internal,

@@ -53,7 +53,7 @@ pub fn join_as_process(
     run_gossip(sim, node, driver, outgoing, address.clone());
 
     let directory = ShardDirectory::for_cluster(mesh.clone());
-    node.spawn("placement", directory.clone().follow_placement(std::future::pending()));
+    node.spawn("placement", directory.clone().follow_placement());
     // The sender of `gone` must live as long as the process.
     let (alive, gone) = watch::channel(false);
     node.spawn("life", async move { alive.closed().await });

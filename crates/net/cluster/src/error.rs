@@ -1,7 +1,5 @@
 //! Errors of cluster membership.
 
-use model::Reason;
-
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
     /// A setting is missing or out of range.
@@ -13,13 +11,4 @@ pub enum MembershipError {
     /// The membership task has ended.
     #[error("this process has left its cluster")]
     Left,
-}
-
-impl MembershipError {
-    pub fn reason(&self) -> Reason {
-        match self {
-            MembershipError::Settings { .. } | MembershipError::Member { .. } => Reason::BadInput,
-            MembershipError::Left => Reason::Unavailable,
-        }
-    }
 }

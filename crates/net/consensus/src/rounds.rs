@@ -277,7 +277,6 @@ impl RoundRunner {
             replica.publish();
             replica.is_scheduled = false;
             for wanted in replica.store_mut().take_fetch_requests() {
-                self.stats.fetches += 1;
                 if let Err(wanted) = self.fetcher.fetch(wanted) {
                     // Raft asks again when it next hears from the follower.
                     replica.store_mut().take_waiting_contexts(wanted.low);

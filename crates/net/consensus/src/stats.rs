@@ -36,8 +36,6 @@ pub struct ConsensusStats {
     pub snapshots_installed: u64,
     /// Bytes of entries in memory.
     pub cache_bytes: u64,
-    /// Reads of entries from the journal for followers that lag.
-    pub fetches: u64,
     /// Damaged entries and files that were repaired or replaced.
     pub repairs: u64,
 }

@@ -2,7 +2,6 @@
 
 use crate::peer::PeerError;
 use crate::peer_rejection::{PeerRejection, RejectionCause};
-use model::Reason;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -40,22 +39,6 @@ pub enum IdentityError {
 }
 
 impl IdentityError {
-    pub fn reason(&self) -> Reason {
-        match self {
-            IdentityError::Settings { .. }
-            | IdentityError::Content { .. }
-            | IdentityError::Mismatch { .. }
-            | IdentityError::OwnCertificate { .. }
-            | IdentityError::Name(_)
-            | IdentityError::Reserved
-            | IdentityError::Days { .. }
-            | IdentityError::Host { .. }
-            | IdentityError::Exists { .. } => Reason::BadInput,
-            IdentityError::Read { .. } | IdentityError::Io { .. } => Reason::Unavailable,
-            IdentityError::Make { .. } => Reason::Internal,
-        }
-    }
-
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> IdentityError {
         let path = path.to_owned();
         move |source| IdentityError::Io { action, path, source }

@@ -82,15 +82,8 @@ impl ShardDirectory {
     }
 
     /// Keeps the placement up to date by asking any ingester. Keeps the last placement while none answers.
-    pub async fn follow_placement(self, stopping: impl Future<Output = ()>) {
+    pub async fn follow_placement(self) {
         let DirectorySource::Cluster(mesh) = &self.inner.way else { return };
-        tokio::select! {
-            () = stopping => {}
-            () = self.ask_ingesters_in_turn(mesh) => {}
-        }
-    }
-
-    async fn ask_ingesters_in_turn(&self, mesh: &Mesh) {
         let control = ControlGroupClient::new(self.control_link());
         let mut copy = PartCopy::<PlacementTable>::default();
         for turn in 0usize.. {

@@ -212,8 +212,7 @@ impl MemberServer {
 
     fn follow_placement(&self, mesh: &Mesh) -> ShardDirectory {
         let directory = ShardDirectory::for_cluster(mesh.clone());
-        let mut stopping = self.node.stop_signal();
-        self.node.spawn("placement", directory.clone().follow_placement(async move { stopping.wait().await }));
+        self.node.spawn_until_stop("placement", directory.clone().follow_placement());
         directory
     }
 
