@@ -19,7 +19,7 @@ use control::credentials::{AccessScope, CredentialKind, SecretToken, SingleUsePr
 use futures::future::BoxFuture;
 use http::request::Parts;
 use http::{HeaderName, StatusCode};
-use http_server::RouteTable;
+use http_server::{GET, POST, RouteTable};
 use model::clock::unix_seconds;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -58,16 +58,16 @@ pub fn routes(gate: Arc<AccessGate>) -> Router {
         |handler: StepHandler| move |state, request, Query(params)| run_step(state, request, params, handler);
 
     RouteTable::new((gate, Arc::new(SignInCounter::default())))
-        .route("/auth/link", post(with_form(|step| Box::pin(step.redeem_link()))))
-        .route("/auth/login", get(with_query(|step| Box::pin(step.redirect_to_oidc()))))
-        .route("/auth/callback", get(with_query(|step| Box::pin(step.redeem_oidc_code()))))
-        .route("/auth/github", get(with_query(|step| Box::pin(step.redirect_to_github()))))
-        .route("/auth/github/callback", get(with_query(|step| Box::pin(step.redeem_github_code()))))
-        .route("/auth/token", post(with_form(|step| Box::pin(step.redeem_token()))))
-        .route("/auth/invitation", post(with_form(|step| Box::pin(step.describe_invitation()))))
-        .route("/auth/invitation/accept", post(with_form(|step| Box::pin(step.accept_invitation()))))
-        .route("/auth/handover", post(with_form(|step| Box::pin(step.redeem_platform_token()))))
-        .route("/auth/logout", post(with_query(|step| Box::pin(step.end_session()))))
+        .route("/auth/link", POST, with_form(|step| Box::pin(step.redeem_link())))
+        .route("/auth/login", GET, with_query(|step| Box::pin(step.redirect_to_oidc())))
+        .route("/auth/callback", GET, with_query(|step| Box::pin(step.redeem_oidc_code())))
+        .route("/auth/github", GET, with_query(|step| Box::pin(step.redirect_to_github())))
+        .route("/auth/github/callback", GET, with_query(|step| Box::pin(step.redeem_github_code())))
+        .route("/auth/token", POST, with_form(|step| Box::pin(step.redeem_token())))
+        .route("/auth/invitation", POST, with_form(|step| Box::pin(step.describe_invitation())))
+        .route("/auth/invitation/accept", POST, with_form(|step| Box::pin(step.accept_invitation())))
+        .route("/auth/handover", POST, with_form(|step| Box::pin(step.redeem_platform_token())))
+        .route("/auth/logout", POST, with_query(|step| Box::pin(step.end_session())))
         .into_router()
 }
 
