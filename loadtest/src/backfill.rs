@@ -4,7 +4,6 @@
 
 use crate::args::BackfillCommand;
 use crate::corpus::{BodyGenerator, PushBody};
-use crate::draft::BodyDraft;
 use crate::logs::{ExpectedLine, LogGenerator};
 use crate::send::PushSender;
 use crate::state::BodyOutcome;
@@ -17,6 +16,7 @@ use std::ops::Range;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
+use wire::loki::{put_entry, put_stream};
 
 const STREAMS: u32 = 480;
 const LANES: u32 = 20;
@@ -84,24 +84,17 @@ fn time_of_row(row: i64, rate: i64) -> i64 {
 
 fn encode_body(mut rows: Vec<ExpectedLine<'_>>) -> anyhow::Result<PushBody> {
     rows.sort_by(|a, b| a.stream.label_text().cmp(b.stream.label_text()));
-    let mut body = BodyDraft::default();
+    let mut body = Vec::new();
     for of_stream in rows.chunk_by(|a, b| std::ptr::eq(a.stream, b.stream)) {
-        let mut stream = BodyDraft::default();
-        stream.add_string_field(1, of_stream[0].stream.label_text());
+        let mut entries = Vec::new();
         for row in of_stream {
-            let mut stamp = BodyDraft::default();
-            stamp.add_number_field(1, (row.time / SECOND_NANOS) as u64);
-            stamp.add_number_field(2, (row.time % SECOND_NANOS) as u64);
-            let mut entry = BodyDraft::default();
-            entry.add_message_field(1, &stamp);
-            entry.add_string_field(2, &row.line);
-            stream.add_message_field(2, &entry);
+            put_entry::<&str, &str>(&mut entries, row.time, &row.line, &[]);
         }
-        body.add_message_field(1, &stream);
+        put_stream(&mut body, of_stream[0].stream.label_text(), &entries);
     }
 
-    let payload = snap::raw::Encoder::new().compress_vec(&body.bytes)?.into();
-    Ok(PushBody { rows: rows.len() as u32, raw_len: body.bytes.len(), payload })
+    let payload = snap::raw::Encoder::new().compress_vec(&body)?.into();
+    Ok(PushBody { rows: rows.len() as u32, raw_len: body.len(), payload })
 }
 
 impl PushedLines {

@@ -1,6 +1,6 @@
 //! The parameters of a run, and the request bodies generated from them.
 
-use crate::args::{LogsCommand, MetricsCommand, TracesCommand};
+use crate::args::{LoadArgs, LogsCommand, MetricsCommand, TracesCommand};
 use crate::logs::LogGenerator;
 use crate::metrics::MetricGenerator;
 use crate::traces::TraceGenerator;
@@ -53,39 +53,30 @@ pub enum BodyGenerator {
 }
 
 impl RunWorkload {
+    fn new(load: &LoadArgs, kind: WorkloadKind) -> RunWorkload {
+        RunWorkload { seed: load.seed, tenants: load.tenants, tenant_prefix: load.tenant_prefix.clone(), kind }
+    }
+
     pub fn logs(command: &LogsCommand) -> anyhow::Result<RunWorkload> {
         let lanes = command.lanes.unwrap_or(command.streams.div_ceil(25).min(8)).min(command.streams);
         let rate = if command.load.max { f64::INFINITY } else { command.load.rate };
         let each = rate / f64::from(command.load.tenants * lanes);
         let batch = command.batch.unwrap_or(each.clamp(1.0, 500.0) as u32);
         ensure!(command.streams.div_ceil(lanes) <= 65_535, "an agent has at most 65535 streams: raise --lanes");
-        Ok(RunWorkload {
-            seed: command.load.seed,
-            tenants: command.load.tenants,
-            tenant_prefix: command.load.tenant_prefix.clone(),
-            kind: WorkloadKind::Logs { streams: command.streams, lanes, batch, templates: command.templates },
-        })
+        let kind = WorkloadKind::Logs { streams: command.streams, lanes, batch, templates: command.templates };
+        Ok(RunWorkload::new(&command.load, kind))
     }
 
-    pub fn metrics(command: &MetricsCommand) -> anyhow::Result<RunWorkload> {
-        Ok(RunWorkload {
-            seed: command.load.seed,
-            tenants: command.load.tenants,
-            tenant_prefix: command.load.tenant_prefix.clone(),
-            kind: WorkloadKind::Metrics { series: command.series, churn: command.churn, rw2: command.rw2 },
-        })
+    pub fn metrics(command: &MetricsCommand) -> RunWorkload {
+        let MetricsCommand { series, churn, rw2, .. } = *command;
+        RunWorkload::new(&command.load, WorkloadKind::Metrics { series, churn, rw2 })
     }
 
     pub fn traces(command: &TracesCommand) -> RunWorkload {
         let TracesCommand { load, lanes, trace_spans, .. } = command;
         let rate = if load.max { f64::INFINITY } else { load.rate };
         let batch = command.batch.unwrap_or((rate / f64::from(load.tenants * lanes)).clamp(1.0, 512.0) as u32);
-        RunWorkload {
-            seed: load.seed,
-            tenants: load.tenants,
-            tenant_prefix: load.tenant_prefix.clone(),
-            kind: WorkloadKind::Traces { lanes: *lanes, batch, trace_spans: *trace_spans },
-        }
+        RunWorkload::new(load, WorkloadKind::Traces { lanes: *lanes, batch, trace_spans: *trace_spans })
     }
 
     pub fn generator(&self) -> Arc<BodyGenerator> {

@@ -1,8 +1,9 @@
 //! Counters of a run.
 
+use model::lock;
 use std::collections::BTreeMap;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// The counters of a run, updated while it runs.
@@ -38,7 +39,7 @@ impl LoadCounters {
     }
 
     pub fn count_error(&self, kind: &str, text: &str) {
-        let mut errors = self.errors.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut errors = lock(&self.errors);
         match errors.get_mut(kind) {
             Some(known) => known.count += 1,
             None => {
@@ -49,7 +50,7 @@ impl LoadCounters {
     }
 
     pub fn errors(&self) -> BTreeMap<String, ErrorCount> {
-        self.errors.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.errors).clone()
     }
 }
 

@@ -1,5 +1,7 @@
 //! Builds a protobuf body with placeholders of fixed size for the parts that differ each time it is sent.
 
+use encoding::protobuf::{field_len, put_bytes, put_header, put_uint};
+use encoding::varint::put_varint;
 use std::fmt;
 
 /// Encoded bytes with placeholders.
@@ -32,33 +34,27 @@ impl BodyDraft {
         self.bytes.extend_from_slice(bytes);
     }
 
-    pub fn add_text(&mut self, text: &str) {
-        self.add_bytes(text.as_bytes());
-    }
-
-    pub fn add_varint(&mut self, mut value: u64) {
-        while value >= 0x80 {
-            self.bytes.push(value as u8 | 0x80);
-            value >>= 7;
-        }
-        self.bytes.push(value as u8);
+    pub fn add_varint(&mut self, value: u64) {
+        put_varint(&mut self.bytes, value);
     }
 
     /// Adds a varint field.
     pub fn add_number_field(&mut self, field: u32, value: u64) {
-        self.add_varint(u64::from(field) << 3);
-        self.add_varint(value);
+        put_uint(&mut self.bytes, field, value);
     }
 
     /// Adds a string or bytes field.
     pub fn add_string_field(&mut self, field: u32, text: &str) {
-        self.add_length(field, text.len());
-        self.add_text(text);
+        put_bytes(&mut self.bytes, field, text.as_bytes());
     }
 
     /// Adds a message field, including its placeholders.
     pub fn add_message_field(&mut self, field: u32, inner: &BodyDraft) {
-        self.add_length(field, inner.bytes.len());
+        put_header(&mut self.bytes, field, inner.bytes.len());
+        self.append(inner);
+    }
+
+    pub fn append(&mut self, inner: &BodyDraft) {
         let start = self.bytes.len() as u32;
         self.placeholders
             .extend(inner.placeholders.iter().map(|hole| BodyPlaceholder { offset: hole.offset + start, ..*hole }));
@@ -73,18 +69,20 @@ impl BodyDraft {
         }
         self.bytes
     }
-
-    fn add_length(&mut self, field: u32, len: usize) {
-        self.add_varint(u64::from(field) << 3 | 2);
-        self.add_varint(len as u64);
-    }
 }
 
 impl fmt::Write for BodyDraft {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        self.add_text(text);
+        self.add_bytes(text.as_bytes());
         Ok(())
     }
+}
+
+/// Appends a label to a series of remote write 1.0.
+pub fn put_label(series: &mut Vec<u8>, name: &str, value: &str) {
+    put_header(series, 1, field_len(name.len()) + field_len(value.len()));
+    put_bytes(series, 1, name.as_bytes());
+    put_bytes(series, 2, value.as_bytes());
 }
 
 /// Writes `value` as a varint that fills `out`. The caller must ensure that it takes exactly that many bytes.

@@ -7,10 +7,11 @@ use crate::report::RunReport;
 use crate::send::PushSender;
 use crate::state::LaneRecord;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use model::clock::unix_nanos;
 use reqwest::header::HeaderValue;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -125,11 +126,6 @@ impl LaneRunner {
         let outcome = self.sender.send(&self.tenant, &body).await;
         self.state.push(base, outcome);
     }
-}
-
-/// The current time in Unix nanoseconds.
-pub fn unix_nanos() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as i64)
 }
 
 /// Shows the throughput and errors four times a second on a terminal, and every 10 s otherwise.

@@ -4,10 +4,10 @@
 //! order.
 
 use crate::args::HistoryCommand;
-use crate::drive::unix_nanos;
 use crate::metrics::MetricGenerator;
 use crate::send::TENANT_HEADER;
 use anyhow::{Context, ensure};
+use model::clock::unix_nanos;
 use reqwest::Client;
 use std::process::ExitCode;
 use std::sync::Arc;

@@ -48,7 +48,7 @@ pub async fn run_command(args: LoadtestArgs) -> anyhow::Result<ExitCode> {
         LoadtestCommand::Run(command) => scenario::run_scenario(command).await,
         LoadtestCommand::Logs(command) => run_load(RunWorkload::logs(&command)?, &command.load, &command.reading).await,
         LoadtestCommand::Metrics(command) => {
-            run_load(RunWorkload::metrics(&command)?, &command.load, &command.reading).await
+            run_load(RunWorkload::metrics(&command), &command.load, &command.reading).await
         }
         LoadtestCommand::Traces(command) => {
             run_load(RunWorkload::traces(&command), &command.load, &command.reading).await

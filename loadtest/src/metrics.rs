@@ -8,12 +8,13 @@ mod series;
 mod target;
 
 use crate::corpus::{BodyId, PushBody};
-use crate::draft::{BodyDraft, BodyPlaceholder, fill_varint};
+use crate::draft::{BodyDraft, fill_varint, put_label};
 use crate::seed::hash_parts;
 use crate::template::CompressedTemplate;
+use model::lock;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
-pub use target::{ScrapeTarget, TargetSeries};
+use std::sync::{Arc, Mutex};
+pub use target::{CPU_COUNTERS, ScrapeTarget, TargetSeries};
 
 /// The approximate number of series of a target.
 const SERIES_PER_TARGET: u32 = 1000;
@@ -157,12 +158,12 @@ impl MetricGenerator {
             target.first_of_pod.iter().map(|at| self.generation(&target.series[*at], place.number)).collect();
         let kept = &self.templates[place.lane as usize];
         let find = |kept: &[Arc<ScrapeTemplate>]| kept.iter().find(|known| known.generations == generations).cloned();
-        if let Some(known) = find(&kept.lock().unwrap_or_else(PoisonError::into_inner)) {
+        if let Some(known) = find(&lock(kept)) {
             return known;
         }
         let draft = self.draft(place, target);
         let made = Arc::new(ScrapeTemplate { generations, template: CompressedTemplate::new(&draft) });
-        let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = lock(kept);
         if kept.len() == MAX_CACHED_TEMPLATES {
             kept.remove(0);
         }
@@ -197,10 +198,7 @@ fn draft_v1<'a>(labelled: impl Iterator<Item = (&'a TargetSeries, SeriesLabels)>
     for (row, (_, labels)) in labelled.enumerate() {
         let mut message = BodyDraft::default();
         for (name, value) in &labels {
-            let mut label = BodyDraft::default();
-            label.add_string_field(1, name);
-            label.add_string_field(2, value);
-            message.add_message_field(1, &label);
+            put_label(&mut message.bytes, name, value);
         }
         for at in 0..samples {
             message.add_message_field(2, &draft_sample(row * samples + at));
@@ -241,10 +239,7 @@ fn draft_v2<'a>(labelled: impl Iterator<Item = (&'a TargetSeries, SeriesLabels)>
     for symbol in &symbols {
         body.add_string_field(4, symbol);
     }
-    let start = body.bytes.len() as u32;
-    body.placeholders
-        .extend(series_part.placeholders.iter().map(|hole| BodyPlaceholder { offset: hole.offset + start, ..*hole }));
-    body.add_bytes(&series_part.bytes);
+    body.append(&series_part);
     body
 }
 

@@ -63,9 +63,7 @@ struct TemplateCompressor<'a> {
 impl TemplateCompressor<'_> {
     fn compress(&mut self) {
         let room = free_lengths(self.raw, self.remaining);
-        let mut len = BodyDraft::default();
-        len.add_varint(self.raw.len() as u64);
-        self.out.extend_from_slice(&len.bytes);
+        encoding::varint::put_varint(&mut self.out, self.raw.len() as u64);
         let mut table = vec![0u32; 1 << HASH_BITS]; // a position + 1
         let mut at = 0;
         while at < self.raw.len() {

@@ -9,10 +9,10 @@ use super::body_file::{BodyFileWriter, BodyTotals};
 use super::random::CorpusRng;
 use super::services::SERVICES;
 use super::streams::{CorpusStream, CorpusStreams};
-use crate::draft::BodyDraft;
-use crate::drive::unix_nanos;
 use anyhow::Context;
+use model::clock::unix_nanos;
 use std::collections::{BTreeMap, BTreeSet};
+use wire::loki::{put_entry, put_stream};
 
 const SECOND_NANOS: i64 = 1_000_000_000;
 /// The seconds between the last line of a corpus and its generation, so that pushing it does not reach into the future.
@@ -114,21 +114,15 @@ struct LogBatch {
 
 #[derive(Default)]
 struct EncodedEntries {
-    protobuf: BodyDraft,
+    protobuf: Vec<u8>,
     lines: u64,
     line_bytes: u64,
 }
 
 impl LogBatch {
     fn add_line(&mut self, stream: usize, time: i64, line: &str) {
-        let mut timestamp = BodyDraft::default();
-        timestamp.add_number_field(1, (time / SECOND_NANOS) as u64);
-        timestamp.add_number_field(2, (time % SECOND_NANOS) as u64);
-        let mut entry = BodyDraft::default();
-        entry.add_message_field(1, &timestamp);
-        entry.add_string_field(2, line);
         let entries = self.entries.entry(stream).or_default();
-        entries.protobuf.add_message_field(2, &entry);
+        put_entry::<&str, &str>(&mut entries.protobuf, time, line, &[]);
         entries.lines += 1;
         entries.line_bytes += line.len() as u64;
         self.line_bytes += line.len();
@@ -140,17 +134,14 @@ impl LogCorpusFile {
     fn write_batch(&mut self, streams: &[CorpusStream], tenant_by_namespace: bool) -> anyhow::Result<()> {
         let mut bodies: BTreeMap<&str, EncodedEntries> = BTreeMap::new();
         for (index, entries) in std::mem::take(&mut self.batch).entries {
-            let mut message = BodyDraft::default();
-            message.add_string_field(1, &streams[index].labels);
-            message.add_bytes(&entries.protobuf.bytes);
             let tenant = if tenant_by_namespace { SERVICES[streams[index].service].namespace } else { "" };
             let body = bodies.entry(tenant).or_default();
-            body.protobuf.add_message_field(1, &message);
+            put_stream(&mut body.protobuf, &streams[index].labels, &entries.protobuf);
             body.lines += entries.lines;
             body.line_bytes += entries.line_bytes;
         }
         for (tenant, body) in bodies {
-            self.writer.write_body(tenant, &body.protobuf.bytes, body.lines, body.line_bytes)?;
+            self.writer.write_body(tenant, &body.protobuf, body.lines, body.line_bytes)?;
         }
         Ok(())
     }

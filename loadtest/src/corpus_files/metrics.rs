@@ -6,8 +6,8 @@ use super::args::MetricCorpusArgs;
 use super::body_file::{BodyFileWriter, BodyTotals};
 use super::series::{CorpusSeries, CorpusSeriesSet};
 use crate::draft::BodyDraft;
-use crate::drive::unix_nanos;
 use anyhow::{Context, ensure};
+use model::clock::unix_nanos;
 
 /// The seconds between the last scrape of a corpus and its generation.
 const MIN_AGE_SECONDS: i64 = 60;

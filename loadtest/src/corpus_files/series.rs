@@ -1,7 +1,8 @@
 //! Generates the series of a metric corpus: 48 % of cAdvisor, 40 % of Traefik, and the rest of node exporter.
 
 use super::random::CorpusRng;
-use crate::draft::BodyDraft;
+use crate::draft::{BodyDraft, put_label};
+use crate::metrics::CPU_COUNTERS;
 
 const NAMESPACES: [&str; 12] = [
     "warehouse",
@@ -21,12 +22,6 @@ const NAMESPACES: [&str; 12] = [
 const PYPI_NAMESPACES: usize = 4;
 
 /// The metrics of a container.
-const CPU_COUNTERS: [&str; 4] = [
-    "container_cpu_usage_seconds_total",
-    "container_cpu_user_seconds_total",
-    "container_cpu_system_seconds_total",
-    "container_cpu_cfs_throttled_seconds_total",
-];
 const EVENT_COUNTERS: [&str; 12] = [
     "container_cpu_cfs_periods_total",
     "container_cpu_cfs_throttled_periods_total",
@@ -268,10 +263,7 @@ impl CorpusSeriesSet {
     fn add(&mut self, labels: &[(&str, &str)], change: ValueChange, value: f64, scrape_offset: i64, target: usize) {
         let mut encoded = BodyDraft::default();
         for (name, value) in labels {
-            let mut label = BodyDraft::default();
-            label.add_string_field(1, name);
-            label.add_string_field(2, value);
-            encoded.add_message_field(1, &label);
+            put_label(&mut encoded.bytes, name, value);
         }
         self.series.push(CorpusSeries { labels: encoded, value, change, scrape_offset, file: target % self.files });
     }

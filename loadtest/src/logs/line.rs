@@ -252,19 +252,12 @@ pub fn write_digits(mut value: u64, slot: &mut [u8]) {
     }
 }
 
-/// Writes the first twenty bytes of a time. The date is computed by Howard Hinnant's `civil_from_days`.
+/// Writes the first twenty bytes of a time.
 fn write_date(time: i64, slot: &mut [u8], between: u8, after: u8) {
     let seconds = time.div_euclid(1_000_000_000);
-    let days = seconds.div_euclid(86_400) + 719_468;
+    let (year, month, day) = model::calendar::civil_from_days(seconds.div_euclid(86_400));
     let of_day = seconds.rem_euclid(86_400) as u64;
-    let era = days.div_euclid(146_097);
-    let of_era = days.rem_euclid(146_097);
-    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let day_of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted = (5 * day_of_year + 2) / 153; // months from March
-    let day = day_of_year - (153 * shifted + 2) / 5 + 1;
-    let month = if shifted < 10 { shifted + 3 } else { shifted - 9 };
-    let year = year_of_era + era * 400 + i64::from(month <= 2);
+
     write_digits(year as u64, &mut slot[..4]);
     write_digits(month as u64, &mut slot[5..7]);
     write_digits(day as u64, &mut slot[8..10]);

@@ -37,7 +37,7 @@ pub struct PodSlot {
 const NAMESPACES: [&str; 8] =
     ["warehouse", "simple-index", "conveyor", "pythondotorg", "docs", "mailman", "pycon", "buildbot"];
 
-const FRACTIONAL_COUNTERS: [&str; 4] = [
+pub const CPU_COUNTERS: [&str; 4] = [
     "container_cpu_usage_seconds_total",
     "container_cpu_user_seconds_total",
     "container_cpu_system_seconds_total",
@@ -134,7 +134,7 @@ impl ScrapeTarget {
         let pod = Some(PodSlot { slot, phase: unit_fraction(rng.next_u64()) });
         let mut add =
             |name, kind, key| self.series.push(TargetSeries { name, kind, key, pod, extra_labels: Vec::new() });
-        for name in FRACTIONAL_COUNTERS {
+        for name in CPU_COUNTERS {
             add(name, ValuePattern::Counter { rate: 4.0 * rng.next_fraction() * rng.next_fraction() }, rng.next_u64());
         }
         for name in INTEGER_COUNTERS {

@@ -1,7 +1,7 @@
 //! The traffic of typical installations.
 
 use crate::corpus::{BodyGenerator, BodyId, PushBody, RunWorkload, WorkloadKind};
-use crate::drive::unix_nanos;
+use model::clock::unix_nanos;
 use std::f64::consts::TAU;
 use std::ops::Range;
 use std::sync::Arc;
