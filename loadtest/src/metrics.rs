@@ -14,7 +14,7 @@ use crate::template::CompressedTemplate;
 use model::lock;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
-pub use target::{CPU_COUNTERS, ScrapeTarget, TargetSeries};
+pub use target::{CPU_COUNTERS, ScrapeTarget, SeriesLabels, TargetSeries};
 
 /// The approximate number of series of a target.
 const SERIES_PER_TARGET: u32 = 1000;
@@ -88,7 +88,8 @@ impl MetricGenerator {
     /// by [`MetricGenerator::history_body`].
     pub fn history_template(&self, lane: u32, scrapes: u32) -> CompressedTemplate {
         let target = &self.targets[lane as usize];
-        let labelled = target.series.iter().map(|series| (series, target.labels(self.seed, series, 0)));
+        let mut labels_of = target.labeler(self.seed);
+        let labelled = target.series.iter().map(|series| (series, labels_of(series, 0)));
         CompressedTemplate::new(&draft_v1(labelled, scrapes as usize))
     }
 
@@ -118,11 +119,12 @@ impl MetricGenerator {
     /// index of its series and the generation of its pod.
     pub fn label_sets(&self, lane: u32, from: u32, to: u32) -> HashMap<String, (u32, u32)> {
         let target = &self.targets[lane as usize];
+        let mut labels_of = target.labeler(self.seed);
         let mut known = HashMap::new();
         for (number, series) in target.series.iter().enumerate() {
             for generation in self.generation(series, from)..=self.generation(series, to) {
-                let labels = target.labels(self.seed, series, generation);
-                let text = canonical_labels(labels.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+                let labels = labels_of(series, generation);
+                let text = canonical_labels(labels.iter().map(|(name, value)| (*name, value.as_str())));
                 known.insert(text, (number as u32, generation));
             }
         }
@@ -172,15 +174,12 @@ impl MetricGenerator {
     }
 
     fn draft(&self, place: BodyId, target: &ScrapeTarget) -> BodyDraft {
-        let labelled = target
-            .series
-            .iter()
-            .map(|series| (series, target.labels(self.seed, series, self.generation(series, place.number))));
+        let mut labels_of = target.labeler(self.seed);
+        let labelled =
+            target.series.iter().map(|series| (series, labels_of(series, self.generation(series, place.number))));
         if self.rw2 { draft_v2(labelled) } else { draft_v1(labelled, 1) }
     }
 }
-
-type SeriesLabels = Vec<(String, String)>;
 
 /// Formats labels, which must be sorted by name, as a unique text.
 pub fn canonical_labels<'a>(sorted: impl Iterator<Item = (&'a str, &'a str)>) -> String {

@@ -71,7 +71,7 @@ impl TemplateCompressor<'_> {
                 at += 1;
                 continue;
             }
-            let word = u32::from_le_bytes(std::array::from_fn(|i| self.raw[at + i]));
+            let word = u32::from_le_bytes([self.raw[at], self.raw[at + 1], self.raw[at + 2], self.raw[at + 3]]);
             let slot = &mut table[(word.wrapping_mul(0x1e35_a7bd) >> (32 - HASH_BITS)) as usize];
             let from = (*slot as usize).wrapping_sub(1);
             *slot = at as u32 + 1;
@@ -91,7 +91,11 @@ impl TemplateCompressor<'_> {
     /// Returns the number of equal bytes at both offsets, up to the next placeholder.
     fn matching_len(&self, from: usize, at: usize, room: &[u16]) -> usize {
         let limit = usize::from(room[from].min(room[at]));
-        (0..limit).take_while(|i| self.raw[from + i] == self.raw[at + i]).count()
+        let mut len = 0;
+        while len < limit && self.raw[from + len] == self.raw[at + len] {
+            len += 1;
+        }
+        len
     }
 
     /// Writes all remaining bytes up to `end` as a literal. Placeholders must not cross `end`.
@@ -138,21 +142,14 @@ impl TemplateCompressor<'_> {
 /// For each byte, the number of bytes from it to the next placeholder or the end. 0 within a placeholder.
 fn free_lengths(raw: &[u8], holes: &[BodyPlaceholder]) -> Vec<u16> {
     let mut room = vec![0u16; raw.len()];
-    let mut holes = holes.iter().rev().peekable();
-    let mut free: u16 = 0;
-    let mut at = raw.len();
-    while at > 0 {
-        if let Some(hole) = holes.peek()
-            && hole.offset as usize + usize::from(hole.len) == at
-        {
-            at = hole.offset as usize;
-            free = 0;
-            holes.next();
-            continue;
+    let starts = std::iter::once(0).chain(holes.iter().map(|hole| hole.offset as usize + usize::from(hole.len)));
+    let ends = holes.iter().map(|hole| hole.offset as usize).chain([raw.len()]);
+    for (start, end) in starts.zip(ends) {
+        let mut free = end - start;
+        for length in &mut room[start..end] {
+            *length = u16::try_from(free).unwrap_or(u16::MAX);
+            free -= 1;
         }
-        at -= 1;
-        free = free.saturating_add(1);
-        room[at] = free;
     }
     room
 }

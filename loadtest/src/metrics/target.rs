@@ -2,6 +2,9 @@
 
 use super::series::{BUCKET_BOUNDS, ValuePattern};
 use crate::seed::{SeededRng, hash_parts, unit_fraction};
+use std::collections::HashMap;
+
+pub type SeriesLabels = Vec<(&'static str, String)>;
 
 /// A scrape target. All of its series have the labels `instance` and `job`.
 pub struct ScrapeTarget {
@@ -23,7 +26,7 @@ pub struct TargetSeries {
     /// The pod of the series, if it may be replaced.
     pub pod: Option<PodSlot>,
     /// Labels other than those of the target and the pod.
-    extra_labels: Vec<(&'static str, String)>,
+    extra_labels: SeriesLabels,
 }
 
 /// A place for a pod on a node. When a pod is replaced, the next one takes its place.
@@ -100,32 +103,40 @@ impl ScrapeTarget {
         target
     }
 
-    /// Returns the labels of a series, sorted by name, for a generation of its pod.
-    pub fn labels(&self, seed: u64, series: &TargetSeries, generation: u32) -> Vec<(String, String)> {
-        let mut labels: Vec<(String, String)> = vec![
-            ("__name__".into(), series.name.into()),
-            ("instance".into(), self.instance.clone()),
-            ("job".into(), self.job.into()),
-        ];
-        labels.extend(series.extra_labels.iter().map(|(name, value)| ((*name).into(), value.clone())));
-        if let Some(pod) = series.pod {
-            let namespace = NAMESPACES[(hash_parts(&[seed, 5, pod.slot.into()]) % 8) as usize];
-            let set = hash_parts(&[seed, 6, self.lane.into(), pod.slot.into()]);
-            let mut rng = SeededRng::new(&[set, generation.into()]);
-            let uid = rng.hex_digits(32);
-            labels.push(("cluster".into(), if pod.slot.is_multiple_of(2) { "pypi" } else { "psf" }.into()));
-            labels.push(("container".into(), "web".into()));
-            labels.push(("id".into(), format!("/kubepods/burstable/pod{uid}/{}", rng.hex_digits(64))));
-            labels.push(("image".into(), format!("registry.test/{namespace}/web:release-{}", 400 + generation)));
-            labels.push(("namespace".into(), namespace.into()));
-            labels.push(("node".into(), format!("node-{:02}", self.lane)));
-            labels.push((
-                "pod".into(),
-                format!("{namespace}-web-{}-{}", SeededRng::new(&[set]).name_suffix(9), rng.name_suffix(5)),
-            ));
+    /// Returns a function for the labels of a series in a generation of its pod, sorted by name. It generates the labels
+    /// of each pod once.
+    pub fn labeler(&self, seed: u64) -> impl FnMut(&TargetSeries, u32) -> SeriesLabels {
+        let mut pods = HashMap::new();
+        move |series: &TargetSeries, generation: u32| {
+            let mut labels = vec![
+                ("__name__", series.name.to_owned()),
+                ("instance", self.instance.clone()),
+                ("job", self.job.into()),
+            ];
+            labels.extend_from_slice(&series.extra_labels);
+            if let Some(PodSlot { slot, .. }) = series.pod {
+                let of_pod = pods.entry((slot, generation)).or_insert_with(|| self.pod_labels(seed, slot, generation));
+                labels.extend_from_slice(of_pod);
+            }
+            labels.sort_unstable_by_key(|(name, _)| *name);
+            labels
         }
-        labels.sort();
-        labels
+    }
+
+    fn pod_labels(&self, seed: u64, slot: u32, generation: u32) -> SeriesLabels {
+        let namespace = NAMESPACES[(hash_parts(&[seed, 5, slot.into()]) % 8) as usize];
+        let set = hash_parts(&[seed, 6, self.lane.into(), slot.into()]);
+        let mut rng = SeededRng::new(&[set, generation.into()]);
+        let uid = rng.hex_digits(32);
+        vec![
+            ("cluster", if slot.is_multiple_of(2) { "pypi" } else { "psf" }.into()),
+            ("container", "web".into()),
+            ("id", format!("/kubepods/burstable/pod{uid}/{}", rng.hex_digits(64))),
+            ("image", format!("registry.test/{namespace}/web:release-{}", 400 + generation)),
+            ("namespace", namespace.into()),
+            ("node", format!("node-{:02}", self.lane)),
+            ("pod", format!("{namespace}-web-{}-{}", SeededRng::new(&[set]).name_suffix(9), rng.name_suffix(5))),
+        ]
     }
 
     /// Adds the series of a container in cAdvisor.
