@@ -47,13 +47,29 @@ pub enum StoreFault {
 #[derive(Clone)]
 struct StoredRow {
     tenant: String,
-    labels: BTreeMap<String, String>,
+    labels: Arc<StoredLabels>,
     time: i64,
     /// A line, a value, or the name of a span.
     text: String,
     /// The resource, the scope and the other fields of a span.
     span: [Vec<u8>; 3],
 }
+
+struct StoredLabels {
+    pairs: BTreeMap<String, String>,
+    json: String,
+}
+
+impl StoredLabels {
+    fn new<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Arc<StoredLabels> {
+        let pairs: BTreeMap<String, String> =
+            pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
+        Arc::new(StoredLabels { json: json!(pairs).to_string(), pairs })
+    }
+}
+
+/// By the key of a series. All runs send the same series, and decoding them would take most of the time.
+static SERIES_LABELS: Mutex<BTreeMap<u128, Arc<StoredLabels>>> = Mutex::new(BTreeMap::new());
 
 struct FaultyStoreState {
     fault: StoreFault,
@@ -155,7 +171,7 @@ async fn push_logs(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderMa
     for stream in wire::loki::streams(&raw) {
         let stream = stream.expect("is a stream");
         let labels = wire::loki::parse_labels(stream.labels).expect("are labels");
-        let labels: BTreeMap<String, String> = labels.iter().map(|(name, value)| (name.into(), value.into())).collect();
+        let labels = StoredLabels::new(labels.iter());
         for entry in stream.entries() {
             let entry = entry.expect("is an entry");
             rows.push(StoredRow {
@@ -177,10 +193,8 @@ async fn push_metrics(State(inner): State<Arc<FaultyStoreState>>, headers: Heade
     let mut rows = Vec::new();
     for series in wire::prometheus::series(&raw, if v2 { RemoteWriteVersion::V2 } else { RemoteWriteVersion::V1 }) {
         let series = series.expect("is a series");
-        let label = |label: Result<(&str, &str), _>| {
-            label.map(|(name, value)| (name.to_owned(), value.to_owned())).expect("is a label")
-        };
-        let labels: BTreeMap<String, String> = series.labels().map(label).collect();
+        let decode = || StoredLabels::new(series.labels().map(|label| label.expect("is a label")));
+        let labels = model::lock(&SERIES_LABELS).entry(series.key()).or_insert_with(decode).clone();
         for sample in series.samples() {
             let sample = sample.expect("is a sample");
             let text = sample.value.to_string();
@@ -205,7 +219,7 @@ async fn push_spans(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderM
                 });
                 rows.push(StoredRow {
                     tenant: tenant(&headers),
-                    labels: [("trace".into(), trace.to_string())].into(),
+                    labels: StoredLabels::new([("trace", trace.to_string().as_str())]),
                     time: 0,
                     text: String::from_utf8_lossy(field(span_field::NAME)).into(),
                     span: [resource.origin.to_vec(), scope.origin.to_vec(), others],
@@ -220,7 +234,7 @@ async fn push_spans(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderM
 async fn read_trace(State(inner): State<Arc<FaultyStoreState>>, Path(id): Path<String>) -> Vec<u8> {
     let rows = inner.rows.lock().expect("rows");
     let spans: BTreeSet<_> =
-        rows.iter().filter(|row| row.labels["trace"] == id).map(|row| (&row.span, &row.text)).collect();
+        rows.iter().filter(|row| row.labels.pairs["trace"] == id).map(|row| (&row.span, &row.text)).collect();
     let mut trace = Vec::new();
     for ([resource, scope, others], name) in spans {
         let mut span = others.clone();
@@ -323,20 +337,20 @@ impl FaultyStoreState {
         }
     }
 
-    /// Returns the rows of a tenant with these labels by series. The time range excludes its end.
+    /// Returns the rows of a tenant with these labels, by the JSON of their series. The time range excludes its end.
     fn select_rows(
         &self,
         tenant: &str,
         selector: &str,
         times: std::ops::Range<i64>,
         limit: usize,
-    ) -> BTreeMap<BTreeMap<String, String>, Vec<(i64, String)>> {
+    ) -> BTreeMap<String, Vec<(i64, String)>> {
         self.first_query.call_once(|| self.add_stray_row());
         let pairs: Vec<(&str, &str)> =
             selector.trim_matches(['{', '}']).split(", ").filter_map(|pair| pair.split_once('=')).collect();
         let matches = |row: &&StoredRow| {
             let wanted = |(name, value): &(&str, &str)| {
-                row.labels.get(*name).is_some_and(|found| found == value.trim_matches('"'))
+                row.labels.pairs.get(*name).is_some_and(|found| found == value.trim_matches('"'))
             };
             row.tenant == tenant && times.contains(&row.time) && pairs.iter().all(wanted)
         };
@@ -345,7 +359,7 @@ impl FaultyStoreState {
         found.sort_by_key(|row| row.time);
         let mut series = BTreeMap::<_, Vec<_>>::new();
         for row in found.into_iter().take(limit) {
-            series.entry(row.labels.clone()).or_default().push((row.time, row.text.clone()));
+            series.entry(row.labels.json.clone()).or_default().push((row.time, row.text.clone()));
         }
         series
     }
@@ -365,11 +379,7 @@ async fn query_range(
         number("start")..number("end"),
         number("limit") as usize,
     );
-    let result: Vec<Value> = series
-        .into_iter()
-        .map(|(labels, rows)| json!({"stream": labels, "values": rows.into_iter().map(|(time, line)| json!([time.to_string(), line])).collect::<Vec<_>>()}))
-        .collect();
-    json!({"status": "success", "data": {"resultType": "streams", "result": result}}).to_string()
+    format_result("streams", "stream", series, |time| time.to_string().into())
 }
 
 async fn query(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderMap, Query(params): QueryParams) -> String {
@@ -377,9 +387,19 @@ async fn query(State(inner): State<Arc<FaultyStoreState>>, headers: HeaderMap, Q
     let range: i64 = range.trim_end_matches("ms]").parse().expect("milliseconds");
     let end = (params["time"].parse::<f64>().expect("a time") * 1000.0).round() as i64;
     let series = inner.select_rows(&tenant(&headers), selector, end - range + 1..end + 1, usize::MAX);
-    let result: Vec<Value> = series
-        .into_iter()
-        .map(|(labels, rows)| json!({"metric": labels, "values": rows.into_iter().map(|(time, value)| json!([time as f64 / 1000.0, value])).collect::<Vec<_>>()}))
-        .collect();
-    json!({"status": "success", "data": {"resultType": "matrix", "result": result}}).to_string()
+    format_result("matrix", "metric", series, |time| (time as f64 / 1000.0).into())
+}
+
+fn format_result(
+    kind: &str,
+    labels_key: &str,
+    series: BTreeMap<String, Vec<(i64, String)>>,
+    format_time: fn(i64) -> Value,
+) -> String {
+    let mut result = Vec::new();
+    for (labels, rows) in series {
+        let values: Value = rows.into_iter().map(|(time, text)| vec![format_time(time), text.into()]).collect();
+        result.push(format!(r#"{{"{labels_key}":{labels},"values":{values}}}"#));
+    }
+    format!(r#"{{"status":"success","data":{{"resultType":"{kind}","result":[{}]}}}}"#, result.join(","))
 }
