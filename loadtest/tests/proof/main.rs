@@ -1,5 +1,6 @@
 //! Tests the load generator with a store that can lose, duplicate or change a row, or become unavailable.
 
+mod corpus;
 mod store;
 
 use loadtest::args::LoadtestArgs;
