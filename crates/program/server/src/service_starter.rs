@@ -33,8 +33,7 @@ impl ServiceStarter<'_> {
         let control = directory.control_link();
         let distributor = Arc::new(Distributor::new(settings.distributor.clone(), limits.clone(), leaders, control));
 
-        let mut stopping = node.stop_signal();
-        node.spawn("elections", distributor.clone().follow_elections(async move { stopping.wait().await }));
+        node.spawn_until_stop("elections", distributor.clone().follow_elections());
         distributor
     }
 
