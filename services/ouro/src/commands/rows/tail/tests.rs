@@ -6,7 +6,7 @@ use axum::Router;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use http::StatusCode;
+use reqwest::StatusCode;
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
