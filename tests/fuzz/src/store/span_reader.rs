@@ -1,7 +1,7 @@
 //! Damages a part of spans and reads everything in it. Errors are fine; panics and excessive memory use are not. In
 //! fuzzing builds, the reader does not check checksums.
 
-#[path = "../../../../crates/store/traces/tests/format/sample.rs"]
+#[path = "../../../../crates/store/traces/tests/contract/sample.rs"]
 mod sample;
 
 use block::{MemorySections, TenantPart};

@@ -1,6 +1,6 @@
 //! Wrong bytes with right checksums give an error or a consistent table.
 
-#[path = "../../tests/format/sample.rs"]
+#[path = "../../tests/contract/sample.rs"]
 mod sample;
 
 use super::column_id::SpanColumnId;
