@@ -346,7 +346,7 @@ impl ColumnEncoder {
         // Frequent entries get small numbers.
         let mut counts = vec![0u32; self.dictionary.len()];
         self.codes.iter().for_each(|code| counts[*code as usize] += 1);
-        let (order, ranks) = rank_by_frequency(&counts);
+        let (order, ranks) = dictionary::rank_by_frequency(&counts);
         let codes: Vec<i64> = self.codes.iter().map(|code| ranks[*code as usize]).collect();
         let encoded = ints::encode(&codes, &self.page_ends)?;
         let mut descriptor = vec![KIND_DICTIONARY];
@@ -356,15 +356,6 @@ impl ColumnEncoder {
         text_list::pack(order.iter().map(|code| self.dictionary.get(*code)), compressor, scratch, &mut dictionary)?;
         Ok(EncodedColumn { descriptor, dictionary: Some(dictionary), pages: encoded.pages })
     }
-}
-
-/// Returns the codes with the most frequent first, and the position of each code in that order.
-pub fn rank_by_frequency(counts: &[u32]) -> (Vec<u32>, Vec<i64>) {
-    let mut order: Vec<u32> = (0..counts.len() as u32).collect();
-    order.sort_by_key(|code| std::cmp::Reverse(counts[*code as usize]));
-    let mut ranks = vec![0; counts.len()];
-    order.iter().zip(0..).for_each(|(code, rank)| ranks[*code as usize] = rank);
-    (order, ranks)
 }
 
 /// Converts positions in the id pool to steps: how far each position is below the one after the highest so far. New

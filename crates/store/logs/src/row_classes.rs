@@ -1,7 +1,7 @@
 //! The class of each row: labels such as its level, which an annotator has derived from it.
 
 use crate::annotator::ClassTable;
-use crate::column::rank_by_frequency;
+use crate::column::dictionary::rank_by_frequency;
 use crate::error::LogStoreError;
 use crate::row_numbers::{RowNumbers, write_row_numbers};
 use block::codecs::frame::{self, FrameCompressor};

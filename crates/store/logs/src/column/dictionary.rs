@@ -87,6 +87,15 @@ impl TextDictionary {
     }
 }
 
+/// Returns the codes with the most frequent first, and the position of each code in that order.
+pub fn rank_by_frequency(counts: &[u32]) -> (Vec<u32>, Vec<i64>) {
+    let mut order: Vec<u32> = (0..counts.len() as u32).collect();
+    order.sort_by_key(|code| std::cmp::Reverse(counts[*code as usize]));
+    let mut ranks = vec![0; counts.len()];
+    order.iter().zip(0..).for_each(|(code, rank)| ranks[*code as usize] = rank);
+    (order, ranks)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
