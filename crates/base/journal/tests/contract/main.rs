@@ -37,8 +37,9 @@ pub fn opened(dir: &Path, settings: JournalSettings) -> OpenedJournal {
 /// The payload of an entry; unique for its group, index and term.
 pub fn payload(group: GroupId, index: u64, term: u64, len: usize) -> Bytes {
     let seed = (group.0 << 40) ^ (term << 20) ^ index;
-    let byte = |at: usize| (seed.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(at as u32 % 64) >> 8) as u8;
-    (0..len).map(byte).collect()
+    let byte = |at: usize| (seed.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(at as u32) >> 8) as u8;
+    let period: Vec<u8> = (0..len.min(64)).map(byte).collect();
+    Bytes::from(period.repeat(len.div_ceil(64))).slice(..len)
 }
 
 pub fn round(entries: &[(GroupId, u64, u64, usize)]) -> JournalRound {

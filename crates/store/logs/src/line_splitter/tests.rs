@@ -131,9 +131,13 @@ fn unusual_lines_round_trip() {
     assert_eq!(rebuild(&lines.repeat(4)), lines.repeat(4));
 }
 
+fn any_line() -> impl Strategy<Value = String> {
+    prop::string::string_regex("\\PC{0,30}|[{}\":,\\\\a1 \\[\\]]{0,24}").expect("valid")
+}
+
 proptest! {
     #[test]
-    fn any_lines_round_trip(lines in prop::collection::vec("\\PC{0,30}|[{}\":,\\\\a1 \\[\\]]{0,24}", 1..40)) {
+    fn any_lines_round_trip(lines in prop::collection::vec(any_line(), 1..40)) {
         let mut lines: Vec<&str> = lines.iter().map(String::as_str).collect();
         lines.extend(lines.clone());
         lines.extend(lines.clone());

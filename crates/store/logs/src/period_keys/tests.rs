@@ -137,7 +137,9 @@ proptest! {
         let letters: Vec<char> = text.chars().collect();
         let is_boundary = |at: usize| letters.get(at).is_none_or(|letter| !letter.is_alphanumeric() && *letter != '-');
         for start in 0..letters.len() {
-            for end in [2, 5, 8, 10, 12, 14, 21, 32, 37, 999].map(|len| letters.len().min(start + len)) {
+            let mut ends = [2, 5, 8, 10, 12, 14, 21, 32, 37, 999].map(|len| letters.len().min(start + len)).to_vec();
+            ends.dedup();
+            for end in ends {
                 let part = String::from_iter(&letters[start..end]);
                 let kind = if is_boundary(start.wrapping_sub(1)) && is_boundary(end) { Label } else { AnyCase };
                 prop_assert!(may_have(&keys, &part, Exact), "{part}");

@@ -539,36 +539,41 @@ fn damage_is_detected() {
     }
 }
 
+/// Parses the pattern once. As a strategy of its own, a pattern is parsed for each value.
+fn text_matching(pattern: &str) -> BoxedStrategy<String> {
+    prop::string::string_regex(pattern).expect("valid").boxed()
+}
+
 fn any_json() -> impl Strategy<Value = String> {
     let scalar = prop_oneof![
-        "-?(0|[1-9][0-9]{0,20})(\\.[0-9]{1,12})?([eE][+-]?[0-9]{1,3})?",
-        "0[0-9]{1,6}",
+        text_matching("-?(0|[1-9][0-9]{0,20})(\\.[0-9]{1,12})?([eE][+-]?[0-9]{1,3})?"),
+        text_matching("0[0-9]{1,6}"),
         Just("null".to_owned()),
         Just("-0".to_owned()),
-        "\"[ -~é]{0,12}\"",
-        "\"([a-z0-9]|\\\\[nu\"\\\\])*\"",
-        "\"[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}\"",
-        "\"2026-1[0-2]-[0-3][0-9]T0[0-9]:[0-5][0-9]:[0-5][0-9](\\.[0-9]{1,9})?Z\"",
-        "\"[0-9]{1,3}\\.[0-9]{1,3}\\.[0-9]{1,3}\\.[0-9]{1,3}(:[0-9]{1,5})?\"",
+        text_matching("\"[ -~é]{0,12}\""),
+        text_matching("\"([a-z0-9]|\\\\[nu\"\\\\])*\""),
+        text_matching("\"[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}\""),
+        text_matching("\"2026-1[0-2]-[0-3][0-9]T0[0-9]:[0-5][0-9]:[0-5][0-9](\\.[0-9]{1,9})?Z\""),
+        text_matching("\"[0-9]{1,3}\\.[0-9]{1,3}\\.[0-9]{1,3}\\.[0-9]{1,3}(:[0-9]{1,5})?\""),
     ];
     let value = scalar.prop_recursive(3, 12, 4, |inner| {
         prop_oneof![
             prop::collection::vec(inner.clone(), 0..4).prop_map(|items| format!("[{}]", items.join(", "))),
-            prop::collection::vec(("[a-c]{1,2}", inner), 0..4).prop_map(|pairs| {
+            prop::collection::vec((text_matching("[a-c]{1,2}"), inner), 0..4).prop_map(|pairs| {
                 let pairs: Vec<String> = pairs.iter().map(|(k, v)| format!("\"{k}\": {v}")).collect();
                 format!("{{{}}}", pairs.join(","))
             }),
         ]
     });
-    ("[a-d]{1}", value.clone(), value).prop_map(|(key, a, b)| format!("{{\"{key}\":{a},\"z\":{b}}}"))
+    (text_matching("[a-d]{1}"), value.clone(), value).prop_map(|(key, a, b)| format!("{{\"{key}\":{a},\"z\":{b}}}"))
 }
 
 fn any_line() -> impl Strategy<Value = String> {
     prop_oneof![
         4 => any_json(),
         1 => (any_json(), 0usize..60).prop_map(|(json, len)| json.chars().take(len).collect()),
-        1 => "\\PC{0,40}",
-        1 => "[a-z0-9=:,\\[\\]() \"\n]{0,60}",
+        1 => text_matching("\\PC{0,40}"),
+        1 => text_matching("[a-z0-9=:,\\[\\]() \"\n]{0,60}"),
         1 => Just(String::new()),
     ]
 }

@@ -16,6 +16,7 @@ use bytes::Bytes;
 use model::rows::{HistogramSample, STALE_NAN_BITS};
 use model::{Exemplar, Labels, Matcher, SeriesSamples, TenantId, TimeRange};
 use proptest::prelude::*;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub fn encode(all: &[SeriesSamples], settings: &MetricStoreSettings) -> TenantPart {
@@ -65,29 +66,26 @@ pub fn any_series() -> impl Strategy<Value = SeriesSamples> {
     let scraped = prop::collection::vec(any_value(), 20).prop_map(|all| (0i64..).map(|at| at * 15).zip(all).collect());
     let floats = prop_oneof![scraped, own];
     let histograms = prop::collection::btree_map(-100_000i64..100_000, any_histogram(), 0..3);
-    let some = prop_oneof![6 => Just(Vec::new()), 1 => prop::collection::vec((0i64..100_000, any_histogram()), 1..3)];
-    (floats, prop_oneof![5 => Just(0i64), 1 => 1i64..5], histograms, some).prop_map(
-        |(floats, start, histograms, some)| {
-            let mut series = SeriesSamples {
-                times: floats.keys().copied().collect(),
-                values: floats.values().copied().collect(),
-                ..SeriesSamples::default()
-            };
-            if start > 0 {
-                series.starts = (0i64..).map(|at| start * (at / 7)).take(series.times.len()).collect();
-                series.starts[0] = start;
-            }
-            if !some.is_empty() {
-                let sample = |(time, value): (&i64, &model::Histogram)| HistogramSample {
-                    time: *time,
-                    start: start * (*time % 2).abs(),
-                    value: Arc::new(value.clone()),
-                };
-                series.histograms = histograms.iter().map(sample).filter(|h| !floats.contains_key(&h.time)).collect();
-            }
-            series
-        },
-    )
+    let histograms = prop_oneof![6 => Just(BTreeMap::new()), 1 => histograms];
+    (floats, prop_oneof![5 => Just(0i64), 1 => 1i64..5], histograms).prop_map(|(floats, start, histograms)| {
+        let mut series = SeriesSamples {
+            times: floats.keys().copied().collect(),
+            values: floats.values().copied().collect(),
+            ..SeriesSamples::default()
+        };
+        if start > 0 {
+            series.starts = (0i64..).map(|at| start * (at / 7)).take(series.times.len()).collect();
+            series.starts[0] = start;
+        }
+
+        let sample = |(time, value): (&i64, &model::Histogram)| HistogramSample {
+            time: *time,
+            start: start * (*time % 2).abs(),
+            value: Arc::new(value.clone()),
+        };
+        series.histograms = histograms.iter().map(sample).filter(|h| !floats.contains_key(&h.time)).collect();
+        series
+    })
 }
 
 pub fn with_labels(all: Vec<SeriesSamples>) -> Vec<SeriesSamples> {

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use wire::batch::BodyFormat;
 
-/// Start timestamp and value, by series and time.
-type ModelRows = BTreeMap<(Labels, i64), (i64, ModelValue)>;
+/// Start timestamp and value, by time and series. Times come first because they compare faster.
+type ModelRows = BTreeMap<(i64, Labels), (i64, ModelValue)>;
 
 #[derive(Debug, Clone, PartialEq)]
 enum ModelValue {
@@ -82,11 +82,11 @@ fn rows(all: impl Iterator<Item = SeriesSamples>) -> ModelRows {
         assert!(series.times.windows(2).all(|pair| pair[0] < pair[1]));
         for (at, (time, value)) in series.times.iter().zip(&series.values).enumerate() {
             let start = series.starts.get(at).copied().unwrap_or(0);
-            assert!(rows.insert((labels.clone(), *time), (start, ModelValue::Float(value.to_bits()))).is_none());
+            assert!(rows.insert((*time, labels.clone()), (start, ModelValue::Float(value.to_bits()))).is_none());
         }
         for h in &series.histograms {
             assert!(
-                rows.insert((labels.clone(), h.time), (h.start, ModelValue::Histogram((*h.value).clone()))).is_none()
+                rows.insert((h.time, labels.clone()), (h.start, ModelValue::Histogram((*h.value).clone()))).is_none()
             );
         }
     }
@@ -94,7 +94,7 @@ fn rows(all: impl Iterator<Item = SeriesSamples>) -> ModelRows {
 }
 
 fn within(rows: &ModelRows, range: TimeRange) -> ModelRows {
-    rows.iter().filter(|((_, time), _)| range.contains(*time)).map(|(key, row)| (key.clone(), row.clone())).collect()
+    rows.iter().filter(|((time, _), _)| range.contains(*time)).map(|(key, row)| (key.clone(), row.clone())).collect()
 }
 
 fn run(steps: &[HeadStep]) {
@@ -109,7 +109,8 @@ fn run(steps: &[HeadStep]) {
                 let format = if *is_v2 { BodyFormat::PromV2 } else { BodyFormat::PromV1 };
                 let mut all: Vec<SentSeries> = Vec::new();
                 for (series, time, start, code) in samples {
-                    let mut sent = SentSeries::new(&up_labels(&series.to_string()));
+                    let labels = up_labels(&series.to_string());
+                    let mut sent = SentSeries::new(&labels);
                     sent.samples.push((*time, *start, value(*code)));
                     all.push(sent);
                     let kept = match value(*code) {
@@ -118,7 +119,7 @@ fn run(steps: &[HeadStep]) {
                     };
                     let start = if *is_v2 { *start } else { 0 };
                     let active = model.generations.last_mut().expect("one is active");
-                    active.entry((up_labels(&series.to_string()), *time)).or_insert((start, kept));
+                    active.entry((*time, labels)).or_insert((start, kept));
                 }
                 let body = encode_body(format, &all, &[]);
                 let header = header(&tenant, format, &body);
@@ -145,7 +146,7 @@ fn run(steps: &[HeadStep]) {
                     let some = reader.select(&[model::Matcher::equal("job", "3")], range).expect("selects");
                     let some = rows(some.map(|series| series.expect("decodes")));
                     let mut wanted = within(want, range);
-                    wanted.retain(|(labels, _), _| labels.value("job") == "3");
+                    wanted.retain(|(_, labels), _| labels.value("job") == "3");
                     assert_eq!(some, wanted);
                 }
                 assert_eq!(&got, want);
@@ -171,7 +172,7 @@ fn run(steps: &[HeadStep]) {
                 let want = within(&model.all(), range);
                 assert_eq!(got, want);
                 let projection = SeriesProjection { newest_only: true, ..SeriesProjection::default() };
-                let newest: BTreeMap<_, _> = want.iter().map(|row| (&row.0.0, row)).collect();
+                let newest: BTreeMap<_, _> = want.iter().map(|row| (&row.0.1, row)).collect();
                 let newest: ModelRows = newest.into_values().map(|(key, row)| (key.clone(), row.clone())).collect();
                 assert_eq!(rows(head.view().select_projected(&tenant, &[], range, &projection)), newest);
                 let mut jobs = head.view().label_values(&tenant, "job", &[], range);
