@@ -34,6 +34,10 @@ impl BodyDraft {
         self.bytes.extend_from_slice(bytes);
     }
 
+    pub fn add_text(&mut self, text: &str) {
+        self.add_bytes(text.as_bytes());
+    }
+
     pub fn add_varint(&mut self, value: u64) {
         put_varint(&mut self.bytes, value);
     }
@@ -73,7 +77,7 @@ impl BodyDraft {
 
 impl fmt::Write for BodyDraft {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        self.add_bytes(text.as_bytes());
+        self.add_text(text);
         Ok(())
     }
 }
