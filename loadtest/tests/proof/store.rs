@@ -1,5 +1,7 @@
 //! A store in memory with the APIs that the load generator uses, and with faults.
 
+mod labels;
+
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, Query, State};
@@ -7,6 +9,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use encoding::protobuf::{for_each_field, put_bytes, put_message};
+use labels::{SERIES_LABELS, StoredLabels};
 use serde_json::{Value, json};
 use spans::TraceId;
 use spans::otlp::{repeated, resources, span_field};
@@ -54,22 +57,6 @@ struct StoredRow {
     /// The resource, the scope and the other fields of a span.
     span: [Vec<u8>; 3],
 }
-
-struct StoredLabels {
-    pairs: BTreeMap<String, String>,
-    json: String,
-}
-
-impl StoredLabels {
-    fn new<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Arc<StoredLabels> {
-        let pairs: BTreeMap<String, String> =
-            pairs.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
-        Arc::new(StoredLabels { json: json!(pairs).to_string(), pairs })
-    }
-}
-
-/// By the key of a series. All runs send the same series, and decoding them would take most of the time.
-static SERIES_LABELS: Mutex<BTreeMap<u128, Arc<StoredLabels>>> = Mutex::new(BTreeMap::new());
 
 struct FaultyStoreState {
     fault: StoreFault,
