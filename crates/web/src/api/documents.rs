@@ -6,7 +6,7 @@ use control::catalog::object_name::document_folder;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::clock::since_epoch;
 use model::{CompactSort, QueryMemory, TenantId, lock};
-use objects::{ListedObject, ObjectStorage, ObjectStorageError};
+use objects::{ListedObject, ObjectStorage};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
@@ -61,10 +61,7 @@ impl TenantDocuments {
     }
 
     pub async fn read(&self, id: &str) -> Result<Option<Bytes>, WebError> {
-        match self.store.get(&self.object_name(id)?).await {
-            Err(ObjectStorageError::NotFound { .. }) => Ok(None),
-            found => Ok(Some(found?)),
-        }
+        Ok(self.store.get_if_exists(&self.object_name(id)?).await?)
     }
 
     /// Stores a document if the tenant's quota allows it.

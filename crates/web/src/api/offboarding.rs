@@ -11,7 +11,7 @@ use control::catalog::object_name::{LINK_FOLDER, document_folder};
 use control::credentials::CredentialRecord;
 use futures::{StreamExt, stream};
 use model::CompactCollect;
-use objects::{ListedObject, ObjectStorage, ObjectStorageError};
+use objects::{ListedObject, ObjectStorage};
 use serde::Deserialize;
 use tenancy::{AccessGrants, TenantRight};
 
@@ -132,10 +132,7 @@ fn managed_link_folders(grants: &AccessGrants) -> Vec<String> {
 /// Returns `None` if the object is gone, is no link, or has no creator.
 async fn read_link(store: &ObjectStorage, object: ListedObject) -> Result<Option<FoundLink>, WebError> {
     let Some(id) = id_of(&object).map(str::to_owned) else { return Ok(None) };
-    let json = match store.get(&object.name).await {
-        Err(ObjectStorageError::NotFound { .. }) => return Ok(None),
-        found => found?,
-    };
+    let Some(json) = store.get_if_exists(&object.name).await? else { return Ok(None) };
     let Ok(LinkOrigin { shown, created_by }) = decode(&json) else { return Ok(None) };
     let summary = CreationSummary { kind: "public link".into(), id, name: shown.title, created_by, last_used: None };
     Ok(Some(FoundLink { object_name: object.name, summary }))

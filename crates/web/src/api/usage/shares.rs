@@ -52,11 +52,8 @@ fn object_name(day: i64) -> String {
 impl DayShares {
     /// A day without a readable object is empty, so it is measured again.
     pub async fn load(store: &ObjectStorage, day: i64) -> Result<DayShares, ObjectStorageError> {
-        match store.get(&object_name(day)).await {
-            Ok(json) => Ok(serde_json::from_slice(&json).unwrap_or_default()),
-            Err(ObjectStorageError::NotFound { .. }) => Ok(DayShares::default()),
-            Err(error) => Err(error),
-        }
+        let json = store.get_if_exists(&object_name(day)).await?;
+        Ok(json.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default())
     }
 
     pub async fn save(&self, store: &ObjectStorage, day: i64) -> Result<(), ObjectStorageError> {
