@@ -83,7 +83,7 @@ impl SpanBatch {
         let (row, is_new) = self.find_origin(NumberField::ResourceHash, group);
         if is_new {
             let mut dropped = 0;
-            self.read_row(RowLevel::Resource, group.origin, 1, |_, field| {
+            self.read_row(RowLevel::Resource, group.origin, 1, |field| {
                 if field.number == 2 {
                     dropped = field.int()?;
                 }
@@ -102,7 +102,7 @@ impl SpanBatch {
             let mut name: &[u8] = &[];
             let mut version: &[u8] = &[];
             let mut dropped = 0;
-            self.read_row(RowLevel::Scope, group.origin, 3, |_, field| {
+            self.read_row(RowLevel::Scope, group.origin, 3, |field| {
                 match field.number {
                     1 => name = field.bytes()?,
                     2 => version = field.bytes()?,
@@ -195,7 +195,7 @@ impl SpanBatch {
         let mut time = 0;
         let mut name: &[u8] = &[];
         let mut dropped = 0;
-        self.read_row(RowLevel::Event, message, 3, |_, field| {
+        self.read_row(RowLevel::Event, message, 3, |field| {
             match field.number {
                 1 => time = field.fixed64()? as i64,
                 2 => name = field.bytes()?,
@@ -216,7 +216,7 @@ impl SpanBatch {
         let mut trace_state: &[u8] = &[];
         let mut dropped = 0;
         let mut flags = 0;
-        self.read_row(RowLevel::Link, message, 4, |_, field| {
+        self.read_row(RowLevel::Link, message, 4, |field| {
             match field.number {
                 1 => trace_id = read_trace_id(&field)?,
                 2 => span_id = read_span_id(&field)?,
@@ -243,14 +243,14 @@ impl SpanBatch {
         level: RowLevel,
         message: &'m [u8],
         attributes: u32,
-        mut read_field: impl FnMut(&mut SpanBatch, ProtobufField<'m>) -> Result<(), DecodeError>,
+        mut read_field: impl FnMut(ProtobufField<'m>) -> Result<(), DecodeError>,
     ) -> Result<(), DecodeError> {
         for field in ProtobufFields::new(message) {
             let field = field?;
             if field.number == attributes {
                 self.attributes.add(level, field.bytes()?)?;
             } else {
-                read_field(self, field)?;
+                read_field(field)?;
             }
         }
         self.attributes.end_row(level);

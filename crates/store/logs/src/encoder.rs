@@ -13,7 +13,7 @@ use crate::summary_section::SummarySectionBuilder;
 use block::codecs::frame::FrameCompressor;
 use block::{MemorySections, TenantPart};
 use model::{Labels, PackedLabels, TenantId, TimeRange, lock};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
 /// Buffers and learned templates, reused for every row group and tenant of a flush or merge.
 pub struct LogEncoder {
@@ -30,13 +30,9 @@ const TYPICAL_COMPRESSION_RATIO: u64 = 12;
 /// An encoder that is not in use, kept for the next row group because of the templates it has learned.
 static IDLE_ENCODER: Mutex<Option<LogEncoder>> = Mutex::new(None);
 
-fn lock_idle_encoder() -> MutexGuard<'static, Option<LogEncoder>> {
-    lock(&IDLE_ENCODER)
-}
-
 /// Frees the buffers that a [`crate::PartTask`] left for the next one, if none has run since the last call.
 pub fn release_idle_buffers() {
-    if let Some(encoder) = lock_idle_encoder().as_mut()
+    if let Some(encoder) = lock(&IDLE_ENCODER).as_mut()
         && !std::mem::take(&mut encoder.was_used)
     {
         encoder.release_memory();
@@ -55,7 +51,7 @@ impl LogEncoder {
 
     /// Takes the idle encoder, or creates one.
     pub fn acquire() -> Result<LogEncoder, LogStoreError> {
-        let idle = lock_idle_encoder().take();
+        let idle = lock(&IDLE_ENCODER).take();
         idle.map_or_else(LogEncoder::new, Ok)
     }
 
@@ -63,7 +59,7 @@ impl LogEncoder {
     /// next row group.
     pub fn keep(mut self) {
         self.was_used = true;
-        *lock_idle_encoder() = Some(self);
+        *lock(&IDLE_ENCODER) = Some(self);
     }
 
     /// Makes it the idle encoder, without its buffers.

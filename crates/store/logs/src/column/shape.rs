@@ -21,7 +21,7 @@ pub fn read_shape(cursor: &mut ByteCursor<'_>) -> Result<Option<ValueShape>, Log
     }
     let [can_be_empty, fits_in_quotes, is_json_value, fits_in_braces] = [1, 2, 3, 4].map(|bit| flags >> bit & 1 == 1);
     let max_len = cursor.read_u8()?;
-    let bytes = ByteSet(u128::from_le_bytes(cursor.read_slice(16)?.try_into().unwrap_or_default()));
+    let bytes = ByteSet(u128::from_le_bytes(cursor.read_array()?));
     Ok(Some(ValueShape { bytes, max_len, can_be_empty, fits_in_quotes, is_json_value, fits_in_braces }))
 }
 

@@ -55,10 +55,10 @@ impl TenantStreams {
         let TenantStreamsState { labels: names, keys, ids, by_key, by_labels } = &mut *state;
         let packed = labels.as_packed();
         let same = |id: &u32| names.get(*id) == Some(packed);
-        let id = by_labels.find(hash_labels(packed), same).copied().unwrap_or_else(|| {
+        let id = by_labels.find(stream_key(packed), same).copied().unwrap_or_else(|| {
             let id = names.push(packed);
-            let hash_of = |id: &u32| names.get(*id).map_or(0, hash_labels);
-            by_labels.insert_unique(hash_labels(packed), id, hash_of);
+            let hash_of = |id: &u32| names.get(*id).map_or(0, stream_key);
+            by_labels.insert_unique(stream_key(packed), id, hash_of);
             id
         });
         let position = keys.len() as u32;
@@ -78,10 +78,6 @@ impl TenantStreamsState {
         let position = self.by_key.find(key as u64, |position| self.keys[*position as usize] == key)?;
         Some(self.ids[*position as usize])
     }
-}
-
-fn hash_labels(labels: PackedLabels<'_>) -> u64 {
-    stream_key(labels)
 }
 
 /// Hashes labels. Queries identify streams in heads and objects by this hash.
