@@ -230,8 +230,6 @@ mod tests {
             active_rows: 2000,
             memory_bytes: 1 << 30,
             samples_bytes: 4000,
-            active_times: model::TimeRange::EMPTY,
-            frozen_generations: 1,
         });
         assert_eq!((stats.flushed_bytes, stats.active_raw_bytes), (4000, 2000 * metrics::RAW_SAMPLE_BYTES));
     }

@@ -3,7 +3,7 @@
 use crate::annotator::AnnotatorFactory;
 use crate::encoder::LogEncoder;
 use crate::error::LogStoreError;
-use crate::head::{LogGeneration, LogHeadCounts};
+use crate::head::LogGeneration;
 use crate::settings::LogStoreSettings;
 use block::TenantPart;
 use model::TenantId;
@@ -36,10 +36,6 @@ impl FrozenLogs {
     /// Tenants with rows, sorted by name.
     pub fn tenants(&self) -> Vec<TenantId> {
         self.generation.tenants()
-    }
-
-    pub fn counts(&self) -> LogHeadCounts {
-        self.generation.counts()
     }
 
     /// Encodes the tenants in order of their names. Row groups that the head has encoded are copied. Of the others, one

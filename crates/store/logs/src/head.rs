@@ -23,7 +23,7 @@ use crate::settings::LogStoreSettings;
 use crate::view::LogHeadView;
 use block::HeadPartPool;
 use bytes::Bytes;
-use model::{ByteSize, Labels, TimeRange, lock};
+use model::{ByteSize, Labels, lock};
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use tenancy::LimitTable;
@@ -74,15 +74,12 @@ pub struct LogHeadStats {
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LogHeadCounts {
-    pub tenants: u64,
     pub batches: u64,
     pub rows: u64,
     /// Uncompressed size of the bodies.
     pub raw_bytes: u64,
     /// Approximate size of the index.
     pub memory_bytes: u64,
-    /// Time of the oldest and of the newest row. `None` without rows.
-    pub times: Option<(i64, i64)>,
 }
 
 impl LogHead {
@@ -252,18 +249,9 @@ impl LogHeadState {
 
 impl LogHeadCounts {
     fn add(&mut self, other: LogHeadCounts) {
-        self.tenants += other.tenants;
         self.batches += other.batches;
         self.rows += other.rows;
         self.raw_bytes += other.raw_bytes;
         self.memory_bytes += other.memory_bytes;
-        self.times = match (self.times, other.times) {
-            (Some(a), Some(b)) => Some((a.0.min(b.0), a.1.max(b.1))),
-            (a, b) => a.or(b),
-        };
-    }
-
-    pub(crate) fn time_bounds(times: TimeRange) -> Option<(i64, i64)> {
-        (!times.is_empty()).then_some((times.min, times.max))
     }
 }

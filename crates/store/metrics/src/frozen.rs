@@ -27,15 +27,6 @@ impl FrozenMetrics {
         self.generation.counts.rows.load(Ordering::Relaxed)
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.rows() == 0 && self.generation.metadata_tenants().is_empty()
-    }
-
-    /// Unix milliseconds. Empty if there are no samples.
-    pub fn times(&self) -> TimeRange {
-        self.generation.counts.times()
-    }
-
     /// Tenants with samples or metadata, sorted by name.
     pub fn tenants(&self) -> Vec<TenantId> {
         let mut numbers = self.generation.series();

@@ -13,7 +13,7 @@ use crate::generation::MetricGeneration;
 use crate::registry::SeriesRegistry;
 use crate::settings::MetricStoreSettings;
 use crate::view::{LabelIndex, MetricHeadView};
-use model::{TimeRange, lock};
+use model::lock;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak};
 
@@ -56,9 +56,6 @@ pub struct MetricHeadStats {
     pub memory_bytes: u64,
     /// Estimated memory use of samples, which is freed when they are dropped.
     pub samples_bytes: u64,
-    /// Time range of the samples that are not frozen, in Unix milliseconds. Empty if there are none.
-    pub active_times: TimeRange,
-    pub frozen_generations: u64,
 }
 
 impl MetricHeadState {
@@ -150,8 +147,6 @@ impl MetricHead {
             active_rows: active.counts.rows.load(Ordering::Relaxed),
             memory_bytes: (registry.memory_bytes() + self.shared.label_index.memory_bytes()) as u64 + samples_bytes,
             samples_bytes,
-            active_times: active.counts.times(),
-            frozen_generations: all.len() as u64 - 1,
         }
     }
 

@@ -76,7 +76,7 @@ impl LogGeneration {
         let mut state = self.0.write().unwrap_or_else(PoisonError::into_inner);
         let GenerationState { tenants, counts } = &mut *state;
         let tenant = tenants.entry(header.tenant.clone()).or_insert_with(|| {
-            counts.add(LogHeadCounts { tenants: 1, memory_bytes: 256, ..LogHeadCounts::default() });
+            counts.add(LogHeadCounts { memory_bytes: 256, ..LogHeadCounts::default() });
             TenantBatches::new(header.tenant.clone(), tick)
         });
         let mut streams = Vec::with_capacity(header.streams.len());
@@ -95,12 +95,10 @@ impl LogGeneration {
             streams.push(BatchStream { stream: id, rows: stream.rows, times: stream.times });
         }
         counts.add(LogHeadCounts {
-            tenants: 0,
             batches: 1,
             rows: header.rows.into(),
             raw_bytes: header.body_len.into(),
             memory_bytes: 128 + 24 * streams.len() as u64,
-            times: LogHeadCounts::time_bounds(header.times),
         });
         let BatchHeader { rows, body_len, times, .. } = *header;
         let batch = IndexedBatch { index, sequence, rows, body_len, times, streams: streams.into(), payload };

@@ -430,7 +430,7 @@ fn a_cut_keeps_rows_readable_until_they_are_dropped() {
     assert_eq!(texts(&store), ["old", "new"]);
     let view = store.head.view();
     let stats = store.head.stats();
-    assert_eq!((stats.active.rows, stats.frozen.rows, stats.active.times), (1, 1, Some((2, 2))));
+    assert_eq!((stats.active.rows, stats.frozen.rows), (1, 1));
     store.head.drop_frozen(0);
     assert_eq!(texts(&store), ["old", "new"]);
     store.head.drop_frozen(1);
