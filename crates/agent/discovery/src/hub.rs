@@ -1,7 +1,7 @@
 //! Runs the discoveries of all jobs.
 
 use crate::config::DiscoveryConfig;
-use crate::kubernetes::{KubernetesAccess, ObjectQuery, ObjectSet, PodIndex, WatchRegistry};
+use crate::kubernetes::{KubernetesAccess, ObjectQuery, ObjectWatch, PodIndex, WatchRegistry};
 use crate::target_set::{TargetMerger, TargetPurpose, TargetSet};
 use crate::timing::DiscoveryTiming;
 use agent_core::status::StatusBoard;
@@ -83,7 +83,7 @@ impl DiscoveryHub {
         &self,
         path: &str,
         field_selector: Option<&str>,
-    ) -> watch::Receiver<ObjectSet<T>> {
+    ) -> ObjectWatch<T> {
         self.watches.watch(None, ObjectQuery::at(path).with_fields(field_selector.unwrap_or_default()))
     }
 

@@ -21,7 +21,7 @@ mod watch_registry;
 
 pub use access::KubernetesAccess;
 pub use object_query::ObjectQuery;
-pub use object_set::{ObjectKey, ObjectSet};
+pub use object_set::{ObjectKey, ObjectSet, ObjectWatch, wait_for_change};
 pub use pod_index::PodIndex;
 pub use role_config::{KubernetesDiscovery, KubernetesRole};
 pub use watch_event::WatchEvent;

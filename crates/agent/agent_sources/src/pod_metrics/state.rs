@@ -12,10 +12,10 @@ mod workloads;
 pub use cluster::ClusterStateJob;
 
 use crate::pod_metrics::series::{ObjectSeriesSet, SeriesWriter};
-use crate::pod_metrics::timing::{CHANGE_DELAY, changed, read_interval, ticks};
+use crate::pod_metrics::timing::{CHANGE_DELAY, read_interval, ticks};
 use agent_core::config::ConfigValue;
 use agent_core::context::SourceContext;
-use discovery::{DiscoveryHub, PodIndex};
+use discovery::{DiscoveryHub, PodIndex, wait_for_change};
 use model::clock::unix_millis;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -54,7 +54,7 @@ impl PodStateJob {
             let is_tick = tokio::select! {
                 biased;
                 _ = ticks.tick() => true,
-                () = changed(Some(&mut pods)) => false,
+                () = wait_for_change(Some(&mut pods)) => false,
             };
             let index = pods.borrow_and_update().clone();
             let mut set = ObjectSeriesSet::default();

@@ -17,25 +17,23 @@ mod selector;
 
 pub use policy::TargetPolicy;
 
-use crate::pod_metrics::timing::{CHANGE_DELAY, changed};
+use crate::pod_metrics::timing::CHANGE_DELAY;
 use crate::scraper::{ScrapeDefaults, ScrapeTarget};
 use agent_core::context::{SourceContext, TenantPolicy};
 use agent_core::status::{SourceStatus, StatusBoard};
 use catalog::MonitorCatalog;
-use discovery::{DiscoveryHub, ObjectSet, Pod, PodIndex};
+use discovery::{DiscoveryHub, ObjectSet, ObjectWatch, Pod, PodIndex, wait_for_change};
+use futures::future::OptionFuture;
 use monitor::MonitorKind;
 use objects::{MonitorObject, ServiceObject};
 use plan::{PlanInputs, RefusedSource, TargetPlan, plan_targets};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use tokio::sync::watch;
 
 const SERVICE_MONITORS_PATH: &str = "/apis/monitoring.coreos.com/v1/servicemonitors";
 const POD_MONITORS_PATH: &str = "/apis/monitoring.coreos.com/v1/podmonitors";
-
-type ObjectWatch<T> = Option<watch::Receiver<ObjectSet<T>>>;
 
 struct TargetFollower {
     policy: TargetPolicy,
@@ -45,7 +43,7 @@ struct TargetFollower {
     service_monitors: ObjectWatch<MonitorObject>,
     pod_monitors: ObjectWatch<MonitorObject>,
     /// Watched only once there is a ServiceMonitor.
-    services: ObjectWatch<ServiceObject>,
+    services: Option<ObjectWatch<ServiceObject>>,
 }
 
 pub fn start(policy: TargetPolicy, context: &SourceContext, hub: &DiscoveryHub, defaults: &ScrapeDefaults) {
@@ -54,7 +52,8 @@ pub fn start(policy: TargetPolicy, context: &SourceContext, hub: &DiscoveryHub, 
     }
     let (sender, targets) = watch::channel(Vec::new());
     crate::scraper::start_targets(context, defaults, targets);
-    let watch_monitors = |path| policy.reads_monitors.then(|| hub.watch_objects(path, None));
+    let watch_monitors =
+        |path| if policy.reads_monitors { hub.watch_objects(path, None) } else { ObjectWatch::default() };
     let follower = TargetFollower {
         context: context.clone(),
         hub: hub.clone(),
@@ -77,10 +76,10 @@ impl TargetFollower {
             sender.send_replace(plan.targets);
             tokio::time::sleep(CHANGE_DELAY).await;
             tokio::select! {
-                () = changed(Some(&mut self.pods)) => {}
-                () = changed(self.services.as_mut()) => {}
-                () = changed(self.service_monitors.as_mut()) => catalog = self.read_monitors(),
-                () = changed(self.pod_monitors.as_mut()) => catalog = self.read_monitors(),
+                () = wait_for_change(Some(&mut self.pods)) => {}
+                Some(()) = OptionFuture::from(self.services.as_mut().map(ObjectWatch::changed)) => {}
+                () = self.service_monitors.changed() => catalog = self.read_monitors(),
+                () = self.pod_monitors.changed() => catalog = self.read_monitors(),
             }
         }
     }
@@ -90,8 +89,8 @@ impl TargetFollower {
         for (kind, watch) in
             [(MonitorKind::Service, &mut self.service_monitors), (MonitorKind::Pod, &mut self.pod_monitors)]
         {
-            let set = watch.as_mut().map(|watch| watch.borrow_and_update().clone()).unwrap_or_default();
-            set.iter().for_each(|object| catalog.add(kind, Arc::clone(object)));
+            let set = watch.current();
+            set.shared().for_each(|object| catalog.add(kind, object));
             set.invalid().for_each(|(key, reason)| catalog.add_undecodable(kind, &key.namespace, &key.name, reason));
             if kind == MonitorKind::Service && set.iter().next().is_some() {
                 self.services.get_or_insert_with(|| self.hub.watch_objects("/api/v1/services", None));
@@ -102,8 +101,8 @@ impl TargetFollower {
 
     fn plan(&mut self, monitors: &MonitorCatalog) -> TargetPlan {
         let pods = self.pods.borrow_and_update().clone();
-        let services = self.services.as_mut().map(|watch| watch.borrow_and_update().clone()).unwrap_or_default();
-        let services = services.iter().map(Arc::as_ref).collect();
+        let services = self.services.as_mut().map(ObjectWatch::current);
+        let services = services.iter().flat_map(ObjectSet::iter).collect();
         plan_targets(&PlanInputs {
             pods: &pods,
             services,

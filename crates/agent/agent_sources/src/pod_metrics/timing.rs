@@ -3,7 +3,6 @@
 use agent_core::config::ConfigValue;
 use std::ops::RangeInclusive;
 use std::time::Duration;
-use tokio::sync::watch;
 use tokio::time::{Interval, MissedTickBehavior};
 
 /// The pause after a change, in which further ones are collected.
@@ -25,14 +24,4 @@ pub fn ticks(interval: Duration) -> Interval {
     let mut ticks = tokio::time::interval(interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks
-}
-
-/// Never returns for a watch that is absent or has ended.
-pub async fn changed<T>(watch: Option<&mut watch::Receiver<T>>) {
-    if let Some(watch) = watch
-        && watch.changed().await.is_ok()
-    {
-        return;
-    }
-    std::future::pending().await
 }

@@ -18,13 +18,13 @@ mod tracker;
 mod volumes;
 
 use crate::pod_metrics::series::SeriesWriter;
-use crate::pod_metrics::timing::{changed, read_interval, ticks};
+use crate::pod_metrics::timing::{read_interval, ticks};
 use crate::scraper::ScrapeDefaults;
 use agent_core::config::ConfigValue;
 use agent_core::context::SourceContext;
 use cadvisor::CadvisorReport;
 use container_series::default_names;
-use discovery::{DiscoveryHub, PodIndex};
+use discovery::{DiscoveryHub, PodIndex, wait_for_change};
 use kubelet::{KubeletClient, KubeletConfig};
 use model::clock::unix_millis;
 use model::lock;
@@ -136,7 +136,7 @@ async fn follow_cgroups(tracker: Arc<Mutex<CgroupTracker>>, mut pods: watch::Rec
             }
         };
         tokio::select! {
-            () = changed(Some(&mut pods)) => {}
+            () = wait_for_change(Some(&mut pods)) => {}
             () = polls => {}
         }
     }

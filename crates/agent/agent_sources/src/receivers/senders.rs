@@ -106,12 +106,7 @@ impl SenderDirectory {
 
     /// Waits until `identify` may give other results.
     pub async fn changed(&mut self) {
-        if let Some(pods) = &mut self.pods
-            && pods.changed().await.is_ok()
-        {
-            return;
-        }
-        std::future::pending().await
+        discovery::wait_for_change(self.pods.as_mut()).await
     }
 }
 

@@ -16,7 +16,6 @@ const TRIGGER_TIME_ANNOTATION: &str = "endpoints.kubernetes.io/last-change-trigg
 impl ClusterView<'_> {
     pub(super) fn slice_targets<'v>(&'v self, slice: &'v EndpointSlice) -> impl Iterator<Item = Labels> + 'v {
         let service = slice.service_name().and_then(|name| self.services.get(&slice.metadata.namespace, name));
-        let service = service.map(|service| &**service);
         let endpoints = if self.has_slice(slice, service) { slice.endpoints.as_slice() } else { &[] };
         // Most slices have no endpoint on this node.
         let shared = LazyCell::new(move || self.slice_labels(slice, service));
@@ -63,7 +62,7 @@ impl ClusterView<'_> {
         let namespace = &slice.metadata.namespace;
         let target = endpoint.target_ref.as_ref().filter(|target| target.kind == "Pod")?;
         let is_own = target.namespace.is_empty() || target.namespace == *namespace;
-        self.pods.get(namespace, &target.name).filter(|_| is_own).map(|pod| &**pod)
+        self.pods.get(namespace, &target.name).filter(|_| is_own)
     }
 
     fn slice_labels(&self, slice: &EndpointSlice, service: Option<&Service>) -> LabelsBuilder {

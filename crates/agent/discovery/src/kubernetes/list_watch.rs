@@ -21,7 +21,7 @@ const WATCH_SECONDS: Range<u32> = 300..600;
 pub struct ListWatch {
     pub server: Arc<ApiServer>,
     pub query: ObjectQuery,
-    pub store: Box<dyn ObjectStore>,
+    pub store: ObjectStore,
     pub status: SourceStatus,
     pub timing: DiscoveryTiming,
     /// Where the next watch begins. `None` if a list must come first.

@@ -1,8 +1,11 @@
-//! The objects of one watch at one moment.
+//! The objects of one watch. They are stored without their type, so that the code of a watch is compiled once.
 
+use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
+use std::marker::PhantomData;
 use std::sync::Arc;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -12,21 +15,28 @@ pub struct ObjectKey {
     pub name: Arc<str>,
 }
 
-/// Cheap to clone. An object that has not changed keeps its `Arc` from one set to the next.
-#[derive(Debug)]
-pub struct ObjectSet<T> {
-    pub(super) objects: Arc<BTreeMap<ObjectKey, Arc<T>>>,
+pub(super) type DecodedObject = Arc<dyn Any + Send + Sync>;
+
+/// Follows objects that are decoded as `T`. The default has none, and never changes.
+pub struct ObjectWatch<T>(Option<watch::Receiver<StoredObjects>>, PhantomData<T>);
+
+/// The objects at one moment. An object that has not changed keeps its `Arc` from one set to the next.
+pub struct ObjectSet<T>(StoredObjects, PhantomData<T>);
+
+/// Cheap to clone.
+#[derive(Clone, Default)]
+pub(super) struct StoredObjects {
+    pub objects: Arc<BTreeMap<ObjectKey, DecodedObject>>,
     /// The oldest first.
-    pub(super) deleted: Arc<VecDeque<DeletedObject<T>>>,
-    pub(super) invalid: Arc<BTreeMap<ObjectKey, String>>,
-    /// Whether the objects have been listed once.
+    pub deleted: Arc<VecDeque<DeletedObject>>,
+    pub invalid: Arc<BTreeMap<ObjectKey, String>>,
     pub is_synced: bool,
 }
 
-#[derive(Debug)]
-pub(super) struct DeletedObject<T> {
+#[derive(Clone)]
+pub(super) struct DeletedObject {
     pub uid: Arc<str>,
-    pub object: Arc<T>,
+    pub object: DecodedObject,
     pub expires_at: Instant,
 }
 
@@ -36,25 +46,70 @@ impl ObjectKey {
     }
 }
 
-impl<T> ObjectSet<T> {
+impl<T> Default for ObjectWatch<T> {
+    fn default() -> ObjectWatch<T> {
+        ObjectWatch(None, PhantomData)
+    }
+}
+
+impl<T> ObjectWatch<T> {
+    pub(super) fn new(receiver: watch::Receiver<StoredObjects>) -> ObjectWatch<T> {
+        ObjectWatch(Some(receiver), PhantomData)
+    }
+
+    pub fn current(&mut self) -> ObjectSet<T> {
+        let stored = match &mut self.0 {
+            Some(receiver) => receiver.borrow_and_update().clone(),
+            None => StoredObjects { is_synced: true, ..StoredObjects::default() },
+        };
+        ObjectSet(stored, PhantomData)
+    }
+
+    /// Waits for a newer set than the last result of `current`.
+    pub fn changed(&mut self) -> impl Future<Output = ()> {
+        wait_for_change(self.0.as_mut())
+    }
+}
+
+/// Never returns for a channel that is absent or closed.
+pub async fn wait_for_change<T>(receiver: Option<&mut watch::Receiver<T>>) {
+    if let Some(receiver) = receiver
+        && receiver.changed().await.is_ok()
+    {
+        return;
+    }
+    std::future::pending().await
+}
+
+impl<T: Any + Send + Sync> ObjectSet<T> {
+    /// Returns `None` until the objects have been listed once.
+    pub fn synced(self) -> Option<ObjectSet<T>> {
+        self.0.is_synced.then_some(self)
+    }
+
     /// By namespace and name.
-    pub fn iter(&self) -> impl Iterator<Item = &Arc<T>> {
-        self.objects.values()
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        self.0.objects.values().filter_map(|object| object.downcast_ref())
+    }
+
+    /// Like `iter`, for a caller that keeps the objects.
+    pub fn shared(&self) -> impl Iterator<Item = Arc<T>> {
+        self.0.objects.values().filter_map(|object| Arc::clone(object).downcast().ok())
     }
 
     /// `namespace` is empty for objects of the whole cluster.
-    pub fn get(&self, namespace: &str, name: &str) -> Option<&Arc<T>> {
-        self.objects.get(&ObjectKey::new(namespace, name))
+    pub fn get(&self, namespace: &str, name: &str) -> Option<&T> {
+        self.0.objects.get(&ObjectKey::new(namespace, name))?.downcast_ref()
     }
 
     /// The last state of the objects that were deleted in the last two minutes.
-    pub fn recently_deleted(&self) -> impl Iterator<Item = &Arc<T>> {
-        self.deleted.iter().map(|deleted| &deleted.object)
+    pub fn recently_deleted(&self) -> impl Iterator<Item = &T> {
+        self.0.deleted.iter().filter_map(|deleted| deleted.object.downcast_ref())
     }
 
     /// The objects that could not be decoded as `T`, with the reasons.
     pub fn invalid(&self) -> impl Iterator<Item = (&ObjectKey, &str)> {
-        self.invalid.iter().map(|(key, reason)| (key, reason.as_str()))
+        self.0.invalid.iter().map(|(key, reason)| (key, reason.as_str()))
     }
 }
 
@@ -62,29 +117,5 @@ impl fmt::Display for ObjectKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let separator = if self.namespace.is_empty() { "" } else { "/" };
         write!(f, "{}{separator}{}", self.namespace, self.name)
-    }
-}
-
-// Derived implementations would need `T: Default` and `T: Clone`.
-impl<T> Default for ObjectSet<T> {
-    fn default() -> Self {
-        ObjectSet { objects: Arc::default(), deleted: Arc::default(), invalid: Arc::default(), is_synced: false }
-    }
-}
-
-impl<T> Clone for ObjectSet<T> {
-    fn clone(&self) -> Self {
-        ObjectSet {
-            objects: Arc::clone(&self.objects),
-            deleted: Arc::clone(&self.deleted),
-            invalid: Arc::clone(&self.invalid),
-            is_synced: self.is_synced,
-        }
-    }
-}
-
-impl<T> Clone for DeletedObject<T> {
-    fn clone(&self) -> Self {
-        DeletedObject { uid: Arc::clone(&self.uid), object: Arc::clone(&self.object), expires_at: self.expires_at }
     }
 }

@@ -1,9 +1,8 @@
-//! Applies the changes that a watch reports to an `ObjectSet`, and publishes it.
+//! Applies the changes that a watch reports to its objects, and publishes them.
 
-use super::object_set::{DeletedObject, ObjectKey, ObjectSet};
+use super::object_set::{DecodedObject, DeletedObject, ObjectKey, StoredObjects};
 use super::watch_event::ObjectIdentity;
 use crate::timing::DiscoveryTiming;
-use serde::de::DeserializeOwned;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -14,23 +13,13 @@ const MAX_DELETED_OBJECTS: usize = 500;
 /// The reason may quote a value of the object.
 const MAX_REASON_BYTES: usize = 200;
 
-/// Hides the type of the objects, so that the code of a watch is compiled once.
-pub trait ObjectStore: Send + Sync {
-    /// An object that cannot be decoded replaces its earlier state too.
-    fn put(&mut self, identity: &ObjectIdentity, json: &[u8]);
-    fn remove(&mut self, key: &ObjectKey);
-    /// Removes the objects that a complete list did not have.
-    fn finish_list(&mut self, listed: &HashSet<ObjectKey>);
-    /// When `publish` has something to do.
-    fn due_at(&self) -> Option<Instant>;
-    fn publish(&mut self);
-    fn describe_invalid_objects(&self) -> Option<String>;
-}
+pub(super) type ObjectDecoder = fn(&[u8]) -> serde_json::Result<DecodedObject>;
 
-pub struct TypedStore<T> {
-    set: ObjectSet<T>,
+pub struct ObjectStore {
+    decode: ObjectDecoder,
+    set: StoredObjects,
     versions: HashMap<ObjectKey, ObjectVersion>,
-    sender: watch::Sender<ObjectSet<T>>,
+    sender: watch::Sender<StoredObjects>,
     has_changes: bool,
     published_at: Instant,
     timing: DiscoveryTiming,
@@ -42,10 +31,17 @@ struct ObjectVersion {
     resource_version: String,
 }
 
-impl<T> TypedStore<T> {
-    pub fn new(sender: watch::Sender<ObjectSet<T>>, timing: DiscoveryTiming) -> TypedStore<T> {
-        let set = ObjectSet::default();
-        TypedStore { set, versions: HashMap::new(), sender, has_changes: false, published_at: Instant::now(), timing }
+impl ObjectStore {
+    pub(super) fn new(decode: ObjectDecoder, sender: watch::Sender<StoredObjects>, timing: DiscoveryTiming) -> Self {
+        ObjectStore {
+            decode,
+            set: StoredObjects::default(),
+            versions: HashMap::new(),
+            sender,
+            has_changes: false,
+            published_at: Instant::now(),
+            timing,
+        }
     }
 
     /// Moves the decoded object, if there is one, to the deleted ones.
@@ -63,10 +59,9 @@ impl<T> TypedStore<T> {
             Arc::make_mut(&mut self.set.invalid).remove(key);
         }
     }
-}
 
-impl<T: DeserializeOwned + Send + Sync> ObjectStore for TypedStore<T> {
-    fn put(&mut self, identity: &ObjectIdentity, json: &[u8]) {
+    /// An object that cannot be decoded replaces its earlier state too.
+    pub fn put(&mut self, identity: &ObjectIdentity, json: &[u8]) {
         let key = identity.key();
         let uid: Arc<str> = identity.uid.as_str().into();
         let version = ObjectVersion { uid: Arc::clone(&uid), resource_version: identity.resource_version.clone() };
@@ -75,14 +70,14 @@ impl<T: DeserializeOwned + Send + Sync> ObjectStore for TypedStore<T> {
             Some(known) if known.uid != uid => self.remove(&key),
             _ => {}
         }
-        match serde_json::from_slice(json) {
+        match (self.decode)(json) {
             Ok(object) => {
                 self.forget_invalid(&key);
                 // An object comes back when it matches a selector again.
                 if self.set.deleted.iter().any(|deleted| deleted.uid == uid) {
                     Arc::make_mut(&mut self.set.deleted).retain(|deleted| deleted.uid != uid);
                 }
-                Arc::make_mut(&mut self.set.objects).insert(key.clone(), Arc::new(object));
+                Arc::make_mut(&mut self.set.objects).insert(key.clone(), object);
             }
             Err(error) => {
                 self.retire(&key, uid);
@@ -95,7 +90,7 @@ impl<T: DeserializeOwned + Send + Sync> ObjectStore for TypedStore<T> {
         self.has_changes = true;
     }
 
-    fn remove(&mut self, key: &ObjectKey) {
+    pub fn remove(&mut self, key: &ObjectKey) {
         if let Some(version) = self.versions.remove(key) {
             self.retire(key, version.uid);
             self.forget_invalid(key);
@@ -103,14 +98,16 @@ impl<T: DeserializeOwned + Send + Sync> ObjectStore for TypedStore<T> {
         }
     }
 
-    fn finish_list(&mut self, listed: &HashSet<ObjectKey>) {
+    /// Removes the objects that a complete list did not have.
+    pub fn finish_list(&mut self, listed: &HashSet<ObjectKey>) {
         let missing: Vec<_> = self.versions.keys().filter(|key| !listed.contains(key)).cloned().collect();
         missing.iter().for_each(|key| self.remove(key));
         self.has_changes |= !self.set.is_synced;
         self.set.is_synced = true;
     }
 
-    fn due_at(&self) -> Option<Instant> {
+    /// When `publish` has something to do.
+    pub fn due_at(&self) -> Option<Instant> {
         let earliest = self.published_at + self.timing.coalescing;
         match self.has_changes {
             true => Some(earliest),
@@ -118,7 +115,7 @@ impl<T: DeserializeOwned + Send + Sync> ObjectStore for TypedStore<T> {
         }
     }
 
-    fn publish(&mut self) {
+    pub fn publish(&mut self) {
         let now = Instant::now();
         while self.set.deleted.front().is_some_and(|oldest| oldest.expires_at <= now) {
             Arc::make_mut(&mut self.set.deleted).pop_front();
@@ -130,8 +127,8 @@ impl<T: DeserializeOwned + Send + Sync> ObjectStore for TypedStore<T> {
         }
     }
 
-    fn describe_invalid_objects(&self) -> Option<String> {
-        let (key, reason) = self.set.invalid().next()?;
+    pub fn describe_invalid_objects(&self) -> Option<String> {
+        let (key, reason) = self.set.invalid.first_key_value()?;
         Some(format!("skipped {} invalid object(s), such as {key}: {reason}", self.set.invalid.len()))
     }
 }

@@ -1,6 +1,6 @@
 //! The pods of a node, by UID and by address.
 
-use super::object_set::ObjectSet;
+use super::object_set::{ObjectSet, ObjectWatch};
 use crate::objects::Pod;
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -71,25 +71,21 @@ impl PodIndex {
         self.tables.by_ip.get(&ip.to_canonical())
     }
 
-    pub(crate) async fn follow(mut pods: watch::Receiver<ObjectSet<Pod>>, sender: watch::Sender<PodIndex>) {
+    pub(crate) async fn follow(mut pods: ObjectWatch<Pod>, sender: watch::Sender<PodIndex>) {
         loop {
-            let set = pods.borrow_and_update().clone();
-            if set.is_synced {
+            if let Some(set) = pods.current().synced() {
                 let next = sender.borrow().next_index(&set);
                 sender.send_replace(next);
             }
-            drop(set);
-            if pods.changed().await.is_err() {
-                return;
-            }
+            pods.changed().await;
         }
     }
 
     fn next_index(&self, set: &ObjectSet<Pod>) -> PodIndex {
-        let mark_deleted = |pod: &Arc<Pod>| match self.by_uid(&pod.metadata.uid) {
+        let mark_deleted = |pod: &Pod| match self.by_uid(&pod.metadata.uid) {
             Some(known) if known.is_deleted => Arc::clone(known),
             _ => Arc::new(Pod { is_deleted: true, ..Pod::clone(pod) }),
         };
-        PodIndex::from_pods(set.iter().cloned().chain(set.recently_deleted().map(mark_deleted)))
+        PodIndex::from_pods(set.shared().chain(set.recently_deleted().map(mark_deleted)))
     }
 }

@@ -66,7 +66,7 @@ impl ClusterView<'_> {
                     consume_budget().await;
                 }
             }
-            KubernetesRole::Node => found.targets.extend(self.nodes.iter().filter_map(|node| node_target(node))),
+            KubernetesRole::Node => found.targets.extend(self.nodes.iter().filter_map(node_target)),
             KubernetesRole::Service => {
                 for service in self.services.iter() {
                     let labels = self.namespace_labels(&service.metadata);

@@ -1,7 +1,7 @@
 //! Follows the objects that a role needs, and rebuilds its targets when they change.
 
 use super::object_query::ObjectQuery;
-use super::object_set::ObjectSet;
+use super::object_set::ObjectWatch;
 use super::role_config::{KubernetesDiscovery, KubernetesRole, NamespaceScope, RoleSelector};
 use super::role_targets::ClusterView;
 use super::watch_registry::WatchRegistry;
@@ -9,26 +9,22 @@ use crate::objects::{EndpointSlice, Ingress, Namespace, Node, Pod, Service};
 use crate::target_set::{TargetPublisher, TargetPurpose};
 use outbound::kubernetes::read_own_namespace;
 use serde::de::DeserializeOwned;
-use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 /// After building its targets, a role pauses this many times as long. That bounds its CPU use in a large cluster.
 const PAUSE_FACTOR: u32 = 20;
 const MAX_PAUSE: Duration = Duration::from_secs(10);
 
-/// A watch, if the role uses it.
-struct RoleInput<T>(Option<watch::Receiver<ObjectSet<T>>>);
-
+/// Those that the role does not use are empty.
 struct RoleInputs {
-    pods: RoleInput<Pod>,
-    services: RoleInput<Service>,
-    slices: RoleInput<EndpointSlice>,
-    ingresses: RoleInput<Ingress>,
-    nodes: RoleInput<Node>,
-    namespaces: RoleInput<Namespace>,
+    pods: ObjectWatch<Pod>,
+    services: ObjectWatch<Service>,
+    slices: ObjectWatch<EndpointSlice>,
+    ingresses: ObjectWatch<Ingress>,
+    nodes: ObjectWatch<Node>,
+    namespaces: ObjectWatch<Namespace>,
 }
 
 impl KubernetesDiscovery {
@@ -76,11 +72,11 @@ impl KubernetesDiscovery {
         }
     }
 
-    fn input<T>(&self, watches: &WatchRegistry, query: Option<ObjectQuery>) -> RoleInput<T>
+    fn input<T>(&self, watches: &WatchRegistry, query: Option<ObjectQuery>) -> ObjectWatch<T>
     where
         T: DeserializeOwned + Send + Sync + 'static,
     {
-        RoleInput(query.map(|query| watches.watch(self.location.as_ref(), query)))
+        query.map(|query| watches.watch(self.location.as_ref(), query)).unwrap_or_default()
     }
 
     fn add_selectors(&self, role: KubernetesRole, query: ObjectQuery) -> ObjectQuery {
@@ -119,17 +115,21 @@ impl RoleInputs {
         own_node: Option<&'a str>,
         purpose: TargetPurpose,
     ) -> Option<ClusterView<'a>> {
-        let nodes = self.nodes.current();
+        let nodes = self.nodes.current().synced();
         Some(ClusterView {
             config,
             own_node,
             purpose,
-            pods: self.pods.current()?,
-            services: self.services.current()?,
-            slices: self.slices.current()?,
-            ingresses: self.ingresses.current()?,
-            namespaces: self.namespaces.current()?,
-            nodes: if config.needs(KubernetesRole::Node) { nodes? } else { nodes.unwrap_or_default() },
+            pods: self.pods.current().synced()?,
+            services: self.services.current().synced()?,
+            slices: self.slices.current().synced()?,
+            ingresses: self.ingresses.current().synced()?,
+            namespaces: self.namespaces.current().synced()?,
+            nodes: if config.needs(KubernetesRole::Node) {
+                nodes?
+            } else {
+                nodes.unwrap_or_else(|| ObjectWatch::default().current())
+            },
         })
     }
 
@@ -141,21 +141,6 @@ impl RoleInputs {
             () = self.ingresses.changed() => {}
             () = self.nodes.changed() => {}
             () = self.namespaces.changed() => {}
-        }
-    }
-}
-
-impl<T> RoleInput<T> {
-    /// An unused input is empty. One that is not synced is `None`.
-    fn current(&mut self) -> Option<ObjectSet<T>> {
-        let Some(receiver) = &mut self.0 else { return Some(ObjectSet::default()) };
-        Some(receiver.borrow_and_update().clone()).filter(|set| set.is_synced)
-    }
-
-    async fn changed(&mut self) {
-        let Some(receiver) = &mut self.0 else { return pending().await };
-        if receiver.changed().await.is_err() {
-            pending().await
         }
     }
 }

@@ -4,17 +4,15 @@ use super::access::{ApiLocation, KubernetesAccess};
 use super::api_server::ApiServer;
 use super::list_watch::ListWatch;
 use super::object_query::ObjectQuery;
-use super::object_set::ObjectSet;
-use super::object_store::{ObjectStore, TypedStore};
+use super::object_set::{ObjectWatch, StoredObjects};
+use super::object_store::{ObjectDecoder, ObjectStore};
 use crate::target_set::STATUS_KIND;
 use crate::timing::DiscoveryTiming;
 use agent_core::status::StatusBoard;
-use futures::FutureExt;
-use futures::future::BoxFuture;
 use model::lock;
 use node::ProcessNode;
 use serde::de::DeserializeOwned;
-use std::any::Any;
+use std::any::TypeId;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -35,8 +33,8 @@ pub struct WatchRegistry {
 struct SharedWatch {
     server: Arc<ApiServer>,
     query: ObjectQuery,
-    /// A `watch::Receiver<ObjectSet<T>>`.
-    receiver: Box<dyn Any + Send>,
+    object_type: TypeId,
+    sender: watch::Sender<StoredObjects>,
 }
 
 impl WatchRegistry {
@@ -53,30 +51,37 @@ impl WatchRegistry {
         &self,
         location: Option<&ApiLocation>,
         query: ObjectQuery,
-    ) -> watch::Receiver<ObjectSet<T>> {
+    ) -> ObjectWatch<T> {
+        let decode: ObjectDecoder = |json| Ok(Arc::new(serde_json::from_slice::<T>(json)?));
+        ObjectWatch::new(self.subscribe(location, query, TypeId::of::<T>(), decode))
+    }
+
+    fn subscribe(
+        &self,
+        location: Option<&ApiLocation>,
+        query: ObjectQuery,
+        object_type: TypeId,
+        decode: ObjectDecoder,
+    ) -> watch::Receiver<StoredObjects> {
         let location = location.unwrap_or(&self.access.location);
         let mut watches = lock(&self.watches);
         let of_server = || watches.iter().filter(|shared| shared.server.location == *location);
-        let mut of_query = of_server().filter(|shared| shared.query == query);
-        if let Some(receiver) = of_query.find_map(|shared| shared.receiver.downcast_ref()) {
-            return watch::Receiver::clone(receiver);
+        if let Some(shared) = of_server().find(|shared| shared.query == query && shared.object_type == object_type) {
+            return shared.sender.subscribe();
         }
+
         let server = of_server().next().map(|shared| Arc::clone(&shared.server));
         let server = server.unwrap_or_else(|| Arc::new(ApiServer::new(location.clone())));
-        let (sender, receiver) = watch::channel(ObjectSet::default());
-        let unused = remove_when_unused(Arc::clone(&self.watches), sender.clone()).boxed();
-        self.start_watch(Arc::clone(&server), query.clone(), Box::new(TypedStore::new(sender, self.timing)), unused);
-        watches.push(SharedWatch { server, query, receiver: Box::new(receiver.clone()) });
-        receiver
-    }
+        let (sender, receiver) = watch::channel(StoredObjects::default());
+        watches.push(SharedWatch {
+            server: Arc::clone(&server),
+            query: query.clone(),
+            object_type,
+            sender: sender.clone(),
+        });
 
-    fn start_watch(
-        &self,
-        server: Arc<ApiServer>,
-        query: ObjectQuery,
-        store: Box<dyn ObjectStore>,
-        unused: BoxFuture<'static, ()>,
-    ) {
+        let unused = remove_when_unused(Arc::clone(&self.watches), sender.clone());
+        let store = ObjectStore::new(decode, sender, self.timing);
         let name = query.to_string();
         let status = self.board.register(STATUS_KIND, STATUS_JOB, &name, None);
         let watch = ListWatch { server, query, store, status, timing: self.timing, version: None };
@@ -86,18 +91,17 @@ impl WatchRegistry {
                 () = unused => {}
             }
         });
+        receiver
     }
 }
 
-/// Returns once the registry has held the only receiver of a watch, and has dropped it.
-async fn remove_when_unused<T: 'static>(watches: Arc<Mutex<Vec<SharedWatch>>>, sender: watch::Sender<T>) {
+/// Returns once a watch has no receiver, and has left the registry.
+async fn remove_when_unused(watches: Arc<Mutex<Vec<SharedWatch>>>, sender: watch::Sender<StoredObjects>) {
     loop {
         tokio::time::sleep(USE_CHECK_INTERVAL).await;
         let mut watches = lock(&watches);
-        if sender.receiver_count() == 1 {
-            let own = sender.subscribe();
-            return watches
-                .retain(|shared| shared.receiver.downcast_ref().is_none_or(|other| !own.same_channel(other)));
+        if sender.is_closed() {
+            return watches.retain(|shared| !shared.sender.same_channel(&sender));
         }
     }
 }

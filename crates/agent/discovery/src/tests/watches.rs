@@ -2,7 +2,7 @@
 
 use super::mock_server::{MockRequest, MockServer};
 use super::*;
-use crate::{ObjectSet, PodIndex, Service};
+use crate::{PodIndex, Service};
 use std::net::IpAddr;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -199,12 +199,12 @@ async fn changes_in_quick_succession_are_published_together() {
 async fn a_missing_custom_resource_is_empty_until_it_is_installed() {
     let server = MockServer::on_loopback().await;
     let agent = HubFixture::new(KubernetesAccess::at_url(&server.url(), None), QUICK);
-    let objects = agent.hub.watch_objects::<Service>("/apis/monitoring.coreos.com/v1/servicemonitors", None);
+    let mut objects = agent.hub.watch_objects::<Service>("/apis/monitoring.coreos.com/v1/servicemonitors", None);
     server.next().await.respond(404, &json!({})).await;
-    wait_until(&objects, |set: &ObjectSet<Service>| set.is_synced).await;
+    source_fixture::wait_for("a list", || objects.current().synced()).await;
     assert!(agent.errors().is_empty());
     server.next().await.respond(200, &list(&[json!({"metadata": {"namespace": "a", "name": "b"}})], 5)).await;
-    wait_until(&objects, |set| set.get("a", "b").is_some()).await;
+    source_fixture::wait_for("the object", || objects.current().get("a", "b").cloned()).await;
 }
 
 #[test]

@@ -5,15 +5,13 @@ use super::nodes::add_nodes;
 use super::workloads::{Workload, WorkloadResource};
 use super::{DEFAULT_INTERVAL, PodStateJob};
 use crate::pod_metrics::series::{ObjectSeriesSet, SeriesWriter};
-use crate::pod_metrics::timing::{CHANGE_DELAY, changed, read_interval, ticks};
+use crate::pod_metrics::timing::{CHANGE_DELAY, read_interval, ticks};
 use agent_core::config::ConfigValue;
 use agent_core::context::{SourceContext, TenantPolicy};
 use agent_core::status::SourceStatus;
-use discovery::{DiscoveryHub, Node, ObjectSet, Pod};
+use discovery::{DiscoveryHub, Node, ObjectWatch, Pod};
 use model::clock::unix_millis;
-use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 
 /// Most pods are scheduled sooner, and then only the agent of their node writes their series.
 const MIN_UNSCHEDULED_SECONDS: i64 = 10;
@@ -28,9 +26,9 @@ pub struct ClusterStateJob {
 }
 
 struct ClusterWatches {
-    nodes: watch::Receiver<ObjectSet<Node>>,
-    workloads: [(WorkloadResource, watch::Receiver<ObjectSet<Workload>>); 5],
-    unscheduled: Option<(PodStateJob, watch::Receiver<ObjectSet<Pod>>)>,
+    nodes: ObjectWatch<Node>,
+    workloads: [(WorkloadResource, ObjectWatch<Workload>); 5],
+    unscheduled: Option<(PodStateJob, ObjectWatch<Pod>)>,
 }
 
 impl ClusterStateJob {
@@ -76,7 +74,7 @@ impl ClusterStateJob {
     async fn send_series(&self, context: &SourceContext, hub: &DiscoveryHub, status: &SourceStatus) {
         // Without a node name, the agent's own pods include those that are not scheduled.
         let pod_state = self.pod_state.clone().filter(|_| hub.node_name().is_some());
-        let watches = ClusterWatches {
+        let mut watches = ClusterWatches {
             nodes: hub.watch_objects("/api/v1/nodes", None),
             workloads: WorkloadResource::ALL.map(|kind| (kind, hub.watch_objects(kind.api_path(), None))),
             unscheduled: pod_state.map(|job| (job, hub.watch_objects("/api/v1/pods", Some("spec.nodeName=")))),
@@ -93,16 +91,10 @@ impl ClusterStateJob {
     }
 }
 
-async fn wait_for_election(
-    own: &PodName,
-    peers: &mut watch::Receiver<ObjectSet<PeerPod>>,
-    wanted: bool,
-    status: &SourceStatus,
-) {
+async fn wait_for_election(own: &PodName, peers: &mut ObjectWatch<PeerPod>, wanted: bool, status: &SourceStatus) {
     loop {
-        let set = peers.borrow_and_update().clone();
-        if set.is_synced {
-            let outcome = own.is_elected(set.iter().map(Arc::as_ref));
+        if let Some(set) = peers.current().synced() {
+            let outcome = own.is_elected(set.iter());
             match &outcome {
                 Ok(_) => status.record_success(0),
                 Err(error) => status.record_error(error),
@@ -111,29 +103,26 @@ async fn wait_for_election(
                 return;
             }
         }
-        changed(Some(peers)).await;
+        peers.changed().await;
     }
 }
 
 impl ClusterWatches {
-    fn collect(&self, tenants: &TenantPolicy, now_seconds: i64) -> ObjectSeriesSet {
+    fn collect(&mut self, tenants: &TenantPolicy, now_seconds: i64) -> ObjectSeriesSet {
         let mut set = ObjectSeriesSet::default();
-        for (kind, watch) in &self.workloads {
-            let workloads = watch.borrow().clone();
-            workloads.iter().for_each(|workload| workload.add_series(*kind, &mut set, tenants));
+        for (kind, watch) in &mut self.workloads {
+            watch.current().iter().for_each(|workload| workload.add_series(*kind, &mut set, tenants));
         }
-        if let Some((job, watch)) = &self.unscheduled {
-            let pods = watch.borrow().clone();
-            let has_waited = |pod: &&Arc<Pod>| {
+        if let Some((job, watch)) = &mut self.unscheduled {
+            let has_waited = |pod: &&Pod| {
                 pod.metadata
                     .creation_timestamp
                     .is_none_or(|time| now_seconds - time.unix_seconds >= MIN_UNSCHEDULED_SECONDS)
             };
-            pods.iter().filter(has_waited).for_each(|pod| job.add_pod(&mut set, pod, tenants));
+            watch.current().iter().filter(has_waited).for_each(|pod| job.add_pod(&mut set, pod, tenants));
         }
-        let nodes = self.nodes.borrow().clone();
-        if nodes.is_synced {
-            add_nodes(&mut set, &nodes.iter().map(Arc::as_ref).collect::<Vec<_>>());
+        if let Some(nodes) = self.nodes.current().synced() {
+            add_nodes(&mut set, &nodes.iter().collect::<Vec<_>>());
         }
         set
     }

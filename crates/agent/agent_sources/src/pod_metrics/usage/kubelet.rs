@@ -3,12 +3,11 @@
 use super::cadvisor::{CadvisorError, CadvisorResponse};
 use super::container_series::USAGE_JOB;
 use super::volumes::start_volume_scrapes;
-use crate::pod_metrics::timing::changed;
 use crate::scraper::ScrapeDefaults;
 use agent_core::config::ConfigValue;
 use agent_core::context::SourceContext;
 use agent_core::status::SourceStatus;
-use discovery::{DiscoveryHub, Node, ObjectSet};
+use discovery::{DiscoveryHub, Node, ObjectWatch};
 use exposition::{ExpositionFormat, ExpositionParser, ParserOptions};
 use outbound::{ConnectionConfig, HttpClient, OutboundError, describe_request_error};
 use reqwest::{Method, StatusCode, Url};
@@ -130,12 +129,12 @@ impl KubeletClient {
     }
 }
 
-async fn follow_address(mut nodes: watch::Receiver<ObjectSet<Node>>, sender: watch::Sender<Option<String>>) {
+async fn follow_address(mut nodes: ObjectWatch<Node>, sender: watch::Sender<Option<String>>) {
     loop {
-        let address = nodes.borrow_and_update().iter().find_map(|node| node.kubelet_address());
+        let address = nodes.current().iter().find_map(|node| node.kubelet_address());
         if let Some(address) = address {
             sender.send_replace(Some(format!("https://{address}")));
         }
-        changed(Some(&mut nodes)).await;
+        nodes.changed().await;
     }
 }

@@ -1,9 +1,8 @@
 //! Scrapes the sizes of persistent volumes from the kubelet's own metrics.
 
-use crate::pod_metrics::timing::changed;
 use crate::scraper::{ScrapeDefaults, ScrapeSettings, ScrapeTarget, SeriesTenant, SeriesTenants};
 use agent_core::context::{SourceContext, TenantPolicy};
-use discovery::{DiscoveryHub, PodIndex};
+use discovery::{DiscoveryHub, PodIndex, wait_for_change};
 use model::Labels;
 use outbound::ConnectionConfig;
 use std::sync::Arc;
@@ -43,7 +42,7 @@ pub fn start_volume_scrapes(
                 .as_ref()
                 .map(|url| ScrapeTarget { url: format!("{url}/metrics"), ..template.clone() });
             sender.send_replace(target.into_iter().collect());
-            changed(Some(&mut url)).await;
+            wait_for_change(Some(&mut url)).await;
         }
     });
 }
