@@ -35,15 +35,13 @@ pub fn start_sending(source: StatusSource, context: &SourceContext, node_name: O
 
     let mut reports = TenantReports::new(identity);
     let mut lines = context.log_writer(OverflowPolicy::DropOldest);
-    let samples = context.samples.clone();
-    let mut live = samples.live_series(SEND_INTERVAL);
+    let mut live = context.samples.live_series(SEND_INTERVAL);
 
     context.node.spawn_until_stop("own status", async move {
         loop {
             let snapshot = source.snapshot();
-            let (request, count) = own_samples.encode(&metrics::summarize(&snapshot), snapshot.time);
-            samples.write(None, &request, count).await;
-            live.replace([(None, request)]);
+            let request = own_samples.encode(&metrics::summarize(&snapshot), snapshot.time);
+            live.write(vec![(None, request)]).await;
 
             for (stream, line) in reports.new_lines(&snapshot) {
                 lines.push(&stream, model::clock::unix_nanos(), &line, &[]);

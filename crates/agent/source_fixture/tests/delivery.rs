@@ -1,6 +1,6 @@
 //! From the writers through the queue on disk to a server, each of which may fail.
 
-use agent_core::context::{LogStream, OutputRoute, SampleWriter};
+use agent_core::context::{LogStream, OutputRoute, SampleRequest, SampleWriter};
 use agent_core::outbox::{Destination, DestinationUrl, MIN_MAX_SIZE, OverflowPolicy};
 use axum::http::StatusCode;
 use bytes::Bytes;
@@ -307,7 +307,8 @@ async fn the_series_of_an_ended_source_get_markers_unless_they_continue() {
     let agent = AgentFixture::start().await;
     let samples = &agent.context.samples;
     let sample = |name| encode_sample(&[("__name__", name)], 5);
-    samples.live_series(Duration::ZERO).replace([(None, sample("ends")), (None, sample("continues"))]);
+    let requests = ["ends", "continues"].map(|name| (None, SampleRequest { bytes: sample(name), samples: 1 }));
+    samples.live_series(Duration::ZERO).replace(requests.into());
     samples.write(None, &sample("continues"), 1).await;
     let stored = wait_for("a marker", || Some(agent.server.samples()).filter(|stored| stored.len() > 1)).await;
     let stored: Vec<_> = stored.iter().map(|sample| (sample.labels.metric_name(), sample.value.is_nan())).collect();

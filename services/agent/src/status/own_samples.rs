@@ -1,12 +1,10 @@
 //! Encodes the agent's metrics as samples, as if they were scraped.
 
-use agent_core::context::SERIES_FIELD;
-use encoding::protobuf::put_bytes;
+use agent_core::context::SampleRequest;
 use model::Labels;
 use model::rows::STALE_NAN_BITS;
 use std::collections::HashSet;
 use telemetry::{ExposedKind, Exposition};
-use wire::prometheus::write::{put_labels, put_sample};
 
 pub struct OwnSamples {
     /// Added to each series.
@@ -20,31 +18,24 @@ impl OwnSamples {
         OwnSamples { identity, previous: None }
     }
 
-    /// Returns an uncompressed request and the number of its samples. A series that has ended gets a staleness marker.
+    /// A series that has ended gets a staleness marker.
     /// A new counter begins with a zero, so that `increase` sees its first event.
-    pub fn encode(&mut self, metrics: &Exposition, time: i64) -> (Vec<u8>, u64) {
+    pub fn encode(&mut self, metrics: &Exposition, time: i64) -> SampleRequest {
         let (previous_time, mut ended) = self.previous.take().unwrap_or((time - 1, HashSet::new()));
-        let mut samples = Vec::new();
+        let mut request = SampleRequest::default();
         let mut current = HashSet::new();
         for metric in metrics.metrics() {
             let own = metric.labels.iter().map(|(name, value)| (*name, value.as_str()));
             let labels = Labels::from_pairs(self.identity.iter().chain(own).chain([("__name__", metric.name)]));
             if !ended.remove(&labels) && metric.kind == ExposedKind::Counter {
-                samples.push((labels.clone(), previous_time, 0.0));
+                request.add_series(&labels, &[(previous_time, 0.0)]);
             }
-            samples.push((labels.clone(), time, metric.value));
+            request.add_series(&labels, &[(time, metric.value)]);
             current.insert(labels);
         }
-        samples.extend(ended.into_iter().map(|labels| (labels, time, f64::from_bits(STALE_NAN_BITS))));
+        ended.iter().for_each(|labels| request.add_series(labels, &[(time, f64::from_bits(STALE_NAN_BITS))]));
         self.previous = Some((time, current));
-        let mut request = Vec::new();
-        for (labels, time, value) in &samples {
-            let mut series = Vec::new();
-            put_labels(&mut series, labels);
-            put_sample(&mut series, *time, *value);
-            put_bytes(&mut request, SERIES_FIELD, &series);
-        }
-        (request, samples.len() as u64)
+        request
     }
 }
 
@@ -53,15 +44,15 @@ mod tests {
     use super::*;
     use wire::prometheus::{RemoteWriteVersion, series};
 
-    fn decode((request, count): (Vec<u8>, u64)) -> Vec<String> {
+    fn decode(request: SampleRequest) -> Vec<String> {
         let describe = |series: wire::prometheus::TimeSeries<'_>| {
             let values: Vec<&str> = series.labels().map(|label| label.unwrap().1).collect();
             let sample = series.samples().next().unwrap().unwrap();
             format!("{} {} {}", values.join(","), sample.time, sample.value)
         };
         let samples: Vec<_> =
-            series(&request, RemoteWriteVersion::V1).map(|series| describe(series.unwrap())).collect();
-        assert_eq!(samples.len() as u64, count);
+            series(&request.bytes, RemoteWriteVersion::V1).map(|series| describe(series.unwrap())).collect();
+        assert_eq!(samples.len() as u64, request.samples);
         samples
     }
 

@@ -1,16 +1,12 @@
 //! The series of sources that a reload has ended. They get a staleness marker unless a successor continues them.
 
+use super::sample_request::{LABEL_FIELD, SERIES_FIELD};
 use encoding::protobuf::{for_each_field, put_bytes};
 use model::TenantId;
 use model::rows::STALE_NAN_BITS;
 use std::collections::HashMap;
 use tokio::time::Instant;
 use wire::prometheus::write::put_sample;
-
-/// The field of a `WriteRequest` that holds a series.
-pub const SERIES_FIELD: u32 = 1;
-/// The field of a `TimeSeries` that holds a label.
-pub(crate) const LABEL_FIELD: u32 = 1;
 
 /// By tenant and encoded labels.
 #[derive(Default)]

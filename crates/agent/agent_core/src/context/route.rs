@@ -1,7 +1,7 @@
 //! One of the destinations of a source, and what is changed on the way there.
 
 use crate::outbox::{BodyFormat, OverflowPolicy, QueueKey};
-use model::{Labels, LabelsBuilder, TenantId};
+use model::{Labels, TenantId};
 use std::sync::Arc;
 use tenancy::RelabelRules;
 
@@ -29,10 +29,6 @@ impl OutputRoute {
     }
 
     pub(crate) fn stream_text(&self, labels: &Labels) -> String {
-        let mut all = LabelsBuilder::from(&self.stream_labels);
-        for (name, value) in labels {
-            all.set(name, value);
-        }
-        wire::loki::label_text(all.build().iter())
+        wire::loki::label_text(Labels::from_pairs(self.stream_labels.iter().chain(labels)).iter())
     }
 }

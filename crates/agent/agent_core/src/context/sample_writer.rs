@@ -1,10 +1,11 @@
 //! Collects the samples of many sources into few requests.
 
-use crate::context::ended_series::{EndedSeries, LABEL_FIELD, PlannedMarker, SERIES_FIELD};
+use super::sample_request::{LABEL_FIELD, NAME_FIELD, SERIES_FIELD, SampleRequest, put_label};
+use crate::context::ended_series::{EndedSeries, PlannedMarker};
 use crate::context::route::OutputRoute;
 use crate::outbox::{BodyFormat, Outbox, OutboxCommit, OverflowPolicy, RequestBody, RequestEncoding};
 use crate::status::StatusBoard;
-use encoding::protobuf::{field_len, for_each_field, put_bytes, put_header};
+use encoding::protobuf::{for_each_field, put_bytes};
 use model::clock::unix_millis;
 use model::{TenantId, lock};
 use node::StopSignal;
@@ -19,9 +20,8 @@ use tokio::time::Instant;
 pub const SAMPLE_BATCH_BYTES: usize = 512 << 10;
 /// How long a sample may wait for others.
 const SAMPLE_BATCH_WAIT: Duration = Duration::from_secs(1);
-/// Fields of `Label`.
-const NAME_FIELD: u32 = 1;
-const VALUE_FIELD: u32 = 2;
+
+pub type TenantRequests = Vec<(Option<TenantId>, SampleRequest)>;
 
 /// Cheap to clone. The samples of one caller stay in order.
 #[derive(Clone)]
@@ -32,15 +32,9 @@ struct SharedBatches {
     status: StatusBoard,
     routes: Mutex<Arc<[OutputRoute]>>,
     ended: Mutex<EndedSeries>,
-    batches: Mutex<HashMap<Option<TenantId>, SampleBatch>>,
+    batches: Mutex<HashMap<Option<TenantId>, SampleRequest>>,
     /// Held from taking batches until they are committed, so that a later batch cannot overtake them.
     commit_turn: AsyncMutex<()>,
-}
-
-#[derive(Default)]
-struct SampleBatch {
-    request: Vec<u8>,
-    samples: u64,
 }
 
 /// The series that a source has written last. Two intervals after this is dropped, those that no other source has
@@ -48,13 +42,21 @@ struct SampleBatch {
 pub struct LiveSeries {
     writer: SampleWriter,
     interval: Duration,
-    requests: Vec<(Option<TenantId>, Vec<u8>)>,
+    requests: TenantRequests,
 }
 
 impl LiveSeries {
-    /// Takes requests as for [`SampleWriter::write`]. Only their labels matter.
-    pub fn replace(&mut self, requests: impl IntoIterator<Item = (Option<TenantId>, Vec<u8>)>) {
-        self.requests = requests.into_iter().collect();
+    /// Writes the samples of one interval. Their series replace the earlier ones.
+    pub async fn write(&mut self, requests: TenantRequests) {
+        for (tenant, request) in &requests {
+            self.writer.write(tenant.as_ref(), &request.bytes, request.samples).await;
+        }
+        self.replace(requests);
+    }
+
+    /// For series that were written in another way. Only their labels matter.
+    pub fn replace(&mut self, requests: TenantRequests) {
+        self.requests = requests;
     }
 }
 
@@ -63,7 +65,7 @@ impl Drop for LiveSeries {
         // The last samples may have the current time.
         let marker = PlannedMarker { time: unix_millis() + 1, due: Instant::now() + 2 * self.interval };
         let mut ended = lock(&self.writer.0.ended);
-        self.requests.iter().for_each(|(tenant, request)| ended.add(tenant.as_ref(), request, marker));
+        self.requests.iter().for_each(|(tenant, request)| ended.add(tenant.as_ref(), &request.bytes, marker));
     }
 }
 
@@ -98,8 +100,8 @@ impl SampleWriter {
             {
                 let mut batches = lock(&self.0.batches);
                 let batch = batches.entry(tenant.clone()).or_default();
-                if batch.request.is_empty() || batch.request.len() + request.len() <= SAMPLE_BATCH_BYTES {
-                    batch.request.extend_from_slice(request);
+                if batch.bytes.is_empty() || batch.bytes.len() + request.len() <= SAMPLE_BATCH_BYTES {
+                    batch.bytes.extend_from_slice(request);
                     batch.samples += samples;
                     return;
                 }
@@ -155,9 +157,9 @@ impl SampleWriter {
     }
 }
 
-fn build_body(route: &OutputRoute, tenant: Option<&TenantId>, batch: &SampleBatch) -> Option<RequestBody> {
+fn build_body(route: &OutputRoute, tenant: Option<&TenantId>, batch: &SampleRequest) -> Option<RequestBody> {
     let relabeled = (!route.sample_rules.is_empty()).then(|| relabel_batch(batch, &route.sample_rules));
-    let SampleBatch { request, samples } = relabeled.as_ref().unwrap_or(batch);
+    let SampleRequest { bytes: request, samples } = relabeled.as_ref().unwrap_or(batch);
     (!request.is_empty()).then(|| RequestBody {
         queue: route.queue(tenant, BodyFormat::RemoteWrite, OverflowPolicy::DropOldest),
         encoding: RequestEncoding::SnappyProtobuf,
@@ -166,25 +168,23 @@ fn build_body(route: &OutputRoute, tenant: Option<&TenantId>, batch: &SampleBatc
     })
 }
 
-fn relabel_batch(batch: &SampleBatch, rules: &RelabelRules) -> SampleBatch {
-    let mut result = SampleBatch { request: Vec::with_capacity(batch.request.len()), samples: batch.samples };
-    for_each_field(&batch.request, |field, raw| {
+fn relabel_batch(batch: &SampleRequest, rules: &RelabelRules) -> SampleRequest {
+    let mut result = SampleRequest { bytes: Vec::with_capacity(batch.bytes.len()), samples: batch.samples };
+    for_each_field(&batch.bytes, |field, raw| {
         let Some(series) = field.bytes().ok().filter(|_| field.number == SERIES_FIELD) else {
-            return result.request.extend_from_slice(raw);
+            return result.bytes.extend_from_slice(raw);
         };
         let (labels, mut message) = split_series(series);
         match rules.apply(&labels) {
-            RelabelOutcome::Unchanged => result.request.extend_from_slice(raw),
+            RelabelOutcome::Unchanged => result.bytes.extend_from_slice(raw),
             RelabelOutcome::Dropped => result.samples = result.samples.saturating_sub(1),
             RelabelOutcome::Changed(labels) => {
                 let samples = std::mem::take(&mut message);
                 for (name, value) in labels {
-                    put_header(&mut message, LABEL_FIELD, field_len(name.len()) + field_len(value.len()));
-                    put_bytes(&mut message, NAME_FIELD, name.as_bytes());
-                    put_bytes(&mut message, VALUE_FIELD, value.as_bytes());
+                    put_label(&mut message, name, value);
                 }
                 message.extend(samples);
-                put_bytes(&mut result.request, SERIES_FIELD, &message);
+                put_bytes(&mut result.bytes, SERIES_FIELD, &message);
             }
         }
     });

@@ -2,17 +2,15 @@
 
 use crate::host_metrics::collectors::HostCollectors;
 use crate::host_metrics::sample_set::SampleSet;
-use agent_core::context::{SAMPLE_BATCH_BYTES, SERIES_FIELD, SampleWriter};
+use agent_core::context::{SAMPLE_BATCH_BYTES, SampleWriter, TenantRequests};
 use agent_core::status::SourceStatus;
-use encoding::protobuf::put_bytes;
+use model::Labels;
 use model::clock::unix_millis;
 use model::rows::STALE_NAN_BITS;
-use model::{Labels, LabelsBuilder};
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 use tenancy::RelabelRules;
 use tokio::time::MissedTickBehavior;
-use wire::prometheus::write::{put_labels, put_sample};
 
 pub struct HostCollection {
     collectors: HostCollectors,
@@ -26,8 +24,7 @@ pub struct HostCollection {
 
 #[derive(Default)]
 struct EncodedRound {
-    /// Remote write requests with their numbers of samples.
-    requests: Vec<(Vec<u8>, u64)>,
+    requests: TenantRequests,
     error: Option<String>,
 }
 
@@ -46,14 +43,12 @@ impl HostCollection {
             let collecting = tokio::task::spawn_blocking(move || (self.collect(), self));
             let Ok((round, collection)) = collecting.await else { return };
             self = collection;
-            for (request, samples) in &round.requests {
-                writer.write(None, request, *samples).await;
-            }
+            let samples = round.requests.iter().map(|(_, request)| request.samples).sum();
+            live.write(round.requests).await;
             match round.error {
-                None => status.record_success(round.requests.iter().map(|(_, samples)| samples).sum()),
+                None => status.record_success(samples),
                 Some(error) => status.record_error(error),
             }
-            live.replace(round.requests.into_iter().map(|(request, _)| (None, request)));
         }
     }
 
@@ -90,22 +85,15 @@ impl HostCollection {
         if self.external_labels.is_empty() {
             return labels;
         }
-        let mut all = LabelsBuilder::from(&self.external_labels);
-        for (name, value) in &labels {
-            all.set(name, value);
-        }
-        all.build()
+        Labels::from_pairs(self.external_labels.iter().chain(&labels))
     }
 }
 
 impl EncodedRound {
     fn add(&mut self, labels: &Labels, time: i64, value: f64) {
-        let mut series = Vec::new();
-        put_labels(&mut series, labels);
-        put_sample(&mut series, time, value);
-        let unfinished = self.requests.pop_if(|(request, _)| request.len() < SAMPLE_BATCH_BYTES / 2);
-        let (mut request, samples) = unfinished.unwrap_or_default();
-        put_bytes(&mut request, SERIES_FIELD, &series);
-        self.requests.push((request, samples + 1));
+        let unfinished = self.requests.pop_if(|(_, request)| request.bytes.len() < SAMPLE_BATCH_BYTES / 2);
+        let (_, mut request) = unfinished.unwrap_or_default();
+        request.add_series(labels, &[(time, value)]);
+        self.requests.push((None, request));
     }
 }

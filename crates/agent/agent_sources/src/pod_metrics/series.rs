@@ -1,13 +1,11 @@
 //! Writes series that the agent computes itself, and a staleness marker for each that ends.
 
-use agent_core::context::{SAMPLE_BATCH_BYTES, SERIES_FIELD, SourceContext};
-use encoding::protobuf::put_bytes;
+use agent_core::context::{SAMPLE_BATCH_BYTES, SampleRequest, SourceContext};
 use model::labels::METRIC_NAME;
 use model::rows::STALE_NAN_BITS;
 use model::{Labels, LabelsBuilder, TenantId};
 use std::collections::HashMap;
 use std::time::Duration;
-use wire::prometheus::write::{put_labels, put_sample};
 
 /// After a reload, a job has twice this long to continue the series of its predecessor.
 const HANDOVER_INTERVAL: Duration = Duration::from_secs(30);
@@ -70,21 +68,15 @@ pub struct SeriesWriter {
     last_time: i64,
 }
 
-#[derive(Default)]
-struct TenantRequest {
-    bytes: Vec<u8>,
-    samples: u64,
-}
-
 impl Drop for SeriesWriter {
     fn drop(&mut self) {
         if self.context.node.stop_signal().is_set() && !self.context.agent_stop.is_set() {
             let encode = |(tenant, labels): &SeriesKey| {
-                let mut request = TenantRequest::default();
+                let mut request = SampleRequest::default();
                 self.encode_series(&mut request, labels, &[], (self.last_time, 0.0));
-                (tenant.clone(), request.bytes)
+                (tenant.clone(), request)
             };
-            self.context.samples.live_series(HANDOVER_INTERVAL).replace(self.last_values.keys().map(encode));
+            self.context.samples.live_series(HANDOVER_INTERVAL).replace(self.last_values.keys().map(encode).collect());
         }
     }
 }
@@ -116,7 +108,7 @@ impl SeriesWriter {
 
         let mut total = 0;
         for rows in rows.chunk_by(|a, b| a.0.0 == b.0.0) {
-            let mut request = TenantRequest::default();
+            let mut request = SampleRequest::default();
             for (at, (key, value)) in rows.iter().enumerate() {
                 let earlier = set.earlier.get(key).map_or(&[][..], Vec::as_slice);
                 self.encode_series(&mut request, &key.1, earlier, (time, *value));
@@ -131,24 +123,23 @@ impl SeriesWriter {
         total
     }
 
-    fn encode_series(&self, request: &mut TenantRequest, labels: &Labels, earlier: &[(i64, f64)], last: (i64, f64)) {
-        let mut series = Vec::new();
-        match self.context.external_labels.is_empty() {
-            true => put_labels(&mut series, labels),
-            false => put_labels(&mut series, &Labels::from_pairs(self.context.external_labels.iter().chain(labels))),
-        }
+    fn encode_series(&self, request: &mut SampleRequest, labels: &Labels, earlier: &[(i64, f64)], last: (i64, f64)) {
+        let mut samples = Vec::new();
         // A sample that could not be attributed before the last set was written moves behind that set.
         let mut previous_time = self.last_time;
         for (time, value) in earlier {
             previous_time = (*time).min(last.0 - earlier.len() as i64).max(previous_time + 1);
             if previous_time < last.0 {
-                put_sample(&mut series, previous_time, *value);
-                request.samples += 1;
+                samples.push((previous_time, *value));
             }
         }
-        put_sample(&mut series, last.0, last.1);
-        request.samples += 1;
-        put_bytes(&mut request.bytes, SERIES_FIELD, &series);
+        samples.push(last);
+
+        let external = &self.context.external_labels;
+        match external.is_empty() {
+            true => request.add_series(labels, &samples),
+            false => request.add_series(&Labels::from_pairs(external.iter().chain(labels)), &samples),
+        }
     }
 }
 

@@ -2,8 +2,9 @@
 
 use super::line::{LineError, parse_line};
 use super::series_labels::LineLabeler;
-use super::series_table::{FlushInterval, SampleRequest, SeriesSettings, TenantSeriesTable};
+use super::series_table::{FlushInterval, SeriesSettings, TenantSeriesTable};
 use crate::receivers::senders::{KnownSender, SenderAddress};
+use agent_core::context::TenantRequests;
 use model::{Labels, TenantId};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,8 +16,6 @@ pub struct StatsdSender {
     labels: Labels,
     pod_uid: Option<Arc<str>>,
 }
-
-pub type TenantRequests = Vec<(Option<TenantId>, Vec<SampleRequest>)>;
 
 pub struct StatsdAggregator {
     labeler: LineLabeler,
@@ -69,7 +68,8 @@ impl StatsdAggregator {
         self.interval = FlushInterval { start: interval.end, number: interval.number + 1, ..interval };
         let mut requests = Vec::new();
         self.tenants.retain(|tenant, table| {
-            requests.push((tenant.clone(), table.flush(interval, &self.settings, &has_pod_ended)));
+            let flushed = table.flush(interval, &self.settings, &has_pod_ended);
+            requests.extend(flushed.into_iter().map(|request| (tenant.clone(), request)));
             !table.is_empty()
         });
         requests
@@ -84,6 +84,5 @@ pub fn aggregate_datagram(datagram: &[u8]) -> Vec<Vec<u8>> {
     let mut aggregator = StatsdAggregator::new(labeler, settings, Duration::from_secs(1), 0);
     let sender = aggregator.describe_sender(SenderAddress::Socket, KnownSender::default());
     aggregator.add_datagram(&sender, datagram, 1, |_, _| {});
-    let requests = aggregator.flush(2, |_| false).into_iter().flat_map(|(_, requests)| requests);
-    requests.map(|request| request.bytes).collect()
+    aggregator.flush(2, |_| false).into_iter().map(|(_, request)| request.bytes).collect()
 }

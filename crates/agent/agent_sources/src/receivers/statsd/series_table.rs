@@ -2,7 +2,7 @@
 
 use super::line::{LineError, StatsdKind, StatsdLine};
 use super::series::SeriesValue;
-use agent_core::context::{SAMPLE_BATCH_BYTES, SERIES_FIELD};
+use agent_core::context::{SAMPLE_BATCH_BYTES, SERIES_FIELD, SampleRequest};
 use encoding::protobuf::{put_bytes, put_uint};
 use model::Labels;
 use model::rows::STALE_NAN_BITS;
@@ -39,13 +39,6 @@ pub struct FlushInterval {
     /// How many intervals came before it.
     pub number: u64,
     pub nominal_length: Duration,
-}
-
-/// An uncompressed remote write request.
-#[derive(Debug, Default)]
-pub struct SampleRequest {
-    pub bytes: Vec<u8>,
-    pub samples: u64,
 }
 
 #[derive(Default)]

@@ -1,12 +1,12 @@
 //! The task that receives datagrams, and the one that writes samples.
 
-use super::aggregator::{StatsdAggregator, StatsdSender, TenantRequests};
+use super::aggregator::{StatsdAggregator, StatsdSender};
 use super::held_datagrams::HeldDatagrams;
 use super::line::LineError;
 use super::sockets::{MAX_DATAGRAM_BYTES, StatsdSockets};
 use crate::receivers::problems::TenantProblems;
 use crate::receivers::senders::{SenderAddress, SenderDirectory, SenderError};
-use agent_core::context::{SampleWriter, SourceContext, TenantPolicyError};
+use agent_core::context::{SampleWriter, SourceContext, TenantPolicyError, TenantRequests};
 use agent_core::status::{SourceStatus, StatusBoard};
 use model::clock::unix_millis;
 use std::collections::HashMap;
@@ -204,14 +204,7 @@ impl StatsdTask {
 /// Apart from the receiving task, which must not wait for the disk.
 async fn write_samples(mut intervals: mpsc::Receiver<TenantRequests>, writer: SampleWriter, period: Duration) {
     let mut live = writer.live_series(period);
-    while let Some(tenants) = intervals.recv().await {
-        let mut written = Vec::new();
-        for (tenant, requests) in tenants {
-            for request in requests {
-                writer.write(tenant.as_ref(), &request.bytes, request.samples).await;
-                written.push((tenant.clone(), request.bytes));
-            }
-        }
-        live.replace(written);
+    while let Some(requests) = intervals.recv().await {
+        live.write(requests).await;
     }
 }

@@ -40,7 +40,7 @@ impl TestReceiver {
     fn flush(&mut self) -> Vec<String> {
         self.now += 10;
         let mut texts = Vec::new();
-        for request in self.aggregator.flush(self.now, |_| false).into_iter().flat_map(|(_, requests)| requests) {
+        for (_, request) in self.aggregator.flush(self.now, |_| false) {
             let series = wire::prometheus::series(&request.bytes, RemoteWriteVersion::V1);
             texts.extend(series.map(|series| describe(&series.unwrap())));
         }

@@ -2,11 +2,10 @@
 
 use super::table::SeriesTable;
 use crate::scraper::schedule::ParsingSlice;
-use agent_core::context::SampleWriter;
+use agent_core::context::{SERIES_FIELD, SampleRequest, SampleWriter};
 use encoding::protobuf::{field_len, put_header, varint_len};
 use wire::prometheus::write::put_sample;
 
-const REQUEST_SERIES: u32 = 1;
 /// The value of a sample with its tag, and the tag of its time.
 const SAMPLE_FIXED_BYTES: usize = 10;
 /// Of all tenants together.
@@ -16,20 +15,14 @@ pub struct SampleOutput<'a> {
     table: &'a SeriesTable,
     writer: &'a SampleWriter,
     /// For each tenant of the table.
-    pieces: Vec<RequestPiece>,
+    pieces: Vec<SampleRequest>,
     buffered_bytes: usize,
     time_slice: ParsingSlice,
 }
 
-#[derive(Clone, Default)]
-struct RequestPiece {
-    fields: Vec<u8>,
-    samples: u64,
-}
-
 impl<'a> SampleOutput<'a> {
     pub fn new(table: &'a SeriesTable, writer: &'a SampleWriter) -> SampleOutput<'a> {
-        let pieces = vec![RequestPiece::default(); table.tenant_count()];
+        let pieces = vec![SampleRequest::default(); table.tenant_count()];
         SampleOutput { table, writer, pieces, buffered_bytes: 0, time_slice: ParsingSlice::begin() }
     }
 
@@ -40,13 +33,13 @@ impl<'a> SampleOutput<'a> {
         let piece = &mut self.pieces[usize::from(series.tenant)];
         let float_bytes = float.map_or(0, |(time, _)| field_len(SAMPLE_FIXED_BYTES + varint_len(time as u64)));
         let length = series.label_bytes as usize + float_bytes + further_fields.len();
-        put_header(&mut piece.fields, REQUEST_SERIES, length);
-        self.table.put_labels(index, &mut piece.fields);
+        put_header(&mut piece.bytes, SERIES_FIELD, length);
+        self.table.put_labels(index, &mut piece.bytes);
         if let Some((time, value)) = float {
-            put_sample(&mut piece.fields, time, value);
+            put_sample(&mut piece.bytes, time, value);
         }
         if !further_fields.is_empty() {
-            piece.fields.extend_from_slice(further_fields);
+            piece.bytes.extend_from_slice(further_fields);
         }
         piece.samples += 1;
         self.buffered_bytes += field_len(length);
@@ -54,7 +47,7 @@ impl<'a> SampleOutput<'a> {
 
     /// `field` is a field of `WriteRequest`.
     pub fn add_metadata(&mut self, tenant: u16, field: &[u8]) {
-        self.pieces[usize::from(tenant)].fields.extend_from_slice(field);
+        self.pieces[usize::from(tenant)].bytes.extend_from_slice(field);
         self.buffered_bytes += field.len();
     }
 
@@ -64,11 +57,11 @@ impl<'a> SampleOutput<'a> {
 
     pub async fn flush(&mut self) {
         let has_many_tenants = self.pieces.len() > 1;
-        for (tenant, piece) in (0..).zip(&mut self.pieces).filter(|(_, piece)| !piece.fields.is_empty()) {
-            self.writer.write(self.table.tenant(tenant), &piece.fields, std::mem::take(&mut piece.samples)).await;
-            piece.fields.clear();
+        for (tenant, piece) in (0..).zip(&mut self.pieces).filter(|(_, piece)| !piece.bytes.is_empty()) {
+            self.writer.write(self.table.tenant(tenant), &piece.bytes, std::mem::take(&mut piece.samples)).await;
+            piece.bytes.clear();
             if has_many_tenants {
-                piece.fields.shrink_to_fit();
+                piece.bytes.shrink_to_fit();
             }
         }
         self.buffered_bytes = 0;

@@ -1,14 +1,10 @@
 //! Stores the labels of a series as remote write sends them, except that one byte stands for each label that the
 //! target adds to all its series.
 
-use encoding::protobuf::{field_len, put_bytes, put_header};
+use agent_core::context::put_label;
 use encoding::varint::take_varint;
 use model::Labels;
 
-/// In both `TimeSeries` and `Exemplar`.
-const LABEL_FIELD: u32 = 1;
-const NAME_FIELD: u32 = 1;
-const VALUE_FIELD: u32 = 2;
 /// The byte for the first common label. The tag that begins any other label is smaller.
 const FIRST_COMMON: u8 = 0x80;
 
@@ -58,12 +54,6 @@ impl LabelPacker {
             }
         }
     }
-}
-
-pub fn put_label(out: &mut Vec<u8>, name: &str, value: &str) {
-    put_header(out, LABEL_FIELD, field_len(name.len()) + field_len(value.len()));
-    put_bytes(out, NAME_FIELD, name.as_bytes());
-    put_bytes(out, VALUE_FIELD, value.as_bytes());
 }
 
 #[cfg(test)]

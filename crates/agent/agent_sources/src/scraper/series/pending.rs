@@ -1,10 +1,10 @@
 //! The samples and metadata of a scrape that may still fail.
 
 use super::histogram::put_histogram;
-use super::packing::put_label;
 use super::table::{CachedSeries, SeriesState};
 use crate::scraper::config::ScrapeSettings;
 use crate::scraper::error::ScrapeError;
+use agent_core::context::put_label;
 use encoding::protobuf::{put_bytes, put_double, put_uint};
 use exposition::{ExemplarList, ExposedValue, MetricFamily, ServedSample};
 use xxhash_rust::xxh3::xxh3_64;
