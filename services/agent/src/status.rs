@@ -12,6 +12,7 @@ pub use snapshot::{StatusSource, StatusView};
 
 use agent_core::context::SourceContext;
 use agent_core::outbox::OverflowPolicy;
+use agent_sources::host_name;
 use model::Labels;
 use own_samples::OwnSamples;
 use std::time::Duration;
@@ -23,7 +24,6 @@ const SEND_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Regularly sends the agent's metrics to the default tenant, and each tenant's problems to that tenant.
 pub fn start_sending(source: StatusSource, context: &SourceContext, node_name: Option<&str>) {
-    let host_name = || rustix::system::uname().nodename().to_string_lossy().into_owned();
     let instance = node_name.map_or_else(host_name, str::to_owned);
     let identity = Labels::from_pairs([("instance", instance.as_str()), ("job", OWN_JOB)]);
     let mut own_samples = OwnSamples::new(Labels::from_pairs(context.external_labels.iter().chain(&identity)));

@@ -6,8 +6,11 @@
 //! - [`host_metrics`] measures the host.
 //! - [`receivers`] take StatsD, OTLP and Zipkin from applications.
 
+mod host;
 pub mod host_metrics;
 pub mod logs;
 pub mod pod_metrics;
 pub mod receivers;
 pub mod scraper;
+
+pub use host::host_name;

@@ -15,7 +15,7 @@ mod targets;
 mod timing;
 mod usage;
 
-pub use config::{PodMetrics, PodMetricsError};
+pub use config::PodMetrics;
 #[doc(hidden)]
 pub use targets::{TargetPolicy, targets_of_objects};
 

@@ -14,6 +14,7 @@ mod inflate;
 mod job;
 mod pool;
 mod registry;
+pub(crate) mod reserved_labels;
 mod schedule;
 mod scrape_loop;
 mod series;

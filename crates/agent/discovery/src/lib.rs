@@ -26,7 +26,7 @@ pub use config::DiscoveryConfig;
 pub use docker::{ContainerDetails, ContainerLogMessage, ContainerLogStream, DEFAULT_DOCKER_HOST, DockerClient};
 pub use hub::DiscoveryHub;
 pub use kubernetes::{KubernetesAccess, ObjectKey, ObjectSet, ObjectWatch, PodIndex, wait_for_change};
-pub use meta_labels::{join_host_port, sanitize_label_name};
+pub use meta_labels::{ADDRESS_LABEL, MetaLabels, join_host_port, sanitize_label_name};
 pub use objects::*;
 pub use target_set::TargetSet;
 

@@ -2,6 +2,7 @@
 
 use crate::objects::ObjectMeta;
 use model::LabelsBuilder;
+use std::collections::BTreeMap;
 
 pub const ADDRESS_LABEL: &str = "__address__";
 
@@ -19,15 +20,18 @@ pub trait MetaLabels {
     /// Sets `__meta_kubernetes_NAME`.
     fn set_kubernetes(&mut self, name: &str, value: impl Into<String>);
 
-    /// Sets `__meta_kubernetes_KIND_label_*` and `…_annotation_*`, each with its `…present_*`.
-    fn set_labels_and_annotations(&mut self, kind: &str, metadata: &ObjectMeta) {
-        for (section, entries) in [("label", &metadata.labels), ("annotation", &metadata.annotations)] {
-            for (name, value) in entries {
-                let name = sanitize_label_name(name);
-                self.set_kubernetes(&format!("{kind}_{section}_{name}"), value);
-                self.set_kubernetes(&format!("{kind}_{section}present_{name}"), "true");
-            }
+    /// Sets `__meta_kubernetes_PREFIX_*` and `__meta_kubernetes_PREFIXpresent_*`.
+    fn set_entries(&mut self, prefix: &str, entries: &BTreeMap<String, String>) {
+        for (name, value) in entries {
+            let name = sanitize_label_name(name);
+            self.set_kubernetes(&format!("{prefix}_{name}"), value);
+            self.set_kubernetes(&format!("{prefix}present_{name}"), "true");
         }
+    }
+
+    fn set_labels_and_annotations(&mut self, kind: &str, metadata: &ObjectMeta) {
+        self.set_entries(&format!("{kind}_label"), &metadata.labels);
+        self.set_entries(&format!("{kind}_annotation"), &metadata.annotations);
     }
 
     /// Sets the namespace, name, labels and annotations of an object.

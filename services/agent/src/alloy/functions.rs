@@ -3,14 +3,11 @@
 use super::report::{AlloyResult, TranslationReport, fail};
 use super::value::{AlloyContent, AlloyValue};
 use crate::args::VariableLookup;
+use agent_sources::host_name;
 
 pub struct AlloyEnvironment<'e> {
     pub variable: VariableLookup<'e>,
     pub report: &'e TranslationReport,
-}
-
-pub fn host_name() -> String {
-    rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
 impl AlloyEnvironment<'_> {

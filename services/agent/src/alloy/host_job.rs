@@ -1,10 +1,11 @@
 //! Turns `prometheus.exporter.unix` into `host_metrics`.
 
 use super::conversion::AlloyComponent;
-use super::functions::{AlloyEnvironment, host_name};
+use super::functions::AlloyEnvironment;
 use super::report::{AlloyResult, TranslationReport, fail};
 use super::value::{AlloyContent, AlloyValue};
 use agent_core::config::ConfigFile;
+use agent_sources::host_name;
 use model::Labels;
 use std::path::Path;
 

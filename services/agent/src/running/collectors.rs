@@ -117,9 +117,9 @@ impl CollectorSet {
             }
             CollectorWork::PodMetrics(mut source) => {
                 source.share_series_with(&self.shared_series);
-                source.start(context, &hub)?;
+                source.start(context, &hub);
             }
-            CollectorWork::HostMetrics(source) => source.on_node(hub.node_name()).start(context)?,
+            CollectorWork::HostMetrics(source) => source.on_node(hub.node_name()).start(context),
             CollectorWork::OwnStatus(source) => status::start_sending(source, context, hub.node_name()),
         }
         Ok(RunningCollector { inputs, node, scrape_job })

@@ -60,7 +60,7 @@ impl HostFiles {
         let mut lines = configured.as_deref().unwrap_or("").lines().map(str::trim);
         match lines.find(|line| !line.is_empty() && !line.starts_with('#')) {
             Some(name) => name.to_owned(),
-            None => rustix::system::uname().nodename().to_string_lossy().into_owned(),
+            None => crate::host::host_name(),
         }
     }
 }

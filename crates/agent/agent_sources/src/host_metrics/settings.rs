@@ -8,7 +8,6 @@ use crate::host_metrics::host_files::HostFiles;
 use agent_core::config::ConfigValue;
 use agent_core::context::SourceContext;
 use model::{GoRegex, LabelsBuilder};
-use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 use tenancy::RelabelRules;
@@ -76,7 +75,7 @@ impl HostMetrics {
     }
 
     /// Files that cannot be read are errors of the source's status.
-    pub fn start(self, context: &SourceContext) -> Result<(), Infallible> {
+    pub fn start(self, context: &SourceContext) {
         let files = HostFiles::new(&self.root);
         let collectors = self.collectors();
         let mut labels = LabelsBuilder::default();
@@ -84,7 +83,6 @@ impl HostMetrics {
         let status = context.status.register("host_metrics", &self.job, &self.root.display().to_string(), None);
         let collection = HostCollection::new(collectors, labels.build(), self.rules, context.external_labels.clone());
         context.node.spawn_until_stop("host metrics", collection.run(self.interval, context.samples.clone(), status));
-        Ok(())
     }
 }
 

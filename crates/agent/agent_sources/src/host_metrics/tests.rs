@@ -160,9 +160,7 @@ async fn only_a_device_that_vanishes_gets_staleness_markers() {
     let root = agent.folder().join("host");
     write_files(&root, HOST);
     let rules = "metric_relabel_configs: [{source_labels: [__name__], regex: 'node_load.*|up', action: drop}]";
-    read_host_metrics(&format!("{{root: {}, interval: 100ms, {rules}}}", root.display()))
-        .start(&agent.context)
-        .unwrap();
+    read_host_metrics(&format!("{{root: {}, interval: 100ms, {rules}}}", root.display())).start(&agent.context);
     let up = wait_for("up", || agent.server.samples().into_iter().find(|it| it.labels.metric_name() == "up")).await;
     assert_eq!(up.labels.to_string(), r#"{__name__="up", cluster="a", instance="web-1", job="node"}"#);
     assert_eq!(up.value, 1.0);
@@ -180,7 +178,7 @@ async fn only_a_device_that_vanishes_gets_staleness_markers() {
 async fn a_wrong_root_is_down_and_says_why() {
     let agent = AgentFixture::start().await;
     let settings = read_host_metrics(&format!("root: {}/none", agent.folder().display()));
-    settings.on_node(Some("node-7")).start(&agent.context).unwrap();
+    settings.on_node(Some("node-7")).start(&agent.context);
     let up = wait_for("up", || agent.server.samples().into_iter().find(|it| it.labels.metric_name() == "up")).await;
     assert_eq!((up.value, up.labels.value("instance")), (0.0, "node-7"));
     let error = wait_for("the error", || agent.context.status.sources()[0].current_error().cloned()).await;

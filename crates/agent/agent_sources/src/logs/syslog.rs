@@ -15,6 +15,7 @@ pub use config::SyslogConfig;
 pub use framing::{FrameSplitter, SyslogFrame};
 pub use message::ParsedMessage;
 
+use crate::host::bind_udp;
 use agent_core::context::SourceContext;
 use intake::SyslogIntake;
 use log_stages::LogJob;
@@ -43,7 +44,7 @@ impl SyslogConfig {
             (SyslogIntake::start(&self, job, context, status.clone()), status)
         };
         if self.is_udp {
-            let socket = self.bind(udp::bind).map_err(bind_error)?;
+            let socket = self.bind(|address| bind_udp(address, udp::SOCKET_BUFFER_BYTES)).map_err(bind_error)?;
             let (intake, status) = start_intake(socket.local_addr().map_err(bind_error)?);
             context.node.spawn(name, UdpReceiver::new(socket, &self, context, intake, status).run());
         } else {

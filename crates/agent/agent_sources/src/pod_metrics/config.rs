@@ -18,9 +18,6 @@ pub struct PodMetrics {
     defaults: ScrapeDefaults,
 }
 
-/// The jobs bind nothing, so starting them cannot fail. Their errors go to the status board.
-pub type PodMetricsError = std::convert::Infallible;
-
 impl PodMetrics {
     /// The keys of the section that `read` uses.
     pub const KEYS: [&str; 8] = [
@@ -58,7 +55,8 @@ impl PodMetrics {
         self.defaults.share_series_with(other);
     }
 
-    pub fn start(self, context: &SourceContext, hub: &DiscoveryHub) -> Result<(), PodMetricsError> {
+    /// Errors of the jobs go to the status board.
+    pub fn start(self, context: &SourceContext, hub: &DiscoveryHub) {
         let external_labels = Labels::from_pairs(self.defaults.external_labels.iter().chain(&context.external_labels));
         let context = &SourceContext { external_labels, ..context.clone() };
         self.usage.start(context, hub, &self.defaults);
@@ -69,6 +67,5 @@ impl PodMetrics {
             job.start(context, hub);
         }
         targets::start(self.targets, context, hub, &self.defaults);
-        Ok(())
     }
 }

@@ -63,7 +63,7 @@ async fn a_pod_has_usage_and_state_under_its_tenant_until_it_is_deleted() {
         (KubernetesAccess::read(section), PodMetrics::read(section, &ScrapeDefaults::default()))
     });
     let agent = AgentFixture::start().await;
-    metrics.start(&agent.context, &DiscoveryHub::new(&agent.context.node, &agent.context.status, access)).unwrap();
+    metrics.start(&agent.context, &DiscoveryHub::new(&agent.context.node, &agent.context.status, access));
 
     let wait_for_sample = async |name: &str, bits: u64| {
         let is_wanted = |sample: &RecordedSample| sample.labels.metric_name() == name && sample.value.to_bits() == bits;

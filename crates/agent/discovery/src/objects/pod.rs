@@ -121,10 +121,13 @@ impl Pod {
         containers.iter().chain(init_containers).chain(ephemeral_containers).find(|container| container.name == name)
     }
 
-    /// Finds the status of a regular, init or ephemeral container.
-    pub fn container_status(&self, name: &str) -> Option<&ContainerStatus> {
+    /// The statuses of the init, regular and ephemeral containers.
+    pub fn container_statuses(&self) -> impl Iterator<Item = &ContainerStatus> {
         let PodStatus { container_statuses, init_container_statuses, ephemeral_container_statuses, .. } = &self.status;
-        let mut all = container_statuses.iter().chain(init_container_statuses).chain(ephemeral_container_statuses);
-        all.find(|status| status.name == name)
+        init_container_statuses.iter().chain(container_statuses).chain(ephemeral_container_statuses)
+    }
+
+    pub fn container_status(&self, name: &str) -> Option<&ContainerStatus> {
+        self.container_statuses().find(|status| status.name == name)
     }
 }

@@ -6,28 +6,18 @@ use super::intake::{MAX_FINAL_READ_TIME, SyslogBatch};
 use agent_core::context::SourceContext;
 use agent_core::status::{SourceStatus, StatusBoard};
 use node::{StopSignal, read_udp_drops};
-use std::io;
-use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
 const MAX_DATAGRAM_BYTES: usize = 64 << 10;
-/// The kernel grants at most `net.core.rmem_max`.
-const SOCKET_BUFFER_BYTES: usize = 8 << 20;
+pub const SOCKET_BUFFER_BYTES: usize = 8 << 20;
 const BATCH_BYTES: usize = 32 << 10;
 /// What a message takes in a batch besides its text.
 const MESSAGE_OVERHEAD_BYTES: usize = 64;
 /// Drops are looked up this long after a datagram, so never while the socket is idle.
 const DROP_CHECK_DELAY: Duration = Duration::from_secs(2);
-
-pub fn bind(address: SocketAddr) -> io::Result<UdpSocket> {
-    let socket = node::bind_udp(address)?;
-    // The default size works too, with more drops in bursts.
-    let _ = rustix::net::sockopt::set_socket_recv_buffer_size(&socket, SOCKET_BUFFER_BYTES);
-    UdpSocket::from_std(socket)
-}
 
 pub struct UdpReceiver {
     socket: UdpSocket,

@@ -4,8 +4,9 @@
 //! - the tenant is that of the pod, whatever the labels say.
 
 use super::policy::TargetPolicy;
+use crate::scraper::reserved_labels::{self, INTERVAL_LABEL, PATH_LABEL, SCHEME_LABEL, TIMEOUT_LABEL};
 use crate::scraper::{ScrapeSettings, ScrapeTarget};
-use discovery::{Pod, PodIndex};
+use discovery::{ADDRESS_LABEL, Pod, PodIndex};
 use model::{Labels, LabelsBuilder, TenantId};
 use reqwest::Url;
 use std::collections::BTreeMap;
@@ -14,12 +15,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tenancy::RelabelRules;
 
-const ADDRESS_LABEL: &str = "__address__";
-const SCHEME_LABEL: &str = "__scheme__";
-const PATH_LABEL: &str = "__metrics_path__";
-const INTERVAL_LABEL: &str = "__scrape_interval__";
-const TIMEOUT_LABEL: &str = "__scrape_timeout__";
-const PARAMETER_PREFIX: &str = "__param_";
 const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 const MAX_URL_BYTES: usize = 8 << 10;
 /// They are copied to each series.
@@ -90,11 +85,13 @@ impl TenantEndpoint {
         &self,
         pod: &ScrapablePod,
         port: Option<u16>,
-        labels: LabelsBuilder,
+        mut labels: LabelsBuilder,
         policy: &TargetPolicy,
     ) -> Result<Option<ScrapeTarget>, String> {
         let address = port.map_or_else(|| pod.ip.to_string(), |port| SocketAddr::new(pod.ip, port).to_string());
-        let Some(labels) = self.rules.relabel(&self.add_reserved_labels(labels, &address)) else { return Ok(None) };
+        labels.set(ADDRESS_LABEL, address);
+        reserved_labels::add_defaults(&mut labels, &self.scheme, &self.path, &self.params, &self.settings);
+        let Some(labels) = self.rules.relabel(&labels.build()) else { return Ok(None) };
         let address = check_address(labels.value(ADDRESS_LABEL), pod.ip)?;
         let url = self.build_url(address, &labels)?;
 
@@ -113,18 +110,6 @@ impl TenantEndpoint {
         Ok(Some(ScrapeTarget::new(&self.job, url, labels, pod.tenant.clone(), Arc::new(settings))))
     }
 
-    fn add_reserved_labels(&self, mut labels: LabelsBuilder, address: &str) -> Labels {
-        labels.set(ADDRESS_LABEL, address);
-        labels.set(SCHEME_LABEL, if self.scheme.is_empty() { "http" } else { &self.scheme });
-        labels.set(PATH_LABEL, if self.path.is_empty() { "/metrics" } else { &self.path });
-        labels.set(INTERVAL_LABEL, settings::duration::format(self.settings.interval));
-        labels.set(TIMEOUT_LABEL, settings::duration::format(self.settings.timeout));
-        for (name, values) in &self.params {
-            labels.set(format!("{PARAMETER_PREFIX}{name}"), values.first().map_or("", String::as_str));
-        }
-        labels.build()
-    }
-
     fn build_url(&self, address: SocketAddr, labels: &Labels) -> Result<String, String> {
         let scheme = labels.value(SCHEME_LABEL).to_ascii_lowercase();
         if scheme != "http" && scheme != "https" {
@@ -136,15 +121,7 @@ impl TenantEndpoint {
         }
         let mut url = Url::parse(&format!("{scheme}://{address}")).map_err(|error| error.to_string())?;
         url.set_path(path);
-        // As in Prometheus, a label holds the first value of a parameter.
-        let mut params = self.params.clone();
-        for (name, value) in
-            labels.iter().filter_map(|(name, value)| Some((name.strip_prefix(PARAMETER_PREFIX)?, value)))
-        {
-            let values = params.entry(name.to_owned()).or_default();
-            values.splice(..values.len().min(1), [value.to_owned()]);
-        }
-        for (name, values) in &params {
+        for (name, values) in &reserved_labels::merge_params(self.params.clone(), labels) {
             values.iter().for_each(|value| _ = url.query_pairs_mut().append_pair(name, value));
         }
         match url.as_str().len() <= MAX_URL_BYTES {

@@ -2,7 +2,7 @@
 
 use super::monitor::Monitor;
 use super::objects::{EndpointSpec, PortReference, ServiceObject, ServicePortRouting};
-use discovery::{ContainerPort, ObjectMeta, Pod, PodContainer, sanitize_label_name};
+use discovery::{ContainerPort, MetaLabels, ObjectMeta, Pod, PodContainer, sanitize_label_name};
 use model::LabelsBuilder;
 
 #[derive(Default)]
@@ -74,9 +74,9 @@ impl SelectedPort<'_> {
         labels.set("namespace", &pod.metadata.namespace).set("pod", &pod.metadata.name);
         if let Some((container, port)) = self.declared {
             labels.set("container", &container.name);
-            set_meta(&mut labels, "pod_container_port_name", &port.name);
-            set_meta(&mut labels, "pod_container_port_number", &port.container_port.to_string());
-            set_meta(&mut labels, "pod_container_port_protocol", "TCP");
+            labels.set_kubernetes("pod_container_port_name", &port.name);
+            labels.set_kubernetes("pod_container_port_number", port.container_port.to_string());
+            labels.set_kubernetes("pod_container_port_protocol", "TCP");
         }
         labels
     }
@@ -117,27 +117,17 @@ impl SelectedPort<'_> {
     fn add_service_labels(&self, labels: &mut LabelsBuilder, pod: &Pod, service: &ServiceObject) {
         let metadata = &service.metadata;
         labels.set("service", &metadata.name);
-        set_meta(labels, "service_name", &metadata.name);
-        set_meta(labels, "endpoints_name", &metadata.name);
-        let maps = [
-            ("service_label", &metadata.labels),
-            ("service_annotation", &metadata.annotations),
-            ("endpoints_label", &metadata.labels),
-        ];
-        for (prefix, map) in maps {
-            for (name, value) in map {
-                let name = sanitize_label_name(name);
-                set_meta(labels, &format!("{prefix}_{name}"), value);
-                set_meta(labels, &format!("{prefix}present_{name}"), "true");
-            }
-        }
+        labels.set_kubernetes("service_name", &metadata.name);
+        labels.set_kubernetes("endpoints_name", &metadata.name);
+        labels.set_labels_and_annotations("service", metadata);
+        labels.set_entries("endpoints_label", &metadata.labels);
         let is_ready = pod.condition("Ready").is_some_and(|condition| condition.status == "True");
-        set_meta(labels, "endpoint_ready", &is_ready.to_string());
-        set_meta(labels, "endpoint_node_name", &pod.spec.node_name);
-        set_meta(labels, "endpoint_address_target_kind", "Pod");
-        set_meta(labels, "endpoint_address_target_name", &pod.metadata.name);
-        set_meta(labels, "endpoint_port_name", self.service_port.map_or("", |port| &port.name));
-        set_meta(labels, "endpoint_port_protocol", "TCP");
+        labels.set_kubernetes("endpoint_ready", is_ready.to_string());
+        labels.set_kubernetes("endpoint_node_name", &pod.spec.node_name);
+        labels.set_kubernetes("endpoint_address_target_kind", "Pod");
+        labels.set_kubernetes("endpoint_address_target_name", &pod.metadata.name);
+        labels.set_kubernetes("endpoint_port_name", self.service_port.map_or("", |port| &port.name));
+        labels.set_kubernetes("endpoint_port_protocol", "TCP");
     }
 
     pub fn is(&self, reference: &PortReference) -> bool {
@@ -155,8 +145,4 @@ pub fn copy_labels(labels: &mut LabelsBuilder, object: &ObjectMeta, names: &[Str
             labels.set(sanitize_label_name(name), value);
         }
     }
-}
-
-fn set_meta(labels: &mut LabelsBuilder, name: &str, value: &str) {
-    labels.set(format!("__meta_kubernetes_{name}"), value);
 }

@@ -1,6 +1,6 @@
 //! The names and labels that cAdvisor's series and those from cgroups share.
 
-use discovery::{ContainerStatus, Pod};
+use discovery::Pod;
 use model::Labels;
 use model::labels::METRIC_NAME;
 use std::collections::HashSet;
@@ -53,14 +53,9 @@ pub fn container_series(name: &str, node: &str, pod: &Pod, container: &str) -> L
     Labels::from_pairs(agent_labels(node, Some(pod), container).into_iter().chain([(METRIC_NAME, name)]))
 }
 
-pub fn statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
-    let status = &pod.status;
-    status.init_container_statuses.iter().chain(&status.container_statuses).chain(&status.ephemeral_container_statuses)
-}
-
 /// The ids of the current and the previous run of each container, with its name.
 pub fn container_ids(pod: &Pod) -> impl Iterator<Item = (&str, &str)> {
-    statuses(pod).flat_map(|status| {
+    pod.container_statuses().flat_map(|status| {
         let previous = status.last_state.terminated.as_ref().map(|state| &state.container_id);
         let ids = previous.into_iter().chain([&status.container_id]).filter_map(|id| id.split_once("://"));
         ids.map(|(_, id)| (id, status.name.as_str()))

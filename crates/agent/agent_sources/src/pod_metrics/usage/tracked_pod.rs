@@ -2,7 +2,7 @@
 
 use super::cadvisor::CadvisorReport;
 use super::cgroups::{Cgroup, NodeCgroups};
-use super::container_series::{CPU_SERIES, MEMORY_SERIES, container_ids, container_series, statuses};
+use super::container_series::{CPU_SERIES, MEMORY_SERIES, container_ids, container_series};
 use super::runs::{ContainerRun, HOLD_MILLIS, YOUNG_MILLIS};
 use discovery::{ContainerStatus, Pod};
 use model::TenantId;
@@ -135,6 +135,6 @@ impl TrackedPod {
     /// Whether a container is about to start, or to start again.
     fn awaits_container(&self) -> bool {
         let is_waiting = |status: &ContainerStatus| status.state.waiting.is_some();
-        self.pod.status.phase != "Running" || statuses(&self.pod).any(is_waiting)
+        self.pod.status.phase != "Running" || self.pod.container_statuses().any(is_waiting)
     }
 }

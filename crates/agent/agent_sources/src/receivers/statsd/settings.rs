@@ -5,6 +5,7 @@ use super::series_labels::LineLabeler;
 use super::series_table::SeriesSettings;
 use super::sockets::StatsdSockets;
 use super::task::StatsdTask;
+use crate::host::host_name;
 use crate::receivers::listener::{ReceiverBindError, read_address};
 use crate::receivers::senders::{HostSenders, SenderDirectory};
 use agent_core::config::ConfigValue;
@@ -84,7 +85,6 @@ impl StatsdReceiver {
     }
 
     pub(super) fn build_aggregator(&self, external_labels: &Labels, now: i64) -> StatsdAggregator {
-        let host_name = || rustix::system::uname().nodename().to_string_lossy().into_owned();
         let instance = self.instance.clone().unwrap_or_else(host_name);
         let labeler = LineLabeler {
             agent_labels: Labels::from_pairs([("job", &self.job), ("instance", &instance)]),

@@ -1,5 +1,6 @@
 //! The UDP socket and the Unix socket.
 
+use crate::host::bind_udp;
 use crate::receivers::listener::ReceiverBindError;
 use crate::receivers::senders::SenderAddress;
 use std::fs::Permissions;
@@ -14,7 +15,7 @@ use tokio::net::{UdpSocket, UnixDatagram};
 
 /// Above what UDP can carry. Only the Unix socket can deliver more.
 pub const MAX_DATAGRAM_BYTES: usize = 64 << 10;
-/// For bursts. The kernel allows at most `net.core.rmem_max`.
+/// For bursts.
 const RECEIVE_BUFFER_BYTES: usize = 4 << 20;
 /// Every user of the host may send, as with UDP. The folder's mode can restrict that.
 const SOCKET_MODE: u32 = 0o666;
@@ -29,7 +30,9 @@ pub struct StatsdSockets {
 
 impl StatsdSockets {
     pub fn bind(address: Option<SocketAddr>, path: Option<&Path>) -> Result<StatsdSockets, ReceiverBindError> {
-        let udp = address.map(|at| bind_udp(at).map_err(|error| ReceiverBindError::new("statsd.listen", at, error)));
+        let udp = address.map(|at| {
+            bind_udp(at, RECEIVE_BUFFER_BYTES).map_err(|error| ReceiverBindError::new("statsd.listen", at, error))
+        });
         let unix =
             path.map(|at| bind_unix(at).map_err(|error| ReceiverBindError::new("statsd.socket", at.display(), error)));
         Ok(StatsdSockets { udp: udp.transpose()?, unix: unix.transpose()?, is_unix_first: false, reported_drops: 0 })
@@ -85,13 +88,6 @@ impl StatsdSockets {
             _ => Poll::Pending,
         }
     }
-}
-
-fn bind_udp(address: SocketAddr) -> io::Result<UdpSocket> {
-    let socket = node::bind_udp(address)?;
-    // The default size works too.
-    let _ = rustix::net::sockopt::set_socket_recv_buffer_size(&socket, RECEIVE_BUFFER_BYTES);
-    UdpSocket::from_std(socket)
 }
 
 /// Replaces a socket that an earlier run has left, but no other file and no socket that is in use.

@@ -1,9 +1,11 @@
 //! Turns the labels that discovery finds into a target.
 
 use crate::scraper::config::{MAX_INTERVAL, ScrapeSettings};
+use crate::scraper::reserved_labels::{self, INTERVAL_LABEL, PATH_LABEL, SCHEME_LABEL, TIMEOUT_LABEL};
 use crate::scraper::target::{ScrapeTarget, without_secrets};
 use agent_core::config::ConfigValue;
 use agent_core::context::{TenantPolicy, TenantPolicyError};
+use discovery::ADDRESS_LABEL;
 use model::{Labels, LabelsBuilder};
 use reqwest::Url;
 use std::collections::BTreeMap;
@@ -11,12 +13,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tenancy::RelabelRules;
 
-pub(super) const ADDRESS_LABEL: &str = "__address__";
-const SCHEME_LABEL: &str = "__scheme__";
-const PATH_LABEL: &str = "__metrics_path__";
-const INTERVAL_LABEL: &str = "__scrape_interval__";
-const TIMEOUT_LABEL: &str = "__scrape_timeout__";
-const PARAM_PREFIX: &str = "__param_";
 const INSTANCE_LABEL: &str = "instance";
 /// The usual rules take the interval from an annotation, which a tenant writes.
 const MIN_RELABELED_INTERVAL: Duration = Duration::from_secs(1);
@@ -51,13 +47,8 @@ impl TargetRelabeling {
         let scheme = job.get("scheme").convert(|scheme| check_scheme(scheme).ok_or("expected http or https"));
         let mut labels = LabelsBuilder::default();
         labels.set("job", &job_name);
-        labels.set(SCHEME_LABEL, scheme.unwrap_or("http"));
-        labels.set(PATH_LABEL, job.get("metrics_path").non_empty_text().unwrap_or("/metrics"));
-        labels.set(INTERVAL_LABEL, settings::duration::format(settings.interval));
-        labels.set(TIMEOUT_LABEL, settings::duration::format(settings.timeout));
-        for (name, values) in &params {
-            labels.set(format!("{PARAM_PREFIX}{name}"), values.first().cloned().unwrap_or_default());
-        }
+        let path = job.get("metrics_path").text().unwrap_or_default();
+        reserved_labels::add_defaults(&mut labels, scheme.unwrap_or_default(), path, &params, &settings);
         let rules = job.get("relabel_configs").relabel_rules();
         TargetRelabeling { job_name, settings, default_labels: labels.build(), params, rules }
     }
@@ -88,22 +79,10 @@ impl TargetRelabeling {
         let address = address.ok_or(TargetError::Address)?;
         let mut url = Url::parse(&format!("{scheme}://{address}")).map_err(|_| TargetError::Address)?;
         url.set_path(labels.value(PATH_LABEL));
-        for (name, values) in self.params_for(labels) {
+        for (name, values) in reserved_labels::merge_params(self.params.clone(), labels) {
             url.query_pairs_mut().extend_pairs(values.iter().map(|value| (&name, value)));
         }
         Ok(url)
-    }
-
-    /// A label replaces the first value of its parameter.
-    fn params_for(&self, labels: &Labels) -> BTreeMap<String, Vec<String>> {
-        let mut params = self.params.clone();
-        for (label, value) in labels {
-            if let Some(name) = label.strip_prefix(PARAM_PREFIX) {
-                let values = params.entry(name.to_owned()).or_default();
-                values.splice(..values.len().min(1), [value.to_owned()]);
-            }
-        }
-        params
     }
 
     fn settings_for(&self, labels: &Labels) -> Result<Arc<ScrapeSettings>, TargetError> {
