@@ -98,7 +98,7 @@ async fn start_listener(planned: &PlannedListener, context: &SourceContext) -> a
             receiver.on_node(hub.node_name()).start(context, pods(knows_pods))?
         }
         ListenerWork::Otlp { receiver, knows_pods } => receiver.start(context, pods(knows_pods)).await?,
-        ListenerWork::StatusPage(server) => server.start(&context.node)?,
+        ListenerWork::StatusPage(server) => server.start(&context.node).await?,
     }
     Ok(())
 }

@@ -4,13 +4,13 @@ use super::snapshot::StatusSource;
 use super::{metrics, page};
 use agent_core::outbox::QueueDiskReport;
 use anyhow::Context;
-use axum::Router;
-use axum::extract::{ConnectInfo, Request, State};
+use axum::extract::{Request, State};
 use axum::http::header::{CONTENT_TYPE, HOST, ORIGIN};
 use axum::http::{HeaderMap, StatusCode};
-use axum::middleware::{self, Next};
+use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
-use axum::routing::{get, post};
+use axum::{Extension, Router};
+use http_server::{ClientConnection, GET, HttpServer, HttpSettings, POST, PUT, RouteTable, wrap_routes};
 use node::ProcessNode;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use tokio::sync::{mpsc, oneshot};
@@ -33,9 +33,18 @@ pub struct StatusServer {
 
 impl StatusServer {
     /// Binds the address. Once all sources have started, logs that the agent is ready, and answers.
-    pub fn start(self, node: &ProcessNode) -> anyhow::Result<()> {
+    pub async fn start(self, node: &ProcessNode) -> anyhow::Result<()> {
         let address = self.address;
-        let bound = match node::bind_tcp(address).and_then(|listener| Ok((listener.local_addr()?, listener))) {
+        // The routes have their own rules for hosts and origins.
+        let any = vec!["*".to_owned()];
+        let settings = HttpSettings {
+            allowed_hosts: any.clone(),
+            allowed_origins: any,
+            compression: false,
+            ..HttpSettings::default()
+        };
+        let server = HttpServer::bind(address, &settings).await;
+        let bound = match server.and_then(|server| Ok((server.local_addr()?, server))) {
             Err(error) if !self.is_optional => {
                 return Err(error).context(format!("cannot listen on {address} (--listen)"));
             }
@@ -46,7 +55,7 @@ impl StatusServer {
         let mut stop = node.stop_signal();
         node.spawn_until_stop("status page", async move {
             let destinations = view.wait_for(|view| view.is_started).await.ok().map(|view| view.addresses.join(", "));
-            let (address, listener) = match bound {
+            let (address, server) = match bound {
                 Ok(bound) => bound,
                 Err(error) => {
                     let advice = "choose an address with --listen";
@@ -54,33 +63,33 @@ impl StatusServer {
                 }
             };
             tracing::info!(destinations, "ready; status at http://{address}");
-            let server = axum::serve(listener, self.into_router().into_make_service_with_connect_info::<SocketAddr>());
-            drop(server.with_graceful_shutdown(async move { stop.wait().await }).await);
+            server.serve(self.into_router(), async move { stop.wait().await }).await;
         });
         Ok(())
     }
 
     fn into_router(self) -> Router {
-        Router::new()
-            .route("/", get(show_page))
-            .route("/status.json", get(show_json))
-            .route("/metrics", get(show_metrics))
-            .layer(middleware::from_fn_with_state(self.source.clone(), refuse_other_machines))
-            .route("/ready", get(show_readiness))
-            .route("/-/healthy", get(async || "healthy\n"))
-            .route("/-/reload", post(reload).put(reload).with_state(self.reloads))
-            .with_state(self.source)
+        let private = RouteTable::new(self.source.clone())
+            .route("/", GET, show_page)
+            .route("/status.json", GET, show_json)
+            .route("/metrics", GET, show_metrics);
+        let probes = RouteTable::new(self.source.clone()).route("/ready", GET, show_readiness).route(
+            "/-/healthy",
+            GET,
+            async || "healthy\n",
+        );
+        let reloads = RouteTable::new(self.reloads).route("/-/reload", POST.or(PUT), reload);
+
+        let view = self.source.view;
+        let guard = move |request, next| refuse_other_machines(view.borrow().is_public, request, next);
+        wrap_routes(private.into_router(), guard).merge(probes.into_router()).merge(reloads.into_router())
     }
 }
 
-async fn refuse_other_machines(
-    State(source): State<StatusSource>,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let is_allowed = source.view.borrow().is_public || is_local_request(peer.ip(), host_of(request.headers()));
-    match is_allowed {
+async fn refuse_other_machines(is_public: bool, request: Request, next: Next) -> Response {
+    let client = request.extensions().get::<ClientConnection>();
+    let is_local = client.is_some_and(|client| is_local_request(client.address, host_of(request.headers())));
+    match is_public || is_local {
         true => next.run(request).await,
         false => (StatusCode::FORBIDDEN, PRIVATE_TEXT).into_response(),
     }
@@ -88,11 +97,11 @@ async fn refuse_other_machines(
 
 async fn reload(
     State(reloads): State<mpsc::Sender<ReloadRequest>>,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    Extension(client): Extension<ClientConnection>,
     headers: HeaderMap,
 ) -> (StatusCode, String) {
     // Any web page can post to this machine, but a browser then names it.
-    if !is_local_request(peer.ip(), host_of(&headers)) || headers.contains_key(ORIGIN) {
+    if !is_local_request(client.address, host_of(&headers)) || headers.contains_key(ORIGIN) {
         return (StatusCode::FORBIDDEN, "only programs on this machine may reload the agent, as localhost\n".into());
     }
 

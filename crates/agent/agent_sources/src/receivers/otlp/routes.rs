@@ -6,7 +6,7 @@ use super::intake::{OtlpIntake, OtlpRequest};
 use agent_core::status::SourceStatus;
 use axum::Router;
 use axum::body::Body;
-use axum::extract::{Extension, Request, State};
+use axum::extract::{Extension, Request};
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode, header};
 use http_body_util::BodyExt;
@@ -30,15 +30,11 @@ struct OtlpListener {
 }
 
 pub fn router(intake: Arc<OtlpIntake>, status: SourceStatus) -> Router {
-    let listener = OtlpListener { intake, status, draining: Semaphore::new(MAX_DRAINING_REQUESTS) };
-    Router::new().fallback(answer).with_state(Arc::new(listener))
+    let listener = Arc::new(OtlpListener { intake, status, draining: Semaphore::new(MAX_DRAINING_REQUESTS) });
+    Router::new().fallback(move |Extension(client), request| answer(listener, client, request))
 }
 
-async fn answer(
-    State(listener): State<Arc<OtlpListener>>,
-    Extension(client): Extension<ClientConnection>,
-    request: Request,
-) -> Response {
+async fn answer(listener: Arc<OtlpListener>, client: ClientConnection, request: Request) -> Response {
     let (head, mut body) = request.into_parts();
     let protocol = OtlpProtocol::for_response(&head.headers);
     let accepting = async {
