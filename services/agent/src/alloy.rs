@@ -23,6 +23,7 @@ mod value;
 use crate::args::VariableLookup;
 use agent_core::config::{ConfigFile, ConfigFinding, ConfigValue};
 use functions::AlloyEnvironment;
+use model::{CompactCollect, CompactSort};
 use report::TranslationReport;
 use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
@@ -45,7 +46,7 @@ impl AlloyTranslation {
 
         AlloyTranslation {
             root: AlloyValue::object(1).with("pipelines", pipelines),
-            components_by_line: blocks.iter().map(|block| (block.line, block.id())).collect(),
+            components_by_line: blocks.iter().map(|block| (block.line, block.id())).compact_collect(),
             report,
         }
     }
@@ -75,7 +76,7 @@ impl AlloyTranslation {
         // A component is read once for each pipeline that has it.
         let mut seen = HashSet::new();
         findings.retain(|finding| seen.insert((finding.line, finding.text.clone())));
-        findings.sort_by_key(|finding| finding.line);
+        findings.compact_sort_by_key(|finding| finding.line);
         findings
     }
 }

@@ -21,7 +21,7 @@ use listeners::ListenerSet;
 use node::ProcessNode;
 use planned_source::{KubernetesInputs, SourceList};
 use source_tasks::stop_nodes;
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub struct RunningAgent {
     outbox: Outbox,
     status: StatusBoard,
     /// By the name of their group. That of a removed group stays, to write its staleness markers.
-    sample_writers: BTreeMap<String, SampleWriter>,
+    sample_writers: HashMap<String, SampleWriter>,
     hub: DiscoveryHub,
     cluster: KubernetesInputs,
     listeners: ListenerSet,
@@ -64,7 +64,7 @@ impl RunningAgent {
         let status = StatusBoard::default();
         let outbox = open_outbox(&plan, folder, &status)?;
         let mut agent = RunningAgent {
-            sample_writers: BTreeMap::new(),
+            sample_writers: HashMap::new(),
             hub: DiscoveryHub::new(&node, &status, KubernetesAccess::default()),
             cluster: KubernetesInputs::default(),
             listeners: ListenerSet::default(),

@@ -19,7 +19,7 @@ use model::Labels;
 use outbound::ConnectionConfig;
 use outbound::json_api::JsonApiError;
 use reqwest::Response;
-use std::collections::BTreeMap;
+use serde_json::json;
 use std::io::ErrorKind;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -158,12 +158,14 @@ impl DockerDiscovery {
 }
 
 fn read_filters(list: &ConfigValue<'_>) -> String {
-    let mut filters: BTreeMap<&str, BTreeMap<String, bool>> = BTreeMap::new();
+    let mut filters = json!({});
     for filter in list.items() {
         let values = filter.get("values").texts();
-        if let Some(name) = filter.get("name").required_text() {
-            filters.entry(name).or_default().extend(values.into_iter().map(|value| (value, true)));
+        let Some(name) = filter.get("name").required_text() else { continue };
+        if filters.get(name).is_none() {
+            filters[name] = json!({});
         }
+        values.into_iter().for_each(|value| filters[name][value] = true.into());
     }
-    serde_json::json!(filters).to_string()
+    filters.to_string()
 }

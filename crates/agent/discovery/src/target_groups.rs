@@ -80,7 +80,7 @@ pub fn targets_with_origin(groups: Vec<TargetGroup>, purpose: TargetPurpose, nam
 
 fn parse_json(text: &str) -> Result<Vec<TargetGroup>, String> {
     // A Go program writes an empty list as `null`.
-    let groups: Option<Vec<JsonGroup>> = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    let groups: Option<Vec<JsonGroup>> = serde_json::from_slice(text.as_bytes()).map_err(|error| error.to_string())?;
     let convert = |group: JsonGroup| TargetGroup { addresses: group.targets, labels: Labels::from_pairs(group.labels) };
     Ok(groups.into_iter().flatten().map(convert).collect())
 }

@@ -3,6 +3,7 @@
 
 use crate::folder_cache::FolderCache;
 use crate::open_file::modified_nanos;
+use model::CompactCollect;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fs::Metadata;
@@ -74,7 +75,7 @@ impl LogNames {
     }
 
     pub fn folders(&self) -> BTreeSet<PathBuf> {
-        self.0.iter().map(|path| parent_of(path).to_owned()).collect()
+        self.0.iter().map(|path| parent_of(path).to_owned()).compact_collect()
     }
 
     pub fn likeness(&self, other: &Path) -> NameLikeness {
@@ -103,11 +104,11 @@ impl LogNames {
             (digits.len(), digits)
         };
         // The kubelet gives a file a new time when it compresses it, so dates in names are more reliable.
-        if files.iter().all(|file| self.likeness(describe(file).0) == NameLikeness::Dated) {
-            files.sort_by_cached_key(|file| (number(file), describe(file).1));
-        } else {
-            files.sort_by_cached_key(|file| (describe(file).1, Reverse(number(file))));
-        }
+        let are_dated = files.iter().all(|file| self.likeness(describe(file).0) == NameLikeness::Dated);
+        files.sort_by_cached_key(|file| match are_dated {
+            true => (Some(number(file)), describe(file).1, None),
+            false => (None, describe(file).1, Some(Reverse(number(file)))),
+        });
     }
 
     /// What the names of one scheme of rotation have in common: `app.log.#` for `app.log.12.gz`.

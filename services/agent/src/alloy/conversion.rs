@@ -4,6 +4,7 @@ use super::parser::AlloyBlock;
 use super::report::{AlloyResult, TranslationReport, fail};
 use super::schema::{ADVICE, BlockSchema, COMPONENTS, ComponentRole, KeyTreatment, PROCESS_BLOCKS, STAGES};
 use super::value::{AlloyContent, AlloyValue};
+use model::CompactCollect;
 use std::collections::BTreeMap;
 
 const MAX_PATH_BYTES: usize = 4096;
@@ -28,7 +29,7 @@ struct BlockConverter<'c> {
 
 pub fn convert_components(blocks: &[AlloyBlock], report: &TranslationReport) -> AlloyComponents {
     let files = blocks.iter().filter_map(|block| Some((block.id() + ".content", block.attributes.get("filename")?)));
-    let converter = BlockConverter { report, files: files.collect() };
+    let converter = BlockConverter { report, files: files.compact_collect() };
 
     let mut components = AlloyComponents::new();
     for block in blocks {

@@ -8,7 +8,7 @@ use agent_sources::logs::files::{FileJob, FileJobs};
 use agent_sources::scraper::{RunningScrapeJob, ScrapeDefaults};
 use discovery::DiscoveryHub;
 use node::ProcessNode;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::PathBuf;
 
 type PlannedCollector = PlannedSource<CollectorWork>;
@@ -16,8 +16,8 @@ type PlannedCollector = PlannedSource<CollectorWork>;
 #[derive(Default)]
 pub struct CollectorSet {
     pub foreign_positions: Vec<PathBuf>,
-    running: BTreeMap<SourceId, RunningCollector>,
-    waiting: BTreeMap<SourceId, PlannedCollector>,
+    running: HashMap<SourceId, RunningCollector>,
+    waiting: Vec<(SourceId, PlannedCollector)>,
     files: FileJobs,
     /// Lets the targets of all files and reloads know of each other's series.
     shared_series: ScrapeDefaults,
@@ -61,13 +61,13 @@ impl CollectorSet {
         let is_outdated = |id: &SourceId, running: &mut RunningCollector| {
             wanted.get(id).is_none_or(|planned| !running.can_become(planned))
         };
-        let outdated: Vec<_> = self.running.extract_if(.., is_outdated).map(|(_, running)| running.node).collect();
+        let outdated: Vec<_> = self.running.extract_if(is_outdated).map(|(_, running)| running.node).collect();
 
         self.waiting.clear();
         for (id, planned) in wanted {
             match self.running.get_mut(&id) {
                 Some(running) => running.update(planned),
-                None => drop(self.waiting.insert(id, planned)),
+                None => self.waiting.push((id, planned)),
             }
         }
         stop_nodes(&outdated).await;
@@ -79,7 +79,7 @@ impl CollectorSet {
     /// If the new jobs for files cannot start. All other sources run then.
     pub fn start_waiting(&mut self, hub: &DiscoveryHub, has_positions: bool) -> anyhow::Result<()> {
         let ready: Vec<_> =
-            self.waiting.extract_if(.., |_, planned| has_positions || !planned.work.needs_positions()).collect();
+            self.waiting.extract_if(.., |(_, planned)| has_positions || !planned.work.needs_positions()).collect();
         let mut file_jobs = Vec::new();
         for (id, planned) in ready {
             let running = self.start(planned, &mut file_jobs)?;

@@ -4,13 +4,13 @@ use super::planned_source::{ListenerWork, PlannedSource, SourceId};
 use super::source_tasks::{on_node, stop_nodes};
 use agent_core::context::SourceContext;
 use node::ProcessNode;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io;
 
 type PlannedListener = PlannedSource<ListenerWork>;
 
 #[derive(Default)]
-pub struct ListenerSet(BTreeMap<SourceId, RunningListener>);
+pub struct ListenerSet(HashMap<SourceId, RunningListener>);
 
 struct RunningListener {
     planned: PlannedListener,
@@ -23,18 +23,18 @@ impl ListenerSet {
     }
 
     /// After an error, the previous listeners run.
-    pub async fn apply(&mut self, mut wanted: BTreeMap<SourceId, PlannedListener>) -> anyhow::Result<()> {
+    pub async fn apply(&mut self, wanted: BTreeMap<SourceId, PlannedListener>) -> anyhow::Result<()> {
         let is_outdated = |id: &SourceId, running: &mut RunningListener| {
             wanted.get(id).is_none_or(|planned| planned.inputs != running.planned.inputs)
         };
-        let outdated = ListenerSet(self.0.extract_if(.., is_outdated).collect());
-        wanted.retain(|id, _| !self.0.contains_key(id));
+        let outdated = ListenerSet(self.0.extract_if(is_outdated).collect());
+        let wanted = wanted.into_iter().filter(|(id, _)| !self.0.contains_key(id)).collect();
 
         let mut started = ListenerSet::default();
         let result = started.start_in_place_of(wanted, &outdated).await;
         if result.is_ok() {
             stop_nodes(outdated.nodes()).await;
-            self.0.append(&mut started.0);
+            self.0.extend(started.0);
         } else {
             stop_nodes(started.nodes()).await;
             self.restore(outdated).await;
@@ -45,7 +45,7 @@ impl ListenerSet {
     /// Stops outdated listeners only for their addresses, and only after all other listeners have started.
     async fn start_in_place_of(
         &mut self,
-        wanted: BTreeMap<SourceId, PlannedListener>,
+        wanted: Vec<(SourceId, PlannedListener)>,
         outdated: &ListenerSet,
     ) -> anyhow::Result<()> {
         let mut blocked = Vec::new();

@@ -43,7 +43,8 @@ fn write_queues(snapshot: &StatusSnapshot, out: &mut Exposition) {
     out.gauge("ouro_agent_queue_memory_bytes", "Requests that wait only in memory.", &[], memory_bytes);
 
     // The default tenant is always there, so that a dashboard shows a zero instead of no data.
-    let mut tenants = BTreeMap::from([("", Vec::new())]);
+    let mut tenants = BTreeMap::new();
+    tenants.insert("", Vec::new());
     snapshot.queues.iter().for_each(|queue| tenants.entry(tenant_name(&queue.tenant)).or_default().push(queue));
     for (tenant, queues) in tenants {
         let labels = [("tenant", tenant)];

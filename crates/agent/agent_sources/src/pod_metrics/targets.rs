@@ -27,9 +27,9 @@ use futures::future::OptionFuture;
 use monitor::MonitorKind;
 use objects::{MonitorObject, ServiceObject};
 use plan::{PlanInputs, RefusedSource, TargetPlan, plan_targets};
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use tokio::sync::watch;
 
 const SERVICE_MONITORS_PATH: &str = "/apis/monitoring.coreos.com/v1/servicemonitors";
@@ -69,7 +69,7 @@ pub fn start(policy: TargetPolicy, context: &SourceContext, hub: &DiscoveryHub, 
 impl TargetFollower {
     async fn run(mut self, sender: watch::Sender<Vec<ScrapeTarget>>) {
         let mut catalog = self.read_monitors();
-        let mut refusals = BTreeMap::new();
+        let mut refusals = HashMap::new();
         loop {
             let plan = node::run_blocking(|| self.plan(&catalog));
             refusals = report_refusals(&self.context.status, refusals, plan.refusals);
@@ -116,9 +116,9 @@ impl TargetFollower {
 /// Returns the entries that are on the board from now on.
 fn report_refusals(
     board: &StatusBoard,
-    mut previous: BTreeMap<RefusedSource, SourceStatus>,
+    mut previous: HashMap<RefusedSource, SourceStatus>,
     refusals: BTreeMap<RefusedSource, String>,
-) -> BTreeMap<RefusedSource, SourceStatus> {
+) -> HashMap<RefusedSource, SourceStatus> {
     let report = |(source, reason): (RefusedSource, String)| {
         let register = || board.register("monitor", &source.job, &source.name, source.tenant.clone());
         let status = previous.remove(&source).unwrap_or_else(register);
@@ -136,15 +136,18 @@ pub fn targets_of_objects(objects: &[Value], policy: &TargetPolicy) -> Vec<Scrap
 
 fn plan_objects(objects: &[Value], policy: &TargetPolicy, tenants: &TenantPolicy) -> TargetPlan {
     let of_kind = |kind: &'static str| objects.iter().filter(move |object| object["kind"] == kind);
-    let pods = PodIndex::from_pods(of_kind("Pod").filter_map(|pod| Pod::deserialize(pod).ok()));
-    let services: Vec<_> = of_kind("Service").filter_map(|service| ServiceObject::deserialize(service).ok()).collect();
+    let pods = PodIndex::from_pods(of_kind("Pod").filter_map(decode_object::<Pod>));
+    let services: Vec<_> = of_kind("Service").filter_map(decode_object::<ServiceObject>).collect();
     let mut monitors = MonitorCatalog::default();
     for (kind, name) in [(MonitorKind::Service, "ServiceMonitor"), (MonitorKind::Pod, "PodMonitor")] {
-        of_kind(name)
-            .filter_map(|object| MonitorObject::deserialize(object).ok())
-            .for_each(|object| monitors.add(kind, object.into()));
+        of_kind(name).filter_map(decode_object::<MonitorObject>).for_each(|object| monitors.add(kind, object.into()));
     }
     plan_targets(&PlanInputs { pods: &pods, services: services.iter().collect(), monitors: &monitors, policy, tenants })
+}
+
+/// Goes through bytes, to use the same decoder as a watch.
+fn decode_object<T: DeserializeOwned>(object: &Value) -> Option<T> {
+    serde_json::from_slice(object.to_string().as_bytes()).ok()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use crate::scraper::config::ScrapeDefaults;
 use crate::scraper::scrape_loop::ScrapeLoop;
 use crate::scraper::target::ScrapeTarget;
 use agent_core::context::SourceContext;
+use futures::FutureExt;
 use model::{Labels, TenantId};
 use outbound::{ConnectionConfig, HttpClient};
 use std::collections::HashMap;
@@ -71,7 +72,7 @@ impl ScrapePool {
     fn start_loop(&mut self, target: &ScrapeTarget) -> RunningTarget {
         let (end, ended) = oneshot::channel();
         let client = self.client_for(&target.settings.http);
-        self.loops.spawn(ScrapeLoop::new(target.clone(), client, &self.context, &self.defaults).run(ended));
+        self.loops.spawn(ScrapeLoop::new(target.clone(), client, &self.context, &self.defaults).run(ended).boxed());
         RunningTarget { target: target.clone(), _end: end }
     }
 

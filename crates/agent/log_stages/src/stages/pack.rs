@@ -15,7 +15,7 @@ pub(crate) struct PackStage {
 impl PackStage {
     pub fn read(config: &ConfigValue<'_>) -> PackStage {
         let mut names = config.get("labels").texts();
-        names.sort();
+        names.sort_unstable();
         names.dedup();
         PackStage { names, sets_time: config.get("ingest_timestamp").boolean().unwrap_or(true) }
     }

@@ -5,7 +5,7 @@ use crate::outbox::log_entry::{BODY_ENTRY, BodyHeader, LOG, STATE_ENTRY, StateCh
 use crate::outbox::queue_table::{LogLocation, QueuedBody, QueuedBodyId};
 use crate::outbox::state::{OutboxState, UnsavedCommit};
 use journal::{Journal, JournalError, JournalReader};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 #[derive(Debug, thiserror::Error)]
@@ -36,7 +36,7 @@ pub struct LogContents {
 impl LogContents {
     pub fn read(journal: &Journal) -> Result<LogContents, DiskLogError> {
         let mut contents = LogContents::default();
-        let mut keys = BTreeMap::new();
+        let mut keys = HashMap::new();
         let mut finished = Vec::new();
         for index in journal.first_index(LOG)..=journal.last_index(LOG) {
             let entry = journal.read(LOG, index)?;

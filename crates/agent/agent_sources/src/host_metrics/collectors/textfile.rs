@@ -101,7 +101,7 @@ impl TextfileRound<'_> {
     fn read_folder(&mut self, folder: &Path) -> Result<(), TextfileError> {
         let mut names = self.files.list(&folder.to_string_lossy())?;
         names.retain(|name| name.ends_with(".prom"));
-        names.sort();
+        names.sort_unstable();
         for path in names.iter().take(MAX_FILES_PER_FOLDER).map(|name| folder.join(name)) {
             let result = self.read_file(&path);
             self.record(&path, result);

@@ -6,9 +6,10 @@ use super::ledger::ObjectId;
 use crate::logs::source_thread::{SourceStopped, SourceThread};
 use agent_core::context::SourceContext;
 use log_stages::LogJob;
+use model::CompactSort;
 use model::clock::{since_epoch, unix_seconds, unix_time};
 use objects::{ForeignBucket, ListedObject};
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 /// A folder is listed again after its age divided by this, because stores charge for each listing.
 const AGE_PER_LISTING_INTERVAL: i64 = 10;
@@ -20,7 +21,7 @@ pub struct BucketPoller {
     intake: ObjectIntake,
     thread: SourceThread,
     /// For each open folder, the time of its last listing whose objects are all read.
-    listed_at: BTreeMap<i64, i64>,
+    listed_at: HashMap<i64, i64>,
 }
 
 enum ListingOutcome {
@@ -31,7 +32,7 @@ enum ListingOutcome {
 impl BucketPoller {
     pub fn new(config: BucketConfig, job: LogJob, context: &SourceContext, thread: SourceThread) -> BucketPoller {
         let intake = ObjectIntake::new(&config, job, context, thread.clone());
-        BucketPoller { config, intake, thread, listed_at: BTreeMap::new() }
+        BucketPoller { config, intake, thread, listed_at: HashMap::new() }
     }
 
     pub fn run(mut self) {
@@ -95,7 +96,7 @@ impl BucketPoller {
         let window_start = self.config.folders.period_of(now - self.config.window.as_secs() as i64);
         if period.min(window_start) > self.intake.ledger.open_from() {
             self.intake.close_before(period.min(window_start));
-            self.listed_at = self.listed_at.split_off(&self.intake.ledger.open_from());
+            self.listed_at.retain(|period, _| *period >= self.intake.ledger.open_from());
         }
     }
 
@@ -133,7 +134,7 @@ impl BucketPoller {
         let unread =
             objects.into_iter().filter(|object| is_log(object) && !ledger.is_finished(ObjectId::of(&object.name)));
         let mut unread: Vec<_> = unread.filter_map(with_period).collect();
-        unread.sort_by(|a, b| (a.0, &a.1.name).cmp(&(b.0, &b.1.name)));
+        unread.compact_sort_by(|a, b| (a.0, &a.1.name).cmp(&(b.0, &b.1.name)));
         unread
     }
 

@@ -13,6 +13,7 @@ use agent_core::outbox::OutboxCommit;
 use daemon_log::DaemonLog;
 use discovery::{ContainerDetails, TargetSet};
 use followed_container::{FollowedContainer, RETRY_PAUSE};
+use futures::FutureExt;
 use model::Labels;
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -66,9 +67,9 @@ impl DockerJob {
                 let tenant = description.streams.tenant().cloned();
                 let status = self.context.status.register("container", self.log_job.name(), name, tenant);
                 let (sender, description) = watch::channel(description);
-                tasks.spawn(
-                    FollowedContainer { job: Arc::clone(self), id: id.to_owned(), client, description, status }.run(),
-                );
+                let container =
+                    FollowedContainer { job: Arc::clone(self), id: id.to_owned(), client, description, status };
+                tasks.spawn(container.run().boxed());
                 containers.insert(id.to_owned(), sender);
             }
         }

@@ -81,13 +81,8 @@ impl SyslogConfig {
     pub(super) fn bind<T>(&self, bind: fn(SocketAddr) -> io::Result<T>) -> io::Result<T> {
         let addresses = match self.address.strip_prefix(':').and_then(|port| port.parse().ok()) {
             Some(port) => vec![(Ipv6Addr::UNSPECIFIED, port).into(), (Ipv4Addr::UNSPECIFIED, port).into()],
-            None => {
-                let mut addresses: Vec<SocketAddr> = self.address.to_socket_addrs()?.collect();
-                // Go prefers IPv4 for a name such as `localhost`.
-                addresses.sort_by_key(SocketAddr::is_ipv6);
-                addresses.truncate(1);
-                addresses
-            }
+            // Go prefers IPv4 for a name such as `localhost`.
+            None => Vec::from_iter(self.address.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6)),
         };
         let no_address = Err(io::ErrorKind::AddrNotAvailable.into());
         addresses.into_iter().fold(no_address, |result, address| result.or_else(|_| bind(address)))

@@ -8,6 +8,7 @@ use crate::logs::source_thread::ROOM_POLL_INTERVAL;
 use agent_core::context::{LogWriter, SourceContext};
 use agent_core::outbox::OverflowPolicy;
 use agent_core::status::SourceStatus;
+use futures::FutureExt;
 use model::TenantId;
 use node::StopSignal;
 use std::io;
@@ -65,7 +66,8 @@ impl TcpReceiver {
                 next_reload = Instant::now() + TLS_RELOAD_INTERVAL;
                 tls.reload().unwrap_or_else(|why| self.status.record_error(format!("syslog.tls_config: {why}")));
             }
-            connections.spawn(Arc::clone(&self).serve(stream, sender.ip(), tls.as_ref().map(ListenerTls::acceptor)));
+            let acceptor = tls.as_ref().map(ListenerTls::acceptor);
+            connections.spawn(Arc::clone(&self).serve(stream, sender.ip(), acceptor).boxed());
             if connections.len() == limit {
                 self.status.record_error(format!("{limit} connections are open (syslog.max_connections); others wait"));
             }
@@ -82,15 +84,15 @@ impl TcpReceiver {
         accepted.ok()
     }
 
-    async fn serve(self: Arc<Self>, stream: TcpStream, sender: IpAddr, tls: Option<TlsAcceptor>) {
-        let Some(tls) = tls else { return self.read_messages(stream, sender).await };
+    async fn serve(self: Arc<Self>, mut stream: TcpStream, sender: IpAddr, tls: Option<TlsAcceptor>) {
+        let Some(tls) = tls else { return self.read_messages(&mut stream, sender).await };
         let mut stop = self.stop.clone();
         let handshake = tokio::select! {
             () = stop.wait() => return,
             handshake = timeout(HANDSHAKE_TIMEOUT, tls.accept(stream)) => handshake,
         };
         match handshake.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-            Ok(stream) => self.read_messages(stream, sender).await,
+            Ok(mut stream) => self.read_messages(&mut stream, sender).await,
             // A health check connects and closes.
             Err(error) if matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) => {}
             Err(error) => {
@@ -99,7 +101,7 @@ impl TcpReceiver {
         }
     }
 
-    async fn read_messages(&self, mut stream: impl AsyncRead + Unpin, sender: IpAddr) {
+    async fn read_messages(&self, stream: &mut (dyn AsyncRead + Send + Unpin), sender: IpAddr) {
         let mut splitter = FrameSplitter::new(self.config.max_message_bytes);
         let mut buffer = vec![0; READ_BUFFER_BYTES];
         let mut stop = self.stop.clone();

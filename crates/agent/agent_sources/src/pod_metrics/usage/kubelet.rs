@@ -8,7 +8,7 @@ use agent_core::config::ConfigValue;
 use agent_core::context::SourceContext;
 use agent_core::status::SourceStatus;
 use discovery::{DiscoveryHub, Node, ObjectWatch};
-use exposition::{ExpositionFormat, ExpositionParser, ParserOptions};
+use exposition::{ExpositionFormat, ExpositionItem, ExpositionParser, ParserOptions};
 use outbound::{ConnectionConfig, HttpClient, OutboundError, describe_request_error};
 use reqwest::{Method, StatusCode, Url};
 use std::collections::HashSet;
@@ -120,11 +120,12 @@ impl KubeletClient {
         }
         let mut parser = ExpositionParser::new(ExpositionFormat::Text, PARSER_OPTIONS);
         let mut kept = CadvisorResponse::default();
+        let mut add = |item: ExpositionItem<'_>| kept.add(item, kept_names);
         while let Some(chunk) = response.chunk().await? {
-            parser.push(&chunk, |item| kept.add(item, kept_names))?;
+            parser.push(&chunk, &mut add)?;
             tokio::task::yield_now().await;
         }
-        parser.finish(|item| kept.add(item, kept_names))?;
+        parser.finish(&mut add)?;
         Ok(kept)
     }
 }
