@@ -11,13 +11,15 @@ const LEVELS: [(&str, &[&str]); 6] = [
 ];
 
 /// Parts that released versions logged under other names.
-const OLD_TARGETS: [(&str, &str); 7] = [
+const OLD_TARGETS: [(&str, &str); 9] = [
     ("ouro_accounts", "ouro_access::accounts"),
     ("ouro_gate", "ouro_access::gate"),
     ("ouro_oidc", "ouro_access::oidc"),
     ("ouro_outbox", "ouro_agent_core::outbox"),
     ("ouro_source_status", "ouro_agent_core::status"),
-    ("ouro_pod_metrics", "ouro_metric_sources::pod_metrics"),
+    ("ouro_pod_metrics", "ouro_agent_sources::pod_metrics"),
+    ("ouro_file_logs", "ouro_agent_sources::logs::files"),
+    ("ouro_log_sources", "ouro_agent_sources::logs"),
     ("ouro_web_api", "ouro_web::api"),
 ];
 
