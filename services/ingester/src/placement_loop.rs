@@ -131,7 +131,7 @@ impl PlacementLoop {
         self.shard_growth.observe(&ingesters, now.into_std());
         self.begin_shards(&ingesters, now - since).await?;
         // Groups whose leader did not answer are left unchanged.
-        let found = reports
+        let found: BTreeMap<GroupId, GroupReplicas> = reports
             .leader_statuses()
             .into_iter()
             .map(|(id, status)| (id, group_state(status, &reports)))
