@@ -30,6 +30,7 @@ mod world;
 use crate::log_rows::log_reader::LogReader;
 use crate::rows::signal_reader::SignalReader;
 use crate::tail::{LogTail, TailBatch, TailRequest};
+use block::period_index::PERIOD_INDEX_KIND;
 use encoding::protobuf::{put_bytes, put_double, put_uint};
 use eval::source::{LogDirection, LogSelection, LogSource, PageIter, RowBatch, SeriesIter, SeriesSource, SourceError};
 use eval::value::{QueryValue, SampleValue};
@@ -69,6 +70,10 @@ impl TestChoices {
     /// Randomly encodes parts of heads, flushes shards, completely or up to the catalog entry only, and merges and
     /// indexes objects.
     fn flush_and_merge(&mut self, world: &TestWorld, shards: u32) {
+        self.flush_and_derive(world, shards, &[PERIOD_INDEX_KIND, stored_logs::rollup::ROLLUP_KIND]);
+    }
+
+    fn flush_and_derive(&mut self, world: &TestWorld, shards: u32, kinds: &[&str]) {
         for shard in 0..shards {
             match self.choose(6) {
                 0 => world.write_segment(shard),
@@ -87,8 +92,7 @@ impl TestChoices {
             world.merge_objects(first, count, [2_000, u64::MAX][self.choose(2)]);
         }
         if self.choose(2) == 0 {
-            world.derive_object(block::period_index::PERIOD_INDEX_KIND);
-            world.derive_object(stored_logs::rollup::ROLLUP_KIND);
+            kinds.iter().for_each(|kind| drop(world.derive_object(kind)));
         }
     }
 }
@@ -286,7 +290,8 @@ fn follow_tail(world: &TestWorld, shards: u32, rows: &[Row], history: usize, cha
         if chance.choose(3) == 0 {
             append_lines(world, again.stream as u32 % shards, &[&again, &again]);
         }
-        chance.flush_and_merge(world, shards);
+        // Tails read no rollups.
+        chance.flush_and_derive(world, shards, &[PERIOD_INDEX_KIND]);
         if let Some(tail) = tail.as_mut().filter(|_| chance.choose(3) == 0) {
             take(RUNTIME.block_on(tail.next_batch()).expect("goes on"));
         }
@@ -324,10 +329,12 @@ fn expected_values<'l>(series: impl IntoIterator<Item = &'l Labels>, name: &str)
 /// Compares label values with those of the series, with and without matchers.
 fn check_label_values(rows: &impl SignalReader, names: &[&str]) -> Result<(), TestCaseError> {
     let conditions = [vec![], vec![Matcher::new("a", MatchOp::NotEqual, "1").expect("a matcher")]];
-    for (matchers, name) in conditions.iter().flat_map(|matchers| names.iter().map(move |name| (matchers, name))) {
+    for matchers in &conditions {
         let series = rows.series(matchers, TimeRange::ALL).expect("series");
-        let got = rows.label_values(name, matchers, TimeRange::ALL).expect("values");
-        prop_assert_eq!(got, expected_values(&series, name), "{} of {:?}", name, matchers);
+        for name in names {
+            let got = rows.label_values(name, matchers, TimeRange::ALL).expect("values");
+            prop_assert_eq!(got, expected_values(&series, name), "{} of {:?}", name, matchers);
+        }
     }
     Ok(())
 }

@@ -60,6 +60,12 @@ impl CatalogCopy {
         self.fetch(0).await
     }
 
+    /// Makes the copy too old for the next query.
+    #[cfg(test)]
+    pub fn expire(&self) {
+        lock(&self.state).checked_at = None;
+    }
+
     /// Returns the last copy, without a request.
     pub fn last_fetched(&self) -> Arc<Catalog> {
         self.copy().catalog.part

@@ -14,6 +14,7 @@ type StoredSample = (u8, i64, f64);
 #[derive(Default)]
 struct FakeStore {
     head: Vec<StoredSample>,
+    /// Each has samples, sorted by time.
     objects: Vec<(String, Vec<StoredSample>)>,
     names: u32,
     /// How often samples were read.
@@ -29,7 +30,8 @@ impl FakeStore {
         }
     }
 
-    fn add_object(&mut self, samples: Vec<StoredSample>) {
+    fn add_object(&mut self, mut samples: Vec<StoredSample>) {
+        samples.sort_by_key(|(_, time, _)| *time);
         self.names += 1;
         self.objects.push((format!("object {}", self.names), samples));
     }
@@ -49,11 +51,9 @@ impl FakeStore {
     }
 
     fn objects_overlapping(&self, range: TimeRange) -> impl Iterator<Item = &(String, Vec<StoredSample>)> {
-        self.objects.iter().filter(move |(_, samples)| {
-            let mut times = TimeRange::EMPTY;
-            samples.iter().for_each(|(_, time, _)| times.include(*time));
-            times.overlaps(range)
-        })
+        self.objects
+            .iter()
+            .filter(move |(_, samples)| TimeRange::new(samples[0].1, samples[samples.len() - 1].1).overlaps(range))
     }
 }
 
@@ -144,8 +144,7 @@ fn evaluate_both(store: &FakeStore, results: &ResultCache, asked: &TestQuery<'_>
 fn steady_store(days: i64) -> FakeStore {
     let mut store = FakeStore::default();
     for time in (0..days * DAY_MS).step_by(HOUR as usize / 4) {
-        store.push(0, time, (time / HOUR) as f64);
-        store.push(3, time, 1.0);
+        store.head.extend([(0, time, (time / HOUR) as f64), (3, time, 1.0)]);
         if time % DAY_MS == 23 * HOUR {
             store.flush();
         }

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::trace_rows::TraceRows;
-use block::period_index::PERIOD_INDEX_KIND;
 use spans::TraceId;
 use spans::fixture::{PlainSpan, encode_request};
 use stored_traces::TraceSource;

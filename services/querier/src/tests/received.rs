@@ -21,7 +21,7 @@ fn row_labels(row: &Row) -> Labels {
 /// Returns the first `limit` rows in an order.
 fn expected_lines(rows: &[&Row], limit: usize, order: LogDirection) -> StreamLines {
     let mut sorted: Vec<&&Row> = rows.iter().collect();
-    sorted.sort_by_key(|row| (row.time, Labels::from_pairs(STREAMS[row.stream].iter().copied())));
+    sorted.sort_by_cached_key(|row| (row.time, Labels::from_pairs(STREAMS[row.stream].iter().copied())));
     if order == LogDirection::Backward {
         sorted.reverse();
     }

@@ -87,8 +87,8 @@ pub struct TestWorld {
 
 /// Returns backends that divide even the few rows of a test.
 fn new_backends(directory: &ShardDirectory, store: &ObjectStorage) -> Arc<QueryBackends> {
-    // Each query asks for the newest catalog, so that it sees blocks at once.
-    let settings = QuerierSettings { catalog_age: Duration::ZERO, ..QuerierSettings::default() };
+    // The world expires the copy whenever it changes the catalog, so queries see blocks at once.
+    let settings = QuerierSettings { catalog_age: Duration::MAX, ..QuerierSettings::default() };
     let _within = RUNTIME.enter();
     let ranges = SubrangeCache::new(store.clone(), &settings, Arc::default());
     Arc::new(QueryBackends::new(directory.clone(), ranges, Arc::default(), &settings, SMALL_SPLITS))
@@ -329,6 +329,7 @@ impl TestWorld {
             tenants: tenants.collect(),
         };
         self.write_object(&name, data);
+        self.backends.catalog.expire();
         match catalog.apply(&CatalogCommand::Add { segment }.encode()) {
             CatalogReply::Done { version } => shard.pending_flush = Some((through, version)),
             other => panic!("{other:?}"),
@@ -364,11 +365,13 @@ impl TestWorld {
         let start = range.min;
         let end = range.max;
         let ask = control::deletes::DeleteCommand::Request { tenant: tenant(), signal, query, start, end, created: 0 };
+        self.backends.catalog.expire();
         self.ingesters.delete(ask).version
     }
 
     /// Marks a request as processed.
     pub fn finish_delete(&self, request: u64) {
+        self.backends.catalog.expire();
         self.ingesters.delete(control::deletes::DeleteCommand::Finish { done: vec![(tenant(), request)] });
     }
 }

@@ -40,6 +40,7 @@ impl TestWorld {
         self.write_object(&name, data.into());
         let command = CatalogCommand::ReplaceDerived { epoch: EPOCH, removed: Vec::new(), added: Some(entry) };
         assert!(matches!(catalog.apply(&command.encode()), CatalogReply::Done { .. }));
+        self.backends.catalog.expire();
         Some(name)
     }
 

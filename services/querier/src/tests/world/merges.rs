@@ -97,6 +97,7 @@ impl TestWorld {
         }
         let without = asked.iter().map(|request| (tenant(), request.version)).collect();
         let replace = CatalogCommand::Replace { epoch: EPOCH, removed: names, added, without, is_repair: false };
+        self.backends.catalog.expire();
         let replaced = state.catalog.apply(&replace.encode());
         assert!(matches!(replaced, CatalogReply::Done { .. }), "{replaced:?}");
     }
