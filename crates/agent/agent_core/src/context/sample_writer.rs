@@ -181,7 +181,7 @@ fn relabel_batch(batch: &SampleRequest, rules: &RelabelRules) -> SampleRequest {
             RelabelOutcome::Changed(labels) => {
                 let samples = std::mem::take(&mut message);
                 for (name, value) in labels {
-                    put_label(&mut message, name, value);
+                    put_label(&mut message, &name, &value);
                 }
                 message.extend(samples);
                 put_bytes(&mut result.bytes, SERIES_FIELD, &message);
