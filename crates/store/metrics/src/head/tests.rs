@@ -8,7 +8,7 @@ mod projections;
 
 use super::*;
 use bodies::{SentSeries, SentValue, encode_body};
-use model::{BatchId, Exemplar, Histogram, Labels, Matcher, MetricMetadata, SeriesSamples, TenantId};
+use model::{BatchId, Exemplar, Histogram, Labels, Matcher, MetricMetadata, SeriesSamples, TenantId, TimeRange};
 use std::time::Duration;
 use wire::batch::{BatchHeader, BodyFormat};
 
