@@ -5,11 +5,9 @@ use super::error::OtlpError;
 use super::intake::{OtlpIntake, OtlpRequest};
 use agent_core::status::SourceStatus;
 use axum::Router;
-use axum::body::Body;
 use axum::extract::{Extension, Request};
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode, header};
-use http_body_util::BodyExt;
 use http_server::ClientConnection;
 use http_server::otlp::{self, OtlpProtocol, OtlpRefusal};
 use model::Reason;
@@ -52,7 +50,7 @@ async fn answer(listener: Arc<OtlpListener>, client: ClientConnection, request: 
         Ok(response) => response,
         Err(error) => {
             if let Ok(_draining) = listener.draining.try_acquire() {
-                drain_body(body).await;
+                http_server::drain_body(body, usize::MAX, DRAIN_TIME).await;
             }
             refusal(protocol, &error)
         }
@@ -80,9 +78,4 @@ fn refusal(protocol: OtlpProtocol, error: &OtlpError) -> Response {
     let reason = error.reason();
     let retry_after = (reason == Reason::Unavailable).then_some(RETRY_AFTER);
     OtlpRefusal { reason, status: None, text: &error.to_string(), retry_after }.respond(protocol)
-}
-
-/// If the connection closed while the client still sends, it would see a broken pipe instead of the answer.
-async fn drain_body(mut body: Body) {
-    let _ = tokio::time::timeout(DRAIN_TIME, async { while let Some(Ok(_)) = body.frame().await {} }).await;
 }
