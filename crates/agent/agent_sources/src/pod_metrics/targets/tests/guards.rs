@@ -8,6 +8,7 @@ use outbound::{ConnectionConfig, HttpAuthorization, SecretSource};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use source_fixture::{AgentFixture, wait_for};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 #[track_caller]
