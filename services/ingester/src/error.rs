@@ -183,6 +183,17 @@ fn damage_advice(folder: &Path, cause: &IngesterError) -> String {
     }
 }
 
+impl From<IngesterError> for tonic::Status {
+    fn from(error: IngesterError) -> tonic::Status {
+        error.status()
+    }
+}
+
+/// The status for a malformed request.
+pub(crate) fn bad_request(error: impl std::fmt::Display) -> tonic::Status {
+    transport::status::grpc_status(Reason::BadInput, error.to_string())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -198,15 +209,4 @@ mod tests {
             assert_eq!(text.ends_with("`ouro salvage --data data`"), has_advice, "{text}");
         }
     }
-}
-
-impl From<IngesterError> for tonic::Status {
-    fn from(error: IngesterError) -> tonic::Status {
-        error.status()
-    }
-}
-
-/// The status for a malformed request.
-pub(crate) fn bad_request(error: impl std::fmt::Display) -> tonic::Status {
-    transport::status::grpc_status(Reason::BadInput, error.to_string())
 }
