@@ -111,7 +111,7 @@ fn files_replace_defaults_and_are_templates_themselves() {
 #[test]
 fn only_marked_values_get_the_escaping_of_a_receiver() {
     let template = NotificationTemplate::parse("{{ .Labels.a }} {{ escapeText .Labels.a }}").expect("valid");
-    let text = TemplateLibrary::default().expand_escaping(&template, &data(), false, |text| text.replace('<', "!"));
+    let text = TemplateLibrary::default().expand(&template, &data(), false, |text| text.replace('<', "!"));
     assert_eq!(text.as_deref(), Ok("<1> !1>"));
 }
 
