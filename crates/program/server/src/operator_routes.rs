@@ -161,6 +161,7 @@ fn unavailable(why: String) -> (StatusCode, String) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use axum::routing::get;
 
     #[tokio::test]
     async fn a_proxy_for_tenants_does_not_reach_these_routes() {
