@@ -175,7 +175,7 @@ fn the_fields_of_an_endpoint_become_settings() {
 fn a_refusal_is_on_the_board_under_its_tenant_until_it_is_corrected() {
     let board = StatusBoard::default();
     let refused = plan(&[pod("docs", json!({})), pod_monitor(json!({"interval": "soon"}))]);
-    let shown = report_refusals(&board, BTreeMap::new(), refused.refusals);
+    let shown = report_refusals(&board, HashMap::new(), refused.refusals);
     let report = &board.sources()[0];
     assert_eq!((report.kind, &*report.job), ("monitor", "podMonitor/docs/mon"));
     assert_eq!(report.tenant.clone().map(String::from).as_deref(), Some("docs"));
