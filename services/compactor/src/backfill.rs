@@ -168,7 +168,7 @@ async fn store_block(merger: &BlockMerger, upload: CheckedUpload, lease: &HeldLe
     let epoch = lease.epoch;
     let (block, data) = upload.into_block(epoch);
     merger.store.put_body(&block.name, data).await?;
-    match merger.control.propose(&CatalogCommand::Import { epoch, block }).await? {
+    match lease.commit(&CatalogCommand::Import { epoch, block }).await? {
         CatalogReply::Done { .. } => Ok(()),
         CatalogReply::Refused { why } => Err(CompactorError::Refused(why)),
         _ => Err(CompactorError::LeaseLost { epoch }),

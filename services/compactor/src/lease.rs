@@ -10,6 +10,7 @@ use control::catalog::{CatalogCommand, CatalogReply, CompactionLease};
 use model::lock;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -22,6 +23,7 @@ pub struct HeldLease {
     pub epoch: u64,
     /// No other compactor can get the lease before this time.
     valid_until: Mutex<Instant>,
+    is_committing: AtomicBool,
 }
 
 /// The result of a request for a merge lease.
@@ -99,6 +101,7 @@ impl HeldLease {
             lease,
             ttl,
             valid_until: Mutex::new(requested_at + ttl),
+            is_committing: AtomicBool::new(false),
         }
     }
 
@@ -107,14 +110,25 @@ impl HeldLease {
         &self,
         work: impl Future<Output = Result<T, CompactorError>>,
     ) -> Result<T, CompactorError> {
+        tokio::pin!(work);
         let done = tokio::select! {
-            () = self.keep_renewed() => Err(CompactorError::LeaseLost { epoch: self.epoch }),
-            done = work => done,
+            () = self.keep_renewed() => match self.is_committing.load(Ordering::Relaxed) {
+                true => work.await,
+                false => Err(CompactorError::LeaseLost { epoch: self.epoch }),
+            },
+            done = &mut work => done,
         };
         if !matches!(done, Err(CompactorError::LeaseLost { .. })) {
             self.release().await;
         }
         done
+    }
+
+    /// Proposes the last command of the work. The command ends the lease, and a renewal can notice that before the
+    /// reply arrives. So from now on, only the reply decides whether the work has succeeded.
+    pub async fn commit(&self, command: &CatalogCommand) -> Result<CatalogReply, CompactorError> {
+        self.is_committing.store(true, Ordering::Relaxed);
+        self.control.propose(command).await
     }
 
     /// Renews the lease repeatedly. Returns when it is lost.

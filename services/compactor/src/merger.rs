@@ -96,7 +96,7 @@ impl BlockMerger {
         let removed = job.names();
         let is_repair = job.sources.is_some();
         let replace = CatalogCommand::Replace { epoch, removed, added: added.clone(), without, is_repair };
-        let reply = self.control.propose(&replace).instrument(child_span!("commit")).await;
+        let reply = lease.commit(&replace).instrument(child_span!("commit")).await;
         fail::fail_point!("compact::after_replace");
         match reply {
             Ok(CatalogReply::Done { version }) => Ok(done(version)),

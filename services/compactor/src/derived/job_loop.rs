@@ -201,7 +201,7 @@ impl DerivedLoop {
         let entry = write_object(&self.merger, catalog, job, lease).await?;
         let epoch = lease.epoch;
         let replace = CatalogCommand::ReplaceDerived { epoch, removed: job.input_names(), added: Some(entry.clone()) };
-        self.catalog_version = match self.merger.control.propose(&replace).await? {
+        self.catalog_version = match lease.commit(&replace).await? {
             CatalogReply::Done { version } => version,
             CatalogReply::Gone { version } => return Err(CompactorError::InputsGone { version }),
             CatalogReply::Fenced { .. } => return Err(CompactorError::LeaseLost { epoch }),

@@ -103,3 +103,18 @@ async fn a_released_lease_is_available_at_once() {
     held.release().await;
     assert_eq!(group.epoch(), 3, "only its own is given back");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_a_lease_stops_work_unless_its_own_commit_has_ended_it() {
+    for is_own_commit in [false, true] {
+        let held = FakeControlGroup::default().wait_for_lease().await;
+        let end = CatalogCommand::Lease(CompactionLease { holder: String::new(), ..held.lease.clone() });
+        let work = async {
+            let reply = if is_own_commit { held.commit(&end).await } else { held.control.propose(&end).await };
+            // A renewal overtakes the reply.
+            tokio::time::sleep(TTL).await;
+            reply
+        };
+        assert_eq!(held.run_while_held(work).await.is_ok(), is_own_commit);
+    }
+}
