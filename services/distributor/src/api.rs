@@ -77,31 +77,13 @@ pub async fn handle_push(
     let (content, pushed) = match parse(&parts.headers) {
         Err(error) => (None, Err(error)),
         Ok((content, encoding)) => {
-            let status = limit_status(admitted.limits().rate_limit_status, &content);
             // The members that push are rulers, which write the results of a group one by one.
             let may_linger = parts.extensions.get::<Arc<identity::PeerIdentity>>().is_none();
             let push = PushRequest { content: content.clone(), encoding, headers: parts.headers, body, may_linger };
-            let pushed = distributor.push(admitted.clone(), push).await.map_err(|error| match error.reason() {
-                Reason::OverLimit => PushError::Limited { error: Box::new(error), status },
-                _ => error,
-            });
-            (Some(content), pushed)
+            (Some(content), distributor.push(admitted.clone(), push).await)
         }
     };
     (content, pushed.inspect_err(|error| record_failed_push(distributor, admitted.tenant(), error)))
-}
-
-/// Returns the status of a push over a limit. By default it depends on the protocol: Prometheus drops data after a 429
-/// unless configured otherwise, and so do some OTLP senders, although the specification asks them to retry. All of them
-/// retry after 503. Loki's agents retry both.
-fn limit_status(setting: RateLimitStatus, content: &PushContent) -> StatusCode {
-    let by_protocol = match content {
-        PushContent::RemoteWrite(_) | PushContent::Otlp { .. } => StatusCode::SERVICE_UNAVAILABLE,
-        PushContent::LokiJson | PushContent::LokiProtobuf | PushContent::Lines | PushContent::Zipkin => {
-            StatusCode::TOO_MANY_REQUESTS
-        }
-    };
-    setting.status().and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or(by_protocol)
 }
 
 /// Builds the response: 204; 202 for a replica that is not elected; 400 if rows were refused; or the status of the

@@ -185,6 +185,18 @@ impl Distributor {
         admitted: TenantAccess<WriteAccess>,
         push: PushRequest,
     ) -> Result<PushResult, PushError> {
+        let status = limit_status(admitted.limits().rate_limit_status, &push.content);
+        self.read_and_store(admitted, push).await.map_err(|error| match error.reason() {
+            Reason::OverLimit => PushError::Limited { error: Box::new(error), status },
+            _ => error,
+        })
+    }
+
+    async fn read_and_store(
+        self: &Arc<Self>,
+        admitted: TenantAccess<WriteAccess>,
+        push: PushRequest,
+    ) -> Result<PushResult, PushError> {
         let tenant = self.tenant_states.get_or_create(admitted.tenant(), admitted.limits().ingestion_burst.0);
         let mut claim = InflightClaim::new(Arc::clone(&self.budget), admitted.tenant().clone(), Arc::clone(&tenant));
         let PushRequest { content, encoding, headers, body, may_linger } = push;
@@ -455,4 +467,17 @@ fn remove_replica_label(
     let PushKind::RemoteWrite(version) = translated.kind else { return Ok(translated) };
     let body = remove_label(&translated.body, version, &admitted.limits().ha.replica_label).map_err(PushError::Body)?;
     Ok(TranslatedPush { body, payload: None, ..translated })
+}
+
+/// Returns the status of a push over a limit. By default it depends on the protocol: Prometheus drops data after a 429
+/// unless configured otherwise, and so do some OTLP senders, although the specification asks them to retry. All of them
+/// retry after 503. Loki's agents retry both.
+fn limit_status(setting: RateLimitStatus, content: &PushContent) -> StatusCode {
+    let by_protocol = match content {
+        PushContent::RemoteWrite(_) | PushContent::Otlp { .. } => StatusCode::SERVICE_UNAVAILABLE,
+        PushContent::LokiJson | PushContent::LokiProtobuf | PushContent::Lines | PushContent::Zipkin => {
+            StatusCode::TOO_MANY_REQUESTS
+        }
+    };
+    setting.status().and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or(by_protocol)
 }
