@@ -16,7 +16,7 @@ const CATALOG_POLL_INTERVAL: Duration = Duration::from_secs(15);
 const PREFETCH_BYTES: u64 = 1 << 20;
 const MAX_CONCURRENT_READS: usize = 8;
 
-/// The time of the newest row, the name, and the size of an object.
+/// The time of the newest row in milliseconds, the name, and the size of an object.
 type PrefetchObject = (i64, String, u64);
 
 /// Never returns. One round fills at most a quarter of the cache.
@@ -44,10 +44,13 @@ fn list_new_objects(older: &Catalog, newer: &Catalog, most: usize) -> Vec<Prefet
     for change in newer.changes_since(older) {
         newest.insert(match change {
             CatalogChange::Segment(segment) => {
-                let time = segment.tenants.iter().map(|tenant| tenant.max).max();
+                let time =
+                    segment.tenants.iter().map(|tenant| tenant.max / segment.shard.signal.units_per_milli()).max();
                 (time.unwrap_or(i64::MIN), segment.name.clone(), segment.bytes)
             }
-            CatalogChange::Block(block) => (block.max, block.name.clone(), block.bytes),
+            CatalogChange::Block(block) => {
+                (block.max / block.signal.units_per_milli(), block.name.clone(), block.bytes)
+            }
             _ => continue,
         });
         if newest.len() > most {
@@ -62,11 +65,12 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    /// Has a segment for each of these times, which is also its name.
+    /// Has a segment for each of these times, which is also its name. Odd ones have metrics, and even ones logs.
     fn catalog_with(times: &[i64]) -> Catalog {
         let segment = |time: &i64| {
-            let tenants = json!([{"tenant": "a", "rows": 1, "min": 0, "max": time}]);
-            let entry = json!({"name": time.to_string(), "shard": {"signal": "logs", "index": 0}, "level": 0, "after": 0,
+            let (signal, max) = if time % 2 == 1 { ("metrics", *time) } else { ("logs", time * 1_000_000) };
+            let tenants = json!([{"tenant": "a", "rows": 1, "min": 0, "max": max}]);
+            let entry = json!({"name": time.to_string(), "shard": {"signal": signal, "index": 0}, "level": 0, "after": 0,
                 "through": 1, "term": 1, "created": 0, "rows": 1, "raw_bytes": 1, "bytes": 1, "tenants": tenants});
             (time.to_string(), entry)
         };
