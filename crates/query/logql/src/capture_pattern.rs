@@ -141,10 +141,10 @@ fn split_at_literal<'l>(text: &'l str, literal: &str) -> Option<(&'l str, &'l st
 /// Returns the name of a capture at the start of `text`.
 fn capture_name(text: &str) -> Option<&str> {
     let inner = text.strip_prefix('<')?;
-    let end = inner.find('>')?;
-    let name = &inner[..end];
+    let end = inner.find(|c: char| c != '_' && !c.is_ascii_alphanumeric())?;
+    let (name, rest) = inner.split_at(end);
     let starts = name.starts_with(|c: char| c == '_' || c.is_ascii_alphabetic());
-    (starts && name.bytes().all(|b| b == b'_' || b.is_ascii_alphanumeric())).then_some(name)
+    (starts && rest.starts_with('>')).then_some(name)
 }
 
 #[cfg(test)]
