@@ -205,8 +205,8 @@ fn described_methods(description: &Value, route: &str) -> BTreeMap<&'static str,
     methods
 }
 
-/// Checks every method of every route that a process serves, and removes these routes from `unseen`.
-async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen: &mut BTreeSet<String>) {
+/// Checks every method of every route that a process serves, and returns the other routes.
+async fn walk_routes(server: TestClient, credentials: &[(&str, String)]) -> BTreeSet<String> {
     let mut clients: Vec<_> = credentials.iter().map(|(name, token)| (*name, server.with_token(token))).collect();
     let admin = clients.last().expect("the administrator").1.clone();
     clients.push(("none", server));
@@ -215,6 +215,7 @@ async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen:
     }
 
     let description = fetch_description(&admin).await;
+    let mut unseen: BTreeSet<_> = routes().map(|(route, _)| route).collect();
     let mut unauthorized = Vec::new();
     for (route, allowed) in routes() {
         let path = route.replace(['{', '}'], "");
@@ -245,10 +246,11 @@ async fn walk_routes(server: TestClient, credentials: &[(&str, String)], unseen:
 
     // An unknown token waits for the next fetch of credentials, which concurrent requests share.
     futures::stream::iter(&unauthorized)
-        .for_each_concurrent(16, |(client, name, method, path)| {
+        .for_each_concurrent(32, |(client, name, method, path)| {
             check_request(client, name, (method.as_str(), path.as_str()), "team", Some(401))
         })
         .await;
+    unseen
 }
 
 /// Without a `refusal`, the handler may reject the empty request, but must have found its caller.
@@ -269,8 +271,7 @@ async fn all_routes_of_a_single_process_check_rights() {
     let home = new_home(TOKEN_SETTINGS);
     let process = home.start();
     let credentials = create_credentials(&process.client(), home.data()).await;
-    let mut unseen = routes().map(|(route, _)| route).collect();
-    walk_routes(process.client(), &credentials, &mut unseen).await;
+    let unseen = walk_routes(process.client(), &credentials).await;
     assert_eq!(Vec::from_iter(unseen), ["/ring", "/ring/drain/{member}", "/ring/recover"]);
 }
 
@@ -280,11 +281,13 @@ async fn all_routes_of_a_cluster_check_rights() {
         cluster_with_tokens(PROGRAM, &Role::ALL.map(|role| (role, if role == Role::Ingester { 3 } else { 1 })));
     let _running = cluster.start_all().await;
     let credentials = create_credentials(&cluster.querier_client(), &cluster.data_folder("ingester-0")).await;
-    let mut unseen = routes().map(|(route, _)| route).collect();
-    for name in Role::ALL.map(|role| format!("{role}-0")) {
+    let walk_role = async |role: Role| {
+        let name = format!("{role}-0");
         cluster.wait_ready(&name).await;
-        walk_routes(cluster.client(&name), &credentials, &mut unseen).await;
-    }
+        walk_routes(cluster.client(&name), &credentials).await
+    };
+    let unseen_by_role = futures::future::join_all(Role::ALL.map(walk_role)).await;
+    let unseen = unseen_by_role.into_iter().reduce(|a, b| &a & &b).expect("there are roles");
     assert!(unseen.is_empty(), "no member serves {unseen:?}");
 }
 
