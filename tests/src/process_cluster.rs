@@ -323,21 +323,31 @@ impl ProcessCluster {
         self.querier_client().get_json("", "/ring", &[]).await
     }
 
-    /// Waits until each shard has a leader and exactly `voters` replicas, all of them active voters.
+    /// Waits until each shard has a leader and exactly `voters` replicas, all of them active voters. Shards move a
+    /// few at a time, so the timeout begins again whenever more of them are settled than before.
     pub async fn wait_settled(&self, voters: usize) {
-        wait_until(&format!("every shard has {voters} replicas"), async || {
-            let ring = self.fetch_ring().await;
-            let groups = ring["groups"].as_array().expect("groups");
-            let is_settled = |group: &serde_json::Value| {
-                let replicas = group["replicas"].as_array().expect("replicas");
-                let is_active_voter = |r: &serde_json::Value| r["voter"] == true && r["active"] == true;
-                let settled =
-                    group["moving"] == false && replicas.len() == voters && replicas.iter().all(is_active_voter);
-                group["leader"].is_string() && (group["name"] == "control" || settled)
-            };
-            groups.len() > 1 && groups.iter().all(is_settled)
-        })
-        .await;
+        let mut fewest = usize::MAX;
+        while fewest > 0 {
+            wait_until(&format!("every shard has {voters} replicas"), async || {
+                let fewer = self.count_unsettled(voters).await.filter(|count| *count < fewest);
+                fewest = fewer.unwrap_or(fewest);
+                fewer.is_some()
+            })
+            .await;
+        }
+    }
+
+    /// Returns `None` while there are no shards.
+    async fn count_unsettled(&self, voters: usize) -> Option<usize> {
+        let ring = self.fetch_ring().await;
+        let groups = ring["groups"].as_array().expect("groups");
+        let is_settled = |group: &serde_json::Value| {
+            let replicas = group["replicas"].as_array().expect("replicas");
+            let is_active_voter = |r: &serde_json::Value| r["voter"] == true && r["active"] == true;
+            let settled = group["moving"] == false && replicas.len() == voters && replicas.iter().all(is_active_voter);
+            group["leader"].is_string() && (group["name"] == "control" || settled)
+        };
+        (groups.len() > 1).then(|| groups.iter().filter(|group| !is_settled(group)).count())
     }
 
     /// Returns how many shards each member leads. Members that lead none are missing.
