@@ -19,7 +19,7 @@ use http_server::{POST, RouteTable};
 use model::Reason;
 use outbound::backoff::retry_after_header;
 use std::sync::Arc;
-use tenancy::{RateLimitStatus, RequestCaller};
+use tenancy::RequestCaller;
 use wire::prometheus::RemoteWriteVersion;
 
 /// Routes: `POST /loki/api/v1/push` and its older name `/api/prom/push`; `POST /api/v1/push` and `/api/v1/write` for

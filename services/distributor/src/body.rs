@@ -6,12 +6,12 @@ use axum::body::{Body, Bytes};
 use encoding::compression::BodyEncoding;
 use encoding::error::DecodeError;
 use encoding::snappy;
-use http::{HeaderMap, header};
+use http::{HeaderMap, StatusCode, header};
 use http_body_util::BodyExt;
 use http_server::otlp::OtlpProtocol;
 use model::ByteSize;
 use std::time::Duration;
-use tenancy::{TenantAccess, WriteAccess};
+use tenancy::{RateLimitStatus, TenantAccess, WriteAccess};
 use tokio::time::{Instant, timeout_at};
 use wire::otlp::OtlpSignal;
 use wire::prometheus::RemoteWriteVersion;
@@ -244,4 +244,17 @@ pub fn inflate_body(
 
 fn inflate_snappy(body: Bytes, limit: usize) -> Result<InflatedBody, DecodeError> {
     Ok(InflatedBody { body: snappy::decompress(&body, limit)?, payload: Some(body) })
+}
+
+/// Returns the status of a push over a limit. By default it depends on the protocol: Prometheus drops data after a 429
+/// unless configured otherwise, and so do some OTLP senders, although the specification asks them to retry. All of them
+/// retry after 503. Loki's agents retry both.
+pub fn limit_status(setting: RateLimitStatus, content: &PushContent) -> StatusCode {
+    let by_protocol = match content {
+        PushContent::RemoteWrite(_) | PushContent::Otlp { .. } => StatusCode::SERVICE_UNAVAILABLE,
+        PushContent::LokiJson | PushContent::LokiProtobuf | PushContent::Lines | PushContent::Zipkin => {
+            StatusCode::TOO_MANY_REQUESTS
+        }
+    };
+    setting.status().and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or(by_protocol)
 }

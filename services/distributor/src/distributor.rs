@@ -1,6 +1,6 @@
 //! Processes a push: reads, checks and stores it.
 
-use crate::body::{PushContent, declared_len, inflate_body, read_body};
+use crate::body::{PushContent, declared_len, inflate_body, limit_status, read_body};
 use crate::budget::{InflightBudget, InflightClaim};
 use crate::checked_push::{CheckContext, CheckedPush, RefusalSummary, WrittenCounts};
 use crate::counters::{DistributorCounters, add_to_counter};
@@ -26,7 +26,7 @@ use encoding::grpc;
 use futures::future::join_all;
 use http::HeaderMap;
 use http_server::otlp::OtlpProtocol;
-use model::{ByteSize, ShardId, Signal, TenantId};
+use model::{ByteSize, Reason, ShardId, Signal, TenantId};
 use node::ReadPermits;
 use std::sync::Arc;
 use telemetry::{Exposition, child_span};
@@ -467,17 +467,4 @@ fn remove_replica_label(
     let PushKind::RemoteWrite(version) = translated.kind else { return Ok(translated) };
     let body = remove_label(&translated.body, version, &admitted.limits().ha.replica_label).map_err(PushError::Body)?;
     Ok(TranslatedPush { body, payload: None, ..translated })
-}
-
-/// Returns the status of a push over a limit. By default it depends on the protocol: Prometheus drops data after a 429
-/// unless configured otherwise, and so do some OTLP senders, although the specification asks them to retry. All of them
-/// retry after 503. Loki's agents retry both.
-fn limit_status(setting: RateLimitStatus, content: &PushContent) -> StatusCode {
-    let by_protocol = match content {
-        PushContent::RemoteWrite(_) | PushContent::Otlp { .. } => StatusCode::SERVICE_UNAVAILABLE,
-        PushContent::LokiJson | PushContent::LokiProtobuf | PushContent::Lines | PushContent::Zipkin => {
-            StatusCode::TOO_MANY_REQUESTS
-        }
-    };
-    setting.status().and_then(|status| StatusCode::from_u16(status).ok()).unwrap_or(by_protocol)
 }

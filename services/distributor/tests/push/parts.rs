@@ -115,7 +115,7 @@ async fn rate_limits_use_the_status_that_senders_retry() {
         let answer = agent.push_logs(&body).await;
         answer.assert_status(of_loki, &["limits.ingestion_rate"]);
         assert!(answer.header("retry-after").is_some());
-        let answer = agent.post("/ingest/lines?app=a", &[], b"a plain line\n".to_vec()).await;
+        let answer = agent.post("/ingest/lines?label=app=a", &[], b"a plain line\n".to_vec()).await;
         answer.assert_status(of_loki, &["limits.ingestion_rate"]);
         let up = encode_v1(&[(&[("__name__", "up")], &[(time / 1_000_000, 1.0)])]);
         let answer = agent.push_metrics(V1_HEADER, &up).await;
