@@ -8,7 +8,9 @@ pub fn run(data: &[u8]) {
     let Ok(text) = str::from_utf8(data) else { return };
     let (page, value) = text.split_once('\0').unwrap_or((text, text));
     let Ok(template) = NotificationTemplate::parse(&page.replace('@', "{{ . }}")) else { return };
-    let expand = |value, is_html| TemplateLibrary::default().expand(&template, &TemplateValue::text(value), is_html);
+    let expand = |value, is_html| {
+        TemplateLibrary::default().expand(&template, &TemplateValue::text(value), is_html, str::to_owned)
+    };
     let _ = expand(value, false);
     let Ok(hostile) = expand(value, true) else { return };
     let Ok(harmless) = expand("x", true) else { return };
