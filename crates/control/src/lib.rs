@@ -1,6 +1,6 @@
 //! What the control group replicates: state machines without I/O. A module uses only those listed below it.
 //!
-//! - [`new_state`] lists the parts.
+//! - `all_parts` lists the parts, for [`new_state`].
 //! - [`shard_tenants`] says which heads can have a tenant's rows.
 //! - [`placement`] decides which ingesters hold which shard, by the consistent hashing of [`ring`].
 //! - [`catalog`] lists the stored objects, and [`deletes`] the rows that tenants want removed.

@@ -22,7 +22,7 @@ const MAX_FILE: u64 = 4 << 20;
 /// A file by its tenant and its name within the tenant's folder.
 pub type RuleFileName = (TenantId, String);
 /// The text of a file, or why it cannot be read.
-pub type RuleFileText = Result<Arc<str>, String>;
+pub(crate) type RuleFileText = Result<Arc<str>, String>;
 
 /// The texts of all rule files.
 #[derive(Debug, Default, PartialEq)]

@@ -1,3 +1,5 @@
+//! Calls through the shared client and server, in memory.
+
 use super::{DEFAULT_MAX_DECODED_BYTES, Streaming};
 use crate::link::{MAX_MESSAGE_BYTES, in_memory};
 use crate::status::{RetryAdvice, grpc_status, retry_advice};
