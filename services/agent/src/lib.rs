@@ -38,7 +38,7 @@ pub fn run(args: &AgentArgs) -> ExitCode {
         println!("{}", plan.summary());
         Ok(())
     } else if let Some(text) = &plan.printed_translation {
-        print!("{text}");
+        printing::print_document(text);
         Ok(())
     } else if args.preview.dry_run {
         dry_run::print_preview(&plan, &args.preview)

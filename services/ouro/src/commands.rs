@@ -5,7 +5,6 @@ pub mod cluster;
 pub mod rows;
 pub mod stored;
 
-use crate::output::terminal;
 use std::pin::Pin;
 use std::process::ExitCode;
 
@@ -38,7 +37,7 @@ fn run_boxed_command(command: Pin<Box<dyn Future<Output = anyhow::Result<()>> + 
             ExitCode::SUCCESS
         }
         Err(error) => {
-            eprintln!("ouro: {}", terminal::printable(&format!("{error:#}")));
+            eprintln!("ouro: {error:#}");
             ExitCode::FAILURE
         }
     }

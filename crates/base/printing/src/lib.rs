@@ -1,10 +1,14 @@
-//! `print!`, `println!`, `eprint!` and `eprintln!` that never panic. `#[macro_use] extern crate printing;` puts them in
-//! place of the standard library's in a whole crate.
+//! `print!`, `println!`, `eprint!` and `eprintln!` that never panic, and print only what is [`printable`].
+//! `#[macro_use] extern crate printing;` puts them in place of the standard library's in a whole crate.
 //!
 //! Text for a closed pipe is dropped, and the program continues. `ouro drain … | head -1` therefore finishes its work, and
 //! a failed check keeps its exit code. Ending by SIGPIPE would do neither.
 //!
 //! A command with unbounded output, such as `ouro tail`, writes to `std::io::stdout` instead, and ends at its error.
+
+mod terminal;
+
+pub use terminal::printable;
 
 use std::fmt::Arguments;
 use std::io::{self, Write};
@@ -38,6 +42,15 @@ macro_rules! eprintln {
 
 #[doc(hidden)]
 pub fn write_stdout(text: Arguments<'_>, end: &str) {
+    write_unchanged(&printable(&text.to_string()), end);
+}
+
+/// Prints JSON, YAML or TOML, and ends its last line. Nothing is escaped, since a program may read it.
+pub fn print_document(text: &str) {
+    write_unchanged(text, if text.ends_with('\n') { "" } else { "\n" });
+}
+
+fn write_unchanged(text: &str, end: &str) {
     let mut output = io::stdout().lock();
     if let Err(error) = write!(output, "{text}{end}").and_then(|()| output.flush())
         && error.kind() != io::ErrorKind::BrokenPipe
@@ -49,7 +62,7 @@ pub fn write_stdout(text: Arguments<'_>, end: &str) {
 #[doc(hidden)]
 pub fn write_stderr(text: Arguments<'_>, end: &str) {
     // There is no other place to report this error.
-    let _ = write!(io::stderr(), "{text}{end}");
+    let _ = write!(io::stderr(), "{}{end}", printable(&text.to_string()));
 }
 
 /// Returns the exit code of a program that is about to end with `code`. Lost output turns a success into a failure.

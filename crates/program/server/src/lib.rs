@@ -70,7 +70,7 @@ pub fn run(sources: SettingsSources, fallback: Option<&Path>, role: Option<Role>
         StartMode::PrintSettings => {
             print_warnings(&start, role);
             start.refusal.iter().for_each(print_message);
-            print!("{}", start.settings.render());
+            printing::print_document(&start.settings.render());
             ExitCode::SUCCESS
         }
         StartMode::Check => {

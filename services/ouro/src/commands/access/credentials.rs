@@ -3,7 +3,6 @@
 use crate::args::{ConnectionArgs, GroupsSubcommand, ScopeArgs, SessionsSubcommand, ShowArgs, TokensSubcommand};
 use crate::output::json_output::fetch_or_print;
 use crate::output::table::format_table;
-use crate::output::terminal::printable;
 use crate::output::time_range::format_relative;
 use access::accounts::{CredentialSummary, GroupSummary, TokenRequest};
 use anyhow::Context;
@@ -13,7 +12,6 @@ use model::{CompactCollect, TenantId};
 use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::io::Write;
 
 pub(super) const API_PATH: &str = "/api/v1/ouro";
 
@@ -116,7 +114,8 @@ pub(super) async fn print_list<T: DeserializeOwned>(
     let rows: Vec<_> = items.into_iter().map(row).collect();
     let text =
         if rows.is_empty() { format!("there are no {list} that you manage\n") } else { format_table(header, &rows) };
-    Ok(write!(std::io::stdout(), "{}", printable(&text))?)
+    print!("{text}");
+    Ok(())
 }
 
 pub(super) async fn remove_item(server: &ConnectionArgs, list: &str, name: &str) -> anyhow::Result<()> {

@@ -3,7 +3,6 @@
 use super::credentials::{API_PATH, item_path, parse_scope, print_list, remove_item};
 use crate::args::{PeopleSubcommand, ShowArgs};
 use crate::output::table::format_table;
-use crate::output::terminal::printable;
 use crate::output::time_range::format_relative;
 use access::accounts::{CreationSummary, IssuedInvitation, PersonSummary, TokenRequest};
 use anyhow::bail;
@@ -12,7 +11,6 @@ use client::http::{ApiClient, normalize_address};
 use control::credentials::SecretToken;
 use model::clock::unix_seconds;
 use reqwest::Method;
-use std::io::Write;
 
 /// Prints only the link to standard output.
 pub async fn run_people_command(command: PeopleSubcommand) -> anyhow::Result<()> {
@@ -56,7 +54,8 @@ async fn offboard_person(show: &ShowArgs, person: &str, keep: &[String], should_
     let method = if should_end { Method::DELETE } else { Method::GET };
     let text = client.change(method, &format!("{path}?keep={}", kept_ids.join(",")), String::new()).await?;
     if show.json {
-        return Ok(writeln!(std::io::stdout(), "{text}")?);
+        printing::print_document(&text);
+        return Ok(());
     }
 
     let items: Vec<CreationSummary> = serde_json::from_str(&text)?;
@@ -67,7 +66,7 @@ async fn offboard_person(show: &ShowArgs, person: &str, keep: &[String], should_
     }
     let rows = Vec::from_iter(items.into_iter().map(creation_row));
     let table = format_table(&["kind", "name", "last used", "created by", "id"], &rows);
-    write!(std::io::stdout(), "{}", printable(&table))?;
+    print!("{table}");
     eprintln!(
         "{}",
         if should_end { "All of these have ended." } else { "Nothing has changed; --end ends all of these." }
@@ -89,7 +88,7 @@ async fn invite_person(server: &ConnectionArgs, request: TokenRequest) -> anyhow
         eprintln!("If others reach Ouro at another address, set access.public_url.");
         link.insert_str(0, &normalize_address(&server.address)?);
     }
-    println!("{}", printable(&link));
+    println!("{link}");
     Ok(())
 }
 

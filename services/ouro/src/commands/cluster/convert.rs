@@ -46,7 +46,7 @@ pub fn print_converted_limits(args: &ConvertArgs) -> anyhow::Result<()> {
     let mimir = OldLimits::read(OldSystem::Mimir, args.mimir.as_deref(), args.mimir_overrides.as_deref())?;
     let text = convert_limits(&loki, &mimir)?;
     check_settings(&text).context("Ouro would refuse the converted settings")?;
-    print!("{text}");
+    printing::print_document(&text);
     Ok(())
 }
 

@@ -16,7 +16,7 @@ const MAX_DEFAULT_BLOCKS: u64 = 2_000_000;
 pub fn print_plan(args: &PlanArgs) -> anyhow::Result<()> {
     let plan = CapacityPlan::new(args);
     if args.json {
-        println!("{}", serde_json::to_string_pretty(&plan)?);
+        printing::print_document(&serde_json::to_string_pretty(&plan)?);
         return Ok(());
     }
     println!(

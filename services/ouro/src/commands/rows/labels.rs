@@ -3,7 +3,6 @@
 use crate::args::LabelsArgs;
 use crate::commands::rows::query_response::fetch_names;
 use crate::output::table::format_table;
-use crate::output::terminal::printable;
 use client::http::ApiClient;
 
 /// Maximum number of values shown for a label.
@@ -14,7 +13,7 @@ pub async fn show_labels(args: LabelsArgs) -> anyhow::Result<()> {
     let range = args.look.range.resolve()?.params();
     if let Some(name) = &args.name {
         let values = fetch_names(&client, &format!("/loki/api/v1/label/{name}/values"), &range).await?;
-        values.iter().for_each(|value| println!("{}", printable(value)));
+        values.iter().for_each(|value| println!("{value}"));
         if values.is_empty() {
             eprintln!("ouro: {}", args.look.no_rows_message(&format!("lines with the label {name:?}")));
         }
@@ -36,8 +35,8 @@ pub async fn show_labels(args: LabelsArgs) -> anyhow::Result<()> {
         .iter()
         .map(|(name, values)| vec![name.clone(), values.len().to_string(), format_examples(values)])
         .collect();
-    print!("{}", printable(&format_table(&["label", "values", "such as"], &cells)));
-    println!("\nto see lines:  {}", printable(&example));
+    print!("{}", format_table(&["label", "values", "such as"], &cells));
+    println!("\nto see lines:  {example}");
     Ok(())
 }
 

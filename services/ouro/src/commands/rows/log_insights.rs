@@ -2,8 +2,8 @@
 
 use crate::args::InsightArgs;
 use crate::commands::rows::query_response::format_local_time;
+use crate::output::print_warnings;
 use crate::output::table::format_table;
-use crate::output::terminal::{print_warnings, printable};
 use client::http::ApiClient;
 use insights::{
     ApplicationFinding, ChangeKind, ChangeReport, ErrorReport, FieldChange, HealthFinding, PatternChange, PatternReport,
@@ -71,7 +71,7 @@ pub async fn show_changes(args: InsightArgs) -> anyhow::Result<()> {
     let report: ChangeReport = fetch_report(&args, "changes", Some(("find", "true".into()))).await?;
     print_warnings(&report.warnings);
     for ApplicationFinding { application, finding } in &report.findings {
-        println!("{}", printable(&format!("{application}, since {}: {}", format_time(finding.since), finding.text)));
+        println!("{application}, since {}: {}", format_time(finding.since), finding.text);
     }
     if report.line_counts.iter().all(|count| *count == 0) {
         println!("{}", args.look.no_rows_message("lines"));
@@ -82,10 +82,7 @@ pub async fn show_changes(args: InsightArgs) -> anyhow::Result<()> {
     let baseline = baseline.as_deref().unwrap_or("with no earlier lines to compare");
     println!("{} to {}, {baseline}", format_time(report.selection.start), format_time(report.selection.end));
     for (release, time) in report.releases.iter().filter_map(|release| Some((release, release.time?))) {
-        println!(
-            "{}",
-            printable(&format!("release {} of {} at {}", release.name, release.application, format_time(time)))
-        );
+        println!("release {} of {} at {}", release.name, release.application, format_time(time));
     }
     if !report.patterns.is_empty() {
         let rows = report.patterns.iter().take(args.limit).map(change_row).collect();
@@ -152,19 +149,15 @@ fn format_time(seconds: i64) -> String {
 }
 
 fn print_table(header: &[&str], rows: Vec<Vec<String>>, omitted: usize) {
-    print!("{}", printable(&format_table(header, &rows)));
+    print!("{}", format_table(header, &rows));
     if omitted > 0 {
         println!("{omitted} more; use --limit to show them");
     }
 }
 
 fn print_next_steps(args: &InsightArgs, first: &PatternReport) {
-    println!(
-        "\nto see lines:  {} {}",
-        printable(&args.look.server.client_command("query", &first.query)),
-        args.look.range.flags()
-    );
+    println!("\nto see lines:  {} {}", args.look.server.client_command("query", &first.query), args.look.range.flags());
     if let Some(url) = &first.settings_url {
-        println!("its settings:  {}", printable(url));
+        println!("its settings:  {url}");
     }
 }

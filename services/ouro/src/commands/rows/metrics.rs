@@ -2,7 +2,6 @@
 
 use crate::args::MetricsArgs;
 use crate::output::table::format_table;
-use crate::output::terminal::printable;
 use client::http::ApiClient;
 use model::CompactSort;
 use serde::Deserialize;
@@ -52,7 +51,7 @@ pub async fn show_metrics(args: MetricsArgs) -> anyhow::Result<()> {
         eprintln!("ouro: {}", args.look.no_rows_message(&what));
         return Ok(());
     };
-    print!("{}", printable(&format_table(&["metric", "series", "type", "meaning"], &rows)));
+    print!("{}", format_table(&["metric", "series", "type", "meaning"], &rows));
     println!("\nto see values:  {}", args.look.server.client_command("query", &first[0]));
     Ok(())
 }

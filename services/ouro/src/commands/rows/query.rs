@@ -7,7 +7,6 @@ use crate::commands::rows::query_response::QueryResponse;
 use crate::commands::rows::result_table::format_data;
 use crate::commands::rows::search_progress::search_lines;
 use crate::commands::rows::traces::{run_trace_query, show_trace};
-use crate::output::terminal::printable;
 use crate::output::time_range::{LookbackRange, format_seconds};
 use anyhow::bail;
 use client::http::{ApiClient, parse_response};
@@ -52,20 +51,20 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
         return show_trace(&client, id, args.json).await;
     }
     if args.json {
-        println!("{}", text.trim_end());
+        printing::print_document(text.trim_end());
         return Ok(());
     }
     let answer: QueryResponse = parse_response(text.as_bytes())?;
     for warning in answer.warnings.iter().chain(&answer.infos) {
-        eprintln!("ouro: {}", printable(warning));
+        eprintln!("ouro: {warning}");
     }
     if args.explain {
-        print!("{}", printable(&format_explanation(&text)?));
+        print!("{}", format_explanation(&text)?);
         return Ok(());
     }
 
     let is_empty = answer.data.is_empty();
-    print!("{}", printable(&format_data(answer.data)));
+    print!("{}", format_data(answer.data));
     if is_empty {
         let since = range.end - range.start;
         let empty = EmptyResult { client: &client, language, query: &args.query, now: range.end, since };
@@ -73,7 +72,7 @@ pub async fn run_query(mut args: QueryArgs) -> anyhow::Result<()> {
         if !args.range.ends_now() {
             eprintln!("ouro: nothing matches {}", args.range.describe_empty());
         } else if let Some(reason) = empty.find_reason().await {
-            eprintln!("ouro: {}", printable(&reason));
+            eprintln!("ouro: {reason}");
         }
         if !is_chosen && traceql::parse(&args.query).is_ok() {
             eprintln!("ouro: to query traces instead, add --traces");

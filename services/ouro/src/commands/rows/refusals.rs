@@ -2,7 +2,7 @@
 
 use crate::args::ShowArgs;
 use crate::output::json_output::fetch_or_print;
-use crate::output::terminal::{print_warnings, printable};
+use crate::output::print_warnings;
 use crate::output::time_range::format_relative;
 use access::accounts::RefusalReport;
 use tenancy::{REFUSAL_HOURS, RefusalEntry};
@@ -14,7 +14,7 @@ pub async fn show_refusals(args: ShowArgs) -> anyhow::Result<()> {
         println!("nothing of {} was refused in the last {REFUSAL_HOURS} hours", args.server.describe_tenant());
         println!("If rows are missing, check the sender's address, token and tenant, and the time range of the query.");
     }
-    report.refused.iter().for_each(|entry| println!("{}", printable(&format_entry(entry))));
+    report.refused.iter().for_each(|entry| println!("{}", format_entry(entry)));
     Ok(())
 }
 

@@ -3,7 +3,6 @@
 use crate::args::{ConnectionArgs, ShowArgs};
 use crate::output::json_output::{array_items, fetch_or_print};
 use crate::output::table::format_table;
-use crate::output::terminal::printable;
 use anyhow::ensure;
 use client::http::ApiClient;
 use model::{CompactCollect, RuleLanguage};
@@ -154,12 +153,12 @@ fn describe_changes(namespace: &str, saved: &[GroupText], wanted: &[GroupText]) 
 }
 
 fn print_lines(text: &str) {
-    text.lines().for_each(|line| println!("{}", printable(line)));
+    text.lines().for_each(|line| println!("{line}"));
 }
 
 async fn list_rules(show: &ShowArgs) -> anyhow::Result<()> {
     let Some(answer) = fetch_or_print::<Value>(show, "/prometheus/api/v1/rules").await? else { return Ok(()) };
-    let text = |value: &Value, default: &str| printable(value.as_str().unwrap_or(default)).into_owned();
+    let text = |value: &Value, default: &str| value.as_str().unwrap_or(default).to_owned();
     let mut rows = Vec::new();
     for group in array_items(&answer["data"]["groups"]) {
         for rule in array_items(&group["rules"]) {

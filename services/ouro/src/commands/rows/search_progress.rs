@@ -2,11 +2,11 @@
 
 use crate::commands::rows::query_response::{QueryData, StreamResult, format_local_time};
 use crate::commands::rows::result_table::format_data;
-use crate::output::terminal::printable;
 use anyhow::{Context, anyhow, bail};
 use client::http::{ApiClient, parse_response};
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use model::CompactSort;
+use printing::printable;
 use serde::Deserialize;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -69,7 +69,7 @@ pub async fn search_lines(client: &ApiClient, path: &str, mut params: Vec<(&str,
 
     let summary = search.summary();
     if answer.is_err() && !search.streams.is_empty() {
-        print!("{}", printable(&format_data(QueryData::Streams(search.streams))));
+        print!("{}", format_data(QueryData::Streams(search.streams)));
     }
     answer.with_context(|| format!("the search is incomplete ({summary})"))
 }
@@ -101,7 +101,7 @@ impl RunningSearch {
             let line = std::mem::take(&mut self.unfinished_line);
             match parse_response(&line)? {
                 SearchMessage::Success {} => return Ok(Some(String::from_utf8(line)?)),
-                SearchMessage::Error { error } => bail!("{}", printable(&error)),
+                SearchMessage::Error { error } => bail!("{error}"),
                 SearchMessage::Running { progress, data } => {
                     self.progress = progress;
                     if let Some(data) = data {

@@ -2,12 +2,12 @@
 
 use crate::args::TailArgs;
 use crate::commands::rows::query_response::{LabelStrings, format_local_time, series_name};
-use crate::output::terminal::printable;
 use anyhow::{Context, bail};
 use client::http::{ApiClient, parse_response};
 use client::language::with_double_quotes;
 use model::clock::unix_nanos;
 use outbound::backoff::RetryBackoff;
+use printing::printable;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -209,7 +209,7 @@ fn print_event(shown: &TailEvent, json: bool) -> anyhow::Result<()> {
         TailEvent::Gap => {
             eprintln!("ouro: only the newest {MAX_BACKLOG_LINES} lines since the connection was lost follow")
         }
-        TailEvent::Disconnected(why) => eprintln!("ouro: connection lost, reconnecting: {}", printable(why)),
+        TailEvent::Disconnected(why) => eprintln!("ouro: connection lost, reconnecting: {why}"),
     }
     out.flush()?;
     Ok(())

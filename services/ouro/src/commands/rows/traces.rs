@@ -5,7 +5,6 @@ use crate::commands::rows::query_response::{MatrixSeries, QueryData, format_loca
 use crate::commands::rows::result_table::format_data;
 use crate::commands::rows::trace_tree::{format_nanos, format_trace};
 use crate::output::table::format_table;
-use crate::output::terminal::printable;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
 use model::CompactCollect;
@@ -46,8 +45,8 @@ pub async fn run_trace_query(client: &ApiClient, args: &QueryArgs) -> anyhow::Re
         return Ok(());
     };
     let has_select = pipeline.stages().iter().any(|stage| matches!(stage, SpansetStage::Select(_)));
-    print_text(&format_matches(&traces, has_select));
-    let id = format!("{:0>32}", printable(&newest.trace_id));
+    print!("{}", format_matches(&traces, has_select));
+    let id = format!("{:0>32}", newest.trace_id);
     eprintln!("\nto see a trace:  {}", args.server.client_command("query --traces", &id));
     Ok(())
 }
@@ -63,7 +62,7 @@ pub async fn show_trace(client: &ApiClient, id: TraceId, is_json: bool) -> anyho
     match is_json {
         true => print_json(client, &path, &[]).await,
         false => {
-            print_text(&format_trace(&response.trace)?);
+            print!("{}", format_trace(&response.trace)?);
             Ok(())
         }
     }
@@ -76,7 +75,7 @@ async fn show_series(client: &ApiClient, params: QueryParams<'_>, is_json: bool)
     }
     let response: TempoRangeResponse = fetch_message(client, path, params).await?;
     warn(&response.message);
-    print_text(&format_data(QueryData::Matrix(response.series.iter().map(to_matrix_series).collect())));
+    print!("{}", format_data(QueryData::Matrix(response.series.iter().map(to_matrix_series).collect())));
     Ok(())
 }
 
@@ -91,17 +90,13 @@ async fn fetch_message<M: Message + Default>(
 
 async fn print_json(client: &ApiClient, path: &str, params: QueryParams<'_>) -> anyhow::Result<()> {
     let text = client.get(path, params).await?;
-    println!("{text}");
+    printing::print_document(&text);
     Ok(())
-}
-
-fn print_text(text: &str) {
-    print!("{}", printable(text));
 }
 
 fn warn(message: &str) {
     if !message.is_empty() {
-        eprintln!("ouro: {}", printable(message));
+        eprintln!("ouro: {message}");
     }
 }
 
