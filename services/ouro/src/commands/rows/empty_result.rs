@@ -64,7 +64,7 @@ impl EmptyResult<'_> {
             if !labels.contains(&matcher.name) {
                 return Some(self.explain_unknown_label(signal, &matcher.name, &labels).await);
             }
-            let path = format!("/label/{}/values", matcher.name);
+            let path = format!("/label/{}/values", model::percent::encode(&matcher.name));
             let values = self.fetch_names(signal, &path, self.since).await?;
             if !values.iter().any(|value| matcher.matches(value)) {
                 return Some(self.explain_unknown_value(matcher, &values));

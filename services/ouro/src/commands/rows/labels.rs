@@ -11,8 +11,11 @@ const MAX_EXAMPLES: usize = 5;
 pub async fn show_labels(args: LabelsArgs) -> anyhow::Result<()> {
     let client = ApiClient::new(&args.look.server)?;
     let range = args.look.range.resolve()?.params();
+    let fetch_values = async |name: &str| {
+        fetch_names(&client, &format!("/loki/api/v1/label/{}/values", model::percent::encode(name)), &range).await
+    };
     if let Some(name) = &args.name {
-        let values = fetch_names(&client, &format!("/loki/api/v1/label/{name}/values"), &range).await?;
+        let values = fetch_values(name).await?;
         values.iter().for_each(|value| println!("{value}"));
         if values.is_empty() {
             eprintln!("ouro: {}", args.look.no_rows_message(&format!("lines with the label {name:?}")));
@@ -21,7 +24,7 @@ pub async fn show_labels(args: LabelsArgs) -> anyhow::Result<()> {
     }
     let mut rows = Vec::new();
     for name in fetch_names(&client, "/loki/api/v1/labels", &range).await? {
-        let values = fetch_names(&client, &format!("/loki/api/v1/label/{name}/values"), &range).await?;
+        let values = fetch_values(&name).await?;
         rows.push((name, values));
     }
     // Every line has the label `service_name`.
