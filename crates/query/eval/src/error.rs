@@ -12,6 +12,9 @@ pub enum EvalError {
     /// The data do not allow a result, for example because of an ambiguous vector match.
     #[error("{0}")]
     Execution(String),
+    /// The "one" side of a vector match has several series in a group.
+    #[error("{0}")]
+    DuplicateSeries(String),
     /// A feature of the language that the engine does not have.
     #[error("not supported yet: {0}")]
     Unsupported(String),
@@ -43,7 +46,9 @@ impl EvalError {
     pub fn reason(&self) -> Reason {
         match self {
             EvalError::BadInput(_) | EvalError::Steps { .. } => Reason::BadInput,
-            EvalError::Execution(_) | EvalError::Unsupported(_) => Reason::Unprocessable,
+            EvalError::Execution(_) | EvalError::DuplicateSeries(_) | EvalError::Unsupported(_) => {
+                Reason::Unprocessable
+            }
             EvalError::Cancelled => Reason::Timeout,
             EvalError::Memory { .. } => Reason::OverLimit,
             EvalError::Source(error) => error.reason,

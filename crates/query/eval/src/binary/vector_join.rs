@@ -162,7 +162,7 @@ impl<'a> VectorJoin<'a> {
         self.budget.check_cancelled()?;
         let signature = self.matching.signature(&column.labels);
         if let Some((_, text)) = self.duplicates.iter().find(|(step, _)| column.has_value(**step)) {
-            return Err(EvalError::execution(text.clone()));
+            return Err(EvalError::DuplicateSeries(text.clone()));
         }
         let fill = self.fill_one();
         let mut side = match self.groups.remove(&signature) {
@@ -284,7 +284,7 @@ impl<'a> VectorJoin<'a> {
                 result.drop_name = drop_name;
                 for step in (0..self.steps).filter(|step| one.has_value(*step) && !side.matched_steps.contains(*step)) {
                     if let Some(text) = self.duplicates.get(&step) {
-                        return Err(EvalError::execution(text.clone()));
+                        return Err(EvalError::DuplicateSeries(text.clone()));
                     }
                     let cells = (one.get(step), ColumnCell::Float(value));
                     let (left, right) = if one_is_left { cells } else { (cells.1, cells.0) };

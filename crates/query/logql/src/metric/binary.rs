@@ -137,7 +137,7 @@ impl MetricEvaluation<'_> {
 /// Replaces the message for duplicate series: LogQL's message names no labels.
 fn map_join_error(error: EvalError, matching: &binary::VectorMatching) -> EvalError {
     match error {
-        EvalError::Execution(text) if text.starts_with("found duplicate series") => {
+        EvalError::DuplicateSeries(_) => {
             let side = if matching.one_is_left() { "left" } else { "right" };
             EvalError::Execution(format!(
                 "found duplicate series on the {side} hand-side;many-to-many matching not allowed: \
