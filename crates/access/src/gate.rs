@@ -32,7 +32,6 @@ mod request_origin;
 mod route_policy;
 mod settings;
 
-pub use cost::drain_body;
 pub use credential_purpose::{CredentialPurpose, credential_name, credential_noun, invitation_hash};
 pub use credential_store::CredentialStore;
 pub use credential_table::{CredentialTable, KnownCredential};

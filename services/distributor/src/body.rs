@@ -16,9 +16,6 @@ use tokio::time::{Instant, timeout_at};
 use wire::otlp::OtlpSignal;
 use wire::prometheus::RemoteWriteVersion;
 
-/// Before a refusal is sent, at most this much of the remaining body is read and dropped, for at most this long.
-const DRAIN_BYTES: usize = 256 << 20;
-const DRAIN_TIME: Duration = Duration::from_secs(5);
 /// Growing a buffer copies it, so it grows towards the stated length in steps of this factor.
 const MAX_BUFFER_GROWTH: u64 = 16;
 
@@ -150,7 +147,6 @@ pub async fn read_body(
     let over = |len: u64, exact| too_large_error(admitted, len, exact, "max_push_body");
     let stated = headers.get(header::CONTENT_LENGTH).and_then(|len| len.to_str().ok()?.parse::<u64>().ok());
     if let Some(len) = stated.filter(|len| *len > most.0) {
-        drain_body(body).await;
         return Err(over(len, true));
     }
     let deadline = Instant::now() + limit;
@@ -163,15 +159,9 @@ pub async fn read_body(
         let Ok(data) = frame.into_data() else { continue };
         let len = (first.len() + rest.len() + data.len()) as u64;
         if len > most.0 {
-            drain_body(body).await;
             return Err(over(len, false));
         }
-        if let Err(busy) = claim.grow_to(len) {
-            drop((first, rest));
-            claim.shrink_to(0);
-            drain_body(body).await;
-            return Err(busy);
-        }
+        claim.grow_to(len)?;
         // A body that arrives in one piece is not copied.
         if first.is_empty() && rest.is_empty() {
             first = data;
@@ -184,10 +174,6 @@ pub async fn read_body(
         rest.extend_from_slice(&data);
     }
     Ok(if rest.is_empty() { first } else { rest.into() })
-}
-
-pub async fn drain_body(body: Body) {
-    http_server::drain_body(body, DRAIN_BYTES, DRAIN_TIME).await;
 }
 
 fn too_large_error(admitted: &TenantAccess<WriteAccess>, len: u64, exact: bool, name: &'static str) -> PushError {

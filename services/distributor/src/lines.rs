@@ -10,7 +10,6 @@ mod recent_lines;
 pub use recent_lines::RecentLines;
 
 use crate::api::build_response;
-use crate::body::drain_body;
 use crate::distributor::Distributor;
 use crate::error::PushError;
 use crate::refusals::record_failed_push;
@@ -35,13 +34,10 @@ pub fn router(distributor: Arc<Distributor>) -> Router {
 }
 
 async fn push_lines(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {
-    let (parts, mut body) = request.into_parts();
-    let uploaded = upload_lines(&distributor, parts, &mut body).await;
+    let (parts, body) = request.into_parts();
+    let uploaded = upload_lines(&distributor, parts, body).await;
     let UploadResult { pushed, notices } =
         uploaded.unwrap_or_else(|error| UploadResult { pushed: Err(error), notices: String::new() });
-    if pushed.is_err() {
-        drain_body(body).await;
-    }
     let response = build_response(&distributor, pushed, false);
     match response.status() {
         StatusCode::NO_CONTENT if !notices.is_empty() => (StatusCode::OK, notices).into_response(),
@@ -53,7 +49,7 @@ async fn push_lines(State(distributor): State<Arc<Distributor>>, request: Reques
 async fn upload_lines(
     distributor: &Arc<Distributor>,
     mut parts: request::Parts,
-    body: &mut Body,
+    body: Body,
 ) -> Result<UploadResult, PushError> {
     let caller = RequestCaller::take_from(&mut parts.extensions)?;
     let admitted = tenancy::admit_write(distributor.limits(), &caller)?;

@@ -80,13 +80,8 @@ class Server:
             if method == "OPTIONS" or ("/tail" in target and answer.status == 200):
                 return answer.status, answer.getheader("Allow", "")
             text = answer.read(4096).decode(errors="replace")
-            try:
-                while answer.read(MIB):
-                    pass
-            except (ConnectionResetError, http.client.IncompleteRead):
-                # The server does not read the body of a GET. Closing that socket resets it, which can cut a long answer.
-                if not (method == "GET" and body):
-                    raise
+            while answer.read(MIB):
+                pass
             return answer.status, text
 
     def push(self, token: str, count: int = 1) -> tuple[int, str]:

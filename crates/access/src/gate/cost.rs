@@ -14,8 +14,6 @@ mod error;
 mod share_holder;
 mod shares;
 
-pub use bodies::drain_body;
-
 use crate::gate::cost::share_holder::ShareHolder;
 use crate::gate::error::ErrorFormat;
 use crate::gate::request_origin::{find_client_address, matched_route};
@@ -106,11 +104,10 @@ impl CostGuard {
         }
     }
 
-    /// Takes `body` unless the request is refused before it is read.
     async fn serve(
         &self,
         mut parts: Parts,
-        body: &mut Body,
+        body: Body,
         policy: RoutePolicy,
         next: Next,
     ) -> Result<Response, CostError> {
@@ -123,7 +120,7 @@ impl CostGuard {
         let max_connections = parts.extensions.get::<ClientConnection>().map(|client| client.max_connections);
         let mut claim = self.shares.claim(holder, work, &limits, max_connections)?;
         if work == RouteWork::Push {
-            return Ok(next.run(Request::from_parts(parts, std::mem::take(body))).await);
+            return Ok(next.run(Request::from_parts(parts, body)).await);
         }
         let deadline = RequestDeadline::start(work, &limits);
         let body_bytes = body.size_hint().upper().unwrap_or(max_body.0);
@@ -180,23 +177,16 @@ impl RequestDeadline {
 }
 
 async fn limit_request(guard: Arc<CostGuard>, request: Request, next: Next) -> Response {
-    let (parts, mut body) = request.into_parts();
+    let (parts, body) = request.into_parts();
     let policy = RoutePolicy::for_route(matched_route(&parts), &parts.method);
     if policy.cost.work == RouteWork::Constant {
         return next.run(Request::from_parts(parts, Body::empty())).await;
     }
     let format = ErrorFormat::for_request(&parts);
-    let awaits_continue = parts.headers.contains_key(http::header::EXPECT);
-    match guard.serve(parts, &mut body, policy, next).await {
-        Ok(response) => response,
-        Err(error) => {
-            guard.record_refusal(&error);
-            if !awaits_continue {
-                drain_body(body).await;
-            }
-            error.respond(format)
-        }
-    }
+    guard.serve(parts, body, policy, next).await.unwrap_or_else(|error| {
+        guard.record_refusal(&error);
+        error.respond(format)
+    })
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The check that every request passes before its handler runs.
 
-use crate::gate::cost::{CostGuard, drain_body};
+use crate::gate::cost::CostGuard;
 use crate::gate::credential_store::CredentialStore;
 use crate::gate::credential_table::KnownCredential;
 use crate::gate::error::AccessError;
@@ -237,11 +237,7 @@ async fn check_request(gate: Arc<AccessGate>, request: Request, next: Next) -> R
         AccessPolicy::OwnMetrics if gate.settings.public_metrics => {}
         policy => match gate.authorize(&parts, policy).await {
             Ok(caller) => drop(parts.extensions.insert(caller)),
-            Err(error) => {
-                let response = gate.record_failure(&parts, error).respond_to(&parts);
-                drain_body(body).await;
-                return response;
-            }
+            Err(error) => return gate.record_failure(&parts, error).respond_to(&parts),
         },
     }
     next.run(Request::from_parts(parts, body)).await

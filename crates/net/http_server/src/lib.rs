@@ -6,6 +6,7 @@
 //! - `connections` closes stalled connections, and idle ones if there are too many.
 //! - `browser_guard` rejects requests from web pages of other origins, and `cors` lets allowed ones push.
 //! - `request_observer` gives it an id and a span, and measures its duration.
+//! - `request_body` drains what the handler has not read.
 //! - `compression` compresses the response.
 //!
 //! Services build their routers with [`RouteTable`] and [`wrap_routes`].
@@ -31,7 +32,6 @@ mod stream;
 mod tls;
 
 pub use cors::is_push_path;
-pub use request_body::drain_body;
 pub use request_observer::RouteClass;
 pub use routes::{DELETE, GET, POST, PUT, RouteTable, limit_bodies, wrap_routes};
 pub use server::{ClientConnection, HttpMetrics, HttpServer};

@@ -7,6 +7,7 @@ use crate::connections::{ConnectionTable, OpenConnection};
 use crate::cors;
 use crate::file_limit;
 use crate::otlp::{OtlpProtocol, is_otlp_path, translate_refusal};
+use crate::request_body::{RequestBody, track_body};
 use crate::request_observer::{RequestObserver, RouteClass};
 use crate::response_body::ResponseBody;
 use crate::settings::HttpSettings;
@@ -31,7 +32,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use telemetry::Exposition;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tower::ServiceExt;
 
@@ -50,6 +51,7 @@ pub struct HttpServer {
     requests: Arc<RequestObserver>,
     compression: bool,
     tls: Option<ServerTls>,
+    max_drained_bodies: usize,
 }
 
 /// In the extensions of every request.
@@ -99,6 +101,7 @@ impl HttpServer {
             requests: Arc::default(),
             compression: settings.compression,
             tls,
+            max_drained_bodies: limit,
         })
     }
 
@@ -109,7 +112,12 @@ impl HttpServer {
         let guard = self.guard.clone();
         let requests = self.requests.clone();
         let tls = self.tls.clone();
-        Ok(HttpServer { listener, connections, guard, requests, compression: false, tls })
+        Ok(HttpServer { listener, connections, guard, requests, compression: false, tls, ..*self })
+    }
+
+    /// Limits how many unread bodies are drained at a time. The default is the limit of connections.
+    pub fn with_max_drained_bodies(self, max_drained_bodies: usize) -> HttpServer {
+        HttpServer { max_drained_bodies, ..self }
     }
 
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
@@ -136,7 +144,8 @@ impl HttpServer {
     }
 
     async fn run(self, routes: Router, mut stop: BoxFuture<'static, ()>) {
-        let HttpServer { listener, connections, guard, compression, tls, .. } = self;
+        let HttpServer { listener, connections, guard, compression, tls, max_drained_bodies, .. } = self;
+        let drain_permits = Arc::new(Semaphore::new(max_drained_bodies));
         let routes = compression::compress_responses(routes, compression);
         let (stopping, is_stopping) = watch::channel(false);
         let (serving, mut all_served) = mpsc::channel::<Infallible>(1);
@@ -150,7 +159,8 @@ impl HttpServer {
             };
             let address = peer.ip().to_canonical();
             let client = ClientConnection { address, is_tls: tls.is_some(), max_connections: connections.limit() };
-            let mut handler = ConnectionHandler::new(&socket, client, routes.clone(), guard.clone());
+            let mut handler =
+                ConnectionHandler::new(&socket, client, routes.clone(), guard.clone(), drain_permits.clone());
             let connection = connections.register();
             let tls = tls.clone();
             let is_stopping = is_stopping.clone();
@@ -226,6 +236,7 @@ fn is_client_error(error: &io::Error) -> bool {
 struct ConnectionHandler {
     routes: CompressedRoutes,
     guard: Arc<BrowserGuard>,
+    drain_permits: Arc<Semaphore>,
     /// Whether the client connected through the loopback interface.
     is_loopback: bool,
     client: ClientConnection,
@@ -238,11 +249,12 @@ impl ConnectionHandler {
         client: ClientConnection,
         routes: CompressedRoutes,
         guard: Arc<BrowserGuard>,
+        drain_permits: Arc<Semaphore>,
     ) -> ConnectionHandler {
         // Responses are written as a whole, and lines of `tail` immediately.
         let _ = socket.set_nodelay(true);
         let is_loopback = socket.local_addr().is_ok_and(|address| address.ip().to_canonical().is_loopback());
-        ConnectionHandler { routes, guard, is_loopback, client, lacks_certificate: false }
+        ConnectionHandler { routes, guard, drain_permits, is_loopback, client, lacks_certificate: false }
     }
 
     /// Starts TLS, if it is on. The handshake counts towards `http.header_timeout`.
@@ -285,10 +297,11 @@ impl ConnectionHandler {
 
     async fn answer(
         self,
-        mut request: Request<Incoming>,
+        request: Request<Incoming>,
         state: Arc<ConnectionState>,
     ) -> Result<Response<ResponseBody>, Infallible> {
         let unanswered = state.begin_request();
+        let (mut request, unread) = track_body(request.map(Body::new));
         compression::prefer_gzip(request.headers_mut());
         request.extensions_mut().insert(self.client);
         let otlp = is_otlp_path(request.uri().path()).then(|| OtlpProtocol::for_response(request.headers()));
@@ -298,21 +311,8 @@ impl ConnectionHandler {
         }
 
         let origin = self.guard.pushing_origin(&request);
-        // With TLS, a page under another name fails the browser's check of the certificate, so any `Host` is safe.
-        let mut response = match self.guard.check(&request, self.is_loopback && !self.client.is_tls) {
-            _ if self.lacks_certificate && request.uri().path() != "/ready" => {
-                (StatusCode::FORBIDDEN, "this server requires a client certificate (http.tls.client_ca)\n")
-                    .into_response()
-            }
-            Ok(())
-                if origin.is_some()
-                    && let Some(answer) = cors::answer_preflight(&request) =>
-            {
-                answer
-            }
-            Ok(()) => self.routes.oneshot(request).await?.map(Body::new),
-            Err(refusal) => refusal.into_response(),
-        };
+        let mut response = self.respond(request, origin.is_some()).await;
+        unread.drain(&self.drain_permits).await;
 
         if let Some(protocol) = otlp {
             response = translate_refusal(protocol, response).await;
@@ -324,5 +324,18 @@ impl ConnectionHandler {
             state.on_upgrade();
         }
         Ok(response.map(|body| ResponseBody::new(body, unanswered)))
+    }
+
+    async fn respond(&self, request: Request<RequestBody>, is_allowed_origin: bool) -> Response<Body> {
+        // With TLS, a page under another name fails the browser's check of the certificate, so any `Host` is safe.
+        match self.guard.check(&request, self.is_loopback && !self.client.is_tls) {
+            _ if self.lacks_certificate && request.uri().path() != "/ready" => {
+                (StatusCode::FORBIDDEN, "this server requires a client certificate (http.tls.client_ca)\n")
+                    .into_response()
+            }
+            Ok(()) if is_allowed_origin && let Some(answer) = cors::answer_preflight(&request) => answer,
+            Ok(()) => self.routes.clone().oneshot(request).await.into_response(),
+            Err(refusal) => refusal.into_response(),
+        }
     }
 }

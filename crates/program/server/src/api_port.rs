@@ -100,7 +100,7 @@ impl ApiPort {
     pub async fn serve(self, routes: Router, role: Option<Role>, gate: &Arc<AccessGate>, node: &ProcessNode) {
         let mut stopping = node.stop_signal();
         let routes = routes.merge(openapi::router());
-        let routes = gate.protect(routes).fallback(move |request| unknown_route::answer(role, request));
+        let routes = gate.protect(routes).fallback(move |uri| unknown_route::answer(role, uri));
         let routes = self.server.metrics().measure(routes, crate::observe::classify_route);
         self.server.serve(routes, async move { stopping.wait().await }).await;
     }

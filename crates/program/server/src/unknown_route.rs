@@ -1,8 +1,7 @@
 //! The answer to a path that this process does not serve. It says where to send the request.
 
 use access::gate::{RoutePolicy, RouteWork};
-use axum::extract::Request;
-use http::{Method, StatusCode};
+use http::{Method, StatusCode, Uri};
 use model::Role::{self, Compactor, Distributor, Ingester, Querier, Ruler};
 
 /// An answer repeats this many characters of the path.
@@ -20,13 +19,8 @@ const SERVING_ROLES: &[(&[&str], &[Role])] = &[
 ];
 
 /// `role` is `None` in a single process.
-pub async fn answer(role: Option<Role>, request: Request) -> (StatusCode, String) {
-    let text = explain(role, request.uri().path());
-    // A client that is still sending would see a reset connection instead of the text.
-    if !request.headers().contains_key(http::header::EXPECT) {
-        access::gate::drain_body(request.into_body()).await;
-    }
-    (StatusCode::NOT_FOUND, text + "\n")
+pub async fn answer(role: Option<Role>, uri: Uri) -> (StatusCode, String) {
+    (StatusCode::NOT_FOUND, explain(role, uri.path()) + "\n")
 }
 
 fn explain(own_role: Option<Role>, path: &str) -> String {

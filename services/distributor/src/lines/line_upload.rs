@@ -59,7 +59,7 @@ impl LineUpload {
     }
 
     /// Reads the body to its end. Lines before an error are stored.
-    pub async fn run(mut self, reader: LineReader, body: &mut Body) -> UploadResult {
+    pub async fn run(mut self, reader: LineReader, body: Body) -> UploadResult {
         let pushed = match self.read(Box::new(reader), body).await {
             Ok(()) => Ok(self.stored.into_pushed()),
             Err(error) => Err(self.stored.add_stored_lines(error)),
@@ -67,11 +67,11 @@ impl LineUpload {
         UploadResult { pushed, notices: self.notices }
     }
 
-    async fn read(&mut self, mut reader: Box<LineReader>, body: &mut Body) -> Result<(), PushError> {
+    async fn read(&mut self, mut reader: Box<LineReader>, mut body: Body) -> Result<(), PushError> {
         let mut step = ReadStep::NeedsInput;
         loop {
             match step {
-                ReadStep::NeedsInput => reader.add_input(self.receive_piece(body).await?),
+                ReadStep::NeedsInput => reader.add_input(self.receive_piece(&mut body).await?),
                 ReadStep::Paused => {}
                 ReadStep::Part { rows, body } => {
                     self.caller.recheck(self.admitted.tenant(), TenantRight::Write)?;

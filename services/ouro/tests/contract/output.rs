@@ -21,7 +21,7 @@ async fn run_command(routes: Router, args: &[&str]) -> String {
 
 #[tokio::test]
 async fn text_is_escaped_and_json_is_not() {
-    let answer = json!({ "members": [{ "name": "a\u{1b}[2J\u{202e}" }], "groups": [] });
+    let answer = json!({ "members": { "live": [{ "name": "a\u{1b}[2J\u{202e}" }] } });
     let routes = Router::new().fallback(get(Json(answer.clone())));
     let table = run_command(routes.clone(), &["ring"]).await;
     assert!(table.contains(r"a\x1b[2J\u{202e}"), "{table:?}");

@@ -15,7 +15,6 @@ use control::alerting_store::TenantDocuments;
 use futures::future::{BoxFuture, OptionFuture};
 use http::request::Parts;
 use http::{HeaderValue, StatusCode, header};
-use http_body_util::{BodyExt, Limited};
 use http_server::RouteTable;
 use mesh::{ForwardedRequest, Mesh};
 use model::{ByteSize, QueryMemory, Reason, Role, TenantId};
@@ -27,8 +26,6 @@ use tenancy::{RequestCaller, TENANT_HEADER, TenantLimits, TenantRight};
 
 const MAX_BODY_BYTES: usize = 4 << 20;
 const MAX_MEMBER_BODY_BYTES: usize = transport::link::MAX_MESSAGE_BYTES;
-/// A client that is still sending would see a reset connection instead of the reason.
-const MAX_DRAINED_BYTES: usize = 64 << 20;
 /// How long a ruler may take to respond. It waits less for the other rulers.
 const RULER_TIMEOUT: Duration = Duration::from_secs(8);
 const TRUE_WORDS: [&str; 10] = ["true", "t", "1", "yes", "y", "on", "ok", "enabled", "checked", "selected"];
@@ -120,17 +117,7 @@ fn is_change(parts: &Parts) -> bool {
 }
 
 async fn read_body(body: Body, limit: usize) -> Result<Bytes, RulerError> {
-    let mut frames = Limited::new(body, limit + MAX_DRAINED_BYTES);
-    let mut bytes = Vec::new();
-    let too_large = || RulerError::BodyTooLarge(ByteSize(limit as u64));
-    while let Some(frame) = frames.frame().await {
-        if let Ok(data) = frame.map_err(|_| too_large())?.into_data()
-            && bytes.len() <= limit
-        {
-            bytes.extend_from_slice(&data);
-        }
-    }
-    if bytes.len() > limit { Err(too_large()) } else { Ok(bytes.into()) }
+    axum::body::to_bytes(body, limit).await.map_err(|_| RulerError::BodyTooLarge(ByteSize(limit as u64)))
 }
 
 /// Rulers trust queriers, so they get the admitted tenant and never the client's header.

@@ -10,17 +10,13 @@ use model::{ByteSize, MemoryError, QueryMemory};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
-/// Bounds on reading the body of a refused request.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
-const MAX_DRAIN_BYTES: usize = 64 << 20;
 /// A handler keeps about this many copies of its input: as it arrived, decoded, and in what it builds or forwards.
 const INPUT_COPIES: u64 = 3;
 
 /// Reads a whole body, and charges it and the URL to `memory`.
 pub(super) async fn read_body(
-    body: &mut Body,
+    mut body: Body,
     uri: &Uri,
     limit: ByteSize,
     memory: &QueryMemory,
@@ -36,11 +32,6 @@ pub(super) async fn read_body(
         bytes.extend_from_slice(&data);
     }
     Ok(bytes.into())
-}
-
-/// A client that is still sending would see a reset connection instead of the reason for a refusal.
-pub async fn drain_body(body: Body) {
-    http_server::drain_body(body, MAX_DRAIN_BYTES, DRAIN_TIMEOUT).await;
 }
 
 /// Leaves the size of a finished answer charged, and nothing else. An answer that is written while it is sent keeps

@@ -47,6 +47,33 @@ async fn quotes_in_a_url_reach_the_handler() {
 }
 
 #[tokio::test]
+async fn any_answer_reaches_a_client_whose_body_nobody_reads() {
+    let server = TestServer::start(HttpSettings::default()).await;
+    let mut client = server.connect().await;
+    // More than the buffers of the sockets hold.
+    let body = vec![0; 16 << 20];
+    for (line, host, status) in [
+        ("GET /short", "localhost", 200),
+        ("POST /echo", "elsewhere", 403),
+        ("POST /nothing", "localhost", 404),
+        ("POST /short", "localhost", 405),
+        ("POST /echo", "localhost", 413),
+    ] {
+        client.send(format!("{line} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {}\r\n\r\n", body.len())).await;
+        client.send(&body).await;
+        let answer = client.read_until("\r\n\r\n").await;
+        assert!(answer.contains(&format!("HTTP/1.1 {status}")), "{line}: {answer}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_body_is_not_asked_for() {
+    let server = TestServer::start(HttpSettings::default()).await;
+    let (head, _) = send_request(&server, "POST /nothing", "Expect: 100-continue\r\nContent-Length: 9\r\n").await;
+    assert!(head.starts_with("http/1.1 404"), "{head}");
+}
+
+#[tokio::test]
 async fn websockets_are_left_alone() {
     let server = TestServer::start(HttpSettings::default()).await;
     let upgrade = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\

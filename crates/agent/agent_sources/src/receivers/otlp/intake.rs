@@ -38,7 +38,7 @@ pub struct OtlpRequest<'r> {
     pub content: RouteContent,
     pub sender: SenderAddress,
     pub headers: &'r HeaderMap,
-    pub body: &'r mut Body,
+    pub body: Body,
 }
 
 impl OtlpIntake {
@@ -137,7 +137,7 @@ impl OtlpIntake {
 }
 
 /// Claims the bytes that have arrived. A sender that only declares a large body takes no memory.
-async fn read_body(body: &mut Body, claim: &mut BudgetClaim<'_>) -> Result<Vec<u8>, OtlpError> {
+async fn read_body(mut body: Body, claim: &mut BudgetClaim<'_>) -> Result<Vec<u8>, OtlpError> {
     let mut bytes = Vec::new();
     loop {
         if body.size_hint().lower() > (MAX_BODY_BYTES - bytes.len()) as u64 {
@@ -187,9 +187,9 @@ mod tests {
         let directory = SenderDirectory::new(None, agent.context.tenants.clone(), HostSenders::default());
         let intake = OtlpIntake::new(&agent.context, directory, false);
         let headers = HeaderMap::from_iter([(http::header::CONTENT_TYPE, "application/json".parse().unwrap())]);
-        let mut body = Body::new(Full::<Bytes>::from("{").with_trailers(std::future::pending()));
+        let body = Body::new(Full::<Bytes>::from("{").with_trailers(std::future::pending()));
         let content = RouteContent::Otlp(OtlpSignal::Logs);
-        let request = OtlpRequest { content, sender: SenderAddress::Socket, headers: &headers, body: &mut body };
+        let request = OtlpRequest { content, sender: SenderAddress::Socket, headers: &headers, body };
         assert_eq!(intake.accept(request).await, Err(OtlpError::SlowBody(BODY_TIMEOUT)));
     }
 }

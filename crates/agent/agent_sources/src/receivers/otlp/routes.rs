@@ -13,48 +13,35 @@ use http_server::otlp::{self, OtlpProtocol, OtlpRefusal};
 use model::Reason;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
 
 /// Leaves time for several attempts within an SDK's 10 s.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
-/// Bounds on reading the rest of refused bodies.
-const DRAIN_TIME: Duration = Duration::from_secs(1);
-const MAX_DRAINING_REQUESTS: usize = 32;
 
 struct OtlpListener {
     intake: Arc<OtlpIntake>,
     status: SourceStatus,
-    draining: Semaphore,
 }
 
 pub fn router(intake: Arc<OtlpIntake>, status: SourceStatus) -> Router {
-    let listener = Arc::new(OtlpListener { intake, status, draining: Semaphore::new(MAX_DRAINING_REQUESTS) });
+    let listener = Arc::new(OtlpListener { intake, status });
     Router::new().fallback(move |Extension(client), request| answer(listener, client, request))
 }
 
 async fn answer(listener: Arc<OtlpListener>, client: ClientConnection, request: Request) -> Response {
-    let (head, mut body) = request.into_parts();
+    let (head, body) = request.into_parts();
     let protocol = OtlpProtocol::for_response(&head.headers);
     let accepting = async {
         let content = find_content(head.uri.path())?;
         if head.method != Method::POST {
             return Ok((StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "POST")]).into_response());
         }
-        let request = OtlpRequest { content, sender: client.address.into(), headers: &head.headers, body: &mut body };
+        let request = OtlpRequest { content, sender: client.address.into(), headers: &head.headers, body };
         let rows = listener.intake.accept(request).await?;
         listener.status.record_success(rows.valid);
         Ok(success(protocol, content, &rows))
     };
 
-    match accepting.await {
-        Ok(response) => response,
-        Err(error) => {
-            if let Ok(_draining) = listener.draining.try_acquire() {
-                http_server::drain_body(body, usize::MAX, DRAIN_TIME).await;
-            }
-            refusal(protocol, &error)
-        }
-    }
+    accepting.await.unwrap_or_else(|error| refusal(protocol, &error))
 }
 
 /// With the prefixes `/otlp` and `/zipkin`, the agent takes the server's place in a URL.

@@ -18,6 +18,8 @@ const DEFAULT_HTTP_PORT: u16 = 4318;
 const DEFAULT_GRPC_PORT: u16 = 4317;
 /// For each port. At the limit, idle connections are closed in favour of new ones.
 const MAX_CONNECTIONS: usize = 512;
+/// Each refused request holds a buffer while the rest of its body is read.
+const MAX_DRAINED_BODIES: usize = 32;
 /// For a client that stops sending or reading. Above the time for a body, so that a slow sender still gets its answer.
 const STALL_TIMEOUT: Duration = Duration::from_secs(15);
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(30);
@@ -92,7 +94,7 @@ async fn serve(
         allowed_origins: allowed_origins.to_vec(),
         ..HttpSettings::default()
     };
-    let server = HttpServer::bind(address, &settings).await?;
+    let server = HttpServer::bind(address, &settings).await?.with_max_drained_bodies(MAX_DRAINED_BODIES);
     let status = context.status.register("otlp", "otlp", &server.local_addr()?.to_string(), None);
     status.record_success(0);
     let mut stop = context.node.stop_signal();
