@@ -7,9 +7,6 @@
 //! - `checks` turns facts into the `findings` of each area, without I/O.
 //! - `command` fetches the facts, and `output` formats the result.
 
-#[macro_use]
-extern crate printing;
-
 mod checks;
 mod collector;
 mod command;
