@@ -9,11 +9,3 @@ pub(crate) fn check_http_url(text: &str) -> Result<String, &'static str> {
         _ => Err("expected a URL that begins with http:// or https://"),
     }
 }
-
-/// Removes the user, the password and the query from a URL.
-pub fn without_credentials(url: &str) -> String {
-    let url = url.split(['?', '#']).next().unwrap_or_default();
-    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
-    let authority = rest.split('/').next().unwrap_or_default();
-    format!("{scheme}://{}", &rest[authority.rfind('@').map_or(0, |at| at + 1)..])
-}

@@ -19,6 +19,7 @@ mod proxy;
 mod redaction;
 mod response;
 mod secret;
+mod shown_url;
 mod tls;
 
 pub use client::{HttpClient, OutboundRequest, client_builder, client_builder_with, encode_form, parse_http_url};
@@ -28,4 +29,5 @@ pub use network::AddressPolicy;
 pub use redaction::SentSecrets;
 pub use response::EndpointResponse;
 pub use secret::{HIDDEN_SECRET, SecretSource};
+pub use shown_url::without_credentials;
 pub use tls::{LoadedTls, TlsClientConfig, TlsVersions, has_environment_certificates, install, provider};

@@ -8,7 +8,7 @@ use crate::scraper::config::{ScrapeDefaults, ScrapeProtocol, ScrapeSettings};
 use crate::scraper::pool::start_targets;
 use crate::scraper::schedule::ParsingSlice;
 use crate::scraper::scrape_loop::STATUS_KIND;
-use crate::scraper::target::{ScrapeTarget, without_secrets};
+use crate::scraper::target::ScrapeTarget;
 use agent_core::config::ConfigValue;
 use agent_core::context::{SourceContext, TenantPolicy};
 use agent_core::status::SourceStatus;
@@ -104,7 +104,11 @@ impl ScrapeJob {
                 Ok(target) => targets.extend(target),
                 Err(error) => {
                     let tenant = tenants.tenant_of(labels).unwrap_or_default();
-                    invalid.insert((without_secrets(labels.value(ADDRESS_LABEL)), tenant, error.to_string()));
+                    invalid.insert((
+                        outbound::without_credentials(labels.value(ADDRESS_LABEL)),
+                        tenant,
+                        error.to_string(),
+                    ));
                 }
             }
             time_slice.yield_if_used().await;

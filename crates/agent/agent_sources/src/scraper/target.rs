@@ -41,15 +41,8 @@ impl ScrapeTarget {
         let instance = self.labels.value("instance");
         let Ok(url) = Url::parse(&self.url) else { return instance.to_owned() };
         let name = format!("{}{}", url.origin().ascii_serialization(), url.path());
-        if name.contains(instance) { name } else { format!("{name} ({})", without_secrets(instance)) }
+        if name.contains(instance) { name } else { format!("{name} ({})", outbound::without_credentials(instance)) }
     }
-}
-
-/// Removes the user, password and parameters from an address or URL.
-pub(crate) fn without_secrets(address: &str) -> String {
-    let (scheme, rest) = address.split_at(address.find("://").map_or(0, |at| at + "://".len()));
-    let rest = rest.rsplit('@').next().unwrap_or(rest);
-    format!("{scheme}{}", rest.split('?').next().unwrap_or(rest))
 }
 
 /// Where a series of a target with [`SeriesTenants`] goes.

@@ -2,9 +2,9 @@
 
 use super::containers::{ContainerSummary, NetworkSummary};
 use super::log_stream::ContainerLogStream;
-use crate::urls::without_credentials;
 use agent_core::config::ConfigValue;
 use outbound::json_api::{JsonApiError, REQUEST_TIMEOUT, read_body, send_request};
+use outbound::without_credentials;
 use outbound::{ConnectionConfig, HttpClient};
 use reqwest::{Method, Response};
 use serde::Deserialize;

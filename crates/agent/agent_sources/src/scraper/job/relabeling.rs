@@ -2,7 +2,7 @@
 
 use crate::scraper::config::{MAX_INTERVAL, ScrapeSettings};
 use crate::scraper::reserved_labels::{self, INTERVAL_LABEL, PATH_LABEL, SCHEME_LABEL, TIMEOUT_LABEL};
-use crate::scraper::target::{ScrapeTarget, without_secrets};
+use crate::scraper::target::ScrapeTarget;
 use agent_core::config::ConfigValue;
 use agent_core::context::{TenantPolicy, TenantPolicyError};
 use discovery::ADDRESS_LABEL;
@@ -68,7 +68,7 @@ impl TargetRelabeling {
         };
         let mut labels = relabeled.without(|name| name.starts_with("__"));
         if labels.get(INSTANCE_LABEL).is_none() {
-            labels = labels.with(INSTANCE_LABEL, &without_secrets(relabeled.value(ADDRESS_LABEL)));
+            labels = labels.with(INSTANCE_LABEL, &outbound::without_credentials(relabeled.value(ADDRESS_LABEL)));
         }
         let url = self.build_url(&relabeled)?;
         Ok(Some(ScrapeTarget::new(&self.job_name, url.into(), labels, tenant, self.settings_for(&relabeled)?)))
