@@ -2,11 +2,13 @@
 
 use crate::connection::ConnectionArgs;
 use crate::tls::explain_tls_failure;
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, ensure};
 use bytes::Bytes;
+use encoding::base64::encode_base64;
 use futures::future::BoxFuture;
+use outbound::{parse_http_url, without_credentials};
 use reqwest::Method;
-use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 
@@ -53,14 +55,28 @@ pub fn parse_response<T: DeserializeOwned>(body: &[u8]) -> anyhow::Result<T> {
     serde_json::from_slice(body).context("cannot parse the response")
 }
 
-/// Normalizes an address to the start of URLs. The default scheme is HTTP.
+/// Normalizes an address to the start of URLs. It can be shown: [`api_client_builder`] sends its user and password.
 pub fn normalize_address(address: &str) -> anyhow::Result<String> {
+    Ok(without_credentials(&complete_address(address)?))
+}
+
+/// Adds the default scheme, which is HTTP. Credentials stay.
+pub(crate) fn complete_address(address: &str) -> anyhow::Result<String> {
     let address = address.trim().trim_end_matches('/');
     let url = if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
-    match reqwest::Url::parse(&url) {
-        Ok(parsed) if matches!(parsed.scheme(), "http" | "https") && parsed.has_host() => Ok(url),
-        _ => Err(anyhow!("invalid --address {address:?}; expected a URL such as http://127.0.0.1:3100")),
+    let shown = without_credentials(address);
+    ensure!(parse_http_url(&url).is_ok(), "invalid --address {shown:?}; expected a URL such as http://127.0.0.1:3100");
+    Ok(url)
+}
+
+/// A user or password in the address takes precedence over the token.
+fn find_authorization(server: &ConnectionArgs) -> anyhow::Result<Option<String>> {
+    let url = parse_http_url(&complete_address(&server.address)?)?;
+    if url.username().is_empty() && url.password().is_none() {
+        return Ok(server.read_token()?.map(|token| format!("Bearer {token}")));
     }
+    let login = model::percent::decode(&format!("{}:{}", url.username(), url.password().unwrap_or_default()));
+    Ok(Some(format!("Basic {}", encode_base64(login.as_bytes()))))
 }
 
 /// Returns a client builder that sends the tenant, the token and the client certificate with every request.
@@ -70,12 +86,16 @@ pub fn api_client_builder(server: &ConnectionArgs) -> anyhow::Result<reqwest::Cl
     if let Some(tenant) = server.tenant_name() {
         headers.insert(tenancy::TENANT_HEADER, tenant.parse().context("invalid --tenant")?);
     }
-    if let Some(token) = server.read_token()? {
-        let mut value = HeaderValue::try_from(format!("Bearer {token}")).context("the token must be a single line")?;
+    if let Some(text) = find_authorization(server)? {
+        let mut value = HeaderValue::try_from(text).context("the token must be a single line")?;
         value.set_sensitive(true);
         headers.insert(AUTHORIZATION, value);
     }
     Ok(builder.default_headers(headers))
+}
+
+pub(crate) fn is_web_page(response: &reqwest::Response) -> bool {
+    response.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"))
 }
 
 /// Returns the error message in a response. Prometheus' API wraps it in JSON, Loki's does not.
@@ -172,6 +192,10 @@ impl ApiClient {
             }
         })?;
         let status = response.status();
+        if status.is_success() && self.is_ouro && is_web_page(&response) {
+            let advice = "check --address, and whether a proxy asks for a sign-in";
+            return Err(RequestError::permanent(anyhow!("{} answered with a web page; {advice}", self.address)));
+        }
         if status.is_success() {
             return Ok(response);
         }

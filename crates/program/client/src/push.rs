@@ -191,8 +191,8 @@ async fn push_growing(args: &PushArgs, path: &Path, ending: &watch::Sender<PushD
     let labels = args.label_text()?;
     let report = PushReporter::new(None);
     let server = PushServer::new(&args.server)?;
-    let target =
-        format!("{}\n{}\n{labels}", server.address, args.server.tenant.as_deref().unwrap_or(model::tenant::ANONYMOUS));
+    let address = crate::http::complete_address(&args.server.address)?;
+    let target = format!("{address}\n{}\n{labels}", args.server.tenant.as_deref().unwrap_or(model::tenant::ANONYMOUS));
     let folder = args.state.clone();
     let folder = folder.unwrap_or_else(|| position::default_folder(&path, |name| std::env::var(name).ok()));
     let (positions, known) = follow::open_positions(&folder, &path, &target, &report)?;

@@ -87,7 +87,7 @@ impl PushArgs {
             labels.insert("job", "push");
         }
         let text = wire::loki::label_text(labels.into_iter());
-        wire::loki::parse_labels(&text).map_err(|error| anyhow!("--label: {error}"))?;
+        wire::loki::parse_labels(&text).map_err(|error| anyhow!("--label: {error} in {text}"))?;
         Ok(text)
     }
 }

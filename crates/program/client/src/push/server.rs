@@ -2,7 +2,7 @@
 
 use super::batch::PushBatch;
 use crate::connection::ConnectionArgs;
-use crate::http::{api_client_builder, normalize_address};
+use crate::http::{api_client_builder, is_web_page, normalize_address};
 use crate::tls::explain_tls_failure;
 use outbound::backoff::retry_after;
 use std::time::Duration;
@@ -72,9 +72,8 @@ impl PushServer {
             }
         };
         let status = response.status().as_u16();
-        let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or("");
         let wait = retry_after(response.headers()).unwrap_or(DEFAULT_RETRY_PAUSE);
-        let is_page = header("content-type").starts_with("text/html");
+        let is_page = is_web_page(&response);
         let text = response.text().await.unwrap_or_default();
         classify_answer(&self.address, status, is_page, wait.min(MAX_RETRY_PAUSE), text.trim(), batch.entries)
     }
@@ -97,7 +96,7 @@ fn classify_answer(address: &str, status: u16, is_page: bool, after: Duration, t
     let why = format!("{address} answered {status}: {}", first_line(text));
     let why = why.trim_end_matches(": ").to_owned();
     match status {
-        200..300 if !is_page => PushAnswer::Stored,
+        200..300 if !is_page && text.is_empty() => PushAnswer::Stored,
         413 => PushAnswer::TooLarge { why },
         400 | 422 if !is_page => {
             PushAnswer::Refused { entries: refused_rows(text).unwrap_or(entries), why: first_line(text).to_owned() }
@@ -129,7 +128,7 @@ mod tests {
         for status in [429, 500, 503, 504] {
             assert!(matches!(answer(status, false, "busy"), PushAnswer::Later { after, .. } if after == second));
         }
-        for (status, is_page) in [(200, true), (302, false), (401, false), (404, false), (400, true)] {
+        for (status, is_page) in [(200, true), (200, false), (302, false), (401, false), (404, false), (400, true)] {
             let answer = answer(status, is_page, "<html>");
             assert!(matches!(&answer, PushAnswer::Misdirected { why } if why.contains("--address")), "{answer:?}");
         }

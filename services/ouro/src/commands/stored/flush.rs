@@ -1,6 +1,6 @@
 //! `ouro flush`: writes all acknowledged rows to the object store.
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use client::ConnectionArgs;
 use client::http::ApiClient;
 use reqwest::Method;
@@ -12,5 +12,7 @@ pub async fn flush_rows(server: ConnectionArgs) -> anyhow::Result<()> {
 }
 
 pub(super) async fn flush_and_wait(server: &ApiClient) -> anyhow::Result<()> {
-    server.change(Method::POST, "/flush?wait=true", String::new()).await.map(drop).context("cannot flush")
+    let text = server.change(Method::POST, "/flush?wait=true", String::new()).await.context("cannot flush")?;
+    ensure!(text.is_empty(), "cannot flush: the answer is not Ouro's; check --address");
+    Ok(())
 }
