@@ -80,7 +80,7 @@ impl Serialize for ByteSize {
 impl<'de> Deserialize<'de> for ByteSize {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<ByteSize, D::Error> {
         #[derive(Deserialize)]
-        #[serde(untagged)]
+        #[serde(untagged, expecting = "expected a size such as 64MiB, or a whole number of bytes")]
         enum Raw {
             Number(u64),
             Text(String),
@@ -104,6 +104,8 @@ mod tests {
         for bad in ["", "x", "-1MB", "1e30GB", "5m", "1iB", "MiB"] {
             assert!(bad.parse::<ByteSize>().is_err(), "{bad}");
         }
+        let error = ByteSize::deserialize(de::value::F64Deserializer::<de::value::Error>::new(1.5));
+        assert!(error.expect_err("no unit").to_string().contains("such as 64MiB"));
         assert_eq!(ByteSize::mib(64).to_string(), "64 MiB");
         assert_eq!(ByteSize(1536).to_string(), "1.5 KiB");
         assert_eq!(ByteSize(12).to_string(), "12 B");

@@ -25,7 +25,7 @@ impl RateLimitStatus {
 }
 
 #[derive(Serialize, Deserialize)]
-#[serde(untagged)]
+#[serde(untagged, expecting = "expected auto, 429 or 503")]
 enum StatusValue {
     Number(u16),
     Text(String),

@@ -205,6 +205,7 @@ fn connection_config(settings: &AlertmanagerSettings) -> ConnectionConfig {
 
 fn describe_failure(error: OutboundError) -> String {
     let OutboundError::Request(cause) = &error else { return error.to_string() };
-    let advice = outbound::explain_handshake_failure(cause, "ruler.alertmanagers[].ca", "write http, and not https");
+    let setting = "ruler.alertmanagers[].ca or http_config.tls_config.ca_file";
+    let advice = outbound::explain_handshake_failure(cause, setting, "write http, and not https");
     advice.unwrap_or_else(|| error.to_string())
 }

@@ -72,7 +72,7 @@ impl PushReply {
             400 | 422 => ReplyOutcome::Refused { rows: refused_rows(&self.text()), why: self.describe() },
             413 => ReplyOutcome::TooLarge { why: self.describe() },
             401 | 403 => {
-                let advice = "the agent takes its token from --token-file, and its default tenant from --tenant";
+                let advice = "the agent takes its token from --token-file or its configuration, and its default tenant from --tenant";
                 ReplyOutcome::Retry { why: format!("{} ({advice})", self.describe()), after }
             }
             _ => ReplyOutcome::Retry { why: self.describe(), after },
