@@ -1,4 +1,4 @@
-//! Checks configured URLs, and shows them without their secrets.
+//! Checks configured URLs.
 
 use reqwest::Url;
 
