@@ -54,7 +54,7 @@ async fn any_answer_reaches_a_client_whose_body_nobody_reads() {
     let body = vec![0; 16 << 20];
     for (line, host, status) in [
         ("GET /short", "localhost", 200),
-        ("POST /echo", "elsewhere", 403),
+        ("GET /echo", "elsewhere", 403),
         ("POST /nothing", "localhost", 404),
         ("POST /short", "localhost", 405),
         ("POST /echo", "localhost", 413),
