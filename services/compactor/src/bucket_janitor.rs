@@ -15,6 +15,7 @@ use crate::tenant_removal::TenantRemovals;
 use control::catalog::object_name::OBJECT_FOLDERS;
 use control::catalog::{Catalog, CatalogCommand, CatalogReply};
 use control::deletes::DeleteReply;
+use futures::TryStreamExt;
 use mesh::ShardDirectory;
 use node::StopSignal;
 use objects::ListedObject;
@@ -270,19 +271,23 @@ impl BucketJanitor {
             catalog = self.current_catalog(lease).await?;
         }
         let origins: HashSet<&String> = catalog.merge_records().iter().flat_map(|record| &record.of).collect();
-        for object in unnamed {
+        let orphaned = unnamed.into_iter().filter(|object| {
             let is_needed = catalog.contains(&object.name) || origins.contains(&object.name);
-            if is_needed || !orphans::can_never_be_added(&catalog, &object.name) {
-                continue;
-            }
+            !is_needed && orphans::can_never_be_added(&catalog, &object.name)
+        });
+        self.delete_orphans(lease, orphaned.cloned().collect()).await
+    }
+
+    async fn delete_orphans(&self, lease: &HeldLease, objects: Vec<ListedObject>) -> Result<(), CompactorError> {
+        let mut deleted = self.merger.store.delete_all(objects);
+        loop {
             lease.check_valid()?;
-            store.delete(&object.name).await?;
+            let Some(object) = deleted.try_next().await? else { return Ok(()) };
             fail::fail_point!("compact::after_delete");
             tracing::info!(object = object.name, bytes = object.bytes, "unreferenced object deleted");
             self.counters.swept.fetch_add(1, Ordering::Relaxed);
             self.counters.swept_bytes.fetch_add(object.bytes, Ordering::Relaxed);
         }
-        Ok(())
     }
 
     /// Verifies the blocks of merges whose inputs are about to be deleted. Returns whether some are intact, so that

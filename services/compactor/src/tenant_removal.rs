@@ -8,6 +8,7 @@ use crate::merger::BlockMerger;
 use control::catalog::object_name::{
     DASHBOARD_FOLDER, DASHBOARD_VERSION_FOLDER, DISMISSAL_FOLDER, LINK_FOLDER, SEARCH_FOLDER, document_folder,
 };
+use futures::TryStreamExt;
 use model::TenantId;
 use objects::ObjectStorage;
 use std::collections::{HashMap, HashSet};
@@ -58,8 +59,7 @@ async fn remove_tenant(merger: &BlockMerger, tenant: &TenantId) -> Result<(), Co
 
 /// Deletes a tenant's dashboards or public links.
 pub async fn delete_documents(store: &ObjectStorage, folder: &str, tenant: &TenantId) -> Result<(), CompactorError> {
-    for object in store.list(&document_folder(folder, tenant)).await? {
-        store.delete(&object.name).await?;
-    }
+    let mut deleted = store.delete_all(store.list(&document_folder(folder, tenant)).await?);
+    while deleted.try_next().await?.is_some() {}
     Ok(())
 }

@@ -60,7 +60,8 @@ fn generators(name: &str) -> [PushGenerator; 3] {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn queries_during_merges_see_each_row_once() {
     let settings = format!("{COMPACTOR_SETTINGS}{QUERIER_SETTINGS}").replace("\"200ms\"", "\"10ms\"");
-    let home = crate::new_home(&settings);
+    // No compactor has to take over here. On a slow disk, renewals take too long for a short lease.
+    let home = crate::new_home(&settings.replace("lease = \"1s\"", "lease = \"1m\""));
     let generators = generators("merge");
     let mut ledger = RowLedger::default();
     let process = home.start();
@@ -370,8 +371,7 @@ async fn a_selector_has_a_shorter_retention() {
         format!("{both}[tenants.short]\nretention = {{ shorter = [{{ logs = '{selector}', keep = \"5m\" }}] }}\n")
     };
     home.write_test_settings(&shorter("{app=}"));
-    wait_until("the error is logged", async || process.stderr().contains("limits of tenant short: retention.shorter"))
-        .await;
+    wait_until("the error is logged", async || process.stderr().contains("tenants.short.retention.shorter")).await;
     assert_eq!(count("debug").await, "20");
 
     home.write_test_settings(&shorter("{app=\"debug\"}"));

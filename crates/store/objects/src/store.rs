@@ -14,8 +14,9 @@ use crate::settings::ObjectStorageSettings;
 use crate::upload::PART_BYTES;
 use crate::upload_body::UploadBody;
 use bytes::Bytes;
-use futures::TryStreamExt;
 use futures::future::BoxFuture;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
 use object_store::multipart::MultipartStore;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, local::LocalFileSystem};
 use settings::redact_text;
@@ -29,6 +30,7 @@ const PROBE_NAME: &str = "probe";
 const PROBE_ATTEMPTS: usize = 3;
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const PROBE_RETRY_DELAY: Duration = Duration::from_millis(250);
+const MAX_CONCURRENT_DELETES: usize = 16;
 
 /// Returns an error unless this installation owns the store at the time of the call.
 type OwnerCheck = dyn Fn() -> BoxFuture<'static, Result<(), ObjectStorageError>> + Send + Sync;
@@ -278,6 +280,12 @@ impl ObjectStorage {
                 other => other,
             }
         })
+    }
+
+    /// Deletes several objects at a time, and yields each one that is gone. Deletes begin only while it is polled.
+    pub fn delete_all(&self, objects: Vec<ListedObject>) -> BoxStream<'_, Result<ListedObject, ObjectStorageError>> {
+        let delete = move |object: ListedObject| async move { self.delete(&object.name).await.map(|()| object) };
+        stream::iter(objects).map(delete).buffer_unordered(MAX_CONCURRENT_DELETES).boxed()
     }
 
     /// Lists all objects whose names begin with `prefix/`. The time limit applies to each page.

@@ -2,6 +2,7 @@
 
 use super::*;
 use futures::FutureExt;
+use object_store::memory::InMemory;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 #[tokio::test]
@@ -21,6 +22,27 @@ async fn the_owner_is_checked_around_writes_and_before_deletes() {
     }
     owned_for(0).delete("a").await.expect_err("is refused");
     owned_for(0).get("a").await.expect("reads need no owner");
+}
+
+#[tokio::test(start_paused = true)]
+async fn deletes_share_their_waits_and_stop_with_the_caller() {
+    const ROUND_TRIP: Duration = Duration::from_millis(100);
+    let store = ObjectStorage::from_client(Arc::new(InMemory::new()), None, Duration::from_secs(5));
+    for index in 0..10 * MAX_CONCURRENT_DELETES {
+        store.put(&format!("a/{index}"), "-".into()).await.expect("written");
+    }
+    let slow = store.with_owner_check(|| tokio::time::sleep(ROUND_TRIP).map(Ok).boxed());
+    let list = async || store.list("a").await.expect("listed");
+
+    let start = tokio::time::Instant::now();
+    let half = 5 * MAX_CONCURRENT_DELETES;
+    let deleted: Vec<_> = slow.delete_all(list().await).take(half).try_collect().await.expect("deleted");
+    assert_eq!(start.elapsed(), 5 * ROUND_TRIP);
+
+    tokio::time::sleep(10 * ROUND_TRIP).await;
+    let left = list().await;
+    assert_eq!(left.len(), half);
+    assert!(deleted.iter().all(|object| !left.contains(object)));
 }
 
 #[tokio::test]
