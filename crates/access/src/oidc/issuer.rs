@@ -157,10 +157,6 @@ pub(crate) async fn send_request(request: RequestBuilder) -> Result<(Response, V
         |error: reqwest::Error| OidcError::Unavailable(format!("{error}: {}", describe_request_error(&error)));
     let mut response = request.send().await.map_err(unavailable)?;
     let mut body = Vec::new();
-    while body.len() <= MAX_RESPONSE_BYTES
-        && let Some(chunk) = response.chunk().await.map_err(unavailable)?
-    {
-        body.extend_from_slice(&chunk);
-    }
+    outbound::read_up_to(&mut response, MAX_RESPONSE_BYTES, &mut body).await.map_err(unavailable)?;
     Ok((response, serde_json::from_slice(&body).unwrap_or_default()))
 }

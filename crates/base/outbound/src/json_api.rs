@@ -3,6 +3,7 @@
 use crate::backoff::retry_after;
 use crate::client::OutboundRequest;
 use crate::error::{OutboundError, describe_request_error};
+use crate::response::read_up_to;
 use reqwest::Response;
 use serde_json::Value;
 use std::time::Duration;
@@ -58,26 +59,21 @@ pub async fn send_request(request: OutboundRequest, limit: Duration) -> Result<R
     }
 
     let retry_after = retry_after(response.headers()).map(|pause| pause.min(MAX_RETRY_AFTER));
-    let body = read_up_to(response, MAX_ERROR_BODY_BYTES).await.unwrap_or_default();
+    let body = read_whole(response, MAX_ERROR_BODY_BYTES).await.unwrap_or_default();
     let body: Value = serde_json::from_slice(&body).unwrap_or_default();
     let message = body["message"].as_str().or(status.canonical_reason()).unwrap_or_default().to_owned();
     Err(JsonApiError::Status { code: status.as_u16(), message, retry_after })
 }
 
 pub async fn read_body(response: Response) -> Result<Vec<u8>, JsonApiError> {
-    read_up_to(response, MAX_BODY_BYTES).await
+    read_whole(response, MAX_BODY_BYTES).await
 }
 
-async fn read_up_to(mut response: Response, max_bytes: usize) -> Result<Vec<u8>, JsonApiError> {
-    let read = async {
-        let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await? {
-            if body.len() + chunk.len() > max_bytes {
-                return Err(JsonApiError::InvalidResponse(format!("it is larger than {} MiB", max_bytes >> 20)));
-            }
-            body.extend_from_slice(&chunk);
-        }
-        Ok(body)
-    };
-    timeout(REQUEST_TIMEOUT, read).await.map_err(|_| JsonApiError::Timeout(REQUEST_TIMEOUT))?
+async fn read_whole(mut response: Response, max_bytes: usize) -> Result<Vec<u8>, JsonApiError> {
+    let mut body = Vec::new();
+    let read = timeout(REQUEST_TIMEOUT, read_up_to(&mut response, max_bytes, &mut body)).await;
+    match read.map_err(|_| JsonApiError::Timeout(REQUEST_TIMEOUT))?? {
+        true => Ok(body),
+        false => Err(JsonApiError::InvalidResponse(format!("it is larger than {} MiB", max_bytes >> 20))),
+    }
 }

@@ -27,7 +27,7 @@ pub use config::{ConfigOrigin, ConnectionConfig, HttpAuthorization, HttpClientCo
 pub use error::{OutboundError, describe_request_error, explain_handshake_failure, root_cause};
 pub use network::AddressPolicy;
 pub use redaction::SentSecrets;
-pub use response::EndpointResponse;
+pub use response::{EndpointResponse, read_up_to};
 pub use secret::{HIDDEN_SECRET, SecretSource};
 pub use shown_url::without_credentials;
 pub use tls::{LoadedTls, TlsClientConfig, TlsVersions, has_environment_certificates, install, provider};

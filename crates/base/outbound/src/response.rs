@@ -1,4 +1,4 @@
-//! What a service has answered, as a short text without secrets.
+//! Reads what a service has answered: within a limit, or as a short text without secrets.
 
 use crate::backoff::retry_after;
 use crate::error::OutboundError;
@@ -13,6 +13,18 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(2);
 const HTML_ENTITIES: [(&str, &str); 7] =
     [("&lt;", "<"), ("&gt;", ">"), ("&quot;", "\""), ("&#39;", "'"), ("&#x27;", "'"), ("&nbsp;", " "), ("&amp;", "&")];
 
+/// Fills `body` up to `max_bytes`, and returns whether that was all. After an error, `body` has what arrived.
+pub async fn read_up_to(response: &mut Response, max_bytes: usize, body: &mut Vec<u8>) -> reqwest::Result<bool> {
+    while let Some(chunk) = response.chunk().await? {
+        body.extend_from_slice(&chunk);
+        if body.len() > max_bytes {
+            body.truncate(max_bytes);
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
 pub struct EndpointResponse {
     pub status: StatusCode,
     pub headers: HeaderMap,
@@ -25,14 +37,7 @@ impl EndpointResponse {
     pub async fn read(mut response: Response) -> EndpointResponse {
         let secrets = response.extensions_mut().remove::<SentSecrets>().unwrap_or_default();
         let mut body = Vec::new();
-        let read_body = async {
-            while body.len() < MAX_BODY_BYTES
-                && let Ok(Some(chunk)) = response.chunk().await
-            {
-                body.extend(chunk.iter().take(MAX_BODY_BYTES - body.len()));
-            }
-        };
-        let _ = tokio::time::timeout(BODY_TIMEOUT, read_body).await;
+        let _ = tokio::time::timeout(BODY_TIMEOUT, read_up_to(&mut response, MAX_BODY_BYTES, &mut body)).await;
         let text = String::from_utf8_lossy(&body).into_owned();
         EndpointResponse { status: response.status(), headers: std::mem::take(response.headers_mut()), text, secrets }
     }

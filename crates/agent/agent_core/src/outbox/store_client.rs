@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 /// Requests in flight to one destination, for all its queues.
 const MAX_REQUESTS: usize = 16;
-const MAX_REPLY_BYTES: usize = 16 << 10;
+const MAX_REPLY_BYTES: usize = 64 << 10;
 /// After a probe, successes with the same head need no further one for this long.
 const PROBE_INTERVAL: Duration = Duration::from_secs(60);
 /// A balancer may alternate between a store and something else.
@@ -160,13 +160,10 @@ impl StoreClient {
         let mut response = request.map_err(describe)?.body(body).send().await.map_err(describe)?;
 
         let mut body = Vec::new();
-        while body.len() < MAX_REPLY_BYTES {
-            match response.chunk().await {
-                Ok(Some(chunk)) => body.extend_from_slice(&chunk),
-                // A server may reset the connection after it has refused a request unread.
-                Err(error) if response.status().is_success() => return Err(describe(error.into())),
-                Ok(None) | Err(_) => break,
-            }
+        let read = outbound::read_up_to(&mut response, MAX_REPLY_BYTES, &mut body).await;
+        // A server may reset the connection after it has refused a request unread.
+        if response.status().is_success() {
+            read.map_err(|error| describe(error.into()))?;
         }
 
         let header = |name: &str| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or("");

@@ -86,3 +86,14 @@ async fn a_target_that_refuses_all_tokens_causes_few_fetches() {
         assert!(requests.recv().unwrap().contains(token));
     }
 }
+
+#[tokio::test]
+async fn a_body_is_read_up_to_its_limit() {
+    for (max_bytes, want) in [(0, (false, "")), (3, (false, "abc")), (4, (true, "abcd")), (5, (true, "abcd"))] {
+        let (url, _requests) = serve(&["200 OK|abcd"]);
+        let mut response = client(json!({})).request(Method::GET, &url).unwrap().send().await.unwrap();
+        let mut body = Vec::new();
+        let is_whole = crate::read_up_to(&mut response, max_bytes, &mut body).await.unwrap();
+        assert_eq!((is_whole, str::from_utf8(&body).unwrap()), want);
+    }
+}

@@ -151,10 +151,8 @@ async fn fetch(client: &ApiClient, path: &str, params: &[(&str, String)]) -> any
     let read = async {
         let mut response = client.open_stream(path, params, "application/json").await?;
         let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await? {
-            body.extend_from_slice(&chunk);
-            ensure!(body.len() <= MAX_ANSWER_BYTES, "the answer is above {} MiB; raise --step", MAX_ANSWER_BYTES >> 20);
-        }
+        let is_whole = outbound::read_up_to(&mut response, MAX_ANSWER_BYTES, &mut body).await?;
+        ensure!(is_whole, "the answer is above {} MiB; raise --step", MAX_ANSWER_BYTES >> 20);
         Ok(body)
     };
     tokio::time::timeout(ANSWER_TIMEOUT, read).await.context("the answer takes too long")?
