@@ -73,6 +73,28 @@ async fn the_remaining_replicas_continue_and_the_lost_ones_cannot_return() {
     ledger.check_rows(&cluster.querier_client(), "after their return").await;
 }
 
+/// The survivor has not noticed the loss yet, and still leads some groups.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recovery_right_after_the_loss_covers_all_groups() {
+    let cluster = new_cluster(ClusterSpec { flush_age: "1h", ..ClusterSpec::default() });
+    let mut running = cluster.start_all().await;
+    cluster.wait_settled(3).await;
+    wait_until_no_replica_lags(&cluster).await;
+    let survivor = cluster.count_leads().await.into_keys().next().expect("a leader");
+
+    let lost = Vec::from_iter(cluster.ingesters().into_iter().filter(|name| *name != survivor));
+    running.retain(|name, _| !lost.contains(name));
+    for name in &lost {
+        std::fs::remove_dir_all(cluster.data_folder(name)).expect("the disk is lost");
+        cluster.start(&mut running, name);
+    }
+    wait_until("it reports success", async || run_command(&cluster, &["recover", "--yes"]).is_ok()).await;
+
+    let mut ledger = RowLedger::default();
+    push_to_all_shards(&cluster, &mut ledger, "after").await;
+    ledger.check_rows(&cluster.querier_client(), "after the recovery").await;
+}
+
 /// Its catalog lacks segments, and its logs end before the indexes that those have used.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_outdated_replica_loses_nothing_that_was_flushed() {

@@ -30,6 +30,18 @@ impl GroupReports {
             || self.replicas_of(group).any(|(member, status)| status.leader == member.id)
     }
 
+    /// Finds a group whose leader has no majority among the reporting ingesters. Unless the others are alive and only
+    /// unreachable from here, it steps down within two election timeouts.
+    pub fn find_outnumbered_leader(&self) -> Option<(&ClusterMember, GroupId)> {
+        let is_running = |node: &&u64| self.replies.iter().any(|(member, _)| member.id == **node);
+        self.replies.iter().find_map(|(member, reply)| {
+            let mut led = reply.groups.iter().filter(|status| status.leader == member.id);
+            let status =
+                led.find(|status| 2 * status.voters.iter().filter(is_running).count() <= status.voters.len())?;
+            Some((&**member, GroupId(status.group)))
+        })
+    }
+
     /// The control group, and all groups that are open on any ingester.
     pub fn reported_groups(&self) -> BTreeSet<GroupId> {
         let statuses = self.replies.iter().flat_map(|(_, reply)| &reply.groups);

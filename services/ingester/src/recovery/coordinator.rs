@@ -39,7 +39,7 @@ async fn serve_recovery(
     method: Method,
 ) -> Result<Json<RecoveryPlan>, (StatusCode, String)> {
     let recover = async {
-        let reports = GroupReports::fetch(&mesh, None).await;
+        let reports = GroupReports::fetch_settled(&mesh, None).await;
         let table = directory.table();
         let plan = RecoveryPlan::new(&reports, &table)?;
         if let Some(named) = &params.give_up

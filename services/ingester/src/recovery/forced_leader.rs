@@ -1,6 +1,6 @@
 //! Makes this node the leader of a group without a majority, and fits its log to the object store.
 
-use super::plan::{check_all_answer, needs_recovery};
+use super::plan::{check_settled, needs_recovery};
 use crate::error::IngesterError;
 use crate::ingester::Ingester;
 use crate::stop_guard::StopNote;
@@ -71,8 +71,8 @@ async fn is_still_stuck(ingester: &Ingester, mesh: &Mesh, group: GroupId) -> Res
         GroupId::CONTROL => Default::default(),
         _ => wait_for_table(ingester).await,
     };
-    let reports = GroupReports::fetch(mesh, Some(group)).await;
-    check_all_answer(&reports)?;
+    let reports = GroupReports::fetch_settled(mesh, Some(group)).await;
+    check_settled(&reports)?;
     Ok(needs_recovery(&reports, &table, group))
 }
 

@@ -41,7 +41,7 @@ impl RecoveryPlan {
     /// Fails unless all running ingesters can take part.
     pub(super) fn new(reports: &GroupReports, table: &PlacementTable) -> Result<RecoveryPlan, IngesterError> {
         let refuse = |why: String| Err(IngesterError::RecoveryRefused { why });
-        check_all_answer(reports)?;
+        check_settled(reports)?;
         if let Some((member, _)) = reports.replies.iter().find(|(_, reply)| reply.recovery.is_none()) {
             return refuse(format!("{} runs a version that cannot recover; upgrade it first", member.name));
         }
@@ -65,12 +65,15 @@ impl RecoveryPlan {
     }
 }
 
-/// A silent ingester may have the newest replica.
-pub(super) fn check_all_answer(reports: &GroupReports) -> Result<(), IngesterError> {
-    if reports.silent.is_empty() {
+/// A silent ingester may have the newest replica, and an outnumbered leader hides that its group needs recovery.
+pub(super) fn check_settled(reports: &GroupReports) -> Result<(), IngesterError> {
+    let why = if !reports.silent.is_empty() {
+        format!("{} did not answer; try again, or stop it", reports.silent.join(", "))
+    } else if let Some((leader, group)) = reports.find_outnumbered_leader() {
+        format!("{} still leads {group}; make sure that the absent ingesters have stopped, and try again", leader.name)
+    } else {
         return Ok(());
-    }
-    let why = format!("{} did not answer; try again, or stop it", reports.silent.join(", "));
+    };
     Err(IngesterError::RecoveryRefused { why })
 }
 
@@ -190,6 +193,7 @@ mod tests {
     fn nobody_is_given_up_while_all_groups_have_a_majority() {
         let (mut reports, _) = remaining();
         reports.replies.iter_mut().for_each(|(_, reply)| reply.groups.truncate(1));
+        reports.replies[0].1.groups[0].leader = 1;
         assert_eq!(RecoveryPlan::new(&reports, &PlacementTable::default()).expect("a plan"), RecoveryPlan::default());
     }
 
@@ -209,8 +213,9 @@ mod tests {
     #[test]
     fn all_running_ingesters_must_take_part() {
         type ReportChange = fn(&mut GroupReports);
-        let cases: [(ReportChange, &str); 4] = [
+        let cases: [(ReportChange, &str); 5] = [
             (|reports| reports.silent.push("ingester-3".into()), "ingester-3 did not answer"),
+            (|reports| reports.replies[0].1.groups[1].leader = 1, "ingester-1 still leads logs-0"),
             (|reports| reports.replies[1].1.recovery = None, "ingester-2 runs a version"),
             (
                 |reports| reports.replies[1].1.recovery.get_or_insert_default().generation = 1,

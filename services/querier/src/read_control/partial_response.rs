@@ -85,7 +85,7 @@ impl PartialResponse {
     /// Returns a warning for each skipped shard and object.
     pub fn warnings(&self) -> Vec<String> {
         let warning = |(shard, why): (&ShardId, &String)| {
-            format!("the answer is partial: rows of shard {shard} that are not flushed yet are missing: {why}")
+            format!("the answer is partial: rows of shard {shard} since its last known flush are missing: {why}")
         };
         let unreadable = |why: &String| format!("the answer is partial: rows of one object are missing: {why}");
         let losses: Vec<String> = lock(&self.unreadable_objects).values().filter_map(|own| own.loss.clone()).collect();

@@ -47,7 +47,13 @@ fn describe_plan(plan: &RecoveryPlan, is_done: bool) -> String {
             .push(format!("Given up: the disks of {names}.\nAn ingester that returns with one of them starts empty."));
     }
     let members: String = plan.given_up.iter().map(|name| format!(" {name}")).collect();
+    let begins_anew = plan.groups.iter().any(|group| is_control(group) && !group.has_replica);
     paragraphs.push(match is_done {
+        true if begins_anew => {
+            "Recovered. The shards begin once the catalog is read from the object store, which can take \
+             a minute.\nPushes fail until `ouro shards` lists them."
+                .to_owned()
+        }
         true => "Recovered. `ouro shards` shows how the replicas are restored.".to_owned(),
         false => format!(
             "Nothing was changed. If the ingesters can start with their disks, start them, and nothing is lost.\n\
@@ -64,8 +70,12 @@ fn describe_source(group: &GroupRecovery) -> String {
     }
 }
 
+fn is_control(group: &GroupRecovery) -> bool {
+    group.name == GroupId::CONTROL.to_string()
+}
+
 fn describe_loss(group: &GroupRecovery) -> &'static str {
-    match (group.name == GroupId::CONTROL.to_string(), group.has_replica) {
+    match (is_control(group), group.has_replica) {
         (true, true) => "May be lost: the last changes of tokens, rules and delete requests. Revoke such tokens again.",
         (true, false) => "Lost, unless the cluster stopped cleanly: all unflushed rows, and tokens created by API.",
         (false, true) => {
@@ -93,6 +103,15 @@ mod tests {
             "Otherwise run: ouro recover --yes i-3 i-4\n",
         ] {
             assert!(text.contains(part), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_new_control_group_announces_the_wait_for_shards() {
+        for has_replica in [true, false] {
+            let control = json!({"name": "control", "ingester": "i-0", "has_replica": has_replica});
+            let plan = serde_json::from_value(json!({"groups": [control], "given_up": []})).expect("a plan");
+            assert_eq!(describe_plan(&plan, true).contains("Pushes fail until"), !has_replica);
         }
     }
 }
