@@ -10,9 +10,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenancy::RelabelRules;
 
-/// Values of headers whose names contain one of these words are hidden.
-const SECRET_HEADER_WORDS: [&str; 6] = ["auth", "cookie", "key", "password", "secret", "token"];
-
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RulerSettings {
@@ -142,18 +139,17 @@ impl Serialize for AlertmanagerConnection {
     }
 }
 
-/// Request headers by name. Values that look like secrets are hidden when settings are printed.
+/// Request headers by name. Values that may be secrets are hidden when settings are printed.
 #[derive(Clone, Default, PartialEq, Deserialize)]
 #[serde(transparent)]
 pub struct RequestHeaders(pub BTreeMap<String, String>);
 
 impl RequestHeaders {
     fn redacted(&self) -> BTreeMap<&str, &str> {
-        let is_secret =
-            |name: &str| SECRET_HEADER_WORDS.iter().any(|secret| name.to_ascii_lowercase().contains(secret));
+        let is_secret = |name: &str, value: &str| settings::is_secret(&format!("headers.{name}"), value);
         self.0
             .iter()
-            .map(|(name, value)| (name.as_str(), if is_secret(name) { "<hidden>" } else { value.as_str() }))
+            .map(|(name, value)| (name.as_str(), if is_secret(name, value) { "<hidden>" } else { value.as_str() }))
             .compact_collect()
     }
 }

@@ -102,11 +102,14 @@ async fn a_name_is_refused_while_its_member_runs() {
 }
 
 #[tokio::test]
-async fn invalid_limits_are_a_fault_until_they_are_corrected() {
+async fn invalid_settings_are_a_fault_until_they_are_corrected() {
     let mut home = new_home("");
     let process = home.start();
     home.write_test_settings("[limits]\nmax_seris = 1\n");
     process.wait_fault("invalid_limits", "max_seris").await;
+    // This section is only read at a start, which would fail.
+    home.write_test_settings("[ruler]\ninterval = '0s'\n");
+    process.wait_fault("invalid_limits", "ruler.interval").await;
     home.write_test_settings("[limits]\nmax_series = 1\n");
     process.wait_fault_cleared("invalid_limits").await;
 }

@@ -5,7 +5,7 @@ use crate::gate::credential_store::CredentialStore;
 use crate::gate::settings::AccessSettings;
 use control::credentials::GroupMapping;
 use serde::{Deserialize, Serialize};
-use settings::SettingsSources;
+use settings::{SettingsError, SettingsSources};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -63,13 +63,14 @@ impl AccessFileWatcher {
         self.content = content;
         match self.load_settings() {
             Ok(settings) => self.settings = settings,
-            Err(why) => tracing::error!(why, "tokens and groups stay as they are: the settings file is invalid"),
+            Err(why) => tracing::error!(%why, "tokens and groups stay as they are: the settings file is invalid"),
         }
     }
 
-    fn load_settings(&self) -> Result<AccessSettings, String> {
-        let ReloadableAccess { access, limit_templates } = self.sources.load().map_err(|error| error.to_string())?;
-        access.check(&|name| limit_templates.contains_key(name)).map(|()| access).map_err(|error| error.text)
+    fn load_settings(&self) -> Result<AccessSettings, SettingsError> {
+        self.sources.load_checked(&ReloadableAccess::default(), |ReloadableAccess { access, limit_templates }| {
+            access.check(&|name| limit_templates.contains_key(name)).map(|()| access)
+        })
     }
 }
 

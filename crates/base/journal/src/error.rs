@@ -5,8 +5,8 @@ use std::{io, path::PathBuf};
 
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
-    #[error("journal.{text}")]
-    Settings { text: String },
+    #[error(transparent)]
+    Settings(#[from] model::InvalidSetting),
     #[error("journal {} is in use by another process", dir.display())]
     Locked { dir: PathBuf },
     #[error("cannot {action} {}: {source}", path.display())]
@@ -36,7 +36,7 @@ pub enum JournalError {
 impl JournalError {
     pub fn reason(&self) -> Reason {
         match self {
-            JournalError::Settings { .. } => Reason::BadInput,
+            JournalError::Settings(_) => Reason::BadInput,
             JournalError::TooLarge { .. } => Reason::TooLarge,
             JournalError::NotFound { .. } => Reason::NotFound,
             JournalError::Full { .. }

@@ -1,7 +1,6 @@
 //! The settings of a journal.
 
-use crate::error::JournalError;
-use model::ByteSize;
+use model::{ByteSize, InvalidSetting};
 use serde::{Deserialize, Serialize};
 
 /// Minimum file size: space for a head, a few records and the index.
@@ -38,21 +37,15 @@ impl Default for JournalSettings {
 
 impl JournalSettings {
     /// Checks the bounds of the settings.
-    pub fn check(&self) -> Result<(), JournalError> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         let segment = self.segment_size;
         if !(MIN_FILE_BYTES..=MAX_FILE_BYTES).contains(&segment.0) {
-            return Err(JournalError::Settings {
-                text: format!(
-                    "segment_size is {segment}, it must be {} to {}",
-                    ByteSize(MIN_FILE_BYTES),
-                    ByteSize(MAX_FILE_BYTES)
-                ),
-            });
+            let why = format!("is {segment}, it must be {} to {}", ByteSize(MIN_FILE_BYTES), ByteSize(MAX_FILE_BYTES));
+            return Err(InvalidSetting::new("ingester.consensus.journal.segment_size", why));
         }
         if self.max_size.0 < 2 * segment.0 {
-            return Err(JournalError::Settings {
-                text: format!("max_size is {}, it must be at least two segments of {segment}", self.max_size),
-            });
+            let why = format!("is {}, it must be at least two segments of {segment}", self.max_size);
+            return Err(InvalidSetting::new("ingester.consensus.journal.max_size", why));
         }
         Ok(())
     }

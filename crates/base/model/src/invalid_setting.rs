@@ -22,4 +22,9 @@ impl InvalidSetting {
     pub fn because(key: impl Display, cause: impl Display) -> InvalidSetting {
         InvalidSetting { key: key.to_string(), text: format!("{key}: {cause}") }
     }
+
+    /// Completes a key that is relative to `section`.
+    pub fn within(self, section: impl Display) -> InvalidSetting {
+        InvalidSetting { key: format!("{section}.{}", self.key), text: format!("{section}.{}", self.text) }
+    }
 }

@@ -27,5 +27,6 @@ pub use excerpt::SettingsExcerpt;
 pub use file_pattern::{matching_files, matching_paths};
 pub use load::SettingsSources;
 pub use memory_limit::{MemoryLimit, MemorySettings};
-pub use secrets::{redact_key, redact_text, redact_url, render_toml};
+pub use nearest_key::suggest_key;
+pub use secrets::{is_secret, redact_credentials, redact_key, redact_text, redact_url, render_toml};
 pub use text_encoding::{TextEncodingError, decode_text};

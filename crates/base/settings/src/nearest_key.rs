@@ -16,6 +16,16 @@ pub fn list_keys(section: &Dict) -> Vec<String> {
     keys
 }
 
+/// Returns the end of an error about an unknown key, such as "; did you mean `grace`?".
+pub fn suggest_key(name: &str, known: &[String]) -> Option<String> {
+    match name.split_once('.') {
+        Some((section, _)) if known.iter().any(|key| key == section) => {
+            Some(format!("; did you mean a key inside the section `{section}`?"))
+        }
+        _ => find_nearest(name, known).map(|key| format!("; did you mean `{key}`?")),
+    }
+}
+
 /// The most similar key, if one is similar enough. Dots and underscores are equivalent, and a key may lack its
 /// sections.
 pub fn find_nearest<'k>(wanted: &str, keys: &'k [String]) -> Option<&'k str> {

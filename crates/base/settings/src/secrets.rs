@@ -12,6 +12,7 @@ const HIDDEN: &str = "<hidden>";
 const SECRET_WORDS: [&str; 6] = ["auth", "credential", "key", "passw", "secret", "token"];
 /// Endings of Ouro's own keys. `tls.key` and `password_file` are paths.
 const SECRET_ENDINGS: [&str; 5] = ["password", "secret", "token", "_key", "webhook_url"];
+const AZURE_SCHEMES: [&str; 5] = ["az", "azure", "abfs", "abfss", "adl"];
 
 /// Formats the effective settings as TOML without secrets, for `--print-settings` and `/config`.
 pub fn render_toml<T: Serialize>(settings: &T) -> String {
@@ -52,7 +53,8 @@ fn find_secrets(key: &str, value: &Spanned<DeValue<'_>>, edits: &mut Vec<(Range<
     }
 }
 
-fn is_secret(key: &str, value: &str) -> bool {
+/// Whether the value of a setting must not be shown. `key` has its sections, as in `objects.options.token`.
+pub fn is_secret(key: &str, value: &str) -> bool {
     let key = key.to_ascii_lowercase();
     let is_secret_key = match (key.split_once("headers."), key.split_once("options.")) {
         // Vendors give their headers for credentials any name.
@@ -67,24 +69,38 @@ fn has_secret_word(name: &str) -> bool {
     SECRET_WORDS.iter().any(|word| name.contains(word))
 }
 
-/// Whether an error may quote this wrong value. A secret can be under a misspelled key, or within a list or table.
+/// Whether an error may quote this wrong value. A secret can be under a misspelled key, within a list, a table
+/// or a URL, or joined to its key.
 pub(crate) fn may_quote(key: &str, value: &str) -> bool {
-    let is_free_form = key.split('.').any(|name| ["headers", "options", "http_config"].contains(&name));
-    !is_free_form && !is_secret(key, value) && !value.contains('{')
+    let is_free_form = key.split('.').any(|name| ["headers", "options", "http_config", "tokens"].contains(&name));
+    !is_free_form
+        && !is_secret(key, value)
+        && !value.contains(['{', '@'])
+        && !has_secret_word(&value.to_ascii_lowercase())
 }
 
-/// Hides the credentials of all URLs in a text, and the secrets of Ouro's tokens.
+/// Like [`redact_credentials`], and hides those of all URLs in a text.
 pub fn redact_text(text: &str) -> String {
-    let text: String = text.split_inclusive('\n').map(redact_urls).collect();
+    // The name of a file, as in `(in ouro@a.yaml)`, is no part of a URL before it.
+    let parts = text.split_inclusive('\n').flat_map(|line| line.split_inclusive(" (in "));
+    redact_credentials(&parts.map(redact_urls).collect::<String>())
+}
+
+/// Hides keys in PEM, and the secrets of Ouro's tokens. An error quotes those that were given in place of their path.
+pub fn redact_credentials(text: &str) -> String {
+    const MARK: &str = "PRIVATE KEY-----";
+    let parts = text.split(MARK).zip([false, true].into_iter().cycle());
+    let shown = Vec::from_iter(parts.map(|(part, is_inside)| if is_inside { HIDDEN } else { part })).join(MARK);
+
     // A token is `ouro_ID_SECRET`.
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let secrets = words.filter_map(|word| word.strip_prefix("ouro_")?.rsplit('_').next()).filter(|end| end.len() >= 32);
-    secrets.fold(text.clone(), |text, secret| text.replace(secret, "…"))
+    secrets.fold(shown, |shown, secret| shown.replace(secret, "…"))
 }
 
 /// Like [`redact_text`] for one URL, which may lack its scheme.
 pub fn redact_url(url: &str) -> String {
-    redact_user(url, true).filter(|_| !url.contains("://")).unwrap_or_else(|| redact_text(url))
+    redact_user(url, false).filter(|_| !url.contains("://")).unwrap_or_else(|| redact_text(url))
 }
 
 /// Cuts a key where its value begins: YAML reads `{secret_access_key:hush}` as a key without a value.
@@ -97,8 +113,8 @@ fn redact_urls(line: &str) -> String {
     let mut pieces = line.split("://");
     let mut shown = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
-        let is_http = shown.ends_with("http") || shown.ends_with("https");
-        let piece = redact_user(piece, is_http).unwrap_or_else(|| piece.to_owned());
+        let is_azure = AZURE_SCHEMES.iter().any(|scheme| shown.ends_with(scheme));
+        let piece = redact_user(piece, is_azure).unwrap_or_else(|| piece.to_owned());
         let (url, after) = piece.split_at(piece.find([' ', '"', '`', '\n']).unwrap_or(piece.len()));
         shown += "://";
         shown.extend(url.split_inclusive(['?', '&']).map(redact_parameter));
@@ -107,12 +123,12 @@ fn redact_urls(line: &str) -> String {
     shown
 }
 
-/// `url` starts after the scheme. A user without a password is a token in HTTP, but a container in Azure's URLs.
-fn redact_user(url: &str, is_http: bool) -> Option<String> {
+/// `url` starts after the scheme. A user without a password is a token, but a container in Azure's URLs.
+fn redact_user(url: &str, is_azure: bool) -> Option<String> {
     let (credentials, rest) = url.rsplit_once('@')?;
     match credentials.split_once(':') {
         Some((user, _)) if !user.contains(['/', ' ']) => Some(format!("{user}:{HIDDEN}@{rest}")),
-        None if is_http && !credentials.contains(['/', ' ']) => Some(format!("{HIDDEN}@{rest}")),
+        None if !is_azure && !credentials.contains(['/', ' ']) => Some(format!("{HIDDEN}@{rest}")),
         _ => None,
     }
 }
@@ -135,14 +151,24 @@ mod tests {
     fn credentials_of_urls_are_hidden() {
         for text in [
             "http://me:*@host:9093/path",
-            "url \"s3://id:*@bucket\" is invalid, and so is https://*@host",
+            "url \"s3://id:*@bucket\" is invalid, and so is htps://*@host",
             "https://host/c?sv=1&sig=*&api_key=* failed",
+            "write http://host:port (in ouro@a.yaml)",
             "abfss://container@account/path and https://host/@name",
         ] {
             assert_eq!(redact_text(&text.replace('*', "hush")), text.replace('*', HIDDEN));
         }
         assert_eq!(redact_text("http://me:a/b@c #\"d@host"), "http://me:<hidden>@host");
         assert_eq!(redact_key("headers.Authorization:Bearer hush"), "headers.Authorization:<hidden>");
+    }
+
+    #[test]
+    fn private_keys_are_hidden() {
+        let text = "cannot read -----BEGIN EC PRIVATE KEY-----\nhush\n-----END EC PRIVATE KEY----- (tls.key)";
+        for end in 0..=text.len() {
+            assert!(!redact_credentials(&text[..end]).contains("hu"), "{end}");
+        }
+        assert!(redact_credentials(text).ends_with("(tls.key)"));
     }
 
     #[test]

@@ -5,6 +5,7 @@ use crate::log_capture::{CaptureLayer, CapturedLog};
 use crate::log_level;
 use crate::span_capture::SpanLayer;
 use crate::traces::SPAN_TARGET;
+use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::io::IsTerminal;
 use tracing_subscriber::{EnvFilter, Layer, filter::filter_fn, layer::SubscriberExt, util::SubscriberInitExt};
@@ -36,23 +37,23 @@ impl Default for LogSettings {
 
 #[derive(Debug, thiserror::Error)]
 pub enum LogSetupError {
-    #[error("log.level {level:?}: {why}")]
-    Level { level: String, why: String },
+    #[error(transparent)]
+    Settings(#[from] InvalidSetting),
     #[error("logging was already started in this process")]
     AlreadyStarted,
 }
 
 impl LogSettings {
     /// Validates the level.
-    pub fn check(&self) -> Result<(), LogSetupError> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         self.to_filter().map(drop)
     }
 
-    fn to_filter(&self) -> Result<EnvFilter, LogSetupError> {
+    fn to_filter(&self) -> Result<EnvFilter, InvalidSetting> {
         let read = log_level::parse_filter(&self.level).and_then(|text| {
             EnvFilter::try_new(format!("{AUDIT_TARGET}=info,{SPAN_TARGET}=info,{text}")).map_err(|e| e.to_string())
         });
-        read.map_err(|why| LogSetupError::Level { level: self.level.clone(), why })
+        read.map_err(|why| InvalidSetting::new("log.level", format!("{:?}: {why}", self.level)))
     }
 }
 

@@ -4,7 +4,7 @@ use crate::limits::TenantLimits;
 use crate::retention::RetentionSettings;
 use arc_swap::ArcSwap;
 use model::{CompactCollect, InvalidSetting, Signal, TenantId, lock};
-use serde::{Deserialize, Serialize, de::Error};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
@@ -57,8 +57,8 @@ impl LimitOverrides {
     ) -> Result<LimitOverrides, InvalidSetting> {
         self.assignments = assignments;
         for (name, own) in templates {
-            let limits = merge_limits(&self.defaults, &own)
-                .map_err(|e| InvalidSetting::because(format!("limit_templates.{name}"), e))?;
+            let limits =
+                merge_limits(&self.defaults, &own).map_err(|why| why.within(format!("limit_templates.{name}")))?;
             if keeps_longer(&limits.retention, &self.defaults.retention) {
                 let why = "keeps rows longer than limits.retention; a template can only shorten it, so set a longer \
                            one under `tenants`";
@@ -87,12 +87,13 @@ impl LimitOverrides {
 
     /// Runs `check` on the limits of all tenants. An error names the tenant.
     pub fn check(&self, check: fn(&TenantLimits) -> Result<(), InvalidSetting>) -> Result<(), InvalidSetting> {
-        check(&self.defaults).map_err(|why| InvalidSetting::because("limits", why))?;
+        check(&self.defaults).map_err(|why| why.within("limits"))?;
         for (name, (_, limits)) in &self.templates {
-            check(limits).map_err(|why| InvalidSetting::because(format!("limit_templates.{name}"), why))?;
+            check(limits).map_err(|why| why.within(format!("limit_templates.{name}")))?;
         }
         let mut tenants = self.tenants.iter();
-        tenants.try_for_each(|(tenant, (_, limits))| check(limits).map_err(|why| invalid_tenant_limits(tenant, &why)))
+        tenants
+            .try_for_each(|(tenant, (_, limits))| check(limits).map_err(|why| why.within(format!("tenants.{tenant}"))))
     }
 
     pub fn defaults(&self) -> &TenantLimits {
@@ -106,7 +107,7 @@ impl LimitOverrides {
 
     /// Sets a tenant's own limits by field name. Unknown names and invalid values are errors that name the limit.
     pub fn set(&mut self, tenant: TenantId, own: Map<String, Value>) -> Result<(), InvalidSetting> {
-        let limits = merge_limits(&self.defaults, &own).map_err(|e| invalid_tenant_limits(&tenant, &e))?;
+        let limits = merge_limits(&self.defaults, &own).map_err(|why| why.within(format!("tenants.{tenant}")))?;
         self.tenants.insert(tenant, (own, limits));
         Ok(())
     }
@@ -137,26 +138,24 @@ fn push_differences(prefix: &str, before: &Map<String, Value>, now: &Map<String,
     }
 }
 
-fn invalid_tenant_limits(tenant: &TenantId, why: &dyn std::error::Error) -> InvalidSetting {
-    InvalidSetting { key: format!("tenants.{tenant}"), text: format!("limits of tenant {tenant}: {why}") }
-}
-
-fn merge_limits(defaults: &TenantLimits, own: &Map<String, Value>) -> Result<TenantLimits, serde_json::Error> {
+/// The key of an error is relative to `own`.
+fn merge_limits(defaults: &TenantLimits, own: &Map<String, Value>) -> Result<TenantLimits, InvalidSetting> {
     let mut all = to_json_map(defaults);
     for (name, value) in own {
         let Some(known) = all.get_mut(name) else {
-            return Err(serde_json::Error::custom(format!("there is no limit named {name:?}")));
+            let hint = settings::suggest_key(name, &Vec::from_iter(all.keys().cloned())).unwrap_or_default();
+            return Err(InvalidSetting::because(settings::redact_key(name), format!("there is no such limit{hint}")));
         };
-        // Each limit is parsed separately, so that the error can name it.
-        let one = serde_json::json!({ name.as_str(): value });
-        TenantLimits::deserialize(one).map_err(|e| serde_json::Error::custom(format!("{name}: {e}")))?;
         match (known, value) {
             // A limit with several fields: the tenant overrides only the fields that it sets.
             (Value::Object(known), Value::Object(parts)) => known.extend(parts.clone()),
             (known, value) => *known = value.clone(),
         }
     }
-    TenantLimits::deserialize(Value::Object(all))
+    serde_path_to_error::deserialize(Value::Object(all)).map_err(|error| {
+        let key = error.path().to_string().replace('[', ".").replace(']', "");
+        InvalidSetting::because(key, error.inner())
+    })
 }
 
 impl TryFrom<OverridesFile> for LimitOverrides {
@@ -347,11 +346,11 @@ mod tests {
                 assert!(error.contains(word), "{word:?} is not in {error:?}");
             }
         };
-        check(r#"{"tenants": {"a": {"shard": 8}}}"#, &["tenant a", "shard"]);
-        check(r#"{"tenants": {"a": {"shards": "many"}}}"#, &["tenant a", "shards", "many"]);
-        check(r#"{"tenants": {"a": {"max_line_size": "big"}}}"#, &["tenant a", "max_line_size"]);
-        check(r#"{"tenants": {"a": {"retention": {"spans": "1d"}}}}"#, &["tenant a", "retention", "spans"]);
-        check(r#"{"tenants": {"a": {"retention": {"logs": "long"}}}}"#, &["tenant a", "retention", "long"]);
+        check(r#"{"tenants": {"a": {"shard": 8}}}"#, &["tenants.a.shard:", "did you mean `shards`?"]);
+        check(r#"{"tenants": {"a": {"shards": "many"}}}"#, &["tenants.a.shards", "many"]);
+        check(r#"{"tenants": {"a": {"max_line_size": "big"}}}"#, &["tenants.a.max_line_size"]);
+        check(r#"{"tenants": {"a": {"retention": {"spans": "1d"}}}}"#, &["tenants.a.retention", "spans"]);
+        check(r#"{"tenants": {"a": {"retention": {"logs": "long"}}}}"#, &["tenants.a.retention", "long"]);
         check(r#"{"tenants": {"a/b": {}}}"#, &["'/'"]);
         check(r#"{"defaults": {"shard": 8}}"#, &["shard"]);
     }

@@ -2,6 +2,7 @@
 
 use crate::error::MembershipError;
 use crate::member;
+use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -93,7 +94,7 @@ impl Default for GossipSettings {
 
 impl ClusterSettings {
     /// Validates the settings. An error names the key and the valid values.
-    pub fn check(&self) -> Result<(), MembershipError> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         check_setting("cluster.name", &self.name, member::NAME_LIMIT)?;
         check_setting("cluster.zone", &self.zone_name(), member::ZONE_LIMIT)?;
         self.member_name()?;
@@ -105,7 +106,7 @@ impl ClusterSettings {
     }
 
     /// `member`, or the host name if that is empty.
-    pub fn member_name(&self) -> Result<String, MembershipError> {
+    pub fn member_name(&self) -> Result<String, InvalidSetting> {
         let name = match self.member.is_empty() {
             false => self.member.clone(),
             true => host_name()?,
@@ -145,15 +146,15 @@ impl ClusterSettings {
     }
 
     /// The `host:port` of this member: `advertise`, or `listen` if that is empty.
-    pub fn address(&self) -> Result<String, MembershipError> {
+    pub fn address(&self) -> Result<String, InvalidSetting> {
         if self.advertise.is_empty() && (self.listen.ip().is_unspecified() || self.listen.port() == 0) {
             let text = format!("is empty, and other members cannot connect to {} (cluster.listen)", self.listen);
-            return Err(MembershipError::Settings { key: "cluster.advertise", text });
+            return Err(InvalidSetting::because("cluster.advertise", text));
         }
         let address = match self.advertise.trim_matches(['[', ']']).parse::<IpAddr>() {
             Ok(ip) if ip.is_unspecified() => {
                 let text = format!("is {ip}, to which other members cannot connect");
-                return Err(MembershipError::Settings { key: "cluster.advertise", text });
+                return Err(InvalidSetting::because("cluster.advertise", text));
             }
             Ok(ip) => SocketAddr::new(ip.to_canonical(), self.listen.port()).to_string(),
             Err(_) if self.advertise.is_empty() => self.listen.to_string(),
@@ -178,7 +179,7 @@ fn zone_of_address(address: IpAddr) -> String {
 }
 
 impl GossipSettings {
-    pub fn check(&self) -> Result<(), MembershipError> {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
         let bounds = [
             ("cluster.gossip.probe_interval", self.probe_interval, 100, 60_000),
             ("cluster.gossip.probe_timeout", self.probe_timeout, 20, 30_000),
@@ -192,10 +193,7 @@ impl GossipSettings {
             let least = Duration::from_millis(least);
             let most = Duration::from_millis(most);
             if !(least..=most).contains(&value) {
-                return Err(MembershipError::Settings {
-                    key,
-                    text: format!("is {value:?}, it must be {least:?} to {most:?}"),
-                });
+                return Err(InvalidSetting::because(key, format!("is {value:?}, it must be {least:?} to {most:?}")));
             }
         }
         if self.probe_timeout * 2 >= self.probe_interval {
@@ -203,41 +201,39 @@ impl GossipSettings {
                 "is {:?}, it must be less than half of {:?} (cluster.gossip.probe_interval)",
                 self.probe_timeout, self.probe_interval
             );
-            return Err(MembershipError::Settings { key: "cluster.gossip.probe_timeout", text });
+            return Err(InvalidSetting::because("cluster.gossip.probe_timeout", text));
         }
         if self.remember_down < self.suspicion * 10 {
             let text = format!(
                 "is {:?}, it must be at least ten times {:?} (cluster.gossip.suspicion)",
                 self.remember_down, self.suspicion
             );
-            return Err(MembershipError::Settings { key: "cluster.gossip.remember_down", text });
+            return Err(InvalidSetting::because("cluster.gossip.remember_down", text));
         }
         Ok(())
     }
 }
 
-fn host_name() -> Result<String, MembershipError> {
+fn host_name() -> Result<String, InvalidSetting> {
     let host = rustix::system::uname();
     match host.nodename().to_str() {
         Ok(name) if !name.is_empty() && name != "localhost" => Ok(name.to_owned()),
         _ => {
             let text = "is empty, and this host has no name to use instead".to_owned();
-            Err(MembershipError::Settings { key: "cluster.member", text })
+            Err(InvalidSetting::because("cluster.member", text))
         }
     }
 }
 
-fn check_setting(key: &'static str, value: &str, limit: usize) -> Result<(), MembershipError> {
+fn check_setting(key: &'static str, value: &str, limit: usize) -> Result<(), InvalidSetting> {
     with_key(key, member::check_word("", value, limit))
 }
 
 /// Replaces the member's field in an error by the settings key.
-fn with_key(key: &'static str, result: Result<(), MembershipError>) -> Result<(), MembershipError> {
+fn with_key(key: &'static str, result: Result<(), MembershipError>) -> Result<(), InvalidSetting> {
     result.map_err(|error| match error {
-        MembershipError::Member { value, text, .. } => {
-            MembershipError::Settings { key, text: format!("{value:?} {text}") }
-        }
-        other => other,
+        MembershipError::Member { value, text, .. } => InvalidSetting::because(key, format!("{value:?} {text}")),
+        other => InvalidSetting::because(key, other),
     })
 }
 

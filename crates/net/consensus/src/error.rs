@@ -7,8 +7,8 @@ use std::time::Duration;
 
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ConsensusError {
-    #[error("consensus.{text}")]
-    Settings { text: String },
+    #[error(transparent)]
+    Settings(#[from] model::InvalidSetting),
     /// This node is not the leader. Nothing was logged; retry at `leader` if it is known.
     #[error("this node does not lead group {group}, {}", leader_text(*leader))]
     NotLeader { group: GroupId, me: NodeId, leader: Option<NodeId> },
@@ -63,7 +63,7 @@ pub enum ConsensusError {
 impl ConsensusError {
     pub fn reason(&self) -> Reason {
         match self {
-            ConsensusError::Settings { .. } => Reason::BadInput,
+            ConsensusError::Settings(_) => Reason::BadInput,
             ConsensusError::TooLarge { .. } => Reason::TooLarge,
             ConsensusError::NoEntry { .. } => Reason::NotFound,
             ConsensusError::Timeout { .. } => Reason::Timeout,
@@ -94,7 +94,7 @@ impl From<journal::JournalError> for ConsensusError {
     fn from(error: journal::JournalError) -> ConsensusError {
         match error {
             journal::JournalError::Full { used, limit, disk } => ConsensusError::JournalFull { used, limit, disk },
-            journal::JournalError::Settings { text } => ConsensusError::Settings { text: format!("journal.{text}") },
+            journal::JournalError::Settings(invalid) => invalid.into(),
             journal::JournalError::Corrupt { .. } => ConsensusError::JournalCorrupt(error.to_string()),
             other => ConsensusError::Failed(other.to_string()),
         }

@@ -243,7 +243,7 @@ impl HostParts {
     ) -> Result<HostParts, ConsensusError> {
         settings.check()?;
         if me.0 == 0 {
-            return Err(ConsensusError::Settings { text: "the node id must not be zero".to_owned() });
+            return Err(model::InvalidSetting::new("the node id", "must not be zero").into());
         }
         fs::create_dir_all(dir).map_err(|e| ConsensusError::io("make", dir, &e))?;
         node_file::check_owner(dir, me)?;

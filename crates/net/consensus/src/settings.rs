@@ -1,7 +1,6 @@
 //! The settings of the Raft host.
 
-use crate::error::ConsensusError;
-use model::ByteSize;
+use model::{ByteSize, InvalidSetting};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -55,24 +54,28 @@ impl Default for ConsensusSettings {
 
 impl ConsensusSettings {
     /// Checks all fields. The error names the field, its value and its bounds.
-    pub fn check(&self) -> Result<(), ConsensusError> {
-        let bad = |text: String| Err(ConsensusError::Settings { text });
+    pub fn check(&self) -> Result<(), InvalidSetting> {
+        let bad = |key: &str, why: String| Err(InvalidSetting::new(key, why).within("ingester.consensus"));
         if self.tick < Duration::from_millis(1) {
-            return bad(format!("tick is {:?}, it must be at least 1ms", self.tick));
+            return bad("tick", format!("is {:?}, it must be at least 1ms", self.tick));
         }
-        if self.heartbeat_ticks == 0 || self.election_ticks < 2 * self.heartbeat_ticks {
-            return bad(format!(
-                "heartbeat_ticks is {} and election_ticks {}: the first must be at least 1, the second twice that",
-                self.heartbeat_ticks, self.election_ticks
-            ));
+        if self.heartbeat_ticks == 0 {
+            return bad("heartbeat_ticks", "is 0, it must be at least 1".to_owned());
+        }
+        if self.election_ticks / 2 < self.heartbeat_ticks {
+            let why = format!(
+                "is {}, it must be at least twice {} (heartbeat_ticks)",
+                self.election_ticks, self.heartbeat_ticks
+            );
+            return bad("election_ticks", why);
         }
         if self.round_pace > Duration::from_millis(100) {
-            return bad(format!("round_pace is {:?}, it must be at most 100ms", self.round_pace));
+            return bad("round_pace", format!("is {:?}, it must be at most 100ms", self.round_pace));
         }
         if !(1..=64).contains(&self.apply_threads) {
-            return bad(format!("apply_threads is {}, it must be 1 to 64", self.apply_threads));
+            return bad("apply_threads", format!("is {}, it must be 1 to 64", self.apply_threads));
         }
-        Ok(self.journal.check()?)
+        self.journal.check()
     }
 
     /// The size limit of an entry: half a journal file, so that a record and the file's other contents always fit.

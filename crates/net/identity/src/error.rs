@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    #[error("{key} {why}")]
-    Settings { key: &'static str, why: String },
+    #[error(transparent)]
+    Settings(#[from] model::InvalidSetting),
     /// A file from the settings cannot be read.
     #[error("cannot read {} ({key}): {source}", path.display())]
     Read { key: &'static str, path: PathBuf, source: io::Error },

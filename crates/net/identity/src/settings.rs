@@ -2,7 +2,7 @@
 
 use crate::dns_pattern::DnsPattern;
 use crate::error::IdentityError;
-use model::Role;
+use model::{InvalidSetting, Role};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -57,13 +57,13 @@ impl TlsSettings {
     pub fn check(&self) -> Result<(), IdentityError> {
         for (key, path) in self.paths() {
             if path.as_os_str().is_empty() {
-                return Err(IdentityError::Settings { key, why: "is not set: it names a PEM file".into() });
+                return Err(InvalidSetting::new(key, "is not set: it names a PEM file").into());
             }
             std::fs::File::open(path).map_err(|source| IdentityError::Read { key, path: path.to_owned(), source })?;
         }
         if !(MIN_RELOAD..=MAX_RELOAD).contains(&self.reload) {
             let why = format!("is {}, the range is 10ms to 1d", settings::duration::format(self.reload));
-            return Err(IdentityError::Settings { key: "tls.reload", why });
+            return Err(InvalidSetting::new("tls.reload", why).into());
         }
         self.patterns().map(|_| ())
     }
@@ -76,7 +76,7 @@ impl TlsSettings {
     pub(crate) fn patterns(&self) -> Result<Vec<(DnsPattern, Role)>, IdentityError> {
         let rule = |rule: &NameSettings| match DnsPattern::parse(&rule.dns) {
             Ok(pattern) => Ok((pattern, rule.role)),
-            Err(why) => Err(IdentityError::Settings { key: "tls.names", why: format!("{:?} {why}", rule.dns) }),
+            Err(why) => Err(InvalidSetting::new("tls.names", format!("{:?} {why}", rule.dns)).into()),
         };
         self.names.iter().map(rule).collect()
     }

@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 #[derive(Debug, thiserror::Error)]
 pub enum MeshError {
     #[error(transparent)]
+    Settings(#[from] model::InvalidSetting),
+    #[error(transparent)]
     Cluster(#[from] cluster::MembershipError),
     #[error(transparent)]
     Identity(#[from] identity::IdentityError),

@@ -48,12 +48,7 @@ pub type FileCheck = Box<dyn Fn(&SettingsSources) -> Result<(), SettingsError> +
 impl ProcessNode {
     /// Returns the limits of all tenants. From now on they follow the settings file, as long as `check` accepts them.
     /// While `file_check` fails, the process has a fault, but valid limits still apply.
-    pub fn watch_limits(
-        &self,
-        overrides: LimitOverrides,
-        check: LimitCheck,
-        file_check: Option<FileCheck>,
-    ) -> Arc<LimitTable> {
+    pub fn watch_limits(&self, overrides: LimitOverrides, check: LimitCheck, file_check: FileCheck) -> Arc<LimitTable> {
         let table = Arc::new(LimitTable::new(&overrides));
         if self.sources().file_path().is_some() {
             let sources = self.sources().clone();
@@ -73,7 +68,7 @@ struct LimitWatcher {
     /// The limits in effect.
     overrides: LimitOverrides,
     check: LimitCheck,
-    file_check: Option<FileCheck>,
+    file_check: FileCheck,
     table: Arc<LimitTable>,
     health: ProcessHealth,
 }
@@ -96,8 +91,7 @@ impl LimitWatcher {
         let shown = path.display().to_string();
         self.seen = found;
         let applied = self.load().map(|overrides| self.apply(overrides, &shown));
-        let checked = self.file_check.as_ref().map_or(Ok(()), |check| check(&self.sources));
-        let error = checked.map_err(Box::from).and(applied).err();
+        let error = (self.file_check)(&self.sources).and(applied).err();
         self.health.report(ProcessFault::InvalidLimits, error.map(|error| error.to_string()));
     }
 
@@ -109,8 +103,12 @@ impl LimitWatcher {
         self.overrides = overrides;
     }
 
-    fn load(&self) -> Result<LimitOverrides, Box<dyn std::error::Error>> {
-        let ReloadableSettings { limits, tenants, limit_templates, access } = self.sources.load()?;
+    fn load(&self) -> Result<LimitOverrides, SettingsError> {
+        self.sources.load_checked(&ReloadableSettings::default(), |settings| self.build_overrides(settings))
+    }
+
+    fn build_overrides(&self, settings: ReloadableSettings) -> Result<LimitOverrides, InvalidSetting> {
+        let ReloadableSettings { limits, tenants, limit_templates, access } = settings;
         let groups = access.groups.into_values();
         let assignments = groups
             .flat_map(|group| group.tenants.into_iter().zip(group.template.into_iter().cycle()))
@@ -138,7 +136,7 @@ mod tests {
             seen: None,
             overrides,
             check,
-            file_check: None,
+            file_check: Box::new(|_| Ok(())),
             table,
             health: ProcessHealth::default(),
         }

@@ -58,6 +58,7 @@ pub fn print_failure(why: impl Display, code: ExitCode) -> ExitCode {
 /// Prints a text to standard error, prefixed with the program's name.
 pub fn print_message(text: impl Display) {
     let name = std::env::args().next().unwrap_or_default();
+    let text = settings::redact_credentials(&text.to_string());
     eprintln!("{}: {text}", name.rsplit('/').next().unwrap_or("ouro"));
 }
 

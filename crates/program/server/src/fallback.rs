@@ -111,14 +111,19 @@ pub fn watch_limits(running: &OuroSettings, role: Option<Role>, node: &ProcessNo
     Ok(node.watch_limits(running.overrides()?, builtin_signals::check_limits, file_check(running, role, node)))
 }
 
-/// For a process that has started from the fallback with `running`, returns the check that its settings file has failed.
-fn file_check(running: &OuroSettings, role: Option<Role>, node: &ProcessNode) -> Option<FileCheck> {
-    let fallback = node.sources().fallback_in_use()?.to_owned();
+/// Returns the check of a changed settings file. After a start from the fallback, the file must also fit `running`.
+fn file_check(running: &OuroSettings, role: Option<Role>, node: &ProcessNode) -> FileCheck {
+    let Some(fallback) = node.sources().fallback_in_use().map(str::to_owned) else {
+        return Box::new(move |sources| {
+            let loaded = load_for_disk(sources, role, ClusterIdentity::check_same_name);
+            loaded.map(drop).map_err(|why| SettingsError::Invalid { why })
+        });
+    };
     let running = running.clone();
-    Some(Box::new(move |sources| {
+    Box::new(move |sources| {
         let loaded = load_successor(sources, &running, role);
         loaded.map(drop).map_err(|why| SettingsError::Invalid { why: describe_refusal(&why, &fallback) })
-    }))
+    })
 }
 
 /// Runs the compactor, but not with the limits of a fallback: its retention may be outdated, and deleted rows are lost.

@@ -116,13 +116,11 @@ impl OuroSettings {
     pub fn load(sources: &SettingsSources, role: Option<Role>) -> Result<OuroSettings, SettingsError> {
         let mut defaults = OuroSettings::default();
         defaults.listen.set_port(role.map_or(3100, default_port));
-        let settings = sources.load_over(&defaults)?;
-        settings.check(role).map_err(|why| SettingsError::Invalid { why: why.to_string() })?;
-        Ok(settings)
+        sources.load_checked(&defaults, |settings| settings.check(role).map(|()| settings))
     }
 
     /// Checks the values. Returns a message for the first invalid one.
-    fn check(&self, role: Option<Role>) -> anyhow::Result<()> {
+    fn check(&self, role: Option<Role>) -> Result<(), InvalidSetting> {
         if role.is_some() {
             self.cluster.check()?;
         }
@@ -133,21 +131,23 @@ impl OuroSettings {
         for (signal, count) in self.shards.by_signal.iter() {
             let min = u32::from(signal.is_initial());
             if !(min..=1024).contains(count) {
-                anyhow::bail!("shards.{signal} is {count}, it must be {min} to 1024");
+                return Err(
+                    InvalidSetting::new(signal, format!("is {count}, it must be {min} to 1024")).within("shards")
+                );
             }
         }
         self.http.check()?;
         self.objects.check()?;
         self.access.check(&|name| self.limit_templates.contains_key(name))?;
         self.log.check()?;
-        self.ingester.consensus.check().map_err(|e| anyhow::anyhow!("ingester.{e}"))?;
+        self.ingester.consensus.check()?;
         self.distributor.check()?;
         self.compactor.check()?;
         self.ruler.check()?;
         self.web.check()?;
         self.observe.check()?;
         self.traces.check()?;
-        Ok(self.overrides()?.check(builtin_signals::check_limits)?)
+        self.overrides()?.check(builtin_signals::check_limits)
     }
 
     pub fn cluster_identity(&self) -> ingester::ClusterIdentity {
@@ -251,6 +251,46 @@ mod tests {
         };
         assert_eq!(reload(&OuroSettings::default().render()), Ok(()));
         assert!(reload("[tenant.a]\n").expect_err("refused").ends_with("did you mean `tenants`?"));
+    }
+
+    #[test]
+    fn checks_name_the_full_key_and_its_line() {
+        for (section, line) in [
+            ("cluster.gossip", "spread = '0s'"),
+            ("shards", "logs = 0"),
+            ("log", "level = 'loud'"),
+            ("compactor", "fan_in = 1"),
+            ("ingester.consensus", "election_ticks = 1"),
+            ("ingester.consensus.journal", "max_size = '1KiB'"),
+            ("limits.traces.sampling", "share = 2"),
+            ("limit_templates.small", "max_line_size = 'long'"),
+            ("limit_templates.small.ha", "failover = 'x'"),
+            ("tenants.shop.retention", "logs = '3x'"),
+            ("tenants.'shop.eu'", "retension = {}"),
+            ("tenants.'shop.eu'.traces.sampling", "share = 2"),
+        ] {
+            let text = format!("[cluster]\nadvertise = 'a:1'\nmember = 'a'\n[tenants.shop]\n[{section}]\n{line}\n");
+            let error = load(&text, Some(Role::Ruler)).expect_err(line);
+            let key = format!("{}.{}", section.replace('\'', ""), line.split(' ').next().expect("a key"));
+            assert!(error.starts_with(&key) && error.ends_with("s.toml, line 6)"), "{error}");
+        }
+    }
+
+    #[test]
+    fn checks_name_the_item_of_a_list() {
+        let rule = |keep: &str| format!("[[tenants.a.retention.shorter]]\nlogs = '{{a=\"b\"}}'\nkeep = '{keep}'\n");
+        let error = load(&(rule("1d") + &rule("3x")), None).expect_err("invalid");
+        assert!(error.starts_with("tenants.a.retention.shorter.1.keep") && error.ends_with("line 6)"), "{error}");
+    }
+
+    #[test]
+    fn checks_name_a_variable_but_no_source_of_a_default() {
+        let sources = SettingsSources::default().with_variables([("OURO_COMPACTOR__FAN_IN".into(), "1".into())]);
+        let error = OuroSettings::load(&sources, None).expect_err("invalid").to_string();
+        assert!(error.ends_with("(OURO_COMPACTOR__FAN_IN=\"1\")"), "{error}");
+
+        let error = load("[cluster]\nmember = 'a'\n", Some(Role::Ruler)).expect_err("invalid");
+        assert!(error.starts_with("cluster.advertise") && !error.contains("s.toml"), "{error}");
     }
 
     #[test]

@@ -28,9 +28,6 @@ impl Default for ObjectStorageSettings {
     }
 }
 
-/// Parts of the names of options whose values are never shown.
-const SECRETS: [&str; 5] = ["secret", "token", "key", "password", "credential"];
-
 impl ObjectStorageSettings {
     pub(crate) fn url_error(&self, why: impl ToString) -> ObjectStorageError {
         ObjectStorageError::Url { url: settings::redact_text(&self.url), why: settings::redact_text(&why.to_string()) }
@@ -52,7 +49,7 @@ impl ObjectStorageSettings {
     pub fn redacted(&self) -> ObjectStorageSettings {
         let mut copy = self.clone();
         for (name, value) in &mut copy.options {
-            if SECRETS.iter().any(|secret| name.to_ascii_lowercase().contains(secret)) {
+            if settings::is_secret(&format!("objects.options.{name}"), value) {
                 *value = "<hidden>".into();
             }
         }

@@ -38,7 +38,11 @@ impl MainServer {
         let file = |argument: &Option<_>, key| argument.clone().or(root.get(key).path()).map(SecretSource::File);
         let key = root.get("address");
         let in_file = key.non_empty_text();
-        let address = args.address.as_deref().filter(|address| !address.is_empty()).or(in_file);
+        let in_arguments = args.address.as_deref().filter(|address| !address.is_empty());
+        let refuse_address = |why: &str| match in_arguments {
+            Some(_) => root.error(format!("--address or OURO_ADDRESS: {why}")),
+            None => key.error(why),
+        };
         let token_variable = variable("OURO_TOKEN").filter(|token| !token.is_empty());
         let token = file(&args.token_file, "token_file")
             .or(token_variable.map(|token| SecretSource::Text(token.trim().into())));
@@ -50,7 +54,9 @@ impl MainServer {
             ..TlsClientConfig::default()
         };
         MainServer {
-            address: address.and_then(|address| normalize_address(address).map_err(|why| key.error(why)).ok()),
+            address: in_arguments
+                .or(in_file)
+                .and_then(|address| normalize_address(address).map_err(refuse_address).ok()),
             tenant: args.tenant.clone().or(root.get("tenant").tenant()),
             http: ConnectionConfig {
                 authorization: token.map(HttpAuthorization::bearer),

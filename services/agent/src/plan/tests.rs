@@ -49,6 +49,13 @@ fn with_address() -> AgentArgs {
 }
 
 #[test]
+fn a_wrong_address_in_the_arguments_is_not_blamed_on_the_key() {
+    let args = AgentArgs { address: Some("htp://a".into()), ..AgentArgs::default() };
+    let (_, findings) = read(&[("config", "address: http://a")], args);
+    assert!(findings.iter().any(|text| text.contains("error: --address or OURO_ADDRESS: ")), "{findings:?}");
+}
+
+#[test]
 fn without_a_file_the_host_is_collected() {
     let (plan, findings) = read(&[], with_address());
     assert_eq!(findings, [""; 0]);

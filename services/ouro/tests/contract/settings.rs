@@ -82,7 +82,7 @@ fn unknown_variables_are_ignored_with_a_warning() {
         64,
         &["OURO_SHARDS__LOGS=\"many\"", "default is 4"],
     );
-    check(dir.path(), &["--check"], &[("OURO_LOG", "debug")], 64, &["OURO_LOG=\"debug\"", "section", "level"]);
+    check(dir.path(), &["--check"], &[("OURO_LOG", "debug")], 64, &["(OURO_LOG)", "section", "level"]);
 }
 
 #[test]
@@ -125,6 +125,12 @@ fn secrets_are_neither_printed_nor_quoted_in_errors() {
         ("ruler.alertmanagers = [{url='http://a', http_config.bearer_token='987654'}]", (key, "a"), "http_config = "),
         ("ruler.alertmanagers = [{url='http://a', http_config.basic_auth='987654'}]", (key, "a"), "basic_auth"),
         ("ruler.alertmanagers = [{url='http://a', user='u', http_config={}}]", (key, "a"), "only there"),
+        ("", ("OURO_ACCESS__TOKENS__A__SHA256", "x987654"), "OURO_ACCESS__TOKENS__A__SHA256"),
+        ("", ("OURO_RULER__NOTIFICATIONS", "x987654"), "expected a section"),
+        ("", ("OURO_OBSERVE__PUSH_URL", "me:987654@localhost"), "(OURO_OBSERVE__PUSH_URL)"),
+        ("access.oidc.scopes = 'client_secret:987654'", (key, "a"), "access.oidc.scopes"),
+        ("access.oidc.'client_secret:987654' = 1", (key, "a"), "unknown field"),
+        ("access.tokens.a = '987654'", (key, "a"), "access.tokens.a: expected a section"),
         ("objects.options.token = 987654", (key, "a"), "objects.options.token: expected a string"),
         ("\nobjects.options.token = '987654", (key, "a"), "line 2"),
     ] {

@@ -81,6 +81,7 @@ impl ConfigFile {
         // All keys are missing in a file that could not be parsed.
         if self.is_parsed {
             let file = self.path.display().to_string();
+            let text = settings::redact_credentials(&text);
             self.findings.borrow_mut().push(ConfigFinding { level, file, line, key: key.to_owned(), text });
         }
     }
@@ -102,13 +103,13 @@ impl ConfigFile {
             }
             NodeContent::Section(entries) => {
                 for (name, value) in entries {
-                    let key = child_key(key, name);
                     match value.reading.get() {
                         NodeReading::Unread => {
                             let text = unsupported_text(name, &node.missing_keys.borrow());
+                            let key = child_key(key, &settings::redact_key(name));
                             self.add_finding(FindingLevel::Error, value.line, &key, text);
                         }
-                        _ => self.report_unread_keys(value, &key),
+                        _ => self.report_unread_keys(value, &child_key(key, name)),
                     }
                 }
             }

@@ -107,9 +107,17 @@ fn a_connection_has_its_files_in_the_folder_of_the_file() {
 }
 
 #[test]
+fn findings_hide_tokens() {
+    let file = ConfigFile::parse("a.yml", "");
+    file.root().error(format!("ouro_a_{} is missing", "hush".repeat(8)));
+    assert_eq!(file.finish()[0].text, "ouro_a_… is missing");
+}
+
+#[test]
 fn mistakes_in_a_connection_are_named() {
     for (keys, want) in [
         ("oauth2: {client_id: 1}", "3: error: jobs[0].oauth2: token_url is missing"),
+        ("basic_auth: {username: u, password:hush}", "basic_auth.password:<hidden>: this key is not supported"),
         ("tls_config: {ca_fiel: a}", "did you mean `ca_file`?"),
         ("tls_config: {ca_ref: a}", "3: error: jobs[0].tls_config.ca_ref: this key is not supported"),
         ("proxy_connect_header: {A: b}", "proxy_connect_header.A: expected a list"),

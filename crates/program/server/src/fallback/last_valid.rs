@@ -41,7 +41,7 @@ pub fn copy_path(data: &Path, sources: &SettingsSources, role: Option<Role>) -> 
 
 /// The candidates that keep most of the settings file come first.
 pub fn find_on_disk(sources: &SettingsSources, role: Option<Role>) -> Vec<FallbackCandidate> {
-    let setting = sources.load_over(&DataFolderSetting { data: OuroSettings::default().data }).ok();
+    let setting = sources.load_checked(&DataFolderSetting { data: OuroSettings::default().data }, Ok).ok();
     let path = setting.and_then(|setting| copy_path(&setting.data, sources, role));
     let Some(path) = path.filter(|path| has_content(path)) else { return Vec::new() };
 

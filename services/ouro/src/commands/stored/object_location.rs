@@ -28,9 +28,7 @@ impl StoreLocation {
             .with_file(args.config.as_deref())
             .with_environment()
             .with_flag("data", args.data.clone());
-        let location: StoreLocation = sources.load()?;
-        location.objects.check()?;
-        Ok(location)
+        Ok(sources.load_checked(&StoreLocation::default(), |location| location.objects.check().map(|()| location))?)
     }
 }
 
