@@ -131,15 +131,33 @@ def repeating(action: Callable[[], None]) -> Iterator[Future[None]]:
         task.result()
 
 
+# ---------------------------------------------------------------- ports
+
+# As in tests/src/ports.rs, a range belongs to the process that listens on its first port.
+PORT_RANGES = range(15_000, 30_000, 250)
+unused_ports: list[int] = []
+unused_ports_lock = threading.Lock()
+
+
+def reserve_range() -> range:
+    """Returns consecutive free ports. No other test gets them while this process runs."""
+    for first in PORT_RANGES:
+        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", first)) as listener:
+            ports = range(first + 1, first + PORT_RANGES.step)
+            for port in ports:
+                with socket.socket() as probe:
+                    probe.bind(("127.0.0.1", port))
+            listener.detach()
+            return ports
+    raise Failed(f"found no free range of ports from {PORT_RANGES.start} to {PORT_RANGES.stop}")
+
+
 def free_ports(count):
-    """Returns different ports that are free now."""
-    sockets = [socket.socket() for _ in range(count)]
-    for one in sockets:
-        one.bind(("127.0.0.1", 0))
-    ports = [one.getsockname()[1] for one in sockets]
-    for one in sockets:
-        one.close()
-    return ports
+    """Returns reserved ports, each of them only once."""
+    with unused_ports_lock:
+        while len(unused_ports) < count:
+            unused_ports.extend(reserve_range())
+        return [unused_ports.pop() for _ in range(count)]
 
 
 # ---------------------------------------------------------------- HTTP
@@ -365,7 +383,7 @@ class Cluster:
 
     def __init__(self, story, args, limits):
         self.story, self.folder, self.killed = story, story.folder / "cluster", 0
-        command = [story.ouro_path, "dev", "--json", "--data", self.folder, "--base-port", free_range(), *args]
+        command = [story.ouro_path, "dev", "--json", "--data", self.folder, "--base-port", reserve_range().start, *args]
         self.start(command)
         if limits is None:
             return
@@ -413,16 +431,3 @@ class Cluster:
     def end(self):
         """Shuts the cluster down, and returns the exit code."""
         return self.child.end(seconds=self.child.patience)
-
-
-def free_range():
-    """Returns the first port of a free range for a cluster. The kernel does not use these for outgoing connections."""
-    for first in range(20_000, 30_000, 250):
-        try:
-            for port in range(first, first + 200):
-                with socket.socket() as one:
-                    one.bind(("127.0.0.1", port))
-            return first
-        except OSError:
-            continue
-    raise Failed("found no 200 consecutive free ports from 20000 to 30000")

@@ -13,6 +13,7 @@ pub mod journal_records;
 pub mod ledger;
 pub mod load_balancer;
 pub mod metrics_page;
+pub mod ports;
 pub mod process;
 pub mod process_cluster;
 pub mod recovery;

@@ -2,14 +2,13 @@
 
 use crate::client::{TestClient, wait_until};
 use crate::load_balancer::LoadBalancer;
+use crate::ports::free_port;
 use crate::process::{ProcessExit, ProgramHome, TestProcess};
 use crate::zone_networks::ZoneNetworks;
 use identity::CertificateAuthority;
 use model::Role;
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU16, Ordering};
 use tempfile::TempDir;
 
 /// Ingester settings of all tests. Journal files are small, elections are fast, and flushes are so frequent that
@@ -375,21 +374,5 @@ impl ProcessMember {
     /// Returns the member's name and URL.
     pub fn name_and_url(&self) -> (String, String) {
         (self.name.clone(), self.url())
-    }
-}
-
-/// Returns a port that nothing listens on. It is below the kernel's ephemeral ports, so no outgoing connection takes it
-/// either.
-pub fn free_port() -> u16 {
-    const FIRST: u16 = 10_000;
-    const COUNT: u16 = 20_000;
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Test programs that run in parallel start at different ports.
-    let begin = (std::process::id() % 500) as u16 * 40;
-    loop {
-        let port = FIRST + (begin + NEXT.fetch_add(1, Ordering::Relaxed)) % COUNT;
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
-            return port;
-        }
     }
 }

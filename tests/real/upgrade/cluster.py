@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from harness import Child, Failed, Story, free_range, meter, request, wait_for
+from harness import Child, Failed, Story, meter, request, reserve_range, wait_for
 
 INGESTERS = ["ingester-0", "ingester-1", "ingester-2"]
 DISTRIBUTORS = ["distributor-0", "distributor-1"]
@@ -32,7 +32,7 @@ class MixedCluster:
         self.previous = previous
         self.children: dict[str, Child] = {}
         self.programs: dict[str, Path] = {}
-        first_port = free_range()
+        first_port = reserve_range().start
         self.http_ports = {name: first_port + index for index, name in enumerate(MEMBERS)}
         self.admin_token = self.run_previous("tokens", "generate")
         story.write("admin.token", self.admin_token)

@@ -2,5 +2,7 @@
 
 mod follow;
 mod pipe;
+#[path = "../../../../tests/src/ports.rs"]
+mod ports;
 mod program;
 mod server;

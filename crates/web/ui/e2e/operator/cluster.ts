@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -16,11 +17,25 @@ export interface DevCluster {
   kill(name: string): void;
 }
 
+/** Returns the start of a range for this test. As in tests/src/ports.rs, a listener on the port before reserves it. */
+async function reservePorts(): Promise<number> {
+  for (let first = 15_000; first < 30_000; first += 250) {
+    const listener = createServer().listen(first, "127.0.0.1");
+    try {
+      await once(listener, "listening");
+    } catch {
+      continue;
+    }
+    onTestFinished(() => void listener.close());
+    return first + 1;
+  }
+  throw new Error("found no free range of ports");
+}
+
 /** The cluster ends with the test. */
 export async function startCluster(): Promise<DevCluster> {
   const data = mkdtempSync(join(tmpdir(), "ouro-web-"));
-  // Below the ports that the system hands out, and those of the clusters of tests/real.
-  const basePort = 10_000 + (process.pid % 50) * 200;
+  const basePort = await reservePorts();
   const child = spawn(PROGRAM, ["dev", "--json", "--data", data, "--base-port", String(basePort)], {
     env: { ...process.env, OURO_WEB__FOLDER: WEB_FOLDER || undefined },
   });

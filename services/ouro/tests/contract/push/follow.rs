@@ -1,7 +1,8 @@
 //! `ouro push --follow`: a log grows and is rotated, and the process is restarted.
 
+use crate::push::ports::free_port;
 use crate::push::program::{PushProcess, wait_for};
-use crate::push::server::{FakePushServer, free_port};
+use crate::push::server::FakePushServer;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,8 @@
 //! `ouro push` with the output of a program, and with files.
 
+use crate::push::ports::free_port;
 use crate::push::program::{PushProcess, wait_for};
-use crate::push::server::{FakePushServer, free_port};
+use crate::push::server::FakePushServer;
 use std::collections::HashSet;
 
 fn lines(count: usize) -> Vec<String> {

@@ -6,18 +6,8 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::post;
 use std::collections::{HashSet, VecDeque};
-use std::net::TcpListener;
-use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use tokio::runtime::Runtime;
-
-/// Returns a port without a listener. It is below the range from which the system assigns ports.
-pub fn free_port() -> u16 {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let begin = 10_000 + (std::process::id() % 200) as u16 * 100;
-    let ports = std::iter::repeat_with(|| begin + NEXT.fetch_add(1, Relaxed) % 100);
-    ports.take(100).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).expect("a free port")
-}
 
 pub struct FakePushServer {
     state: Arc<FakePushState>,
