@@ -28,6 +28,8 @@ from stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
 PACKAGES = {"prometheus": "prometheus", "prometheus-node-exporter": "prometheus-node-exporter"}
 NOW = int(time.time())
 HISTORY_END = NOW // 86_400 * 86_400 - 86_400
+# Until 01:00 UTC, the block of the head begins yesterday. Without samples, that day would be a window without an upload.
+SAMPLES_END = HISTORY_END + 3600
 BLOCK_SECONDS = 486 * 3600
 HOST = {"instance": "host", "job": "node"}
 TENANT = {"X-Scope-OrgID": "infra"}
@@ -51,9 +53,9 @@ def write_history(story: Story, exporter: str, start: int) -> None:
     """Gives each series of the exporter a sample an hour. promtool would read one long file again for each block."""
     rng = random.Random(1)
     scraped = re.findall(r"(?m)^(node_\w+)(?:\{(.*)\})? (\S+)$", request(f"http://{exporter}/metrics")[1])
-    for first in range(start // BLOCK_SECONDS * BLOCK_SECONDS, HISTORY_END, BLOCK_SECONDS):
+    for first in range(start // BLOCK_SECONDS * BLOCK_SECONDS, SAMPLES_END, BLOCK_SECONDS):
         # No sample lies on the bound of a window, where Prometheus 2 and 3 differ.
-        times = range(max(first, start) + 3583, min(first + BLOCK_SECONDS, HISTORY_END), 3600)
+        times = range(max(first, start) + 3583, min(first + BLOCK_SECONDS, SAMPLES_END), 3600)
         lines = []
         for name, labels, value in scraped:
             series = f'{name}{{instance="host",job="node"{"," * bool(labels)}{labels}}}'
