@@ -20,8 +20,9 @@ from imports.command import DAY_MS, check_output, delete_rows, iso_time, run_com
 from imports.url_sources import check_url_sources
 from senders.pushes import encode_series, push_series
 
+TODAY = int(time.time() * 1000) // DAY_MS
 # The four days lie in one window of the compactor.
-START = (int(time.time() * 1000) // DAY_MS - 100) // 8 * 8 * DAY_MS
+START = (TODAY - 100) // 8 * 8 * DAY_MS
 END = START + 4 * DAY_MS
 MINUTE_MS = 60_000
 # Around each midnight.
@@ -131,8 +132,9 @@ def check_model(story: Story, ouro: Ouro, seeds: int) -> None:
             shutil.rmtree(path)
     story.write("ouro.toml", SETTINGS + QUICK_COMPACTOR)
     ouro.start()
-    # One block has the pushed samples.
-    wait_for("the merges of the days", lambda: all(len(list_blocks(ouro, tenant)) == 2 for tenant in models))
+    # One block has the imported samples, and one the pushed ones. Flushes of different days are not merged yet.
+    block_counts = {2} if time.time() * 1000 // DAY_MS == TODAY else {2, 3}
+    wait_for("the merges of the days", lambda: all(len(list_blocks(ouro, tenant)) in block_counts for tenant in models))
     compare(ouro, models, "after a rebuild of the catalog and merges")
 
     output = run_import()
