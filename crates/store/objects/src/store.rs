@@ -222,6 +222,10 @@ impl ObjectStorage {
         Box::pin(async move {
             let path = object_path(name);
             let len = range.end.saturating_sub(range.start);
+            // Stores refuse an empty range, so an object that was cut to nothing would not count as damaged.
+            if len == 0 {
+                return Ok(Bytes::new());
+            }
             let get = || self.client.get_range(&path, range.clone());
             let data = if self.is_local() {
                 self.request(StorageOperation::Read, name, Bytes::len, get).await?
