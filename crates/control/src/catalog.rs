@@ -4,11 +4,13 @@
 //! `Replace` replaces segments by blocks, under a [`CompactionLease`]. Every change increments the version.
 //! `object_selection` selects the objects to read so that a reader gets every row exactly once.
 //! A [`DerivedEntry`] lists an object that only makes reads of others faster.
+//! A [`CatalogGap`] stands for rows that a rebuild could not place.
 
 mod block_index;
 mod command;
 mod compaction_lease;
 mod entry;
+mod gap;
 pub mod imports;
 mod installation_id;
 mod merge_records;
@@ -21,6 +23,7 @@ pub mod usage;
 pub use command::{CatalogCommand, CatalogReply};
 pub use compaction_lease::CompactionLease;
 pub use entry::{BlockEntry, DerivedEntry, PartSize, RowPlace, SegmentEntry, ShardEntry, TenantEntry};
+pub use gap::{CatalogGap, GapKind, LogRange, SKIPPED_ENTRIES};
 pub use installation_id::InstallationId;
 pub use merge_records::MergeRecord;
 pub use object_name::ObjectName;

@@ -23,7 +23,7 @@ mod snapshot;
 pub use any_part::{AnyPart, PartInfo};
 pub use change_log::ChangeLog;
 pub use change_page::{apply_page, encode_pages};
-pub use command::{ClusterCommand, ClusterReply, encode_restore_entry};
+pub use command::{CATCH_UP_TAG, ClusterCommand, ClusterReply, encode_restore_entry};
 pub use error::ControlStateError;
 pub use feature_version::FeatureVersion;
 pub use machine::ControlState;

@@ -114,12 +114,6 @@ impl AlertingStore {
         true
     }
 
-    /// Returns the store with which a new control group continues this one. `now` is in Unix milliseconds.
-    pub fn restored(self, now: u64) -> AlertingStore {
-        let version = if self.version == 0 { 0 } else { now.max(self.version + 1) };
-        AlertingStore { version, restored_at: version, ..self }
-    }
-
     /// For an older ruler. Returns `None` if a copy with the version `known` is current.
     pub fn update_since(&self, known: u64) -> Option<AlertingUpdate> {
         let is_of_this_cluster = (self.restored_at..=self.version).contains(&known);
@@ -195,8 +189,14 @@ impl ControlPart for AlertingStore {
         self.tenants.size_bytes()
     }
 
-    fn decode_backup(json: &[u8], now_millis: u64) -> serde_json::Result<AlertingStore> {
-        Ok(serde_json::from_slice::<AlertingStore>(json)?.restored(now_millis))
+    /// A notification configuration is encrypted now, or has another key.
+    fn replaces_secrets(&self, copied: &AlertingStore) -> bool {
+        self.key_ids() != copied.key_ids()
+    }
+
+    fn restored(self, now_millis: u64) -> AlertingStore {
+        let version = if self.version == 0 { 0 } else { now_millis.max(self.version + 1) };
+        AlertingStore { version, restored_at: version, ..self }
     }
 }
 

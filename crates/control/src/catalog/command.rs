@@ -2,6 +2,7 @@
 
 use crate::catalog::compaction_lease::CompactionLease;
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry};
+use crate::catalog::gap::CatalogGap;
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::state::Catalog;
 use model::TenantId;
@@ -55,6 +56,12 @@ pub enum CatalogCommand {
     /// Confirms that the blocks added in this version are undamaged: their inputs may be deleted, unless they are being
     /// merged. Accepted only under the maintenance lease of this epoch.
     Settle { version: u64, epoch: u64 },
+    /// Records rows that cannot be placed. A gap of log entries must begin where the shard's last segment ended.
+    OpenGap { gap: CatalogGap },
+    /// Adds a segment whose entries all lie in one gap.
+    FillGap { segment: SegmentEntry },
+    /// Gives up the rows of gaps. Accepted only under the maintenance lease of this epoch.
+    CloseGaps { names: Vec<String>, epoch: u64 },
     /// A command for the delete requests. With an epoch, accepted only under the maintenance lease of that epoch.
     Delete {
         command: crate::deletes::DeleteCommand,

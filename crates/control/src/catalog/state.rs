@@ -2,6 +2,7 @@
 
 mod changes;
 mod derived;
+mod gaps;
 mod imports;
 
 pub use changes::CatalogChange;
@@ -10,6 +11,7 @@ use crate::catalog::block_index::BlockIndex;
 use crate::catalog::command::{CatalogCommand, CatalogReply};
 use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry, ShardEntry};
+use crate::catalog::gap::CatalogGap;
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::merge_records::{MergeRecord, MergeRecords};
 use crate::catalog::replacement;
@@ -25,6 +27,7 @@ use std::sync::Arc;
 /// The JSON of a segment without its tenants, and that of one tenant in it.
 const SEGMENT_JSON_BYTES: usize = 300;
 const TENANT_JSON_BYTES: usize = 150;
+const GAP_JSON_BYTES: usize = 250;
 
 /// All segments and blocks, the flush position of each shard, the leases, and the delete requests. Clones share the
 /// entries.
@@ -37,6 +40,8 @@ pub struct Catalog {
     blocks: BlockIndex,
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     derived: OrdMap<String, Arc<DerivedEntry>>,
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    gaps: OrdMap<String, Arc<CatalogGap>>,
     /// The maintenance lease.
     #[serde(default)]
     lease: CompactionLease,
@@ -138,6 +143,11 @@ impl Catalog {
         self.lease.epoch.max(self.merges.epoch)
     }
 
+    /// Whether no merge or import can add objects under this epoch any more.
+    pub fn has_lease_ended(&self, epoch: u64) -> bool {
+        epoch <= self.epoch() && self.merges.held.iter().all(|lease| lease.epoch != epoch)
+    }
+
     pub fn deletes(&self) -> &DeleteRequests {
         &self.deletes
     }
@@ -160,8 +170,14 @@ impl Catalog {
     fn apply_at(&mut self, command: &[u8], features: FeatureVersion) -> CatalogReply {
         let knows_derived = features >= FeatureVersion::DERIVED_OBJECTS;
         let knows_imports = features >= FeatureVersion::IMPORTS;
+        let knows_gaps = features >= FeatureVersion::CATALOG_GAPS;
         match serde_json::from_slice(command) {
             Ok(CatalogCommand::Add { segment }) => self.add(segment),
+            Ok(CatalogCommand::OpenGap { .. } | CatalogCommand::FillGap { .. } | CatalogCommand::CloseGaps { .. })
+                if !knows_gaps =>
+            {
+                CatalogReply::Refused { why: format!("the cluster has feature version {features}") }
+            }
             Ok(CatalogCommand::Restore { .. }) if self.version > 0 => {
                 CatalogReply::Refused { why: format!("the catalog has version {} already", self.version) }
             }
@@ -176,7 +192,8 @@ impl Catalog {
             Ok(
                 CatalogCommand::Remove { epoch: Some(epoch), .. }
                 | CatalogCommand::Delete { epoch: Some(epoch), .. }
-                | CatalogCommand::Settle { epoch, .. },
+                | CatalogCommand::Settle { epoch, .. }
+                | CatalogCommand::CloseGaps { epoch, .. },
             ) if !self.lease.is_held_under(epoch) => CatalogReply::Fenced { epoch: self.lease.epoch },
             Ok(CatalogCommand::Replace { epoch, ref removed, .. }) if !self.may_replace(epoch, removed) => {
                 CatalogReply::Fenced { epoch: self.epoch() }
@@ -216,6 +233,9 @@ impl Catalog {
             Ok(CatalogCommand::Import { .. }) => {
                 CatalogReply::Refused { why: format!("the cluster has feature version {features}") }
             }
+            Ok(CatalogCommand::OpenGap { gap }) => self.open_gap(gap),
+            Ok(CatalogCommand::FillGap { segment }) => self.fill_gap(segment),
+            Ok(CatalogCommand::CloseGaps { names, .. }) => self.close_gaps(&names),
             Ok(CatalogCommand::Settle { version, .. }) => {
                 self.merge_records.confirm(version, |name| self.merges.lease_on(name).is_some());
                 CatalogReply::Done { version: self.version }
@@ -243,17 +263,6 @@ impl Catalog {
             }
             Ok(CatalogCommand::Lease(_)) => CatalogReply::Gone { version: self.version },
             Err(error) => CatalogReply::Refused { why: error.to_string() },
-        }
-    }
-
-    /// Prepares a rebuilt catalog: releases all leases, makes later epochs higher than `epoch`, and lets shards
-    /// continue after these log indexes.
-    pub fn resume(&mut self, epoch: u64, logs: &[(ShardId, u64)]) {
-        self.merges = MergeLeases { epoch: self.epoch().max(epoch), held: Vec::new() };
-        self.lease = CompactionLease::default();
-        for &(shard, through) in logs {
-            let entry = ShardEntry { through: through.max(self.shard(shard).through), version: self.version };
-            self.set_shard(shard, entry);
         }
     }
 
@@ -339,6 +348,11 @@ impl Catalog {
         CatalogReply::Done { version: self.version }
     }
 
+    /// The lowest feature version of a cluster that can take it over.
+    pub fn min_feature_version(&self) -> FeatureVersion {
+        if self.gaps.is_empty() { FeatureVersion::INITIAL } else { FeatureVersion::CATALOG_GAPS }
+    }
+
     pub fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_default()
     }
@@ -384,7 +398,9 @@ impl ControlPart for Catalog {
 
     fn size_bytes(&self) -> u64 {
         let segments = self.segments().map(|segment| SEGMENT_JSON_BYTES + segment.tenants.len() * TENANT_JSON_BYTES);
-        segments.sum::<usize>() as u64 + self.blocks.size_bytes() + self.derived_json_bytes()
+        (segments.sum::<usize>() + self.gaps.len() * GAP_JSON_BYTES) as u64
+            + self.blocks.size_bytes()
+            + self.derived_json_bytes()
     }
 }
 

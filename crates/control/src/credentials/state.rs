@@ -256,6 +256,17 @@ impl ControlPart for CredentialState {
         (self.records.len() + self.groups.len()) as u64 * RECORD_JSON_BYTES
     }
 
+    fn has_saved_changes(&self, copied: &CredentialState) -> bool {
+        self.changes_since(copied).any(|change| match change {
+            CredentialChange::Version(_) => false,
+            CredentialChange::Record(id, Some(record)) => copied
+                .records
+                .get(&id)
+                .is_none_or(|before| *before != CredentialRecord { last_used: before.last_used, ..*record }),
+            _ => true,
+        })
+    }
+
     /// The commands that create all tokens and groups again. Sessions and sign-in links are left out.
     fn encode_backup(&self) -> serde_json::Result<Box<RawValue>> {
         let tokens = self.records.values().filter(|record| record.kind == CredentialKind::Token);

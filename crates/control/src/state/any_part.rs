@@ -73,6 +73,26 @@ impl AnyPart {
         self.value.pages_since(&*older.value)
     }
 
+    /// Returns all changes since `older` as one page of plain JSON.
+    ///
+    /// # Panics
+    /// The parts have different types. The same holds for the next two methods.
+    pub fn encode_changes(&self, older: &AnyPart) -> Result<Vec<u8>, ControlStateError> {
+        Ok(self.value.encode_changes(&*older.value)?)
+    }
+
+    pub fn has_saved_changes(&self, copied: &AnyPart) -> bool {
+        self.value.has_saved_changes(&*copied.value)
+    }
+
+    pub fn replaces_secrets(&self, copied: &AnyPart) -> bool {
+        self.value.replaces_secrets(&*copied.value)
+    }
+
+    pub fn restored(&self, now_millis: u64) -> AnyPart {
+        self.value.restored(now_millis)
+    }
+
     pub fn encode_backup(&self) -> Result<Box<RawValue>, ControlStateError> {
         Ok(self.value.encode_backup()?)
     }
@@ -99,7 +119,7 @@ impl AnyPart {
         self.change(|part| part.apply_command(command, version))
     }
 
-    pub(crate) fn apply_page(&mut self, page: &[u8]) -> Result<(), ControlStateError> {
+    pub fn apply_page(&mut self, page: &[u8]) -> Result<(), ControlStateError> {
         self.change(|part| part.apply_page(page))
     }
 
@@ -128,6 +148,10 @@ trait DynPart: Any + Send + Sync {
     fn remove_tenant(&mut self, tenant: &TenantId);
     fn pages_since<'a>(&'a self, older: &'a dyn DynPart) -> ChangePages<'a>;
     fn apply_page(&mut self, page: &[u8]) -> Result<(), ControlStateError>;
+    fn encode_changes(&self, older: &dyn DynPart) -> serde_json::Result<Vec<u8>>;
+    fn has_saved_changes(&self, copied: &dyn DynPart) -> bool;
+    fn replaces_secrets(&self, copied: &dyn DynPart) -> bool;
+    fn restored(&self, now_millis: u64) -> AnyPart;
     fn write_json(&self, out: &mut dyn Write) -> serde_json::Result<()>;
     fn decode_json(&self, json: &RawValue) -> serde_json::Result<AnyPart>;
     fn encode_backup(&self) -> serde_json::Result<Box<RawValue>>;
@@ -160,8 +184,23 @@ impl<P: ControlPart> DynPart for P {
     }
 
     fn pages_since<'a>(&'a self, older: &'a dyn DynPart) -> ChangePages<'a> {
-        let older = (older as &dyn Any).downcast_ref().expect("both parts have the same type");
-        Box::new(encode_pages(older, self))
+        Box::new(encode_pages(downcast(older), self))
+    }
+
+    fn encode_changes(&self, older: &dyn DynPart) -> serde_json::Result<Vec<u8>> {
+        serde_json::to_vec(&Vec::from_iter(self.changes_since(downcast(older))))
+    }
+
+    fn has_saved_changes(&self, copied: &dyn DynPart) -> bool {
+        ControlPart::has_saved_changes(self, downcast(copied))
+    }
+
+    fn replaces_secrets(&self, copied: &dyn DynPart) -> bool {
+        ControlPart::replaces_secrets(self, downcast(copied))
+    }
+
+    fn restored(&self, now_millis: u64) -> AnyPart {
+        AnyPart::new(ControlPart::restored(self.clone(), now_millis))
     }
 
     fn apply_page(&mut self, page: &[u8]) -> Result<(), ControlStateError> {
@@ -185,4 +224,8 @@ impl<P: ControlPart> DynPart for P {
     fn decode_backup(&self, json: &[u8], now_millis: u64) -> serde_json::Result<AnyPart> {
         <P as ControlPart>::decode_backup(json, now_millis).map(AnyPart::new)
     }
+}
+
+fn downcast<P: ControlPart>(part: &dyn DynPart) -> &P {
+    (part as &dyn Any).downcast_ref().expect("both parts have the same type")
 }

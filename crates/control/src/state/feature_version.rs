@@ -40,8 +40,12 @@ impl FeatureVersion {
     pub const EDIT_RIGHT: FeatureVersion = FeatureVersion(7);
     /// The catalog accepts imported blocks, and keeps their receipts.
     pub const IMPORTS: FeatureVersion = FeatureVersion(7);
+    /// The catalog records what a rebuild could not place, and the janitor keeps it.
+    pub const CATALOG_GAPS: FeatureVersion = FeatureVersion(8);
+    /// Every leader copies the parts to the bucket. An older one would let these copies go stale.
+    pub const PART_COPIES: FeatureVersion = FeatureVersion(8);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion::EDIT_RIGHT;
+    pub const SUPPORTED: FeatureVersion = FeatureVersion(8);
 
     /// Returns the text by which a member tells others its release and what it supports, such as
     /// `0.2.0+3b82795+features.7`. Gossip has no other field that older releases pass on.

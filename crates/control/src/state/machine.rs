@@ -1,7 +1,7 @@
 //! All parts together, and the log entries that change them.
 
 use crate::state::any_part::AnyPart;
-use crate::state::command::{ClusterCommand, ClusterReply, RESTORE_TAG};
+use crate::state::command::{CATCH_UP_TAG, ClusterCommand, ClusterReply, RESTORE_TAG};
 use crate::state::error::ControlStateError;
 use crate::state::feature_version::FeatureVersion;
 use crate::state::part::ControlPart;
@@ -24,6 +24,7 @@ enum EntryTarget<'e> {
     Cluster(ClusterCommand),
     Part { position: usize, command: &'e [u8] },
     Restore { position: usize, page: &'e [u8] },
+    CatchUp { position: usize, page: &'e [u8] },
 }
 
 impl ControlState {
@@ -33,7 +34,7 @@ impl ControlState {
     /// Its tag or name is taken.
     pub fn with_part<P: ControlPart>(mut self) -> ControlState {
         let is_taken = self.parts.iter().any(|part| part.info.tag == P::TAG || part.info.name == P::NAME);
-        let is_reserved = [ClusterCommand::TAG, RESTORE_TAG].contains(&P::TAG);
+        let is_reserved = [ClusterCommand::TAG, RESTORE_TAG, CATCH_UP_TAG].contains(&P::TAG);
         assert!(!is_taken && !is_reserved, "the tag or name of the part {} is taken", P::NAME);
         self.parts.push(AnyPart::new(P::default()));
         self
@@ -102,7 +103,9 @@ impl ControlState {
                 let why = format!("the part {} is not empty", self.parts[position].info.name);
                 return Ok(ClusterReply::Refused { why }.encode());
             }
-            Ok(EntryTarget::Restore { position, page }) => self.parts[position].apply_page(page)?,
+            Ok(EntryTarget::Restore { position, page } | EntryTarget::CatchUp { position, page }) => {
+                self.parts[position].apply_page(page)?;
+            }
             Ok(EntryTarget::Cluster(ClusterCommand::RaiseVersion { version })) => {
                 self.version = self.version.max(version.check_supported()?);
             }
@@ -128,6 +131,11 @@ impl ControlState {
                 let position = position_of(*tag)?;
                 let needed = self.parts[position].info.min_version.max(FeatureVersion::PAGED_RESTORE);
                 (needed, EntryTarget::Restore { position, page })
+            }
+            [CATCH_UP_TAG, tag, page @ ..] => {
+                let position = position_of(*tag)?;
+                let needed = self.parts[position].info.min_version.max(FeatureVersion::PART_COPIES);
+                (needed, EntryTarget::CatchUp { position, page })
             }
             [tag, command @ ..] => {
                 let position = position_of(*tag)?;

@@ -19,7 +19,7 @@ pub trait ControlPart: Clone + Default + Serialize + DeserializeOwned + Send + S
     const MIN_VERSION: FeatureVersion = FeatureVersion::INITIAL;
     /// The roles that may keep a copy.
     const READERS: &[Role];
-    /// Whether a restored cluster takes it over. False for what describes running members.
+    /// Whether backups and the bucket have a copy of it. False for what describes running members.
     const IS_BACKED_UP: bool = true;
     /// Whether writes, queries or alerts fail if it cannot grow. It may then exceed the size limit of the state.
     const IS_ESSENTIAL: bool = false;
@@ -51,14 +51,29 @@ pub trait ControlPart: Clone + Default + Serialize + DeserializeOwned + Send + S
         serde_json::to_vec(self).map_or(0, |json| json.len() as u64)
     }
 
+    /// Whether the copy in the bucket must follow promptly. False if only statistics differ from `copied`.
+    fn has_saved_changes(&self, copied: &Self) -> bool {
+        self.version() != copied.version()
+    }
+
+    /// Whether `copied` has secrets in a form that must not stay in the bucket.
+    fn replaces_secrets(&self, _copied: &Self) -> bool {
+        false
+    }
+
+    /// Returns the part with which a group continues from this copy. `now_millis` is the Unix time.
+    fn restored(self, _now_millis: u64) -> Self {
+        self
+    }
+
     /// Returns what a backup keeps of it.
     fn encode_backup(&self) -> serde_json::Result<Box<RawValue>> {
         to_raw_value(self)
     }
 
     /// Returns the part with which a restored cluster begins. `now_millis` is the Unix time of the restore.
-    fn decode_backup(json: &[u8], _now_millis: u64) -> serde_json::Result<Self> {
-        serde_json::from_slice(json)
+    fn decode_backup(json: &[u8], now_millis: u64) -> serde_json::Result<Self> {
+        Ok(serde_json::from_slice::<Self>(json)?.restored(now_millis))
     }
 }
 

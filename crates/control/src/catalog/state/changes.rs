@@ -3,6 +3,7 @@
 use super::Catalog;
 use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry, ShardEntry};
+use crate::catalog::gap::CatalogGap;
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::merge_records::MergeRecord;
 use crate::catalog::usage::IntakeChange;
@@ -20,6 +21,7 @@ pub enum CatalogChange {
     Block(Arc<BlockEntry>),
     BlockRemoved(Arc<str>),
     Derived(String, Option<Arc<DerivedEntry>>),
+    Gap(String, Option<Arc<CatalogGap>>),
     Shard(ShardId, ShardEntry),
     MaintenanceLease(CompactionLease),
     MergeLeases(MergeLeases),
@@ -36,6 +38,7 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
     let blocks = (newer.blocks.changes_since(&older.blocks))
         .map(|(name, block)| block.map_or(CatalogChange::BlockRemoved(name), CatalogChange::Block));
     let derived = map_changes(&older.derived, &newer.derived).map(|(name, entry)| CatalogChange::Derived(name, entry));
+    let gaps = map_changes(&older.gaps, &newer.gaps).map(|(name, gap)| CatalogChange::Gap(name, gap));
     let shards = (newer.shards().filter(|shard| !older.shards.contains(shard)))
         .map(|(shard, entry)| CatalogChange::Shard(shard, entry));
     let merge_records = list_changes(&older.merge_records.0, &newer.merge_records.0, |record| &record.version)
@@ -49,7 +52,7 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
         value_change(&older.installation, &newer.installation).map(CatalogChange::Installation),
         value_change(&older.version, &newer.version).map(CatalogChange::Version),
     ];
-    let objects = segments.chain(blocks).chain(derived);
+    let objects = segments.chain(blocks).chain(derived).chain(gaps);
     objects.chain(shards).chain(merge_records).chain(intake).chain(values.into_iter().flatten())
 }
 
@@ -60,6 +63,7 @@ pub(super) fn apply_change(catalog: &mut Catalog, change: CatalogChange) {
         CatalogChange::Block(block) => catalog.blocks.insert(block),
         CatalogChange::BlockRemoved(name) => catalog.blocks.remove(&name),
         CatalogChange::Derived(name, entry) => drop(set_in_map(&mut catalog.derived, name, entry)),
+        CatalogChange::Gap(name, gap) => drop(set_in_map(&mut catalog.gaps, name, gap)),
         CatalogChange::Shard(shard, entry) => catalog.set_shard(shard, entry),
         CatalogChange::MaintenanceLease(lease) => catalog.lease = lease,
         CatalogChange::MergeLeases(leases) => catalog.merges = leases,

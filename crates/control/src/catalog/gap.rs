@@ -1,0 +1,149 @@
+//! What a rebuild of the catalog could not place.
+//!
+//! The catalog accounts for every log index below the flush position of a shard, and for every block of an ended lease.
+//! Either it has listed the rows, or it has a gap for them. The janitor deletes nothing that lies in a gap.
+
+use crate::catalog::object_name::{ObjectName, block_prefix};
+use model::{ShardId, Signal, TenantId, TimeRange};
+use serde::{Deserialize, Serialize};
+
+/// After a rebuild, a shard continues at a multiple of this. No lost log was that far ahead of its known segments.
+pub const SKIPPED_ENTRIES: u64 = 1 << 32;
+
+/// The log entries of a shard with `after < index <= through`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogRange {
+    pub shard: ShardId,
+    pub after: u64,
+    pub through: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum GapKind {
+    /// The directory of the segment with these entries is damaged, so its tenants are unknown.
+    DamagedSegment(LogRange),
+    /// These entries were flushed, and the bucket has no segment of them.
+    MissingSegments(LogRange),
+    /// Entries that the lost log may never have had. A segment that reaches the bucket late finds its place here.
+    SkippedEntries(LogRange),
+    /// No copy of the catalog lists this block, and no other object is known to have its rows. The tenant is `None` if
+    /// its directory is damaged.
+    UnlistedBlock { signal: Signal, tenant: Option<TenantId> },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CatalogGap {
+    /// The name of the object. Without one, that of a segment with these entries and the term 0.
+    pub name: String,
+    pub kind: GapKind,
+    /// The rows lie between these times, in the signal's unit.
+    pub min: i64,
+    pub max: i64,
+}
+
+impl LogRange {
+    /// Returns `None` if the name is not that of a segment.
+    pub fn of_segment(name: &str) -> Option<LogRange> {
+        match ObjectName::parse(name)? {
+            ObjectName::Segment { shard, after, through, .. } => Some(LogRange { shard, after, through }),
+            _ => None,
+        }
+    }
+
+    pub fn contains(self, other: LogRange) -> bool {
+        self.shard == other.shard && self.after <= other.after && other.through <= self.through
+    }
+
+    fn overlaps(self, other: LogRange) -> bool {
+        self.shard == other.shard && self.after < other.through && other.after < self.through
+    }
+
+    fn placeholder_name(self) -> String {
+        let LogRange { shard, after, through } = self;
+        ObjectName::Segment { shard, after, through, term: 0 }.to_string()
+    }
+}
+
+impl CatalogGap {
+    /// Returns the gap of flushed entries whose rows are not later than `max`.
+    pub fn missing(entries: LogRange, max: i64) -> CatalogGap {
+        CatalogGap { name: entries.placeholder_name(), kind: GapKind::MissingSegments(entries), min: i64::MIN, max }
+    }
+
+    pub fn skipped(entries: LogRange) -> CatalogGap {
+        let TimeRange { min, max } = TimeRange::EMPTY;
+        CatalogGap { name: entries.placeholder_name(), kind: GapKind::SkippedEntries(entries), min, max }
+    }
+
+    pub fn entries(&self) -> Option<LogRange> {
+        match self.kind {
+            GapKind::DamagedSegment(entries) | GapKind::MissingSegments(entries) | GapKind::SkippedEntries(entries) => {
+                Some(entries)
+            }
+            GapKind::UnlistedBlock { .. } => None,
+        }
+    }
+
+    pub fn signal(&self) -> Signal {
+        match self.kind {
+            GapKind::DamagedSegment(entries) | GapKind::MissingSegments(entries) | GapKind::SkippedEntries(entries) => {
+                entries.shard.signal
+            }
+            GapKind::UnlistedBlock { signal, .. } => signal,
+        }
+    }
+
+    /// Whether answers lack rows because of it.
+    pub fn lacks_rows(&self) -> bool {
+        !matches!(self.kind, GapKind::SkippedEntries(_))
+    }
+
+    pub fn may_concern(&self, tenant: &TenantId) -> bool {
+        match &self.kind {
+            GapKind::DamagedSegment(_) | GapKind::MissingSegments(_) => true,
+            GapKind::SkippedEntries(_) => false,
+            GapKind::UnlistedBlock { tenant: Some(own), .. } => own == tenant,
+            GapKind::UnlistedBlock { tenant: None, .. } => self.name.starts_with(&block_prefix(tenant)),
+        }
+    }
+
+    pub fn may_have_rows(&self, tenant: &TenantId, signal: Signal, range: TimeRange) -> bool {
+        self.signal() == signal && TimeRange::new(self.min, self.max).overlaps(range) && self.may_concern(tenant)
+    }
+
+    /// Whether a segment may have the only copy of some of its rows.
+    pub(crate) fn needs_segment(&self, segment: LogRange) -> bool {
+        match self.kind {
+            // One that begins earlier has lost against another leader's flush.
+            GapKind::SkippedEntries(entries) => entries.contains(segment),
+            _ => self.entries().is_some_and(|entries| entries.overlaps(segment)),
+        }
+    }
+
+    /// Returns what is left before and after a segment that it contains.
+    pub(crate) fn without(&self, segment: LogRange) -> Vec<CatalogGap> {
+        let Some(entries) = self.entries() else { return Vec::new() };
+        let before = LogRange { through: segment.after, ..entries };
+        let behind = LogRange { after: segment.through, ..entries };
+
+        let mut rest = Vec::new();
+        for entries in [before, behind].into_iter().filter(|entries| entries.after < entries.through) {
+            rest.push(match self.lacks_rows() {
+                true => CatalogGap::missing(entries, self.max),
+                false => CatalogGap::skipped(entries),
+            });
+        }
+        rest
+    }
+
+    /// Says what is wrong with the object of [`Self::name`].
+    pub fn cause(&self) -> &'static str {
+        match self.kind {
+            GapKind::DamagedSegment(_) | GapKind::UnlistedBlock { tenant: None, .. } => "is damaged",
+            GapKind::MissingSegments(_) => "stands for segments that are missing",
+            GapKind::SkippedEntries(_) => "stands for log entries that a rebuild has skipped",
+            GapKind::UnlistedBlock { .. } => "is in no copy of the catalog",
+        }
+    }
+}
