@@ -21,7 +21,7 @@ pub struct CatalogObject {
 pub struct BucketAudit {
     /// Objects that are missing or have another size, and segments that share log entries.
     pub faults: Vec<String>,
-    /// Objects that the catalog does not name. A crash or a merge left them; the compactor deletes them.
+    /// Objects that the catalog does not name. The compactor deletes those that lie in no gap.
     pub unnamed: Vec<ListedObject>,
 }
 

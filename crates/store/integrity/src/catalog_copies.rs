@@ -5,6 +5,7 @@
 
 use crate::compression::{compress_json, decompress};
 use crate::error::IntegrityError;
+use crate::stored_directory::READS_OF_DAMAGE;
 use control::catalog::Catalog;
 use futures::future::BoxFuture;
 use model::CompactSort;
@@ -49,6 +50,11 @@ pub async fn read_newest_copy(
     Ok(None)
 }
 
+/// Returns the highest version of any copy, without reading it.
+pub async fn find_newest_version(store: &ObjectStorage) -> Result<Option<u64>, IntegrityError> {
+    Ok(list_copies(store).await?.first().and_then(|name| parse_copy_name(name)))
+}
+
 /// A large catalog takes seconds.
 pub(crate) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
@@ -56,32 +62,40 @@ pub(crate) async fn run_blocking<T: Send + 'static>(
     tokio::task::spawn_blocking(work).await.map_err(|error| IntegrityError::Ended { why: error.to_string() })
 }
 
-/// The inner error says why the copy is damaged.
+/// The inner error says why the copy is damaged. One that matches its checksum is not, even if it cannot be parsed.
 async fn read_copy(store: &ObjectStorage, name: &str) -> Result<Result<Catalog, String>, IntegrityError> {
-    let data = store.get(name).await?;
-    run_blocking(move || decode_copy(&data)).await
+    let mut damage = String::new();
+    for _ in 0..READS_OF_DAMAGE {
+        let data = store.get(name).await?;
+        match run_blocking(move || decompress(&data)).await? {
+            Ok(json) if json.is_empty() => damage = "it is empty".to_owned(),
+            Ok(json) => {
+                let unreadable = |why| IntegrityError::UnreadableCopy { name: name.to_owned(), why };
+                let decoded = run_blocking(move || Catalog::decode(&json)).await?;
+                return decoded.map(Ok).map_err(|error| unreadable(error.to_string()));
+            }
+            Err(error) => damage = error.to_string(),
+        }
+    }
+    Ok(Err(damage))
 }
 
 fn copy_name(version: u64) -> String {
     format!("{COPIES_FOLDER}/{version:016x}.json.zst")
 }
 
-/// False for the copies of an installation whose prefix lies inside of the folder.
-fn is_copy_name(name: &str) -> bool {
-    name.strip_suffix(".json.zst").and_then(|name| name.rsplit_once('/')).is_some_and(|(at, _)| at == COPIES_FOLDER)
+/// Returns `None` also for the copies of an installation whose prefix lies inside of the folder.
+fn parse_copy_name(name: &str) -> Option<u64> {
+    let version = name.strip_prefix(COPIES_FOLDER)?.strip_prefix('/')?.strip_suffix(".json.zst")?;
+    u64::from_str_radix(version, 16).ok()
 }
 
 /// Ordered from newest to oldest.
 async fn list_copies(store: &ObjectStorage) -> Result<Vec<String>, IntegrityError> {
     let mut names: Vec<String> = store.list(COPIES_FOLDER).await?.into_iter().map(|object| object.name).collect();
-    names.retain(|name| is_copy_name(name));
+    names.retain(|name| parse_copy_name(name).is_some());
     names.compact_sort_by(|a, b| b.cmp(a));
     Ok(names)
-}
-
-fn decode_copy(data: &[u8]) -> Result<Catalog, String> {
-    let text = decompress(data).map_err(|error| error.to_string())?;
-    Catalog::decode(&text).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

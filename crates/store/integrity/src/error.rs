@@ -24,6 +24,14 @@ pub enum IntegrityError {
     LossMarker { object: String, rows: u64 },
     #[error("the object is named {name}, but contains {is}")]
     Name { name: String, is: String },
+    #[error("cannot read {name}, which a newer release may have written: {why}")]
+    UnreadableCopy { name: String, why: String },
+    #[error("{name} is damaged or missing. Put it back, or delete {folder}/ to continue without what it has")]
+    DamagedPartCopy { name: String, folder: String },
+    #[error("the rebuilt catalog has refused a change: {0:?}")]
+    RebuildRefused(Box<control::catalog::CatalogReply>),
+    #[error(transparent)]
+    ControlState(#[from] control::state::ControlStateError),
     #[error(transparent)]
     Catalog(#[from] control::catalog::CatalogError),
 }

@@ -31,8 +31,9 @@ pub async fn copy_snapshot(
     let listed = source.list("").await?;
     let mut manifest = BackupManifest { id, snapshot, objects: Vec::new(), missing: Vec::new() };
 
-    // Documents change under the same name, so they are always read, and first, to be close to the snapshot.
-    let documents = listed.iter().filter(|object| is_document(&object.name));
+    // Documents change under the same name, so they are always read, and first, to be close to the snapshot. So
+    // are the objects of gaps, which an operator may replace.
+    let documents = listed.iter().filter(|object| is_document(&object.name) || catalog.is_in_gap(&object.name));
     let mut to_read: Vec<_> = documents.map(|object| (&object.name, 0, object.bytes)).collect();
     let by_entry: HashMap<_, _> = stored.iter().map(|copy| ((&copy.name, copy.created, copy.bytes), copy)).collect();
     let segments = catalog.segments().map(|segment| (&segment.name, segment.created, segment.bytes));

@@ -3,11 +3,11 @@
 use super::conflict::OwnerConflict;
 use super::marker::OwnerMarker;
 use crate::catalog_copies::read_newest_copy;
-use crate::catalog_rebuild::open_object;
 use crate::error::IntegrityError;
+use crate::stored_directory::read_directory;
 use control::catalog::object_name::{OBJECT_FOLDERS, is_derived};
 use control::catalog::{Catalog, InstallationId, ObjectName};
-use model::{CompactSort, Reason};
+use model::CompactSort;
 use objects::ObjectStorage;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
@@ -154,12 +154,8 @@ impl BucketSurvey {
 
     /// All installations use the same names, and sizes can be equal too. The millisecond of the flush tells them apart.
     async fn is_same_object(&self, object: &ExpectedObject<'_>) -> Result<bool, IntegrityError> {
-        let reader = match open_object(&self.store, object.name).await {
-            Ok((reader, _)) => reader,
-            Err(IntegrityError::Block(error)) if error.reason() != Reason::Unavailable => return Ok(false),
-            Err(error) => return Err(error),
-        };
-        Ok(reader.directory().meta.created() == object.created)
+        let directory = read_directory(self.store.clone(), object.name.to_owned()).await?;
+        Ok(directory.is_some_and(|directory| directory.meta.created() == object.created))
     }
 }
 

@@ -4,3 +4,4 @@ mod bit_flips;
 mod deleted_rows;
 mod derived_kinds;
 mod older;
+mod rebuild;
