@@ -4,15 +4,25 @@ use crate::bucket_owner::BucketClaims;
 use crate::control::StateRestore;
 use crate::error::IngesterError;
 use control::catalog::Catalog;
+use control::state::FeatureVersion;
 use integrity::ownership::HeartbeatWatch;
 
 /// A bucket that has lost a folder could otherwise fill the log.
 const MAX_LOGGED_FAULTS: usize = 100;
 
+/// What has become of the logs of the shards.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum ShardLogs {
+    Lost,
+    /// A salvage has emptied only the control group. The shards continue at their own log indexes.
+    Kept,
+}
+
 /// Does nothing if the control group has any state. Returns an error if the object store cannot be read, or may have an
 /// owner that runs; no shard may begin then. Pass the same `owner_watch` to the next attempt.
 pub async fn rebuild_if_empty(
     restore: StateRestore<'_>,
+    shard_logs: ShardLogs,
     claims: &BucketClaims,
     owner_watch: &mut HeartbeatWatch,
 ) -> Result<(), IngesterError> {
@@ -23,7 +33,7 @@ pub async fn rebuild_if_empty(
     claimed.map_err(|error| IngesterError::CatalogRebuild { why: error.to_string() })?;
     let store = &claims.store();
     restore.restore_saved_parts(store).await?;
-    let found = node::poll_blocking(integrity::rebuild_catalog(store))
+    let mut found = node::poll_blocking(integrity::rebuild_catalog(store))
         .await
         .map_err(|error| IngesterError::CatalogRebuild { why: error.to_string() })?;
     for fault in found.faults.iter().take(MAX_LOGGED_FAULTS) {
@@ -36,6 +46,9 @@ pub async fn rebuild_if_empty(
     }
     if !found.faults.is_empty() {
         claims.accept_losses(found.catalog.version()).await?;
+    }
+    if shard_logs == ShardLogs::Lost && restore.supported >= FeatureVersion::CATALOG_GAPS {
+        found.catalog.skip_entries();
     }
     restore.restore_catalog(found.catalog).await?;
     tracing::warn!(segments, blocks, "no log found, but rows in the object store: rebuilt the catalog");

@@ -4,8 +4,8 @@
 //! - `service` lets other members commit commands and keep copies; `watch` finds what a copy lacks.
 //! - `released` serves members of older releases, and `deletes` has the calls that check more than a role.
 //! - `home_shards` passes changes on to the one shard that every query of a tenant asks.
-//! - `backup` takes the snapshot of a backup, and restores it into a new group.
-//! - `alerting_copy` keeps saved rules and silences in the object store.
+//! - `state_copier` keeps the state in the object store, and `alerting_copy` does so for older releases.
+//! - `backup` takes the snapshot of a backup. `restore` fills a group from that or from the copies.
 //! - `secret_removal` clears the disk of what was stored before its encryption.
 
 mod alerting_copy;
@@ -14,13 +14,16 @@ mod deletes;
 mod home_shards;
 mod initial_signals;
 mod released;
+mod restore;
 mod secret_removal;
 mod service;
+mod state_copier;
 mod watch;
 
-pub(crate) use backup::StateRestore;
+pub(crate) use restore::StateRestore;
 pub(crate) use secret_removal::SecretRemoval;
 pub(crate) use service::SameProcess;
+pub(crate) use state_copier::StateCopier;
 
 use crate::error::IngesterError;
 use crate::leadership;
@@ -33,6 +36,7 @@ use control::state::{
     ChangeLog, ClusterCommand, ClusterReply, ControlPart, ControlState, FeatureVersion, encode_entry,
 };
 use model::{ByteSize, GroupId, ShardId, lock};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use telemetry::Exposition;
@@ -65,6 +69,8 @@ struct ControlReplicaState {
     group: OnceLock<RaftGroup>,
     peers: IngesterPeers,
     size_limit: ByteSize,
+    /// Set while the state may lack changes that the object store has.
+    awaits_repair: AtomicBool,
 }
 
 struct AppliedState {
@@ -172,6 +178,7 @@ impl ControlReplica {
             group: OnceLock::new(),
             peers,
             size_limit,
+            awaits_repair: AtomicBool::new(false),
         });
         let group = host
             .open_group(GroupId::CONTROL, voters, Box::new(ControlStateMachine(shared.clone())))
@@ -215,9 +222,14 @@ impl ControlReplica {
         self.check_started()
     }
 
-    /// A change before the restore would prevent it, and a reader would miss what it brings.
+    /// A change before a restore or repair would prevent it, and a reader would miss what it brings.
     fn check_started(&self) -> Result<(), IngesterError> {
-        if self.is_new() { Err(IngesterError::Starting) } else { Ok(()) }
+        let awaits_repair = self.shared.awaits_repair.load(Ordering::Relaxed);
+        if awaits_repair || self.is_new() { Err(IngesterError::Starting) } else { Ok(()) }
+    }
+
+    pub(crate) fn set_awaits_repair(&self, awaits_repair: bool) {
+        self.shared.awaits_repair.store(awaits_repair, Ordering::Relaxed);
     }
 
     /// Waits until the part with this tag has at least this version.
@@ -322,6 +334,8 @@ impl ControlReplica {
             let help = "Estimated size of a part of the control group's state.";
             out.gauge("ouro_control_state_bytes", help, &labels, part.size_bytes() as f64);
         }
+        let help = "Objects and ranges of segments that a rebuild of the catalog could not place.";
+        out.gauge("ouro_catalog_gaps", help, &[], state.part::<Catalog>().gaps().count() as f64);
         let help = "Size limit of the control group's state (ingester.control_size).";
         out.gauge("ouro_control_state_limit_bytes", help, &[], self.shared.size_limit.0 as f64);
     }

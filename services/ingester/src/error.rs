@@ -72,6 +72,8 @@ pub enum IngesterError {
     BucketNotOwned { why: String },
     #[error("cannot rebuild the catalog from the object store: {why}")]
     CatalogRebuild { why: String },
+    #[error("this ingester no longer leads the control group in term {term}")]
+    TermEnded { term: u64 },
     #[error("the catalog refused a segment of {shard}: {why}")]
     SegmentRefused { shard: ShardId, why: String },
     #[error("the snapshot of {0} cannot be read")]
@@ -125,6 +127,7 @@ impl IngesterError {
             | IngesterError::OwnerRunning { .. }
             | IngesterError::BucketNotOwned { .. }
             | IngesterError::CatalogRebuild { .. }
+            | IngesterError::TermEnded { .. }
             | IngesterError::StoreUnavailable { .. } => Reason::Unavailable,
             IngesterError::OpenLog { .. } | IngesterError::DataFolder { .. } | IngesterError::Mesh(_) => {
                 Reason::Unavailable

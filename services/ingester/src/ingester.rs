@@ -4,8 +4,8 @@ mod row_services;
 
 use crate::append::InFlightBytes;
 use crate::bucket_owner::BucketClaims;
-use crate::catalog_rebuild;
-use crate::control::{ControlReplica, SecretRemoval, StateRestore};
+use crate::catalog_rebuild::{self, ShardLogs};
+use crate::control::{ControlReplica, SecretRemoval, StateCopier, StateRestore};
 use crate::damage_watcher::DamageWatcher;
 use crate::error::IngesterError;
 use crate::flush::{self, FlushCounters, HeadFlusher};
@@ -30,6 +30,7 @@ use integrity::ownership::HeartbeatWatch;
 use model::{ByteSize, GroupId, ShardCounts, ShardId, lock};
 use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode};
 use objects::ObjectStorage;
+use outbound::backoff::RetryBackoff;
 use signals::{HeadContext, SignalRegistry};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -40,8 +41,8 @@ use tenancy::LimitTable;
 use tokio::sync::{Notify, Semaphore};
 use transport::v1::StopPhase;
 
-/// The delay between attempts of the first start to reach the object store.
-const STORE_RETRY_DELAY: Duration = Duration::from_secs(2);
+/// The pauses between attempts of the first start to reach the object store.
+const STORE_RETRY_BACKOFF: RetryBackoff = RetryBackoff::new(Duration::from_millis(100), Duration::from_secs(2));
 /// How often the journal is checked for a shard that keeps its oldest file.
 const PRESSURE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -71,6 +72,7 @@ struct IngesterShared {
     in_flight: InFlightBytes,
     counters: Arc<FlushCounters>,
     claims: BucketClaims,
+    copier: StateCopier,
     store: ObjectStorage,
     health: ProcessHealth,
     /// Set while an operator drains this node, or its stop is delayed.
@@ -124,9 +126,12 @@ impl Ingester {
         let claims = BucketClaims::start(store, &control, IngesterPeers::none(), node);
         let mut owner_watch = HeartbeatWatch::default();
         let restore = StateRestore { control: &control, supported: FeatureVersion::SUPPORTED };
-        while let Err(error) = catalog_rebuild::rebuild_if_empty(restore, &claims, &mut owner_watch).await {
+        let has_shard_logs = host.known_groups().iter().any(|group| *group != GroupId::CONTROL);
+        let shard_logs = if has_shard_logs { ShardLogs::Kept } else { ShardLogs::Lost };
+        let mut backoff = STORE_RETRY_BACKOFF;
+        while let Err(error) = catalog_rebuild::rebuild_if_empty(restore, shard_logs, &claims, &mut owner_watch).await {
             tracing::warn!(%error, "first start: waiting for the object store, which may have rows already");
-            tokio::time::sleep(STORE_RETRY_DELAY).await;
+            tokio::time::sleep(backoff.next_pause()).await;
         }
         node.health().set_unready_reason(None);
         if control.feature_version() < FeatureVersion::SUPPORTED {
@@ -137,7 +142,7 @@ impl Ingester {
         let (supervisor, ingester) = Ingester::assemble(opened, settings, signals, limits, claims, node);
         while let Err(error) = recovery::repair_catalog(&ingester).await {
             tracing::warn!(%error, "first start after a salvage: waiting for the object store");
-            tokio::time::sleep(STORE_RETRY_DELAY).await;
+            tokio::time::sleep(backoff.next_pause()).await;
         }
 
         let table = supervisor.place_all(shards).await?;
@@ -159,7 +164,9 @@ impl Ingester {
         let store = claims.store();
         let journal_limit = settings.consensus.journal.max_size;
         node.spawn_until_stop("ingester: journal", watch_journal(host.clone(), journal_limit, node.health().clone()));
-        node.spawn_until_stop("ingester: alerting copy", control.clone().copy_alerting(store.clone()));
+        control.set_awaits_repair(recovery_ledger.needs_catalog_repair());
+        let copier = StateCopier::new(control.clone(), store.clone());
+        node.spawn_until_stop("ingester: copies of the state", copier.clone().run(node.health().clone()));
         let flusher = HeadFlusher {
             control: control.clone(),
             store: store.clone(),
@@ -210,6 +217,7 @@ impl Ingester {
             in_flight: InFlightBytes::new(settings.memory.in_flight),
             counters: supervisor.flusher.counters.clone(),
             claims,
+            copier,
             store,
             health: node.health().clone(),
             evicts_replicas: AtomicBool::new(false),
@@ -342,6 +350,11 @@ impl Ingester {
         &self.inner.claims
     }
 
+    /// Copies what people have saved to the object store now, if this node leads the control group.
+    pub async fn save_changes(&self) -> Result<(), IngesterError> {
+        self.inner.copier.save_changes().await
+    }
+
     pub(crate) fn evicts_replicas(&self) -> bool {
         self.inner.evicts_replicas.load(Ordering::Relaxed)
     }
@@ -372,6 +385,7 @@ impl Ingester {
 
     /// Closes the log. Acknowledged rows are in it, so no flush is needed.
     pub async fn shutdown(&self) {
+        self.inner.copier.save_before_stop().await;
         self.inner.host.clone().shutdown().await;
     }
 

@@ -119,7 +119,13 @@ impl PlacementLoop {
         };
         self.leading_since = Some((term, since));
         let restore = StateRestore { control: &self.control, supported: self.supported_feature_version() };
-        catalog_rebuild::rebuild_if_empty(restore, &self.claims, &mut self.owner_watch).await?;
+        catalog_rebuild::rebuild_if_empty(
+            restore,
+            catalog_rebuild::ShardLogs::Lost,
+            &self.claims,
+            &mut self.owner_watch,
+        )
+        .await?;
         let members = self.mesh.members().borrow().clone();
         let live: Vec<Arc<ClusterMember>> = members.with_role(Role::Ingester).cloned().collect();
         let reports = GroupReports::fetch(&self.mesh, None).await;

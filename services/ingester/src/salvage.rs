@@ -61,13 +61,12 @@ fn describe_loss(loss: &LogLoss) -> SalvageLoss {
     let effect = match loss {
         LogLoss::Gap(_) => "The last pushes to a shard may have been there",
         LogLoss::Entry { group: GroupId::CONTROL, .. } => {
-            "Lost: one of the last changes to tokens, saved rules or delete requests, if it was one"
+            "Lost: a change to tokens, saved rules or delete requests, if it was one and had not reached the bucket"
         }
         LogLoss::Entry { .. } if batches.is_empty() => "Lost: its rows, whose tenant and number are unknown",
         LogLoss::Entry { .. } => "Lost:",
         LogLoss::Snapshot { group: GroupId::CONTROL } => {
-            "Lost: sessions, and the tokens and groups that were created by API. The next start rebuilds the catalog \
-             from the bucket"
+            "The next start takes the catalog, tokens and saved rules from the bucket"
         }
         LogLoss::Snapshot { .. } => "That costs no rows",
     };

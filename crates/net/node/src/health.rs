@@ -24,11 +24,12 @@ pub enum ProcessFault {
     ObjectStore,
     BucketOwner,
     Upload,
+    UnsavedChanges,
     InvalidLimits,
 }
 
 impl ProcessFault {
-    const ALL: [ProcessFault; 11] = [
+    const ALL: [ProcessFault; 12] = [
         Self::ControlLost,
         Self::NoMajority,
         Self::StopDelayed,
@@ -39,6 +40,7 @@ impl ProcessFault {
         Self::ObjectStore,
         Self::BucketOwner,
         Self::Upload,
+        Self::UnsavedChanges,
         Self::InvalidLimits,
     ];
 
@@ -54,6 +56,7 @@ impl ProcessFault {
             Self::ObjectStore => "object_store",
             Self::BucketOwner => "bucket_owner",
             Self::Upload => "upload",
+            Self::UnsavedChanges => "unsaved_changes",
             Self::InvalidLimits => "invalid_limits",
         }
     }
@@ -87,6 +90,10 @@ impl ProcessFault {
                  check objects.url"
             }
             Self::Upload => "flushes cannot write to the object store; their rows stay in the journal",
+            Self::UnsavedChanges => {
+                "changes of tokens, people, rules or delete requests are not in the object store yet; losing all disks \
+                 would undo them"
+            }
             Self::InvalidLimits => "the settings file is invalid, so earlier settings stay in effect",
         }
     }

@@ -1,6 +1,5 @@
 //! A real replica with one more part than Ouro has, used through its service as other members would.
 
-use super::alerting_copy::read_alerting_copy;
 use super::*;
 use ::integrity::backup::{BackupRepository, copy_snapshot, restore_backup};
 use consensus::{NoPeers, NodeId};
@@ -152,6 +151,10 @@ impl TestGroup {
         let changes = vec![(key, text.map(Arc::from))];
         let command = AlertingCommand::Change { tenant, planned_on, changes, now: 0 };
         self.client(Role::Ruler).commit::<AlertingStore>(command.encode()).await
+    }
+
+    fn documents_of(&self, name: &str) -> Vec<(DocumentKey, Arc<str>)> {
+        self.control.part::<AlertingStore>().documents(&tenant(name)).expect("it has some").texts.clone()
     }
 
     async fn flush(&self) {
@@ -327,23 +330,63 @@ async fn above_the_size_limit_tenants_can_only_delete_and_flushes_go_on() {
 }
 
 #[tokio::test]
-async fn a_large_copy_of_documents_is_continued_by_increments() {
-    let group = TestGroup::with_catalog(1, catalog_of(0)).await;
+async fn a_new_group_takes_every_part_from_the_bucket() {
+    let lost = TestGroup::with_catalog(1, catalog_of(0)).await;
+    let store = lost.store("objects");
+    lost.set_motto("a", "onward").await.expect("committed");
+    lost.save_silence("a", "1", Some("quiet")).await.expect("saved");
+    StateCopier::new(lost.control.clone(), store.clone()).save_changes().await.expect("copied");
+
+    let new = TestGroup::new(2).await;
+    let beside_older = StateRestore { supported: FeatureVersion::IMPORTS, ..new.restore() };
+    beside_older.restore_saved_parts(&store).await.expect_err("an older leader would let the copies go stale");
+    new.restore().restore_saved_parts(&store).await.expect("restored");
+    assert_eq!(new.control.part::<TenantMottos>(), lost.control.part());
+    assert_eq!(new.documents_of("a"), lost.documents_of("a"));
+}
+
+#[tokio::test]
+async fn beside_older_members_only_their_kind_of_copy_is_written() {
+    let group = TestGroup::new(1).await;
+    let beside_older = StateRestore { supported: FeatureVersion::IMPORTS, ..group.restore() };
+    beside_older.restore_catalog(catalog_of(0)).await.expect("restored");
     let store = group.store("objects");
-    let large = "x".repeat(400_000);
-    let mut written = None;
-    for (tenant, text, objects) in [
-        ("a", Some(&large[..]), 1),
-        ("b", Some("small"), 2),
-        ("c", Some("small"), 2),
-        ("b", None, 2),
-        ("d", Some(&large), 1),
-    ] {
-        group.save_silence(tenant, "1", text).await.expect("saved");
-        written = Some(group.control.write_alerting_copy(&store, written).await.expect("written"));
-        assert_eq!(store.list("alerting").await.expect("listed").len(), objects, "after a change of {tenant}");
-        assert!(read_alerting_copy(&store).await.expect("read").as_ref() == Some(&group.control.part()));
+    let copier = StateCopier::new(group.control.clone(), store.clone());
+    group.save_silence("a", "1", Some("quiet")).await.expect("saved");
+    copier.save_changes().await.expect("copied");
+    assert_eq!(store.list("control").await.expect("listed"), []);
+
+    let new = TestGroup::new(2).await;
+    new.restore().restore_saved_parts(&store).await.expect("restored");
+    assert_eq!(new.documents_of("a"), group.documents_of("a"));
+
+    let upgrade = ClusterCommand::RaiseVersion { version: FeatureVersion::PART_COPIES };
+    group.control.commit_to_cluster(&upgrade).await.expect("committed");
+    copier.save_changes().await.expect("copied");
+    assert!(!has_bytes(&group.folder.path().join("objects/alerting"), "quiet"));
+    assert!(has_bytes(&group.folder.path().join("objects/control"), "quiet"));
+}
+
+#[tokio::test]
+async fn a_group_that_has_lost_entries_catches_up_and_never_goes_back() {
+    let ahead = TestGroup::with_catalog(1, catalog_of(0)).await;
+    let behind = TestGroup::with_catalog(1, catalog_of(0)).await;
+    for group in [&ahead, &behind] {
+        group.set_motto("a", "revoked").await.expect("committed");
     }
+    ahead.set_motto("a", "current").await.expect("committed");
+    let store = ahead.store("objects");
+    StateCopier::new(ahead.control.clone(), store.clone()).save_changes().await.expect("copied");
+
+    behind.control.set_awaits_repair(true);
+    behind.set_motto("b", "early").await.expect_err("its version would pass that of the copy");
+    StateCopier::new(behind.control.clone(), store.clone()).save_changes().await.expect("nothing is written");
+    behind.control.catch_up_with_copies(&store).await.expect("caught up");
+    assert_eq!(behind.control.part::<TenantMottos>(), ahead.control.part());
+
+    ahead.set_motto("a", "later").await.expect("committed");
+    ahead.control.catch_up_with_copies(&store).await.expect("nothing to do");
+    assert_eq!(ahead.control.part::<TenantMottos>().by_tenant[&tenant("a")], "later");
 }
 
 #[tokio::test]
@@ -352,10 +395,10 @@ async fn earlier_forms_of_a_configuration_leave_the_disk_and_the_object_store() 
     let store = group.store("objects");
     group.save_silence("large", "1", Some(&"x".repeat(400_000))).await.expect("saved");
     let mut removal = SecretRemoval::default();
-    let mut written = None;
+    let copier = StateCopier::new(group.control.clone(), store);
     for text in ["{plain-hush}", "encrypted:1:old:old-hush", "encrypted:1:new:kept"] {
         group.save_document("a", DocumentKey::NotificationConfig, Some(text)).await.expect("saved");
-        written = Some(group.control.write_alerting_copy(&store, written).await.expect("written"));
+        copier.save_changes().await.expect("copied");
         removal.advance(&group.control, &group.host).await;
         assert!(has_bytes(group.folder.path(), text));
     }

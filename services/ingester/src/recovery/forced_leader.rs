@@ -5,7 +5,7 @@ use crate::error::IngesterError;
 use crate::ingester::Ingester;
 use crate::stop_guard::StopNote;
 use consensus::{ConsensusError, ForcedLeadership, NodeId, RaftGroup};
-use control::catalog::CatalogCommand;
+use control::catalog::CatalogReply;
 use control::placement::{PlacementCommand, PlacementTable};
 use control::state::ControlPart;
 use integrity::catalog_copies::read_newest_copy;
@@ -101,7 +101,7 @@ async fn prepare_shard(ingester: &Ingester, shard: ShardId) -> Result<u64, Inges
 
 async fn prepare_control_group(ingester: &Ingester) -> Result<(), IngesterError> {
     if ingester.control().group()?.status().last > 0 {
-        return ingester.recovery_ledger().set_needs_catalog_repair(true);
+        return set_needs_repair(ingester, true);
     }
     // The placement loop fills a new control group from the object store.
     let store = ingester.bucket_claims().unguarded_store();
@@ -116,18 +116,25 @@ pub(crate) async fn resume_catalog_repair(ingester: Ingester) {
     loop {
         sleep(REPAIR_RETRY_DELAY).await;
         if let Err(error) = repair_catalog(&ingester).await {
-            tracing::warn!(%error, "the catalog may lack the last segments before the recovery; will retry");
+            tracing::warn!(%error, "cannot take the last changes before the recovery from the object store; will retry");
         }
     }
 }
 
-/// Shards have dropped the rows of segments that a lost majority, or lost entries, had added to the catalog.
+/// Takes from the object store what a lost majority, or lost entries, had committed: tokens may have been revoked, and
+/// shards have dropped the rows of segments.
 pub(crate) async fn repair_catalog(ingester: &Ingester) -> Result<(), IngesterError> {
-    let ledger = ingester.recovery_ledger();
-    if ledger.needs_catalog_repair() {
+    if ingester.recovery_ledger().needs_catalog_repair() {
+        ingester.control().catch_up_with_copies(&ingester.bucket_claims().store()).await?;
         add_later_segments(ingester).await?;
-        ledger.set_needs_catalog_repair(false)?;
+        set_needs_repair(ingester, false)?;
     }
+    Ok(())
+}
+
+fn set_needs_repair(ingester: &Ingester, is_needed: bool) -> Result<(), IngesterError> {
+    ingester.recovery_ledger().set_needs_catalog_repair(is_needed)?;
+    ingester.control().set_awaits_repair(is_needed);
     Ok(())
 }
 
@@ -136,8 +143,10 @@ async fn add_later_segments(ingester: &Ingester) -> Result<(), IngesterError> {
     let control = ingester.control();
     let store = ingester.bucket_claims().store();
     let catalog = control.confirmed_catalog().await?;
-    for segment in integrity::find_later_segments(&store, &catalog).await? {
-        control.commit_catalog(&CatalogCommand::Add { segment }).await?;
+    for command in integrity::find_later_segments(&store, &catalog).await? {
+        if let CatalogReply::Refused { why } = control.commit_catalog(&command).await? {
+            return Err(IngesterError::CatalogRebuild { why });
+        }
     }
     Ok(())
 }

@@ -31,8 +31,8 @@ struct LedgerContents {
     lost: Vec<u64>,
     /// The log beside this file must not be opened again.
     is_given_up: bool,
-    /// This node has taken the control group over or salvaged it, and has not yet added the segments that its catalog
-    /// lacks.
+    /// This node has taken the control group over or salvaged it, and has not yet added the segments and changes
+    /// that it lacks.
     needs_catalog_repair: bool,
     /// Of the other fields, as stored. Missing if an older version wrote the file.
     checksum: Option<u64>,

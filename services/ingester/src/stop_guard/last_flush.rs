@@ -44,6 +44,7 @@ async fn flush_and_note(ingester: &Ingester, mesh: &Mesh, before: &GroupReports)
     if !are_all_closed(&after) || log_ends(before) != log_ends(&after) {
         return Ok(false);
     }
+    ingester.save_changes().await?;
     StopNote::write(ingester.control(), mesh.cluster(), &ingester.bucket_claims().store()).await.map(|()| true)
 }
 

@@ -22,7 +22,7 @@ const LEADERSHIP_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct StopNote {
     /// The setting `cluster.name`.
     pub cluster: String,
-    /// What the bucket has no other copy of, such as the hashes of tokens.
+    /// Below feature version 8, the bucket has no other copy of the hashes of tokens.
     pub parts: ControlSnapshot,
     /// The last log index that is in segments, by shard.
     flushed: Vec<(GroupId, u64)>,

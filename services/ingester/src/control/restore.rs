@@ -1,0 +1,119 @@
+//! Takes state over from the bucket: all of it for a new control group, and what it has missed for a recovered one.
+
+use super::alerting_copy::read_alerting_copy;
+use super::state_copier::copied_parts;
+use super::{ControlReplica, check_cluster_reply, run_blocking};
+use crate::error::IngesterError;
+use control::catalog::Catalog;
+use control::state::{AnyPart, CATCH_UP_TAG, ClusterCommand, ControlStateError, FeatureVersion, encode_restore_entry};
+use integrity::backup::restored_part_object;
+use integrity::part_copies::{PartCopyWriter, read_part_copy};
+use objects::ObjectStorage;
+
+/// Fills a new control group that this node leads. Each step can be interrupted at any point and repeated, also by
+/// another leader: only what the group still lacks is committed.
+#[derive(Clone, Copy)]
+pub(crate) struct StateRestore<'a> {
+    pub control: &'a ControlReplica,
+    /// The highest version that all running members support.
+    pub supported: FeatureVersion,
+}
+
+impl StateRestore<'_> {
+    /// Restores all parts but the catalog. Each comes from its copy, or else from what `ouro restore` has left, or else
+    /// from the copy of an older release.
+    pub async fn restore_saved_parts(&self, store: &ObjectStorage) -> Result<(), IngesterError> {
+        let state = self.control.state();
+        for kind in copied_parts(&state) {
+            if let Some(copy) = read_part_copy(store, kind).await? {
+                self.restore_part(copy.restored(now_millis()), FeatureVersion::PART_COPIES).await?;
+            }
+            self.restore_staged_part(store, kind).await?;
+        }
+        match read_alerting_copy(store).await? {
+            Some(copy) => self.restore_part(AnyPart::new(copy).restored(now_millis()), FeatureVersion::INITIAL).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn restore_staged_part(&self, store: &ObjectStorage, kind: &AnyPart) -> Result<(), IngesterError> {
+        let name = restored_part_object(kind.info.name);
+        let Some(json) = store.get_if_exists(&name).await? else { return Ok(()) };
+        let damaged = |error| IngesterError::CatalogRebuild { why: format!("repair or delete {name}: {error}") };
+        let empty = kind.empty();
+        let staged = run_blocking(move || empty.decode_backup(&json, now_millis())).await?.map_err(damaged)?;
+        self.restore_part(staged, FeatureVersion::INITIAL).await?;
+
+        // The bucket must have the part at all times.
+        if self.control.feature_version() >= FeatureVersion::PART_COPIES {
+            let term = self.control.leading_term().ok_or(IngesterError::Starting)?;
+            let mut writer = PartCopyWriter::open(store, kind.info, term).await?;
+            writer.write(store, self.control.find_part(kind.info.tag)?).await?;
+        }
+        // A later rebuild must not bring back tokens that were revoked in between.
+        Ok(store.delete(&name).await?)
+    }
+
+    /// The last step: the group is no longer new afterwards.
+    pub async fn restore_catalog(&self, catalog: Catalog) -> Result<(), IngesterError> {
+        let needed = catalog.min_feature_version();
+        self.restore_part(AnyPart::new(catalog.restored_into(&self.control.catalog())), needed).await
+    }
+
+    /// Does nothing if the part is restored already.
+    async fn restore_part(&self, wanted: AnyPart, needed: FeatureVersion) -> Result<(), IngesterError> {
+        let tag = wanted.info.tag;
+        let current = self.control.find_part(tag)?;
+        if current.version() > 0 || wanted.version() == 0 {
+            return Ok(());
+        }
+        self.raise_feature_version(needed.max(FeatureVersion::PAGED_RESTORE)).await?;
+        for page in wanted.pages_since(&current) {
+            check_cluster_reply(&self.control.commit_entry(encode_restore_entry(tag, &page?).into()).await?)?;
+            fail::fail_point!("restore::after_page");
+        }
+        tracing::info!(part = wanted.info.name, size = %model::ByteSize(wanted.size_bytes()), "restored");
+        Ok(())
+    }
+
+    async fn raise_feature_version(&self, needed: FeatureVersion) -> Result<(), IngesterError> {
+        if self.control.feature_version() < self.supported {
+            self.control.commit_to_cluster(&ClusterCommand::RaiseVersion { version: self.supported }).await?;
+        }
+        if self.control.feature_version() < needed {
+            let why = "members of an older release are running; upgrade or stop those that `ouro ring` names";
+            return Err(IngesterError::CatalogRebuild { why: why.to_owned() });
+        }
+        Ok(())
+    }
+}
+
+impl ControlReplica {
+    /// Takes over the copies that are newer than the group's parts, because it has lost log entries. The version of a
+    /// part changes last, so an interrupted call can be repeated.
+    pub(crate) async fn catch_up_with_copies(&self, store: &ObjectStorage) -> Result<(), IngesterError> {
+        self.confirmed_catalog().await?;
+        let state = self.state();
+        for current in copied_parts(&state) {
+            let Some(copy) = read_part_copy(store, current).await? else { continue };
+            if copy.version() <= current.version() {
+                continue;
+            }
+            let wanted = copy.restored(now_millis());
+            for page in wanted.pages_since(current) {
+                let command = [&[current.info.tag], &*page?].concat();
+                check_cluster_reply(&self.commit_command(CATCH_UP_TAG, command.into(), true).await?)?;
+            }
+            tracing::warn!(part = current.info.name, "lost changes were taken from the object store");
+        }
+        Ok(())
+    }
+
+    fn find_part(&self, tag: u8) -> Result<AnyPart, ControlStateError> {
+        self.state().find_part(tag).cloned().ok_or(ControlStateError::UnknownCommand)
+    }
+}
+
+fn now_millis() -> u64 {
+    model::clock::unix_millis() as u64
+}
