@@ -1,10 +1,11 @@
 //! Maintains the bucket while this compactor holds the janitor lease: removes expired objects from the catalog, and
-//! deletes objects that the catalog does not list.
+//! deletes objects that the catalog shows to be obsolete.
 
 use crate::counters::CompactorCounters;
 use crate::derived::{self, DerivedRemains};
 use crate::due_deletes::{self, DueDeletes};
 use crate::error::CompactorError;
+use crate::gaps;
 use crate::lease::{self, HeldLease};
 use crate::merger::BlockMerger;
 use crate::orphans::{self, UnnamedObjects};
@@ -104,6 +105,7 @@ impl BucketJanitor {
         let catalog = self.current_catalog(lease).await?;
         let ledger = self.merger.retention.record(&catalog).await?;
         self.remove_expired(lease, &catalog, &ledger).await?;
+        self.close_gaps(lease, &catalog, &ledger).await?;
         self.correct_deletes(lease, &catalog, &ledger).await?;
         self.save_catalog(lease).await?;
         self.sweep_orphans(lease, &catalog).await?;
@@ -129,6 +131,21 @@ impl BucketJanitor {
                 CatalogReply::Fenced { .. } => return Err(CompactorError::LeaseLost { epoch: lease.epoch }),
                 other => return Err(CompactorError::Refused(format!("{other:?}"))),
             }
+        }
+        Ok(())
+    }
+
+    async fn close_gaps(
+        &self,
+        lease: &HeldLease,
+        catalog: &Catalog,
+        ledger: &RetentionLedger,
+    ) -> Result<(), CompactorError> {
+        let names = gaps::find_given_up(catalog, &self.merger.settings.accepted_losses, |tenant, signal| {
+            ledger.rules(tenant).retention().oldest_time(signal, ledger.expiry_time_ms())
+        });
+        for page in names.chunks(MAX_REMOVED_PER_COMMAND) {
+            gaps::close_gaps(&self.merger, lease, page).await?;
         }
         Ok(())
     }
@@ -251,12 +268,15 @@ impl BucketJanitor {
         let mut listed = Vec::new();
         for folder in OBJECT_FOLDERS {
             listed.extend(store.list(folder).await?);
-            store.delete_unfinished_files(folder, |name| {
-                !earlier.contains(name) && orphans::can_never_be_added(earlier, name)
-            });
+            store.delete_unfinished_files(folder, |name| orphans::is_obsolete(earlier, name));
         }
         if let Err(error) = derived::remove_lost(&merger, &self.counters, earlier, &listed).await {
             tracing::warn!(%error, "cannot remove lost derived objects, retrying after compactor.interval");
+        }
+
+        if let Err(error) = gaps::place_segments(&merger, earlier, &listed).await {
+            self.counters.failures.fetch_add(1, Ordering::Relaxed);
+            tracing::warn!(%error, "cannot add the segments of a gap, retrying after compactor.interval");
         }
 
         let mut catalog = self.current_catalog(lease).await?;
@@ -271,10 +291,9 @@ impl BucketJanitor {
             catalog = self.current_catalog(lease).await?;
         }
         let origins: HashSet<&String> = catalog.merge_records().iter().flat_map(|record| &record.of).collect();
-        let orphaned = unnamed.into_iter().filter(|object| {
-            let is_needed = catalog.contains(&object.name) || origins.contains(&object.name);
-            !is_needed && orphans::can_never_be_added(&catalog, &object.name)
-        });
+        let orphaned = unnamed
+            .into_iter()
+            .filter(|object| !origins.contains(&object.name) && orphans::is_obsolete(&catalog, &object.name));
         self.delete_orphans(lease, orphaned.cloned().collect()).await
     }
 

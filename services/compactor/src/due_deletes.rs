@@ -150,9 +150,10 @@ fn requests_in_inputs(
     requests.into_iter().flatten().filter(is_within).cloned().collect()
 }
 
-/// Whether an object may still have rows of a request.
+/// Whether an object may still have rows of a request. Those of a gap would be visible again once it is filled.
 pub fn has_rows_left(catalog: &Catalog, tenant: &TenantId, request: &DeleteRequest) -> bool {
-    catalog.segments().any(|segment| segment_has_rows(segment, tenant, request))
+    catalog.find_gap(tenant, request.signal, request.range()).is_some()
+        || catalog.segments().any(|segment| segment_has_rows(segment, tenant, request))
         || catalog.tenant_blocks(tenant, request.signal).iter().any(|block| block_has_rows(block, tenant, request))
 }
 

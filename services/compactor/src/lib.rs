@@ -10,6 +10,7 @@
 //! - `derived` keeps indexes and rollups over the objects of large tenants.
 //! - `bucket_janitor` runs the maintenance: it removes expired objects, `due_deletes` finds objects with deleted
 //!   rows, `orphans` finds objects to delete, and `repair` verifies merged blocks before their inputs are deleted.
+//!   `gaps` ends the gaps that a rebuild has left in the catalog.
 //! - `scrubber` reads all objects slowly. `damaged_objects` has those that it or a merge found damaged, and `salvage`
 //!   rewrites them when that is due.
 //! - `backfill` stores the blocks of `ouro import`.
@@ -29,6 +30,7 @@ mod due_deletes;
 mod due_sampling;
 mod error;
 mod failed_inputs;
+mod gaps;
 mod lease;
 mod merge_loop;
 mod merge_planner;

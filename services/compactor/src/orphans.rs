@@ -31,17 +31,16 @@ impl UnnamedObjects {
     }
 }
 
-/// Whether the catalog can never add an object, even if a delayed command arrives. That holds for a segment if its
-/// shard has been flushed past the start of the segment, and for others if the lease of its epoch has ended. Objects
-/// with other names are not Ouro's and must not be deleted.
-pub fn can_never_be_added(catalog: &Catalog, name: &str) -> bool {
-    match ObjectName::parse(name) {
+/// Whether the catalog shows that an object has been replaced, has expired or was abandoned, so that not even a delayed
+/// command can add it. That holds for a segment if its shard has been flushed past its start, and for others if the lease
+/// of their epoch has ended. It never holds within a gap. Objects with other names are not Ouro's.
+pub fn is_obsolete(catalog: &Catalog, name: &str) -> bool {
+    let is_accounted_for = match ObjectName::parse(name) {
         Some(ObjectName::Segment { shard, after, .. }) => after < catalog.shard(shard).through,
-        Some(ObjectName::Block { epoch, .. } | ObjectName::Derived { epoch, .. }) => {
-            epoch <= catalog.epoch() && catalog.merge_leases().iter().all(|lease| lease.epoch != epoch)
-        }
+        Some(ObjectName::Block { epoch, .. } | ObjectName::Derived { epoch, .. }) => catalog.has_lease_ended(epoch),
         None => false,
-    }
+    };
+    is_accounted_for && !catalog.contains(name) && !catalog.is_in_gap(name)
 }
 
 #[cfg(test)]
@@ -97,7 +96,7 @@ mod tests {
             (of_epoch(3), false),
             ("segments/readme".to_owned(), false),
         ] {
-            assert_eq!(can_never_be_added(&catalog, &name), want, "{name}");
+            assert_eq!(is_obsolete(&catalog, &name), want, "{name}");
         }
     }
 }

@@ -46,7 +46,7 @@ pub struct CompactorSettings {
     /// How many bytes a second the background check of stored objects reads at most. 0 turns it off.
     pub scrub_rate: ByteSize,
     /// Damaged or missing objects whose unreadable rows are given up for good. They are rewritten without these rows,
-    /// and answers are no longer partial.
+    /// and answers are no longer partial. Gaps of the catalog are given up by their name, or by a folder with a final `/`.
     pub accepted_losses: Vec<String>,
     /// How logs are encoded.
     pub logs: logs::LogStoreSettings,
