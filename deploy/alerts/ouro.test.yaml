@@ -225,6 +225,8 @@ tests:
     input_series:
       - {series: 'ouro_fault{instance="a", fault="object_store"}', values: '0x20 1x130'}
       - {series: 'ouro_fault{instance="a", fault="bucket_owner"}', values: '0x20 1x130'}
+      - {series: 'ouro_fault{instance="a", fault="unsaved_changes"}', values: '0x20 1x130'}
+      - {series: 'ouro_catalog_gaps{instance="a"}', values: '0x20 2x130'}
       - {series: 'ouro_fault{instance="a", fault="journal_full"}', values: '0x20 1x130'}
       - {series: 'ouro_fault{instance="a", fault="journal_failed"}', values: '0x20 1x130'}
       - {series: 'ouro_fault{instance="a", fault="journal_damaged"}', values: '0x20 1x130'}
@@ -251,6 +253,8 @@ tests:
           - {labels: '{alertname="OuroNoMajority"}', value: 1}
           - {labels: '{alertname="OuroStopDelayed", instance="a"}', value: 1}
           - {labels: '{alertname="OuroBucketNotOwned", instance="a"}', value: 1}
+          - {labels: '{alertname="OuroChangesUnsaved", instance="a"}', value: 1}
+          - {labels: '{alertname="OuroCatalogGaps"}', value: 1}
           - {labels: '{alertname="OuroCompactorMissing"}', value: 1}
           - {labels: '{alertname="OuroObjectStoreAway", instance="a"}', value: 1}
           - {labels: '{alertname="OuroJournalFull", instance="a"}', value: 1}

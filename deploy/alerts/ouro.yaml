@@ -40,6 +40,16 @@ groups:
             store.
           runbook: docs/runbook.md#ouroobjectstoreaway
 
+      - alert: OuroChangesUnsaved
+        expr: ouro_fault{fault="unsaved_changes"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot copy saved changes to the bucket'
+          description: >-
+            The loss of all disks would undo the last changes of tokens, people, rules and delete requests.
+          runbook: docs/runbook.md#ourochangesunsaved
+
       - alert: OuroBucketNotOwned
         expr: ouro_fault{fault="bucket_owner"} == 1
         for: 1m
@@ -218,6 +228,17 @@ groups:
             {{ $value }} rows of {{ $labels.signal }} of tenant {{ $labels.tenant }} from {{ $labels.from }} to
             {{ $labels.to }} cannot be read. Copy a damaged or missing object back from a backup.
           runbook: docs/runbook.md#ouroobjectdamaged
+
+      - alert: OuroCatalogGaps
+        expr: max by (namespace, job) (ouro_catalog_gaps) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the rebuilt catalog has {{ $value }} gaps'
+          description: >-
+            Objects were damaged or missing when the catalog was rebuilt. Answers are partial, and delete requests for
+            their time stay open.
+          runbook: docs/runbook.md#ourocataloggaps
 
       - alert: OuroCompactorLags
         expr: max by (namespace, job) (ouro_compactor_lag_seconds) > 2 * 24 * 3600

@@ -39,7 +39,9 @@ impl ClosedRange {
         if rows.partial.is_partial() {
             return Ok(None);
         }
-        Ok(Some(ClosedRange { catalog: rows.backends.catalog.at_least(version).await?, flushed, range: closed }))
+        let catalog = rows.backends.catalog.at_least(version).await?;
+        rows.report_gap(&catalog, range)?;
+        Ok(Some(ClosedRange { catalog, flushed, range: closed }))
     }
 
     /// Returns the objects that have samples in a range, or `None` if part of it is not closed.

@@ -13,7 +13,7 @@ pub struct PartialResponse {
     pub require_complete: bool,
     missing_shards: Mutex<BTreeMap<ShardId, String>>,
     unreadable_objects: Mutex<BTreeMap<String, UnreadableObject>>,
-    lasting_gaps: Mutex<BTreeSet<&'static str>>,
+    lasting_gaps: Mutex<BTreeSet<String>>,
 }
 
 #[derive(Debug)]
@@ -52,11 +52,11 @@ impl PartialResponse {
     }
 
     /// Notes something that a retry would lack too. Returns an error if the answer must be complete.
-    pub fn add_lasting_gap(&self, why: &'static str) -> Result<(), QueryError> {
+    pub fn add_lasting_gap(&self, why: &str) -> Result<(), QueryError> {
         if self.require_complete {
             return Err(QueryError::new(Reason::Unprocessable, why));
         }
-        lock(&self.lasting_gaps).insert(why);
+        lock(&self.lasting_gaps).insert(why.to_owned());
         Ok(())
     }
 

@@ -143,6 +143,7 @@ impl TenantRows {
             Ok(names) => names.into_iter().filter_map(|name| self.partial.readable_name(name)).collect(),
             Err(stale) => return Ok(Err(stale)),
         };
+        self.report_gap(&catalog, query.range)?;
         let mut part_times = HashMap::new();
         for part in self.select_parts(query, &heads) {
             objects.push(part.name.to_string());
@@ -151,6 +152,13 @@ impl TenantRows {
         let heads = self.head_replies(heads);
         let hidden = self.hidden_rows(&catalog, query.range, heads.common_catalog_version())?;
         Ok(Ok(RowSnapshot { heads, objects, catalog, part_times, hidden }))
+    }
+
+    /// Marks the answer as partial if the catalog has a gap in the range. Returns an error if it must be complete.
+    pub fn report_gap(&self, catalog: &Catalog, range: TimeRange) -> Result<(), QueryError> {
+        let Some(gap) = catalog.find_gap(&self.tenant, self.signal, range) else { return Ok(()) };
+        let why = format!("rows may be missing since the catalog was rebuilt: {} {}", gap.name, gap.cause());
+        self.partial.add_lasting_gap(&why)
     }
 
     /// Returns the snapshot of a range in which no head has rows.

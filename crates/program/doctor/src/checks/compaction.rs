@@ -59,9 +59,18 @@ const ROWS_LOST: FindingKind = FindingKind {
     advice: "Send the rows again if you have them. Then list each object in compactor.accepted_losses.",
     docs: "docs/runbook.md#ouroobjectdamaged",
 };
+const CATALOG_GAPS: FindingKind = FindingKind {
+    name: "catalog_gaps",
+    severity: FindingSeverity::Problem,
+    message: "a rebuild of the catalog could not place some rows, so answers are partial and delete requests wait",
+    advice: "Nothing is deleted. Copy damaged or missing segments back from a backup or an older version of the bucket. \
+             To give the rows up, list each name in compactor.accepted_losses.",
+    docs: "docs/runbook.md#ourocataloggaps",
+};
 
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
     check_held_rows(facts, findings);
+    check_gaps(facts, findings);
     for (name, report) in facts.reports() {
         report.damaged_parts.iter().for_each(|part| report_damage(part, findings));
         let failures = report.increases.get("ouro_compactor_failures_total").copied().unwrap_or(0.0);
@@ -91,6 +100,16 @@ fn check_held_rows(facts: &InstallationFacts, findings: &mut FindingList) {
         let bytes = describe_bytes(highest("ouro_compactor_held_bytes"));
         let remaining = describe_seconds(highest("ouro_compactor_held_remaining_seconds") as u64);
         findings.add(EXPIRING_EARLY, "the bucket", format!("up to {rows} rows, {bytes}, in {remaining}"));
+    }
+}
+
+fn check_gaps(facts: &InstallationFacts, findings: &mut FindingList) {
+    let Ok(catalog) = &facts.catalog else { return };
+    for (name, description) in &catalog.gaps {
+        findings.add(CATALOG_GAPS, name, description);
+    }
+    if catalog.further_gaps > 0 {
+        findings.add(CATALOG_GAPS, &format!("{} more", catalog.further_gaps), "`ouro catalog rebuild` lists all");
     }
 }
 

@@ -54,6 +54,13 @@ const UPLOAD: FindingKind = FindingKind {
     advice: "Repair the store, or give its credentials the right to write. Flushes catch up by themselves.",
     docs: "docs/runbook.md#ouroobjectstoreaway",
 };
+const UNSAVED_CHANGES: FindingKind = FindingKind {
+    name: "unsaved_changes",
+    severity: FindingSeverity::Problem,
+    message: "changes of tokens, people, rules or delete requests are not in the bucket; losing all disks would undo them",
+    advice: "Repair the store, or give its credentials the right to list and write. The changes follow by themselves.",
+    docs: "docs/runbook.md#ourochangesunsaved",
+};
 pub const JOURNAL_FULL: FindingKind = FindingKind {
     name: "journal_full",
     severity: FindingSeverity::Problem,
@@ -93,7 +100,7 @@ pub const OTHER_FAULT: FindingKind = FindingKind {
 };
 
 /// The area of each known fault. The finding has the name of the fault.
-const KNOWN_FAULTS: [(&str, FindingKind); 11] = [
+const KNOWN_FAULTS: [(&str, FindingKind); 12] = [
     ("members", NO_MEMBERS),
     ("members", STOP_DELAYED),
     ("shards", NO_MAJORITY),
@@ -101,6 +108,7 @@ const KNOWN_FAULTS: [(&str, FindingKind); 11] = [
     ("bucket", OBJECT_STORE),
     ("bucket", BUCKET_OWNER),
     ("bucket", UPLOAD),
+    ("bucket", UNSAVED_CHANGES),
     ("disks", JOURNAL_FULL),
     ("disks", JOURNAL_FAILED),
     ("disks", JOURNAL_DAMAGED),

@@ -248,6 +248,10 @@ fn access_and_compaction_are_checked() {
             |facts| facts.report("c").increases = [("ouro_compactor_failures_total".into(), 3.0)].into(),
             &["Warning compaction_failing: c (3 times in the last hour)"],
         ),
+        (
+            |facts| facts.catalog().gaps.push(("segments/a".into(), "is damaged".into())),
+            &["Problem catalog_gaps: segments/a (is damaged)"],
+        ),
         (|facts| facts.set_metric("c", "ouro_compactor_damaged_merges", 1.0), &["Warning blocks_damaged: c"]),
         (
             |facts| facts.add_damage("missing"),

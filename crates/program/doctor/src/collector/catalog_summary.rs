@@ -1,6 +1,7 @@
-//! Reads from the catalog how far compaction is behind, and how many series tenants have.
+//! Reads from the catalog how far compaction is behind, which gaps it has, and how many series tenants have.
 
 use crate::facts::{CatalogFacts, SeriesUsage};
+use control::catalog::{CatalogGap, GapKind};
 use model::TenantId;
 use querier::Querier;
 use std::collections::BTreeMap;
@@ -8,6 +9,8 @@ use std::time::Duration;
 use tenancy::LimitTable;
 
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(5);
+/// Without any copy of the catalog, each block is a gap.
+const MAX_NAMED_GAPS: usize = 100;
 
 /// The series are those of the usage API. To count the active ones would read all of them.
 pub(crate) async fn summarize_catalog(
@@ -29,5 +32,20 @@ pub(crate) async fn summarize_catalog(
     });
     let oldest_ms = catalog.segments().map(|segment| segment.created).min();
     let age_seconds = |created_ms: i64| (model::clock::unix_millis() - created_ms).max(0).unsigned_abs() / 1000;
-    Ok(CatalogFacts { oldest_segment_seconds: oldest_ms.map(age_seconds), series: series.collect() })
+    let mut gaps = catalog.gaps().filter(|gap| only.is_none_or(|tenant| gap.may_concern(tenant)));
+    Ok(CatalogFacts {
+        oldest_segment_seconds: oldest_ms.map(age_seconds),
+        series: series.collect(),
+        gaps: gaps.by_ref().take(MAX_NAMED_GAPS).map(|gap| (gap.name.clone(), describe_gap(gap))).collect(),
+        further_gaps: gaps.count(),
+    })
+}
+
+fn describe_gap(gap: &CatalogGap) -> String {
+    let tenant = match &gap.kind {
+        GapKind::UnlistedBlock { tenant: Some(tenant), .. } => format!("tenant {tenant}"),
+        GapKind::UnlistedBlock { tenant: None, .. } => "the tenant in its name".to_owned(),
+        _ => "unknown tenants".to_owned(),
+    };
+    format!("{}; {} of {tenant}", gap.cause(), gap.signal())
 }

@@ -22,6 +22,9 @@ pub struct CatalogFacts {
     pub oldest_segment_seconds: Option<u64>,
     /// The tenants that have a limit of series.
     pub series: Vec<SeriesUsage>,
+    /// The first gaps by name, each with its cause and the rows that it may have.
+    pub gaps: Vec<(String, String)>,
+    pub further_gaps: usize,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

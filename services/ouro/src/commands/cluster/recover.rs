@@ -76,8 +76,8 @@ fn is_control(group: &GroupRecovery) -> bool {
 
 fn describe_loss(group: &GroupRecovery) -> &'static str {
     match (is_control(group), group.has_replica) {
-        (true, true) => "May be lost: the last changes of tokens, rules and delete requests. Revoke such tokens again.",
-        (true, false) => "Lost, unless the cluster stopped cleanly: all unflushed rows, and tokens created by API.",
+        (true, true) => "May be lost: changes of tokens, rules and delete requests of the last seconds. Repeat them.",
+        (true, false) => "Lost, unless the cluster stopped cleanly: all unflushed rows, and changes of the last seconds.",
         (false, true) => {
             "May be lost: acknowledged rows that had reached only the other replicas, and were not flushed."
         }

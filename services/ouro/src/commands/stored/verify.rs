@@ -54,7 +54,10 @@ pub async fn verify_catalog(args: CatalogVerifyArgs) -> anyhow::Result<()> {
     let unnamed: Vec<&ListedObject> =
         audit.unnamed.iter().filter(|object| !is_derived(&object.name) && listed.contains(object)).collect();
     let bytes = ByteSize(unnamed.iter().map(|object| object.bytes).sum());
-    println!("the catalog names {} objects; {} others ({bytes}) will be removed", named.len(), unnamed.len());
+    let (named_count, other_count) = (named.len(), unnamed.len());
+    println!(
+        "the catalog names {named_count} objects; {other_count} others ({bytes}) will be removed, unless they lie in a gap"
+    );
     let mut damaged = 0;
     if !args.quick {
         let there = |object: &CatalogObject| again.iter().any(|listed| listed.name == object.name);
