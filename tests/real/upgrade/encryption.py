@@ -95,7 +95,7 @@ def check_single_process(story: Story, previous: Path) -> None:
     story.check("/config hides the key", OLD_KEY not in server.call("GET", "/config")[1])
     server.run("backup", "backups", "--data", "data", "--address", server.url)
     story.check("a new backup lacks the secret", not files_with(SECRET, story.folder / "backups"))
-    old_id = (data / "objects/alerting/documents.json").read_text().split("encrypted:1:")[1][:16]
+    old_id = max((data / "objects/control/state/alerting").iterdir()).read_text().split("encrypted:1:")[1][:16]
     server.restart(story.ouro_path, f"{NEW_KEY},{OLD_KEY}")
     server.wait_until_gone(f"encrypted:1:{old_id}")
 

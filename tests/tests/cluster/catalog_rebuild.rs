@@ -1,12 +1,14 @@
 //! Rebuilds a lost catalog from the object store: all flushed rows must be readable again.
 
 use crate::compaction::{COMPACTOR_SETTINGS, object_files};
-use crate::new_cluster;
+use crate::store_outage::s3_settings;
+use crate::{new_cluster, new_home};
 use crate::object_tools::run_client;
 use model::Role;
 use ouro_tests::client::wait_until;
 use ouro_tests::ledger::{PushGenerator, RowLedger};
 use ouro_tests::process_cluster::{ClusterSpec, RunningMembers};
+use ouro_tests::s3::{BUCKET, FaultRule, S3Fault, S3Server};
 use std::fs;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -90,4 +92,57 @@ async fn a_cluster_rebuilds_its_catalog_from_the_bucket() {
     ledger.send_many(&cluster.distributor_client(), &generator, 3).await;
     cluster.client("ingester-0").flush().await;
     ledger.check_rows(&cluster.querier_client(), "after new rows were flushed, too").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn answers_and_the_doctor_tell_of_a_gap_until_its_segments_return() {
+    let s3 = S3Server::start();
+    let home = new_home(&format!("{}[compactor]\ninterval = \"200ms\"\n", s3_settings(&s3)));
+    let process = home.start();
+    let generator = PushGenerator::new("a");
+    let mut ledger = RowLedger::default();
+    ledger.send(&process.client(), &generator.next_logs()).await;
+    ledger.send(&process.client(), &generator.next_samples()).await;
+    process.client().flush().await;
+    process.kill();
+
+    let segments = Vec::from_iter(s3.keys(BUCKET).into_iter().filter(|key| key.ends_with(".seg")));
+    let intact = Vec::from_iter(segments.iter().map(|key| s3.object(BUCKET, key).expect("an object")));
+    for key in &segments {
+        s3.replace(BUCKET, key, "");
+    }
+    for key in s3.keys(BUCKET).iter().filter(|key| key.contains("/catalog/")) {
+        s3.replace(BUCKET, key, "damaged");
+    }
+    fs::remove_dir_all(home.data().join("raft")).expect("the disk is lost");
+
+    let process = home.start();
+    let client = process.client();
+    for (path, query) in [("/loki/api/v1/query_range", r#"{a=~".+"}"#), ("/prometheus/api/v1/query", "up")] {
+        let answer = client.get_json("a", path, &[("query", query)]).await;
+        assert!(answer["warnings"][0].as_str().is_some_and(|text| text.contains(".seg is damaged")), "{answer}");
+    }
+    let report = run_client(&["doctor", "--address", &process.url]).expect_err("a problem");
+    assert!(segments.iter().all(|key| report.contains(key.trim_start_matches("one/prefix/"))), "{report}");
+
+    for (key, data) in segments.iter().zip(intact) {
+        s3.replace(BUCKET, key, data);
+    }
+    wait_until("the gaps are filled", async || client.read_metric("ouro_catalog_gaps").await == 0.0).await;
+    ledger.check_rows(&client, "after the segments have returned").await;
+}
+
+#[tokio::test]
+async fn a_change_that_the_bucket_refuses_is_a_fault_until_it_is_saved() {
+    let s3 = S3Server::start();
+    let home = new_home(&format!("limits.deletion = true\n{}", s3_settings(&s3)));
+    let process = home.start();
+    s3.inject(FaultRule::for_method("PUT", S3Fault::Internal).containing("/catalog/"));
+    let request = "/loki/api/v1/delete?query=%7Ba%3D%22b%22%7D&start=1700000000";
+    process.client().send("POST", request, &[], "").await.expect("an answer").assert_status(request, 204, &[]);
+
+    process.wait_fault("unsaved_changes", "catalog/").await;
+    s3.heal();
+    process.wait_fault_cleared("unsaved_changes").await;
+    assert!(s3.keys(BUCKET).iter().any(|key| key.contains("/catalog/")));
 }

@@ -33,6 +33,10 @@ pub fn object_files(folder: &Path) -> Vec<PathBuf> {
     all.filter(|path| !path.to_string_lossy().contains('#')).collect()
 }
 
+pub fn has_text(folder: &Path, text: &str) -> bool {
+    object_files(folder).iter().any(|file| std::fs::read_to_string(file).is_ok_and(|own| own.contains(text)))
+}
+
 /// Waits until the catalog has no segments, and the object store has no other objects than the catalog's blocks.
 pub async fn wait_all_merged(client: &TestClient, objects: &Path) {
     wait_until("all segments are merged and deleted", async || {

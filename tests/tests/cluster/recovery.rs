@@ -1,8 +1,10 @@
 //! `ouro recover` lets shards and the control group continue after the loss of their majority.
 
-use crate::new_cluster;
+use crate::compaction::has_text;
+use crate::{PROGRAM, new_cluster};
 use crate::object_tools::run_client;
 use model::Role;
+use ouro_tests::access::{admin_token, cluster_with_tokens, create_token, revoke_token};
 use ouro_tests::client::wait_until;
 use ouro_tests::ledger::{PushGenerator, RowLedger};
 use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
@@ -148,5 +150,46 @@ async fn groups_without_any_replica_continue_from_the_bucket() {
         cluster.wait_settled(1).await;
         push_to_all_shards(&cluster, &mut ledger, &format!("after-{prefix}")).await;
         ledger.check_rows(&cluster.querier_client(), prefix).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn tokens_and_revocations_outlive_the_replicas_that_had_them() {
+    let cluster = cluster_with_tokens(PROGRAM, &[(Role::Ingester, 3), (Role::Distributor, 1), (Role::Querier, 1)]);
+    let mut running = cluster.start_all().await;
+    let root = admin_token(&cluster.data_folder("querier-0")).await;
+    let admin = cluster.querier_client().with_token(&root);
+    let revoked = create_token(&admin, "revoked-tenant", &["read"], None).await;
+    let copies = cluster.objects_folder().join("control/state");
+    wait_until("the token is in the bucket", async || has_text(&copies, "revoked-tenant")).await;
+
+    running.remove("ingester-0");
+    wait_until("the token is revoked", async || revoke_token(&admin, &revoked).await != 503).await;
+    let kept = create_token(&admin, "kept-tenant", &["read"], None).await;
+    wait_until("the changes are in the bucket", async || has_text(&copies, "kept-tenant")).await;
+
+    let token_file = cluster.data_folder("querier-0").join("root.token");
+    std::fs::write(&token_file, &root).expect("written");
+    let recover = ["recover", "--yes", "--token-file", token_file.to_str().expect("a name")];
+    // First a replica is left that has missed both changes, then none.
+    for survivor in ["ingester-0", ""] {
+        running.retain(|name, _| !name.starts_with("ingester"));
+        for name in cluster.ingesters() {
+            if name != survivor {
+                std::fs::remove_dir_all(cluster.data_folder(&name)).expect("the disk is lost");
+            }
+            cluster.start(&mut running, &name);
+        }
+        wait_until("it reports success", async || run_command(&cluster, &recover).is_ok()).await;
+
+        // A new querier has only what the control group has.
+        running.remove("querier-0");
+        cluster.start(&mut running, "querier-0");
+        let read_with = async |token: &str| {
+            let answer = cluster.querier_client().with_token(token).send("GET", "/loki/api/v1/labels", &[], "").await;
+            answer.map_or(0, |answer| answer.status)
+        };
+        wait_until("the later token works", async || read_with(&kept).await == 200).await;
+        assert_eq!(read_with(&revoked).await, 401, "with the survivor {survivor:?}");
     }
 }

@@ -1,5 +1,6 @@
 //! The configuration API for rules, with the documented calls of `mimirtool` and `lokitool`, and `ouro rules`.
 
+use crate::compaction::has_text;
 use crate::{PROGRAM, new_cluster, new_home};
 use model::Role;
 use ouro_tests::client::{ClientResponse, TestClient, wait_until};
@@ -108,9 +109,7 @@ async fn saved_documents_survive_a_crash_and_the_loss_of_the_disk() {
     process.kill();
     let process = home.start();
     check(process.client()).await;
-    let copy = home.data().join("objects/alerting/documents.json");
-    wait_until("the copy is written", async || std::fs::read_to_string(&copy).is_ok_and(|text| text.contains("2999-")))
-        .await;
+    wait_until("the copy is written", async || has_text(&home.data().join("objects/control/state"), "2999-")).await;
     process.kill();
     std::fs::create_dir_all(other.data()).expect("a folder");
     std::fs::rename(home.data().join("objects"), other.data().join("objects")).expect("moved");

@@ -2,6 +2,9 @@
 
 mod damage;
 mod derived;
+mod failed_requests;
+mod faulty_bucket;
+mod gaps;
 mod process;
 mod toy;
 

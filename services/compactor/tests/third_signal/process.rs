@@ -9,7 +9,7 @@ use control::catalog::Catalog;
 use ingester::{Ingester, IngesterSettings};
 use mesh::ShardDirectory;
 use model::clock::unix_millis;
-use model::{ShardCounts, ShardId, TenantId, TimeRange};
+use model::{ByteSize, ShardCounts, ShardId, TenantId, TimeRange};
 use node::ProcessNode;
 use objects::{ObjectStorage, ObjectStorageSettings};
 use ouro_compactor::{Compactor, CompactorSettings};
@@ -66,12 +66,16 @@ pub async fn call(router: Router, method: Method, path: &str, tenant: &str) -> B
 impl ToyProcess {
     /// Starts the ingester with one shard of each signal.
     pub async fn start(folder: &Path, signals: SignalRegistry) -> ToyProcess {
+        ToyProcess::start_on(open_store(folder), folder, signals).await
+    }
+
+    pub async fn start_on(store: ObjectStorage, folder: &Path, signals: SignalRegistry) -> ToyProcess {
         let node = ProcessNode::new(2);
         let limits = Arc::new(LimitTable::default());
         let shards: ShardCounts = signals.signals().map(|signal| (signal, 1)).collect();
-        let settings = IngesterSettings::default();
-        let opened =
-            Ingester::open(folder, &settings, signals.clone(), shards, limits.clone(), open_store(folder), &node);
+        let mut settings = IngesterSettings::default();
+        settings.consensus.journal.segment_size = ByteSize(64 << 10);
+        let opened = Ingester::open(folder, &settings, signals.clone(), shards, limits.clone(), store, &node);
         let ingester = opened.await.expect("the ingester opens");
         let store = ingester.bucket_claims().store();
         let table = ingester.control().table().borrow().clone();
@@ -158,6 +162,10 @@ impl ToyProcess {
             integrity::verify_object(self.store.object(name), Some(name), &self.signals).expect("intact");
             let object = SegmentReader::open(self.store.object(name)).expect("opens");
             for part in &object.directory().parts {
+                if object.directory().meta.signal() != TOY {
+                    words.push(format!("{}/{} other rows", part.tenant, part.rows));
+                    continue;
+                }
                 let sections = object.tenant_sections(&part.tenant).expect("listed");
                 let rows: Vec<ToyRow> = <ToySignal>::open_part(sections).expect("decodes");
                 words.extend(rows.iter().map(|(_, word)| format!("{}/{word}", part.tenant)));
