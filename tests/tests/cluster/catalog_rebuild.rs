@@ -1,9 +1,9 @@
 //! Rebuilds a lost catalog from the object store: all flushed rows must be readable again.
 
 use crate::compaction::{COMPACTOR_SETTINGS, object_files};
+use crate::object_tools::run_client;
 use crate::store_outage::s3_settings;
 use crate::{new_cluster, new_home};
-use crate::object_tools::run_client;
 use model::Role;
 use ouro_tests::client::wait_until;
 use ouro_tests::ledger::{PushGenerator, RowLedger};

@@ -1,8 +1,8 @@
 //! `ouro recover` lets shards and the control group continue after the loss of their majority.
 
 use crate::compaction::has_text;
-use crate::{PROGRAM, new_cluster};
 use crate::object_tools::run_client;
+use crate::{PROGRAM, new_cluster};
 use model::Role;
 use ouro_tests::access::{admin_token, cluster_with_tokens, create_token, revoke_token};
 use ouro_tests::client::wait_until;

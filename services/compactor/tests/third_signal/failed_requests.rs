@@ -1,7 +1,7 @@
 //! Fails each request to the store in turn. Once the store is well and the janitor has run, every row must be there, in
 //! the running process and in the bucket alone.
 //!
-//! Each request fails once, and for good in two ways. The kinds of failure take turns; `OURO_SWEEP=full` tries all.
+//! Each request fails once and for good. The ways of failing take turns, and `OURO_SWEEP=full` tries all of them.
 
 mod fixture;
 mod stories;
@@ -9,15 +9,18 @@ mod stories;
 use super::faulty_bucket::{FailureKind, FaultExtent, FaultInjector, RequestFault};
 use super::process::{ToyProcess, call, wait_until};
 use axum::http::Method;
-use control::catalog::object_name::{OBJECT_FOLDERS, is_derived};
+use control::catalog::object_name::OBJECT_FOLDERS;
 use control::credentials::CredentialState;
 use control::state::AnyPart;
 use fixture::{KEPT_GROUP, REMOVED_GROUP, SweepFixture};
 use futures::future::LocalBoxFuture;
 use futures::{FutureExt, StreamExt, stream};
+use objects::ObjectStorage;
 use ouro_compactor::Compactor;
+use std::cell::OnceCell;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
+use std::time::Duration;
 use telemetry::Exposition;
 
 const KINDS: [FailureKind; 4] =
@@ -25,16 +28,26 @@ const KINDS: [FailureKind; 4] =
 const EXTENTS: [FaultExtent; 3] = [FaultExtent::Once, FaultExtent::SameName, FaultExtent::AllRequests];
 /// Most of a trial is spent waiting.
 const CONCURRENT_TRIALS: usize = 8;
+/// With a shorter one, the trials spend their CPU time on looking for work.
+const COMPACTOR_INTERVAL: Duration = Duration::from_millis(150);
 
 /// One run of a story, with at most one fault.
 struct Trial<'a> {
     fixture: &'a SweepFixture,
     faults: FaultInjector,
     folder: &'a Path,
+    /// The bucket of the process, without faults.
+    healthy_store: OnceCell<ObjectStorage>,
 }
 
 /// Arms the faults, and does some work until it has succeeded.
-type Story = for<'a> fn(&'a Trial<'a>) -> LocalBoxFuture<'a, (ToyProcess, Compactor)>;
+type Story = for<'a> fn(&'a Trial<'a>) -> LocalBoxFuture<'a, StoryEnd>;
+
+enum StoryEnd {
+    Running(Box<ToyProcess>, Compactor),
+    /// The story has left the same objects as an earlier trial, which has started from them.
+    KnownBucket,
+}
 
 async fn sweep(story: Story, words: &[&str]) {
     let fixture = SweepFixture::prepare().await;
@@ -44,9 +57,13 @@ async fn sweep(story: Story, words: &[&str]) {
     let is_full = std::env::var("OURO_SWEEP").is_ok_and(|value| value == "full");
     let mut faults = Vec::new();
     for request in 1..=requests {
-        for (turn, extent) in EXTENTS.into_iter().enumerate() {
-            let kinds = if is_full { &KINDS[..] } else { &KINDS[(request + turn) % KINDS.len()..][..1] };
-            faults.extend(kinds.iter().map(|&kind| RequestFault { request, kind, extent }));
+        for (position, extent) in EXTENTS.into_iter().enumerate() {
+            for (turn, kind) in KINDS.into_iter().enumerate() {
+                let has_extent_turn = extent == FaultExtent::Once || position == 1 + request % 2;
+                if is_full || (has_extent_turn && turn == (request / 2 + position) % KINDS.len()) {
+                    faults.push(RequestFault { request, kind, extent });
+                }
+            }
         }
     }
 
@@ -59,10 +76,12 @@ async fn sweep(story: Story, words: &[&str]) {
 
 async fn run_trial(fixture: &SweepFixture, story: Story, words: &[&str], fault: Option<RequestFault>) -> FaultInjector {
     let folder = tempfile::tempdir().expect("a folder");
-    let trial = Trial { fixture, faults: FaultInjector::new(fault), folder: folder.path() };
+    let trial =
+        Trial { fixture, faults: FaultInjector::new(fault), folder: folder.path(), healthy_store: OnceCell::new() };
     let checked = async {
-        let (process, compactor) = story(&trial).await;
+        let StoryEnd::Running(process, compactor) = story(&trial).await else { return };
         trial.faults.heal();
+        trial.wait_for_janitor(&process).await;
         check_nothing_lost(&process, &compactor, words).await;
         process.stop().await;
     };
@@ -72,7 +91,6 @@ async fn run_trial(fixture: &SweepFixture, story: Story, words: &[&str], fault: 
 }
 
 async fn check_nothing_lost(process: &ToyProcess, compactor: &Compactor, words: &[&str]) {
-    wait_for_janitor(process).await;
     assert_eq!(tokio::task::block_in_place(|| process.stored_words()), words);
     let mut metrics = Exposition::default();
     compactor.write_metrics(&mut metrics);
@@ -90,17 +108,22 @@ async fn check_nothing_lost(process: &ToyProcess, compactor: &Compactor, words: 
     assert_eq!(Vec::from_iter(credentials.groups.keys()), [KEPT_GROUP]);
 }
 
-/// Waits until the bucket has only the objects of the catalog, and these are merged as far as they can be.
-async fn wait_for_janitor(process: &ToyProcess) {
-    let is_done = async || {
-        let catalog = process.catalog();
-        let mut is_tidy = catalog.segments().next().is_none() && catalog.merge_records().is_empty();
-        for folder in OBJECT_FOLDERS {
-            let listed = process.store.list(folder).await.unwrap_or_default();
-            is_tidy &= listed.iter().all(|object| catalog.contains(&object.name) || is_derived(&object.name));
-        }
-        let has_copy = integrity::catalog_copies::find_newest_version(&process.store).await;
-        is_tidy && has_copy.is_ok_and(|version| version >= Some(catalog.version()))
-    };
-    wait_until("the janitor has nothing left to do", is_done).await;
+impl Trial<'_> {
+    /// Waits until all segments are merged, and the bucket has only the objects and a current copy of the catalog.
+    async fn wait_for_janitor(&self, process: &ToyProcess) {
+        let store = self.healthy_store.get().expect("the process was started");
+        let is_done = async || {
+            let catalog = process.catalog();
+            if catalog.segments().next().is_some() || !catalog.merge_records().is_empty() {
+                return false;
+            }
+            let mut listed = Vec::new();
+            for folder in OBJECT_FOLDERS {
+                listed.extend(store.list(folder).await.expect("listed"));
+            }
+            let copy_version = integrity::catalog_copies::find_newest_version(store).await.expect("listed");
+            copy_version >= Some(catalog.version()) && listed.iter().all(|object| catalog.contains(&object.name))
+        };
+        wait_until("the janitor has nothing left to do", is_done).await;
+    }
 }

@@ -24,7 +24,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_millis(20);
 const MAX_NUMBERED_REPEATS: usize = 3;
 /// A lasting fault ends after so many failures, or after this time if the work does not try that often.
 const MAX_FAILURES: usize = 8;
-const MAX_FAULT_TIME: Duration = Duration::from_millis(500);
+const MAX_FAULT_TIME: Duration = Duration::from_millis(700);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FailureKind {

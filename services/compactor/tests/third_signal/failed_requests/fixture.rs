@@ -9,6 +9,9 @@ use control::credentials::{CredentialCommand, CredentialState, GroupMapping};
 use control::state::ControlPart;
 use integrity::ownership::OwnerMarker;
 use object_store::memory::InMemory;
+use objects::ObjectStorage;
+use std::cell::RefCell;
+use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -23,6 +26,7 @@ pub struct SweepFixture {
     outdated_disk: tempfile::TempDir,
     /// For a backup.
     pub snapshot: Bytes,
+    seen_buckets: RefCell<HashSet<Vec<(String, Bytes)>>>,
 }
 
 impl SweepFixture {
@@ -48,7 +52,7 @@ impl SweepFixture {
         set_group(&process, REMOVED_GROUP, None).await;
         let snapshot = call(process.ingester.control().snapshot_router(), Method::GET, "/snapshot", "anonymous").await;
         process.stop().await;
-        SweepFixture { owned: objects.fork(), outdated_disk, snapshot }
+        SweepFixture { owned: objects.fork(), outdated_disk, snapshot, seen_buckets: RefCell::default() }
     }
 
     /// Returns a bucket that a new installation can take without waiting for the owner's heartbeat.
@@ -60,6 +64,16 @@ impl SweepFixture {
 
     pub fn owned_bucket(&self) -> Arc<InMemory> {
         Arc::new(self.owned.fork())
+    }
+
+    /// Whether an earlier call was for a store with the same objects.
+    pub async fn has_seen(&self, store: &ObjectStorage) -> bool {
+        let mut contents = Vec::new();
+        for object in store.list("").await.expect("listed") {
+            let data = store.get(&object.name).await.expect("read");
+            contents.push((object.name, data));
+        }
+        !self.seen_buckets.borrow_mut().insert(contents)
     }
 
     /// Fills a data folder as `ouro recover` leaves that of a replica that has missed the last changes.

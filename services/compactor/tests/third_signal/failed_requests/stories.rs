@@ -1,7 +1,7 @@
 //! The work during which requests fail.
 
 use super::fixture::ALL_WORDS;
-use super::{Trial, sweep, wait_for_janitor};
+use super::{COMPACTOR_INTERVAL, StoryEnd, Trial, sweep};
 use crate::damage::delete_word;
 use crate::faulty_bucket::FaultInjector;
 use crate::process::{ToyProcess, tenant, wait_until};
@@ -24,6 +24,7 @@ use wire::batch::BatchHeader;
 
 impl Trial<'_> {
     async fn start_on(&self, objects: &Arc<InMemory>) -> ToyProcess {
+        self.healthy_store.get_or_init(|| FaultInjector::default().open_store(objects));
         ToyProcess::start_on(self.faults.open_store(objects), self.folder, three_signals()).await
     }
 
@@ -34,10 +35,10 @@ impl Trial<'_> {
     }
 
     /// For stories whose work ends before the compactor begins.
-    fn heal_and_compact(&self, process: ToyProcess) -> (ToyProcess, Compactor) {
+    fn heal_and_compact(&self, process: ToyProcess) -> StoryEnd {
         self.faults.heal();
-        let compactor = process.start_compactor();
-        (process, compactor)
+        let compactor = start_compactor(&process);
+        StoryEnd::Running(process.into(), compactor)
     }
 
     async fn back_up(&self, source: &ObjectStorage, repository: &BackupRepository) -> Result<(), BackupError> {
@@ -45,10 +46,10 @@ impl Trial<'_> {
         let manifest = copy_snapshot(snapshot, source, repository, &|_| {}).await?;
         assert_eq!(manifest.missing, [""; 0]);
         repository.write_manifest(&manifest).await?;
-        repository.prune(1).await.map(drop)
+        repository.prune(&manifest, 1).await.map(drop)
     }
 
-    async fn start_restored(&self, repository: &BackupRepository) -> (ToyProcess, Compactor) {
+    async fn start_restored(&self, repository: &BackupRepository) -> StoryEnd {
         let objects = Arc::default();
         let target = self.faults.open_store(&objects);
         let is_restored = async || match restore_newest(repository, &target).await {
@@ -57,8 +58,17 @@ impl Trial<'_> {
             result => result.is_ok(),
         };
         wait_until("the backup is restored", is_restored).await;
+
+        self.faults.heal();
+        if self.fixture.has_seen(&target).await {
+            return StoryEnd::KnownBucket;
+        }
         self.heal_and_compact(self.start_on(&objects).await)
     }
+}
+
+fn start_compactor(process: &ToyProcess) -> Compactor {
+    process.start_compactor_with(|settings| settings.interval = COMPACTOR_INTERVAL)
 }
 
 async fn restore_newest(repository: &BackupRepository, target: &ObjectStorage) -> Result<(), BackupError> {
@@ -66,13 +76,9 @@ async fn restore_newest(repository: &BackupRepository, target: &ObjectStorage) -
     restore_backup(&repository.read_manifest(&id).await?, repository, target, &|_| {}).await
 }
 
-fn words_without(gone: &str) -> Vec<&'static str> {
-    ALL_WORDS.into_iter().filter(|word| *word != gone).collect()
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn start_from_the_bucket() {
-    async fn story(trial: &Trial<'_>) -> (ToyProcess, Compactor) {
+    async fn story(trial: &Trial<'_>) -> StoryEnd {
         let objects = trial.fixture.vacant_bucket().await;
         trial.faults.arm();
         trial.heal_and_compact(trial.start_on(&objects).await)
@@ -82,7 +88,7 @@ async fn start_from_the_bucket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn recovery_of_an_outdated_replica() {
-    async fn story(trial: &Trial<'_>) -> (ToyProcess, Compactor) {
+    async fn story(trial: &Trial<'_>) -> StoryEnd {
         trial.fixture.write_recovered_disk(trial.folder);
         trial.faults.arm();
         trial.heal_and_compact(trial.start_on(&trial.fixture.owned_bucket()).await)
@@ -92,7 +98,7 @@ async fn recovery_of_an_outdated_replica() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn backup() {
-    async fn story(trial: &Trial<'_>) -> (ToyProcess, Compactor) {
+    async fn story(trial: &Trial<'_>) -> StoryEnd {
         let source = trial.faults.open_store(&trial.fixture.owned_bucket());
         let repository = BackupRepository::new(trial.faults.open_store(&Arc::default()));
         trial.faults.arm();
@@ -108,7 +114,7 @@ async fn backup() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restore() {
-    async fn story(trial: &Trial<'_>) -> (ToyProcess, Compactor) {
+    async fn story(trial: &Trial<'_>) -> StoryEnd {
         let source = FaultInjector::default().open_store(&trial.fixture.owned_bucket());
         let repository = BackupRepository::new(trial.faults.open_store(&Arc::default()));
         trial.back_up(&source, &repository).await.expect("copied");
@@ -120,21 +126,21 @@ async fn restore() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn merges() {
-    async fn story(trial: &Trial<'_>) -> (ToyProcess, Compactor) {
+    async fn story(trial: &Trial<'_>) -> StoryEnd {
         let process = trial.start_and_arm().await;
-        let compactor = process.start_compactor();
-        wait_for_janitor(&process).await;
-        (process, compactor)
+        let compactor = start_compactor(&process);
+        trial.wait_for_janitor(&process).await;
+        StoryEnd::Running(process.into(), compactor)
     }
     sweep(|trial| story(trial).boxed_local(), &ALL_WORDS).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn derived_objects() {
-    async fn story(trial: &Trial<'_>) -> (ToyProcess, Compactor) {
+    async fn story(trial: &Trial<'_>) -> StoryEnd {
         let process = trial.start_and_arm().await;
         let compactor = process.start_compactor_with(|settings| {
-            settings.block_bytes = ByteSize(1);
+            settings.interval = COMPACTOR_INTERVAL;
             settings.derive_bytes = ByteSize(1);
         });
         let are_blocks_covered = async || {
@@ -143,44 +149,46 @@ async fn derived_objects() {
             catalog.segments().next().is_none() && catalog.blocks().all(|block| sources.contains(&&block.name))
         };
         wait_until("all blocks have a derived object", are_blocks_covered).await;
-        (process, compactor)
+        StoryEnd::Running(process.into(), compactor)
     }
     sweep(|trial| story(trial).boxed_local(), &ALL_WORDS).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deletes() {
-    async fn story(trial: &Trial<'_>) -> (ToyProcess, Compactor) {
+    async fn story(trial: &Trial<'_>) -> StoryEnd {
         let process = trial.start_and_arm().await;
-        let compactor = process.start_compactor();
+        let compactor = start_compactor(&process);
         delete_word(&process, &compactor, "a", "new").await;
-        (process, compactor)
+        StoryEnd::Running(process.into(), compactor)
     }
-    sweep(|trial| story(trial).boxed_local(), &words_without("a/new")).await;
+    sweep(|trial| story(trial).boxed_local(), &Vec::from_iter(ALL_WORDS.into_iter().filter(|word| *word != "a/new")))
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expiry() {
-    async fn story(trial: &Trial<'_>) -> (ToyProcess, Compactor) {
+    async fn story(trial: &Trial<'_>) -> StoryEnd {
         let process = trial.start_and_arm().await;
         process.set_limits(r#"{"tenants": {"b": {"retention": {"signal8": "30m"}}}}"#);
-        let compactor = process.start_compactor();
+        let compactor = start_compactor(&process);
         wait_until("the rows have expired", async || !process.catalog().tenants().contains(&tenant("b"))).await;
-        (process, compactor)
+        trial.wait_for_janitor(&process).await;
+        StoryEnd::Running(process.into(), compactor)
     }
     sweep(|trial| story(trial).boxed_local(), &ALL_WORDS[..4]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn imports() {
-    async fn story(trial: &Trial<'_>) -> (ToyProcess, Compactor) {
+    async fn story(trial: &Trial<'_>) -> StoryEnd {
         let process = trial.start_and_arm().await;
-        let compactor = process.start_compactor();
+        let compactor = start_compactor(&process);
         let upload = "/compactor/import?id=1&window=1&rows=1&total=1&read=1";
         for (path, body) in [(upload, encode_upload()), ("/compactor/import_done", Bytes::new())] {
             wait_until(path, async || post(&compactor, path, body.clone()).await).await;
         }
-        (process, compactor)
+        StoryEnd::Running(process.into(), compactor)
     }
     sweep(|trial| story(trial).boxed_local(), &[&ALL_WORDS[..], &["c/1 other rows"]].concat()).await;
 }

@@ -77,7 +77,9 @@ fn is_control(group: &GroupRecovery) -> bool {
 fn describe_loss(group: &GroupRecovery) -> &'static str {
     match (is_control(group), group.has_replica) {
         (true, true) => "May be lost: changes of tokens, rules and delete requests of the last seconds. Repeat them.",
-        (true, false) => "Lost, unless the cluster stopped cleanly: all unflushed rows, and changes of the last seconds.",
+        (true, false) => {
+            "Lost, unless the cluster stopped cleanly: all unflushed rows, and changes of the last seconds."
+        }
         (false, true) => {
             "May be lost: acknowledged rows that had reached only the other replicas, and were not flushed."
         }
