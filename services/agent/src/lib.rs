@@ -60,10 +60,7 @@ fn serve(args: &AgentArgs, plan: AgentPlan) -> anyhow::Result<()> {
     telemetry::start_log(&plan.log)?;
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.worker_threads(WORKER_THREADS).enable_all().build().context("cannot start threads")?;
-    let result = runtime.block_on(run_until_signal(args, plan));
-    // A thread may hang on a file system that no longer answers.
-    runtime.shutdown_background();
-    result
+    node::process::run_until_exit(runtime, run_until_signal(args, plan))
 }
 
 async fn run_until_signal(args: &AgentArgs, plan: AgentPlan) -> anyhow::Result<()> {

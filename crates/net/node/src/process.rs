@@ -6,6 +6,7 @@ use std::fmt::Display;
 use std::process::ExitCode;
 use std::time::Duration;
 use telemetry::CapturedLog;
+use tokio::runtime::Runtime;
 
 /// Exit code for invalid settings (EX_USAGE).
 pub const EXIT_BAD_SETTINGS: u8 = 64;
@@ -34,7 +35,7 @@ where
         Ok(runtime) => runtime,
         Err(error) => return print_failure(error, ExitCode::FAILURE),
     };
-    let served = runtime.block_on(async {
+    let served = run_until_exit(runtime, async {
         let node = ProcessNode::with_sources(cores, sources);
         node.spawn("signals", stop_on_signal(node.clone()));
         let served = serve(node.clone(), captured).await;
@@ -47,6 +48,17 @@ where
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => print_failure(why, ExitCode::FAILURE),
     }
+}
+
+/// Runs the main future of a server. The runtime then keeps running until the process exits.
+///
+/// Blocking work cannot be cancelled, and outlives the task that started it. It may still wait for the object store or
+/// a peer, and tokio panics when a timer is polled after its runtime was shut down. Such work is not awaited either:
+/// nobody needs its result, and it may hang on a file system that no longer answers.
+pub fn run_until_exit<F: Future>(runtime: Runtime, main: F) -> F::Output {
+    let output = runtime.block_on(main);
+    std::mem::forget(runtime);
+    output
 }
 
 /// Prints why the program ends, and returns the exit code.
@@ -80,5 +92,30 @@ async fn stop_on_signal(node: ProcessNode) {
     tokio::select! {
         _ = tokio::signal::ctrl_c() => node.stop(),
         () = stopping.wait() => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::mpsc;
+    use tokio::runtime::{Builder, Handle};
+
+    #[test]
+    fn blocking_work_can_use_timers_after_the_main_future_has_ended() {
+        let (resume, resumed) = mpsc::channel();
+        let (finish, finished) = mpsc::channel();
+        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime");
+        run_until_exit(runtime, async {
+            let runtime = Handle::current();
+            crate::spawn_blocking(move || {
+                resumed.recv_timeout(Duration::from_secs(60)).expect("the stop does not wait for this thread");
+                runtime.block_on(async { tokio::time::sleep(Duration::from_millis(1)).await });
+                finish.send(()).expect("the test waits");
+            });
+        });
+
+        resume.send(()).expect("the work is still there");
+        finished.recv().expect("the work has not panicked");
     }
 }

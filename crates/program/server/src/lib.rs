@@ -85,14 +85,14 @@ pub fn run(sources: SettingsSources, fallback: Option<&Path>, role: Option<Role>
 fn serve(start: StartSettings, role: Option<Role>, has_fallback: bool) -> ExitCode {
     let warnings = collect_warnings(&start, role);
     let StartSettings { settings, sources, refusal, .. } = start;
-    let _lock = match role {
-        None | Some(Role::Ingester) => match DataLock::acquire(&settings.data) {
-            Ok(lock) => Some(lock),
+    // Other members keep only temporary files in the data folder.
+    if matches!(role, None | Some(Role::Ingester)) {
+        match DataLock::acquire(&settings.data) {
+            // Blocking work can write to the folder until the process exits.
+            Ok(lock) => std::mem::forget(lock),
             Err(error) => return print_failure(format!("{error:#}"), ExitCode::FAILURE),
-        },
-        // Other members keep only temporary files there.
-        Some(_) => None,
-    };
+        }
+    }
     let sources = sources.with_sections_of(&OuroSettings::default());
     let log = settings.log.clone();
     process::run(&log, sources, async move |node, captured| {
