@@ -128,6 +128,14 @@ async fn the_command_syncs_files() {
         ("sync", "a.yaml", file("up("), false, "a.yaml, line 1: group g, rule r"),
         ("diff", "a.yaml", file("down"), true, "-  expr: up\n+  expr: down"),
         ("sync", "b.yaml", file("up"), true, "create b/g"),
+        ("sync", "a.yaml", String::new(), false, "would delete all rules of a/g (1)"),
+        ("sync", "a.yaml", "# groups:".into(), false, "--allow-empty"),
+        ("sync", "a.yaml", "groups: [{name: g, rules: []}]".into(), false, "--allow-empty"),
+        ("sync --prune", "a.yaml", "groups: []".into(), false, "--allow-empty"),
+        ("diff", "a.yaml", String::new(), true, "delete a/g"),
+        ("sync --allow-empty", "a.yaml", String::new(), true, "delete a/g"),
+        ("sync", "a.yaml", String::new(), true, "a.yaml has no rules"),
+        ("sync", "a.yaml", file("up"), true, "create a/g"),
         ("sync --prune", "b.yaml", file("up"), true, "delete a/g"),
     ] {
         std::fs::write(home.sibling_path(name), text).expect("written");

@@ -3,7 +3,7 @@
 use crate::args::{ConnectionArgs, ShowArgs};
 use crate::output::json_output::{array_items, fetch_or_print};
 use crate::output::table::format_table;
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use client::http::ApiClient;
 use model::{CompactCollect, RuleLanguage};
 use reqwest::Method;
@@ -11,7 +11,7 @@ use ruler::{GroupText, NamespaceTexts};
 use serde_json::Value;
 use similar::TextDiff;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum RulesSubcommand {
@@ -44,18 +44,39 @@ pub struct RuleSyncArgs {
     /// Also delete the namespaces that have no file.
     #[arg(long)]
     prune: bool,
+    /// Let a file without rules delete the saved rules of its namespace.
+    #[arg(long)]
+    allow_empty: bool,
     #[command(flatten)]
     server: ConnectionArgs,
+}
+
+/// The contents of valid rule files.
+#[derive(Default)]
+struct LintedFiles {
+    namespaces: NamespaceTexts,
+    /// The files without any rule, by their namespace.
+    empty_files: BTreeMap<String, PathBuf>,
+}
+
+/// What `sync` would do.
+#[derive(Default)]
+struct SyncPlan {
+    /// The namespaces that differ, with the groups that they should have.
+    changed: NamespaceTexts,
+    differences: String,
+    /// A line for each group that would lose its rules to a file without any.
+    emptied: Vec<String>,
 }
 
 pub async fn run_rules_command(command: RulesSubcommand) -> anyhow::Result<()> {
     match command {
         RulesSubcommand::Lint(args) => {
-            println!("valid groups: {}", args.lint()?.values().flatten().count());
+            println!("valid groups: {}", args.lint()?.namespaces.values().flatten().count());
             Ok(())
         }
         RulesSubcommand::Test(args) => args.run_tests().await,
-        RulesSubcommand::Diff(args) => args.plan().await.map(|(_, text)| print_lines(&text)),
+        RulesSubcommand::Diff(args) => args.diff().await,
         RulesSubcommand::Sync(args) => args.sync().await,
         RulesSubcommand::List(show) => list_rules(&show).await,
     }
@@ -67,14 +88,18 @@ impl RuleFileArgs {
     }
 
     /// Prints the mistakes and warnings of all files.
-    fn lint(&self) -> anyhow::Result<NamespaceTexts> {
-        let mut namespaces = NamespaceTexts::new();
+    fn lint(&self) -> anyhow::Result<LintedFiles> {
+        let mut linted = LintedFiles::default();
         let mut invalid = 0;
         for path in &self.files {
             match ruler::lint_file(path, self.api()) {
                 Ok(file) => {
                     file.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
-                    namespaces.entry(file.namespace).or_default().extend(file.groups);
+                    if file.groups.iter().all(|group| count_rules(group) == 0) {
+                        eprintln!("warning: {} has no rules", path.display());
+                        linted.empty_files.insert(file.namespace.clone(), path.clone());
+                    }
+                    linted.namespaces.entry(file.namespace).or_default().extend(file.groups);
                 }
                 Err(error) => {
                     eprintln!("{error}");
@@ -83,7 +108,7 @@ impl RuleFileArgs {
             }
         }
         ensure!(invalid == 0, "mistakes in {invalid} of {} files", self.files.len());
-        Ok(namespaces)
+        Ok(linted)
     }
 
     async fn run_tests(&self) -> anyhow::Result<()> {
@@ -110,29 +135,75 @@ impl RuleSyncArgs {
         if self.rules.logs { "/loki/api/v1/rules" } else { "/prometheus/config/v1/rules" }
     }
 
-    /// Returns the namespaces that differ, with the groups that they should have, and the differences as text.
-    async fn plan(&self) -> anyhow::Result<(NamespaceTexts, String)> {
-        let mut wanted = self.rules.lint()?;
+    async fn plan(&self) -> anyhow::Result<SyncPlan> {
+        let LintedFiles { namespaces: mut wanted, empty_files } = self.rules.lint()?;
         let saved: NamespaceTexts =
             settings::yaml::from_str(&ApiClient::new(&self.server)?.get(self.path(), &[]).await?)?;
-        for namespace in saved.keys().filter(|_| self.prune) {
-            wanted.entry(namespace.clone()).or_default();
+        if self.prune {
+            for namespace in saved.keys() {
+                wanted.entry(namespace.clone()).or_default();
+            }
         }
-        let mut text = String::new();
-        wanted.retain(|namespace, groups| {
-            let changes = describe_changes(namespace, saved.get(namespace).map_or(&[], Vec::as_slice), groups);
-            text += &changes;
-            !changes.is_empty()
-        });
-        Ok((wanted, if text.is_empty() { "no changes".into() } else { text }))
+
+        let mut plan = SyncPlan::default();
+        for (namespace, groups) in wanted {
+            let saved_groups = saved.get(&namespace).map_or(&[][..], Vec::as_slice);
+            if let Some(file) = empty_files.get(&namespace) {
+                plan.emptied.extend(describe_emptied(&namespace, file, saved_groups, &groups));
+            }
+            let changes = describe_changes(&namespace, saved_groups, &groups);
+            if !changes.is_empty() {
+                plan.differences += &changes;
+                plan.changed.insert(namespace, groups);
+            }
+        }
+        if plan.changed.is_empty() {
+            plan.differences = "no changes".into();
+        }
+        Ok(plan)
+    }
+
+    async fn diff(&self) -> anyhow::Result<()> {
+        let plan = self.plan().await?;
+        print_lines(&plan.differences);
+        if !self.allow_empty && !plan.emptied.is_empty() {
+            eprintln!("warning: `sync` needs --allow-empty for this, because a file without rules deletes saved ones");
+        }
+        Ok(())
     }
 
     async fn sync(&self) -> anyhow::Result<()> {
-        let (changed, text) = self.plan().await?;
+        let SyncPlan { changed, differences, emptied } = self.plan().await?;
+        // A failed generator or download leaves an empty file, and the alerts would end unnoticed.
+        if !self.allow_empty && !emptied.is_empty() {
+            for line in emptied {
+                eprintln!("{line}");
+            }
+            bail!("nothing was changed; to delete these rules, add --allow-empty");
+        }
+
         ApiClient::new(&self.server)?.change(Method::PUT, self.path(), settings::yaml::to_string(&changed)).await?;
-        print_lines(&text);
+        print_lines(&differences);
         Ok(())
     }
+}
+
+fn count_rules(group: &GroupText) -> usize {
+    group.rules.iter().flatten().flatten().count()
+}
+
+/// Returns a line for each saved group that would be left without rules.
+fn describe_emptied(namespace: &str, file: &Path, saved: &[GroupText], wanted: &[GroupText]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for group in saved {
+        let count = count_rules(group);
+        let is_replaced = wanted.iter().any(|new| new.name == group.name && count_rules(new) > 0);
+        if count > 0 && !is_replaced {
+            let name = group.name.as_deref().unwrap_or_default();
+            lines.push(format!("{} would delete all rules of {namespace}/{name} ({count})", file.display()));
+        }
+    }
+    lines
 }
 
 fn describe_changes(namespace: &str, saved: &[GroupText], wanted: &[GroupText]) -> String {
