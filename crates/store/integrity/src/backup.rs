@@ -1,9 +1,10 @@
 //! Backups of a cluster in a second object store, the repository.
 //!
 //! A backup is a `manifest`: the state of the control group at one log index, and the objects that belong to it.
-//! `repository` stores manifests and copies of objects, which backups share. `create` and `restore` copy in either
-//! direction. Both can be killed at any point and run again.
+//! `repository` stores manifests and copies of objects, which backups share, and `backup_id` orders them. `create` and
+//! `restore` copy in either direction. Both can be killed at any point and run again.
 
+mod backup_id;
 mod create;
 mod error;
 mod manifest;

@@ -1,5 +1,6 @@
 //! Copies the objects of a snapshot into the repository.
 
+use crate::backup::backup_id::next_id;
 use crate::backup::error::BackupError;
 use crate::backup::manifest::{BackupManifest, ControlSnapshot, ObjectCopy};
 use crate::backup::repository::{BackupRepository, COPY_FOLDER, MANIFEST_FOLDER};
@@ -25,11 +26,13 @@ pub async fn copy_snapshot(
     repository: &BackupRepository,
     progress: TransferProgress<'_>,
 ) -> Result<BackupManifest, BackupError> {
-    let id = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%.3fZ").to_string();
+    let now = jiff::Timestamp::now();
+    let id = next_id(&repository.list_backups().await?, now);
     let catalog = snapshot.catalog()?;
     let stored = repository.list_copies().await?;
     let listed = source.list("").await?;
-    let mut manifest = BackupManifest { id, snapshot, objects: Vec::new(), missing: Vec::new() };
+    let mut manifest =
+        BackupManifest { id, started: Some(now.as_second()), snapshot, objects: Vec::new(), missing: Vec::new() };
 
     // Documents change under the same name, so they are always read, and first, to be close to the snapshot. So
     // are the objects of gaps, which an operator may replace.

@@ -16,6 +16,8 @@ pub enum BackupError {
     BackupFormat(#[from] serde_json::Error),
     #[error("{name} in the repository is damaged or missing")]
     DamagedBackup { name: String },
+    #[error("backup {by_id} has the latest id, but {by_catalog} has a later catalog; choose one with --id")]
+    UnclearOrder { by_id: String, by_catalog: String },
     #[error("{store} is not empty, it has {name}; restore to a new bucket, prefix or folder")]
     NotEmpty { store: String, name: String },
     #[error("the restore of backup {id} is unfinished; continue it with `ouro restore --id {id}`")]

@@ -1,5 +1,6 @@
 //! The contents of one backup.
 
+use crate::backup::backup_id::parse_id;
 use crate::backup::error::BackupError;
 use control::catalog::Catalog;
 use control::state::{ControlPart, ControlState};
@@ -39,8 +40,10 @@ impl ControlSnapshot {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct BackupManifest {
-    /// The time of the snapshot in UTC. Ids sort by time.
+    /// Sorts after the ids of all earlier backups. With correct clocks, it is the time of the snapshot in UTC.
     pub id: String,
+    /// Unix seconds, by the clock of the backup's host. `None` for releases whose ids follow only that clock.
+    pub started: Option<i64>,
     pub(crate) snapshot: ControlSnapshot,
     pub(crate) objects: Vec<ObjectCopy>,
     /// Objects that were not in the store when they were to be copied.
@@ -48,6 +51,11 @@ pub struct BackupManifest {
 }
 
 impl BackupManifest {
+    /// Whether the id is later than the start, because this backup or an earlier one had a wrong clock.
+    pub fn has_advanced_id(&self) -> bool {
+        self.started.zip(parse_id(&self.id)).is_some_and(|(started, id)| id.as_second() > started + 1)
+    }
+
     pub fn object_count(&self) -> usize {
         self.objects.len()
     }

@@ -34,7 +34,12 @@ pub async fn create_backup(args: BackupArgs) -> anyhow::Result<()> {
     repository.write_manifest(&manifest).await?;
     println!("{} is complete; {} were copied", describe_backup(&manifest), ByteSize(progress.position()));
     if let Some(keep) = args.keep {
-        repository.prune(keep.get()).await?.iter().for_each(|id| println!("backup {id} is deleted"));
+        for id in repository.prune(&manifest, keep.get()).await.context("cannot delete the old backups")? {
+            println!("backup {id} is deleted");
+        }
+    }
+    if manifest.has_advanced_id() {
+        eprintln!("warning: an earlier backup is dated after this host's clock, so the new id is not its time");
     }
     Ok(())
 }
@@ -66,12 +71,17 @@ pub async fn restore_backup(args: RestoreArgs) -> anyhow::Result<()> {
     ensure!(location.contains("://") || std::path::Path::new(location).is_dir(), "{location} is not a folder");
     let repository = BackupRepository::new(open_repository(&args.repository, &args.store)?);
     let ids = repository.list_backups().await?;
-    let id = args.id.as_ref().or(ids.last()).with_context(|| format!("{location} has no complete backup"))?;
-    ensure!(ids.contains(id), "{location} has no backup {id}; --list shows the backups");
+    ensure!(!ids.is_empty(), "{location} has no complete backup");
     if args.list {
         return print_backups(&repository, ids).await;
     }
-    let manifest = repository.read_manifest(id).await?;
+    let manifest = if let Some(id) = &args.id {
+        ensure!(ids.contains(id), "{location} has no backup {id}; --list shows the backups");
+        repository.read_manifest(id).await?
+    } else {
+        let newest = repository.read_newest().await.context("cannot use the newest backup (--list shows all)")?;
+        newest.with_context(|| format!("{location} has no complete backup"))?
+    };
     let progress = new_progress_bar()?;
     let outcome = if args.check {
         repository.verify(&manifest, &|bytes| progress.inc(bytes)).await?;
@@ -94,16 +104,33 @@ pub async fn restore_backup(args: RestoreArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Lists the readable backups even if others are not, so that one of them can be chosen.
 async fn print_backups(repository: &BackupRepository, ids: Vec<String>) -> anyhow::Result<()> {
     let mut rows = Vec::new();
+    let mut unreadable = 0;
     for id in ids {
-        let manifest = repository.read_manifest(&id).await?;
-        let objects = manifest.object_count().to_string();
-        let missing = manifest.missing.len().to_string();
-        rows.push(vec![id, objects, missing, ByteSize(manifest.total_bytes()).to_string()]);
+        match repository.read_manifest(&id).await {
+            Ok(manifest) => rows.push(backup_row(id, &manifest)),
+            Err(error) => {
+                eprintln!("backup {id}: {error}");
+                unreadable += 1;
+            }
+        }
     }
-    print!("{}", format_table(&["id", "objects", "missing", "size"], &rows));
+    print!("{}", format_table(&["id", "objects", "missing", "size", "started"], &rows));
+    ensure!(unreadable == 0, "{unreadable} of {} backups cannot be read", unreadable + rows.len());
     Ok(())
+}
+
+fn backup_row(id: String, manifest: &BackupManifest) -> Vec<String> {
+    let started = manifest.started.and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
+    vec![
+        id,
+        manifest.object_count().to_string(),
+        manifest.missing.len().to_string(),
+        ByteSize(manifest.total_bytes()).to_string(),
+        started.map_or("-".into(), |time| time.to_string()),
+    ]
 }
 
 fn describe_backup(manifest: &BackupManifest) -> String {
