@@ -32,6 +32,27 @@ async fn a_shutdown_loses_no_row() {
     ledger.check_rows(&home.start().client(), "at the end").await;
 }
 
+#[tokio::test]
+async fn config_shows_what_was_reloaded_and_nothing_that_needs_a_restart() {
+    let mut home = new_home("limits.max_series = 111\ntenants.gone.shards = 2\ncompactor.fan_in = 11\n");
+    let process = home.start();
+    let hash = "a".repeat(64);
+    home.write_test_settings(&format!(
+        "limits.max_series = 222\ntenants.shop.shards = 2\nlimit_templates.small.shards = 2\ncompactor.fan_in = 22\n\
+         access.groups.staff = {{ admin = true }}\naccess.tokens.agent = {{ sha256 = '{hash}', admin = true }}\n"
+    ));
+
+    let client = process.client();
+    let reloaded = ["max_series = 222", "tenants.shop", "limit_templates.small", "groups.staff", "tokens.agent"];
+    wait_until("/config shows the new sections", async || {
+        let config = client.get_text("/config").await;
+        reloaded.iter().all(|text| config.contains(text))
+    })
+    .await;
+    let config = client.get_text("/config").await;
+    assert!(config.contains("fan_in = 11") && !config.contains("tenants.gone"), "{config}");
+}
+
 /// A push in flight during a shutdown is either acked and stored, or not acked.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_shutdown_under_load_loses_no_acked_row() {

@@ -13,11 +13,17 @@ pub struct ConfiguredAccess {
     pub tokens: BTreeMap<String, CredentialRecord>,
     pub groups: BTreeMap<String, GroupMapping>,
     pub problems: Vec<String>,
+    /// `access.tokens` as it is written.
+    pub token_settings: BTreeMap<String, ConfiguredToken>,
 }
 
 impl ConfiguredAccess {
     pub fn read(settings: &AccessSettings) -> ConfiguredAccess {
-        let mut configured = ConfiguredAccess { groups: settings.groups.clone(), ..ConfiguredAccess::default() };
+        let mut configured = ConfiguredAccess {
+            groups: settings.groups.clone(),
+            token_settings: settings.tokens.clone(),
+            ..ConfiguredAccess::default()
+        };
         for (name, token) in &settings.tokens {
             match read_token(name, token) {
                 Ok(record) => drop(configured.tokens.insert(name.clone(), record)),

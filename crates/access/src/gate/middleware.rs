@@ -51,7 +51,7 @@ pub struct AccessGate {
 }
 
 impl AccessGate {
-    /// In the mode `tokens`, starts to follow the settings file and the control group. Assigns the groups' templates
+    /// Starts to follow the settings file, and in the mode `tokens` the control group. Assigns the groups' templates
     /// in `limits`, and notes refused pushes in `refusals`.
     ///
     /// # Errors
@@ -67,9 +67,12 @@ impl AccessGate {
         let costs =
             CostGuard::new(limits.clone(), refusals.clone(), node.compute().clone(), settings.trusted_proxies.clone());
         let store = CredentialStore::new(settings, control, limits);
-        if settings.mode == AccessMode::Tokens {
+        // Groups give templates to tenants in the mode `open` too.
+        if settings.mode == AccessMode::Tokens || node.sources().file_path().is_some() {
             let watcher = AccessFileWatcher::new(node.sources().clone(), settings.clone(), store.clone());
             node.spawn_until_stop("access: files", watcher.run());
+        }
+        if settings.mode == AccessMode::Tokens {
             node.spawn_until_stop("access: control group", store.clone().follow_control_group(refusals.clone()));
             node.spawn_until_stop("access: last use", store.clone().report_uses());
         }

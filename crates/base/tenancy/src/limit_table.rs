@@ -105,6 +105,16 @@ impl LimitOverrides {
         self.tenants.keys()
     }
 
+    /// The section `tenants` of the settings.
+    pub fn tenant_settings(&self) -> BTreeMap<TenantId, Map<String, Value>> {
+        self.tenants.iter().map(|(tenant, (own, _))| (tenant.clone(), own.clone())).compact_collect()
+    }
+
+    /// The section `limit_templates` of the settings.
+    pub fn template_settings(&self) -> BTreeMap<String, Map<String, Value>> {
+        self.templates.iter().map(|(name, (own, _))| (name.clone(), own.clone())).compact_collect()
+    }
+
     /// Sets a tenant's own limits by field name. Unknown names and invalid values are errors that name the limit.
     pub fn set(&mut self, tenant: TenantId, own: Map<String, Value>) -> Result<(), InvalidSetting> {
         let limits = merge_limits(&self.defaults, &own).map_err(|why| why.within(format!("tenants.{tenant}")))?;
@@ -168,12 +178,10 @@ impl TryFrom<OverridesFile> for LimitOverrides {
 
 impl From<LimitOverrides> for OverridesFile {
     fn from(overrides: LimitOverrides) -> OverridesFile {
-        let tenants = overrides.tenants.into_iter().map(|(tenant, (own, _))| (tenant, own));
-        let templates = overrides.templates.into_iter().map(|(name, (own, _))| (name, own));
         OverridesFile {
+            tenants: overrides.tenant_settings(),
+            templates: overrides.template_settings(),
             defaults: overrides.defaults,
-            tenants: tenants.compact_collect(),
-            templates: templates.compact_collect(),
             assignments: overrides.assignments,
         }
     }

@@ -20,8 +20,8 @@ use tokio::sync::watch;
 pub struct StatusPages {
     pub mesh: Mesh,
     pub table: watch::Receiver<Arc<PlacementTable>>,
-    /// The effective settings without secrets.
-    pub config: Arc<str>,
+    /// Returns the settings that are in effect now, without secrets.
+    pub render_config: Arc<dyn Fn() -> String + Send + Sync>,
     pub readiness: ReadinessPage,
     /// Writes the metrics of the service.
     pub write_metrics: Arc<dyn Fn(&mut Exposition) + Send + Sync>,
@@ -43,7 +43,7 @@ pub fn router(page: StatusPages) -> Router {
     RouteTable::new(page)
         .route("/ready", GET, ready)
         .route("/metrics", GET, metrics)
-        .route("/config", GET, async |State(page): State<StatusPages>| page.config.to_string())
+        .route("/config", GET, async |State(page): State<StatusPages>| node::run_blocking(|| (page.render_config)()))
         .route("/ring", GET, ring)
         .into_router()
 }

@@ -235,9 +235,11 @@ impl MemberServer {
             write_port_metrics(out);
             write_service_metrics(out);
         });
-        let config = settings.render().into();
+        let start_settings = settings.clone();
+        let reloading = gate.clone();
+        let render_config = Arc::new(move || start_settings.with_reloaded_sections(&reloading).render());
         let readiness = readiness_page(settings, node);
-        let pages = StatusPages { mesh: mesh.clone(), table, config, readiness, write_metrics };
+        let pages = StatusPages { mesh: mesh.clone(), table, render_config, readiness, write_metrics };
         let routes = routes.merge(mesh::router(pages.clone()));
 
         let measured = pages.clone();

@@ -6,7 +6,7 @@ mod short_retentions;
 mod zero_limits;
 
 use ::settings::{SettingsError, SettingsSources};
-use access::gate::AccessMode;
+use access::gate::{AccessGate, AccessMode};
 use model::{CompactCollect, InvalidSetting, Role, ShardCounts, TenantId};
 use own_telemetry::{ObserveSettings, TraceSettings};
 use serde::{Deserialize, Serialize, Serializer};
@@ -180,6 +180,20 @@ impl OuroSettings {
             }
             AccessMode::Open => "Access is open to this machine; before you share it, start with --access tokens\n",
         }
+    }
+
+    /// Returns these settings with the sections that are reloaded, as `gate` and its limits apply them now.
+    pub(crate) fn with_reloaded_sections(&self, gate: &AccessGate) -> OuroSettings {
+        let mut current = self.clone();
+        let overrides = gate.store.limits().overrides();
+        current.limits = overrides.defaults().clone();
+        current.tenants = overrides.tenant_settings();
+        current.limit_templates = overrides.template_settings();
+
+        let configured = &gate.store.table().configured;
+        current.access.tokens = configured.token_settings.clone();
+        current.access.groups = configured.groups.clone();
+        current
     }
 
     /// Formats the settings as TOML, without secrets.

@@ -40,7 +40,7 @@ async fn metrics(State(process): State<ProcessStatus>) -> impl IntoResponse {
 
 /// Returns the effective settings as TOML, without secrets.
 async fn config(State(process): State<ProcessStatus>) -> String {
-    process.settings.render()
+    node::run_blocking(|| process.settings.with_reloaded_sections(&process.roles.gate).render())
 }
 
 impl ProcessStatus {
