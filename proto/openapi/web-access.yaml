@@ -131,6 +131,10 @@ paths:
       responses:
         "200":
           description: The entries that the caller manages.
+          headers: &departureWarnings
+            X-Ouro-Warning:
+              description: Access that the person may keep although all entries end. It can occur several times.
+              schema: {type: string}
           content:
             application/json: {schema: {type: array, items: {$ref: "#/components/schemas/CreationSummary"}}}
     delete:
@@ -144,6 +148,7 @@ paths:
       responses:
         "200":
           description: The entries that were ended. Those that the caller does not manage remain.
+          headers: *departureWarnings
           content:
             application/json: {schema: {type: array, items: {$ref: "#/components/schemas/CreationSummary"}}}
         "412":

@@ -1,13 +1,15 @@
 //! The routes by which people sign in and look after their tenants. `gate` decides who may call them.
 //!
 //! - `issuing` creates and revokes credentials, each time with an audit line.
-//! - `delegation` bounds how long they last. `creator` records who made them, and `departure` finds them by that.
+//! - `delegation` bounds how long they last.
+//! - `creator` records who created them, `creator_text` describes that, and `departure` finds them by it.
 //! - `token_api`, `people_api` and `group_api` manage tokens, sessions, invited people and groups.
 //! - `sign_in` starts and ends sessions; `page` is what a browser shows.
 //! - `login_socket` lets the owner of the data folder in as the administrator.
 //! - `refusal_api` tells tenants why their rows were not stored.
 
 mod creator;
+mod creator_text;
 mod delegation;
 mod departure;
 mod group_api;
@@ -19,11 +21,12 @@ mod refusal_api;
 mod sign_in;
 mod token_api;
 
-pub use creator::describe_creator;
+pub use creator::new_creator_chain;
+pub use creator_text::describe_creator;
 pub use delegation::watch_invitations;
-pub use departure::{CreationSummary, DepartureSearch};
+pub use departure::{CreationSummary, DEPARTURE_WARNING_HEADER, DepartureSearch, FoundCreations, ManagedLink};
 pub use group_api::GroupSummary;
-pub use issuing::{issue_link, revoke_credential};
+pub use issuing::{check_revocable, issue_link, revoke_credential};
 pub use people_api::{IssuedInvitation, PersonSummary};
 pub use refusal_api::{RefusalReport, refusal_router};
 pub use token_api::{CredentialSummary, TokenRequest};

@@ -32,6 +32,7 @@ mod request_origin;
 mod route_policy;
 mod settings;
 
+pub(crate) use configured::{CONFIGURED_SOURCE, configured_token_id};
 pub use credential_purpose::{CredentialPurpose, credential_name, credential_noun, invitation_hash};
 pub use credential_store::CredentialStore;
 pub use credential_table::{CredentialTable, KnownCredential};
@@ -39,6 +40,7 @@ pub use error::AccessError;
 pub(crate) use error::expects_page;
 pub use file_check::check_access_files;
 pub use group_name::group_key;
+pub(crate) use group_name::{GITHUB_PREFIX, OIDC_PREFIX, PLATFORM_PREFIX};
 pub use middleware::{AccessGate, trust_callers};
 pub use providers::{IdentityProviders, SignedIdentity};
 pub use route_policy::{AccessPolicy, CostPolicy, RoutePolicy, RouteWork};

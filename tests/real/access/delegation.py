@@ -164,10 +164,36 @@ def a_person_leaves(story: Story, server: Server) -> None:
     story.check("only the colleague's link is left", left == links[-1:], left)
 
 
+def a_chain_survives_removals(story: Story, server: Server) -> None:
+    name = "Robin (contractor) for Example"
+    robin = server.accept(server.invite(server.owner, name))
+    intern = server.accept(server.invite(robin, "Intern"))
+    ending = [robin, server.create_token(intern, READER), server.accept(server.invite(intern, "Visitor"))]
+    link = server.create_link(intern)["id"]
+    server.call(robin, "DELETE", f"people/{id_of(intern)}")
+
+    story.write("lead.token", ending[1])
+    wait_for("the token of the settings", lambda: not server.is_valid(server.configured_token))
+    path = f"people/{urllib.parse.quote(name)}/creations"
+    story.check("a token that the settings keep valid is not reported as ended", server.call(server.owner, "DELETE", path)[0] == 400)
+
+    story.write("lead.token", server.configured_token)
+    wait_for("the token of the settings", lambda: server.is_valid(server.configured_token))
+    status, ended = server.call(server.owner, "DELETE", path)
+    story.check("a removed person hides nothing", status == 200 and {each["id"] for each in ended} == {link, *map(id_of, ending)}, ended)
+    story.check("all of that has ended", not any(map(server.is_valid, ending)))
+
+    signed = server.provider.sign("root")
+    token = server.create_token(signed, READER, "30m")
+    listed = run(story, "people offboard platform:root", server.owner)
+    story.check("a signed token is traced to its subject", id_of(token) in listed, listed)
+
+
 def main() -> None:
     story = Story("delegation", __doc__)
     with story:
         server = Server(story)
+        a_chain_survives_removals(story, server)
         nothing_outlasts_a_token(story, server)
         invitations_end_with_their_inviter(story, server)
         a_person_leaves(story, server)

@@ -1,33 +1,115 @@
-//! The text that says who made a token, a person's key or a public link.
+//! The chain of creators that each token, invitation, person's key and public link stores.
 //!
-//! It names the credential, and the person behind it: `token ci (2) for person Ada (1)`. The person is therefore still
-//! known when the sessions and tokens in between are gone.
+//! A new entry copies the chain of its creator and appends that creator, so removing someone in between breaks nothing.
+//! An entry of an older release gets its chain when it is read, from its `creator_text` and the records named there.
 
+use crate::accounts::creator_text::parse_creators;
 use crate::accounts::issuing::LOCAL_OWNER;
-use crate::gate::{CredentialPurpose, CredentialTable};
-use control::credentials::{CredentialKind, CredentialRecord};
+use crate::gate::{AccessError, CONFIGURED_SOURCE, CredentialPurpose, CredentialTable, configured_token_id};
+use control::credentials::{CreatorChain, CreatorId, CredentialKind, CredentialRecord, CredentialState};
+use model::clock::unix_seconds;
+use std::collections::HashSet;
+use tenancy::{ProviderAccount, VerifiedCredential};
 
-/// Returns the text for what the credential with this name makes.
-pub fn describe_creator(table: &CredentialTable, name: &str) -> String {
-    let stored = table.find_by_name(name).filter(|known| !known.is_configured);
-    match stored.and_then(|known| find_holder(&known.record)) {
-        Some(holder) => format!("{name} for {holder}"),
-        None => name.to_owned(),
+/// A token that renews itself lengthens its chain without end, and every member keeps all chains in memory.
+const MAX_CREATORS: usize = 128;
+
+/// Returns the chain for an entry that the caller creates.
+///
+/// # Errors
+/// The caller was revoked, or the chain would have more than `MAX_CREATORS` people and valid credentials.
+pub fn new_creator_chain(table: &CredentialTable, caller: &VerifiedCredential) -> Result<CreatorChain, AccessError> {
+    let mut chain = trace_caller(table, caller).ok_or_else(|| AccessError::Unknown(caller.name.clone()))?;
+    let now = unix_seconds();
+    let is_valid =
+        |id: &str| table.stored.records.get(id).is_some_and(|record| record.expires.is_none_or(|end| now < end));
+
+    while chain.len() > MAX_CREATORS {
+        // The credentials near the origin and the recent ones are the likeliest to be searched for.
+        let ended = (1..chain.len()).filter(|&at| matches!(&chain[at], CreatorId::Credential(id) if !is_valid(id)));
+        let Some(at) = ended.min_by_key(|at| at.abs_diff(MAX_CREATORS / 2)) else {
+            return Err(AccessError::Forbidden(format!(
+                "the access of {} was passed on {MAX_CREATORS} times, which is the limit; ask the administrator",
+                caller.name
+            )));
+        };
+        chain.remove(at);
+    }
+    Ok(chain.into())
+}
+
+/// Returns the creators of the caller, and then the caller. `None` if it was revoked.
+pub fn trace_caller(table: &CredentialTable, caller: &VerifiedCredential) -> Option<Vec<CreatorId>> {
+    if let Some(ProviderAccount { subject, name }) = caller.account.clone() {
+        return Some(vec![CreatorId::Person { id: subject, name }]);
+    }
+    Some(trace_record(&table.stored, &table.find_by_name(&caller.name)?.record))
+}
+
+/// Returns the creators of a record, and then the record.
+pub fn trace_record(state: &CredentialState, record: &CredentialRecord) -> Vec<CreatorId> {
+    let mut chain = recorded_creators(state, record);
+    if record.creators.is_none() {
+        chain = complete_chain(state, chain);
+    }
+    chain.push(identify_record(record));
+    chain
+}
+
+/// Returns the creators of an entry that has only a text.
+pub fn trace_text(state: &CredentialState, created_by: &str) -> Vec<CreatorId> {
+    complete_chain(state, parse_creators(created_by, |id| state.find_creator(id).is_some()))
+}
+
+fn identify_record(record: &CredentialRecord) -> CreatorId {
+    if record.id == CONFIGURED_SOURCE {
+        return CreatorId::Credential(configured_token_id(&record.name));
+    }
+    match CredentialPurpose::of(record) {
+        CredentialPurpose::PersonKey { .. } => CreatorId::Person { id: record.id.clone(), name: record.name.clone() },
+        _ => CreatorId::Credential(record.id.clone()),
     }
 }
 
-/// The person of a session, or the first creator in the chain that has led to a token.
-pub fn find_holder(record: &CredentialRecord) -> Option<String> {
-    if record.created_by == LOCAL_OWNER || CredentialPurpose::of(record) != CredentialPurpose::Plain {
-        return None;
+/// The creators that the record itself names. Without a stored chain, these are only the nearest ones.
+fn recorded_creators(state: &CredentialState, record: &CredentialRecord) -> Vec<CreatorId> {
+    if let Some(chain) = &record.creators {
+        return chain.to_vec();
     }
-    match record.kind {
-        CredentialKind::Session => Some(format!("user {} ({})", record.name, record.created_by)),
-        CredentialKind::Token | CredentialKind::Link => split_creator(&record.created_by).last().map(str::to_owned),
+
+    let is_known = |id: &str| state.find_creator(id).is_some();
+    match CredentialPurpose::of(record) {
+        CredentialPurpose::Invitation { inviter } => parse_creators(inviter, is_known),
+        CredentialPurpose::PersonKey { invitation_id, inviter } => {
+            let mut creators = parse_creators(inviter, is_known);
+            creators.push(CreatorId::Credential(invitation_id.to_owned()));
+            creators
+        }
+        CredentialPurpose::TokenSession(_) => Vec::new(),
+        CredentialPurpose::Plain if record.created_by == LOCAL_OWNER => Vec::new(),
+        CredentialPurpose::Plain if record.kind == CredentialKind::Session => {
+            vec![CreatorId::Person { id: record.created_by.clone(), name: record.name.clone() }]
+        }
+        CredentialPurpose::Plain => parse_creators(&record.created_by, is_known),
     }
 }
 
-/// Returns the names in such a text, that of the credential first.
-pub fn split_creator(text: &str) -> impl Iterator<Item = &str> {
-    text.split_inclusive(") for ").map(|name| name.trim_end_matches(" for "))
+/// Puts the creators of each creator before it, as far as their records are known.
+fn complete_chain(state: &CredentialState, mut pending: Vec<CreatorId>) -> Vec<CreatorId> {
+    let mut chain = Vec::new();
+    let mut seen_ids = HashSet::new();
+    while let Some(creator) = pending.pop() {
+        if !seen_ids.insert(creator.id().map(str::to_owned)) {
+            continue;
+        }
+        match creator.id().and_then(|id| state.find_creator(id)) {
+            Some(record) => {
+                chain.push(identify_record(record));
+                pending.extend(recorded_creators(state, record));
+            }
+            None => chain.push(creator),
+        }
+    }
+    chain.reverse();
+    chain
 }

@@ -39,6 +39,7 @@ impl NewCredential {
             scope,
             groups: Vec::new(),
             created_by: creator.to_owned(),
+            creators: None,
             created: now,
             expires: lifetime.map(|lifetime| now + lifetime.as_secs()),
             last_used: None,
@@ -48,7 +49,9 @@ impl NewCredential {
 
     /// An administrator's credential that was requested on the server's machine.
     pub fn for_local_owner(kind: CredentialKind, name: &str, lifetime: Duration) -> NewCredential {
-        NewCredential::new(kind, name, AccessScope::administrator(), Some(lifetime), LOCAL_OWNER)
+        let mut new = NewCredential::new(kind, name, AccessScope::administrator(), Some(lifetime), LOCAL_OWNER);
+        new.record.creators = Some([].into());
+        new
     }
 
     pub fn hash_with(&mut self, hash: fn(&SecretToken) -> SecretHash) {
@@ -89,12 +92,21 @@ pub async fn revoke_credential(gate: &AccessGate, record: &CredentialRecord, act
     change.commit(gate, CredentialCommand::Revoke { id: record.id.clone() }).await
 }
 
+/// Refuses a stored token that would go on working after its revocation, because the settings define it too.
+pub fn check_revocable(gate: &AccessGate, record: &CredentialRecord) -> Result<(), AccessError> {
+    let table = gate.store.table();
+    let Some(twin) = table.configured.tokens.values().find(|token| token.hash == record.hash) else { return Ok(()) };
+    let name = credential_name(record);
+    Err(AccessError::BadInput(format!("{name} is also access.tokens.{}; remove it there first", twin.name)))
+}
+
 /// Also withdraws the open invitations of this credential, by which its holder could come back.
 pub async fn revoke_with_invitations(
     gate: &AccessGate,
     record: &CredentialRecord,
     actor: &str,
 ) -> Result<(), AccessError> {
+    check_revocable(gate, record)?;
     revoke_credential(gate, record, actor).await?;
     let table = gate.store.table();
     let inviter = &credential_name(record);

@@ -1,6 +1,6 @@
 //! Invites, lists and removes people who have no account at an identity provider.
 
-use crate::accounts::creator::split_creator;
+use crate::accounts::creator_text::split_names;
 use crate::accounts::delegation::{bind_invitation, has_lost_inviter};
 use crate::accounts::issuing::{NewCredential, revoke_with_invitations};
 use crate::accounts::token_api::{CallerParts, TokenRequest, issue_for_caller};
@@ -55,7 +55,7 @@ impl PersonSummary {
             id: record.id.clone(),
             name: record.name.clone(),
             scope: record.scope.clone(),
-            invited_by: split_creator(inviter).take(1).collect(),
+            invited_by: split_names(inviter).into_iter().take(1).collect(),
             joined,
             expires: record.expires,
             last_used: record.last_used,

@@ -1,6 +1,7 @@
 //! Lists, creates and revokes tokens and sessions.
 
-use crate::accounts::creator::describe_creator;
+use crate::accounts::creator::new_creator_chain;
+use crate::accounts::creator_text::describe_creator;
 use crate::accounts::delegation::check_expiry;
 use crate::accounts::issuing::{NewCredential, revoke_credential, revoke_with_invitations};
 use crate::gate::{AccessError, AccessGate, CredentialPurpose, KnownCredential};
@@ -82,18 +83,19 @@ async fn create_token(
 pub(crate) async fn issue_for_caller(
     gate: &AccessGate,
     caller: &RequestCaller,
-    new: NewCredential,
+    mut new: NewCredential,
 ) -> Result<SecretToken, AccessError> {
     let record = new.record.clone();
     let scope = &record.scope;
     check_name(&record.name).and(scope.check()).map_err(|why| AccessError::BadInput(why.to_string()))?;
-    if !caller.credential().is_some_and(|credential| scope.is_grantable_by(&credential.grants)) {
+    let Some(creator) = caller.credential().filter(|credential| scope.is_grantable_by(&credential.grants)) else {
         return Err(AccessError::Forbidden(format!(
             "{} cannot grant \"{scope}\": that needs these rights, and manage",
             caller.name()
         )));
-    }
+    };
     check_expiry(&gate.store.table(), caller, &record)?;
+    new.record.creators = Some(new_creator_chain(&gate.store.table(), creator)?);
 
     let secret = new.issue(gate).await?;
     // The caller was admitted by an older copy of the credentials. A revoked one must not live on in new ones. A scope
@@ -132,12 +134,6 @@ async fn revoke_by_id(
     // The id is not repeated, because it may be a whole token by mistake.
     let known =
         known.ok_or_else(|| AccessError::NotFound(format!("{} manages no {kind} with this id", caller.name())))?;
-    if let Some(twin) = table.configured.tokens.values().find(|token| token.hash == known.record.hash) {
-        return Err(AccessError::BadInput(format!(
-            "this token is also access.tokens.{}; remove it there first",
-            twin.name
-        )));
-    }
     revoke_with_invitations(&gate, &known.record, caller.name()).await.map(|()| StatusCode::NO_CONTENT)
 }
 

@@ -5,7 +5,7 @@ use control::credentials::{CredentialKind, CredentialRecord, GroupMapping};
 use std::collections::BTreeMap;
 
 /// Stands where stored tokens have their id and their creator.
-const SOURCE_NAME: &str = "access.tokens";
+pub const CONFIGURED_SOURCE: &str = "access.tokens";
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct ConfiguredAccess {
@@ -38,15 +38,21 @@ impl ConfiguredAccess {
     }
 }
 
+/// Identifies a token of the settings as a creator.
+pub fn configured_token_id(name: &str) -> String {
+    format!("{CONFIGURED_SOURCE}.{name}")
+}
+
 fn read_token(name: &str, token: &ConfiguredToken) -> Result<CredentialRecord, String> {
     Ok(CredentialRecord {
         kind: CredentialKind::Token,
-        id: SOURCE_NAME.into(),
+        id: CONFIGURED_SOURCE.into(),
         hash: token.read_hash(name)?,
         name: name.to_owned(),
         scope: token.scope.clone(),
         groups: Vec::new(),
-        created_by: SOURCE_NAME.into(),
+        created_by: CONFIGURED_SOURCE.into(),
+        creators: Some([].into()),
         created: 0,
         expires: token.expiry()?,
         last_used: None,

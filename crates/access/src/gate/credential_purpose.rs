@@ -1,7 +1,7 @@
 //! Invitations, invited people and the sessions of tokens, stored in records that every release reads.
 //!
-//! A new kind or field of record would make the replicas of older releases diverge, so `created_by` marks them. A
-//! release that does not know the marks grants nothing more by them:
+//! A new kind of record would make the replicas of older releases diverge, so `created_by` marks them. A release that
+//! does not know the marks grants nothing more by them:
 //!
 //! | Purpose | Record | For an older release |
 //! |---|---|---|

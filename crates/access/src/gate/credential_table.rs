@@ -114,7 +114,7 @@ impl CredentialTable {
         // Whoever holds a platform's short token can exchange it for a session.
         let is_handed_over = record.created_by.starts_with(PLATFORM_PREFIX);
         let token_expires = record.expires.filter(|_| record.kind == CredentialKind::Token || is_handed_over);
-        VerifiedCredential { name: credential_name(record), grants, token_expires }
+        VerifiedCredential { name: credential_name(record), grants, token_expires, account: None }
     }
 
     /// Also finds expired credentials.

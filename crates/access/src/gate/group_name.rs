@@ -6,6 +6,8 @@ use std::borrow::Cow;
 pub const PLATFORM_PREFIX: &str = "platform:";
 /// The same for GitHub's organisations and teams, if GitHub is set up.
 pub const GITHUB_PREFIX: &str = "github:";
+/// Keeps the subjects of the identity provider apart from those of the other two.
+pub const OIDC_PREFIX: &str = "oidc:";
 
 pub fn is_github_group(name: &str) -> bool {
     name.get(..GITHUB_PREFIX.len()).is_some_and(|prefix| prefix.eq_ignore_ascii_case(GITHUB_PREFIX))

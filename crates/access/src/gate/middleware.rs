@@ -25,7 +25,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::SystemTime;
 use telemetry::Exposition;
-use tenancy::{LimitTable, RefusalLog, RequestCaller, TenantRight, VerifiedCredential};
+use tenancy::{LimitTable, ProviderAccount, RefusalLog, RequestCaller, TenantRight, VerifiedCredential};
 use transport::ServiceLink;
 
 /// Lets every caller act for the tenant that it names. For routes that only Ouro itself can reach, and for the mode
@@ -214,6 +214,7 @@ impl AccessGate {
                 name: format!("user {name} ({subject})"),
                 grants: store.table().grants_of(&groups),
                 token_expires: Some(expires.saturating_sub(crate::oidc::CLOCK_SKEW_SECONDS)),
+                account: Some(ProviderAccount { subject: subject.clone(), name: name.clone() }),
             };
             (unix_seconds() <= expires).then(|| Arc::new(credential))
         };

@@ -1,7 +1,7 @@
 //! The identity providers that the settings trust, and the groups that their answers stand for.
 
 use crate::gate::error::AccessError;
-use crate::gate::group_name::{GITHUB_PREFIX, PLATFORM_PREFIX, is_github_group};
+use crate::gate::group_name::{GITHUB_PREFIX, OIDC_PREFIX, PLATFORM_PREFIX, is_github_group};
 use crate::gate::settings::{AccessSettings, read_text};
 use crate::oidc::{GithubAccount, GithubClient, OidcClient, TokenClaims, TokenIssuer};
 use model::InvalidSetting;
@@ -83,7 +83,10 @@ impl IdentityProviders {
         let values = claims.values(claim);
         let missing_groups = values.is_empty().then(|| explain_missing_groups(claims, claim));
         let groups = values.into_iter().filter(|group| !is_reserved(group)).map(str::to_owned).collect();
-        SignedIdentity { missing_groups, ..SignedIdentity::new(claims, format!("oidc:{}", claims.subject()), groups) }
+        SignedIdentity {
+            missing_groups,
+            ..SignedIdentity::new(claims, format!("{OIDC_PREFIX}{}", claims.subject()), groups)
+        }
     }
 }
 

@@ -21,6 +21,16 @@ pub struct VerifiedCredential {
     pub grants: AccessGrants,
     /// For a token, its expiry in Unix seconds. Tokens that it creates must not outlast it.
     pub token_expires: Option<u64>,
+    /// For a signed token, which has no stored record, its person.
+    pub account: Option<ProviderAccount>,
+}
+
+/// A person at an identity provider.
+#[derive(Debug, Clone)]
+pub struct ProviderAccount {
+    /// Unique among all providers.
+    pub subject: String,
+    pub name: String,
 }
 
 /// Looks a credential up again. Returns `None` once it has expired or was revoked.

@@ -25,7 +25,7 @@ pub use admit::{
     admit_write, join_tenants,
 };
 pub use alerting::{NotificationLimits, RuleLimits, ShippedRules};
-pub use caller::{CredentialLookup, RequestCaller, TENANT_HEADER, VerifiedCredential};
+pub use caller::{CredentialLookup, ProviderAccount, RequestCaller, TENANT_HEADER, VerifiedCredential};
 pub use error::TenancyError;
 pub use grants::{AccessGrants, TenantRight};
 pub use ha::HaSettings;

@@ -1,5 +1,6 @@
 //! Stored credentials and groups. Times are Unix seconds.
 
+use crate::credentials::creator::CreatorChain;
 use crate::credentials::scope::{AccessScope, ScopeError, check_name};
 use crate::credentials::secret::SecretHash;
 use model::TenantId;
@@ -38,6 +39,9 @@ pub struct CredentialRecord {
     pub groups: Vec<String>,
     /// For a session, the unique id that the identity provider has for the person.
     pub created_by: String,
+    /// `None` for sessions, and for records from before `FeatureVersion::CREATOR_CHAINS`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub creators: Option<CreatorChain>,
     pub created: u64,
     pub expires: Option<u64>,
     pub last_used: Option<u64>,

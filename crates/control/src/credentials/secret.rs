@@ -20,8 +20,12 @@ impl SecretToken {
 
     pub fn parse(text: &str) -> Option<SecretToken> {
         let (id, secret) = text.strip_prefix(PREFIX)?.split_once('_')?;
-        let is_hex = |text: &str, bytes| text.len() == 2 * bytes && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        (is_hex(id, ID_BYTES) && is_hex(secret, SECRET_BYTES)).then(|| SecretToken(text.to_owned()))
+        (SecretToken::is_id(id) && is_hex(secret, SECRET_BYTES)).then(|| SecretToken(text.to_owned()))
+    }
+
+    /// Whether the text has the form of an [id](Self::id).
+    pub fn is_id(text: &str) -> bool {
+        is_hex(text, ID_BYTES)
     }
 
     /// The part that may be logged and listed.
@@ -37,6 +41,10 @@ impl SecretToken {
     pub fn expose(&self) -> &str {
         &self.0
     }
+}
+
+fn is_hex(text: &str, bytes: usize) -> bool {
+    text.len() == 2 * bytes && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 impl fmt::Debug for SecretToken {

@@ -1,9 +1,10 @@
 //! The state machine. Commands carry their time in Unix seconds, and can be repeated if their reply was lost.
 
+use crate::credentials::creator::CreatorId;
 use crate::credentials::record::{CredentialKind, CredentialRecord, GroupMapping};
 use crate::credentials::scope::AccessScope;
 use crate::credentials::secret::SecretHash;
-use crate::state::collections::{OrdMap, map_changes, remove_from_map, set_in_map, value_change};
+use crate::state::collections::{OrdMap, map_changes, set_in_map, value_change};
 use crate::state::{ControlPart, FeatureVersion};
 use model::{Role, TenantId};
 use serde::{Deserialize, Serialize};
@@ -76,6 +77,10 @@ pub struct CredentialState {
     /// How often each tenant was removed.
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     generations: OrdMap<TenantId, u64>,
+    /// Removed tokens that have no chain of creators, by id and without their hashes. What they have created has no
+    /// chain either, and is traced through them. Only older releases have added such tokens, which bounds their number.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    former_tokens: OrdMap<String, CredentialRecord>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -85,6 +90,7 @@ pub enum CredentialChange {
     Group(String, Option<GroupMapping>),
     UsedProofs(Vec<SingleUseProof>),
     Generation(TenantId, Option<u64>),
+    FormerToken(String, Option<Box<CredentialRecord>>),
     Version(u64),
 }
 
@@ -113,6 +119,11 @@ impl CredentialState {
         map_changes(&older.generations, &self.generations).filter_map(|(tenant, number)| number.map(|_| tenant))
     }
 
+    /// Finds a record to trace its creators. It may be revoked.
+    pub fn find_creator(&self, id: &str) -> Option<&CredentialRecord> {
+        self.records.get(id).or_else(|| self.former_tokens.get(id))
+    }
+
     fn apply(&mut self, command: CredentialCommand, features: FeatureVersion) -> CredentialReply {
         // An older replica cannot parse such a command, so it does not count it either.
         if features < command.min_version() {
@@ -122,7 +133,7 @@ impl CredentialState {
         self.version += 1;
         match command {
             CredentialCommand::Create { record, proof } => self.create(*record, proof, features)?,
-            CredentialCommand::Revoke { id } => drop(self.records.remove(&id)),
+            CredentialCommand::Revoke { id } => self.remove_record(&id, features),
             CredentialCommand::RecordUse { ids, now } => {
                 for id in ids {
                     if let Some(record) = self.records.get_mut(&id) {
@@ -143,7 +154,7 @@ impl CredentialState {
 
     fn create(
         &mut self,
-        record: CredentialRecord,
+        mut record: CredentialRecord,
         proof: Option<SingleUseProof>,
         features: FeatureVersion,
     ) -> CredentialReply {
@@ -153,14 +164,18 @@ impl CredentialState {
         if proof.is_some_and(|proof| self.used_proofs.iter().any(|used| used.hash == proof.hash)) {
             return Err(CredentialError::AlreadyUsed);
         }
+        // An older replica ignores the field.
+        if features < FeatureVersion::CREATOR_CHAINS {
+            record.creators = None;
+        }
 
         // Expired tokens stay while there is room. The time is that of one member, whose clock may be wrong, and lists
         // and errors can then explain why an agent is refused.
         let token_grace_seconds =
             if features >= FeatureVersion::KEPT_TOKENS { u64::MAX } else { EXPIRED_TOKEN_SECONDS };
-        self.remove_expired(record.created, token_grace_seconds);
+        self.remove_expired(record.created, token_grace_seconds, features);
         if self.make_room(&record).is_err() {
-            self.remove_expired(record.created, 0);
+            self.remove_expired(record.created, 0, features);
             self.make_room(&record)?;
         }
         self.used_proofs.extend(proof);
@@ -168,12 +183,24 @@ impl CredentialState {
         Ok(())
     }
 
-    fn remove_expired(&mut self, now: u64, token_grace_seconds: u64) {
+    fn remove_record(&mut self, id: &str, features: FeatureVersion) {
+        let Some(record) = self.records.remove(id) else { return };
+        if features >= FeatureVersion::CREATOR_CHAINS
+            && record.kind == CredentialKind::Token
+            && record.creators.is_none()
+        {
+            self.former_tokens.insert(id.to_owned(), CredentialRecord { hash: SecretHash::of(""), ..record });
+        }
+    }
+
+    fn remove_expired(&mut self, now: u64, token_grace_seconds: u64, features: FeatureVersion) {
         self.used_proofs.retain(|proof| now <= proof.expires);
-        remove_from_map(&mut self.records, |record| {
+        for record in self.records.clone().values() {
             let grace = if record.kind == CredentialKind::Token { token_grace_seconds } else { 0 };
-            record.expires.is_some_and(|expires| now > expires.saturating_add(grace))
-        });
+            if record.expires.is_some_and(|expires| now > expires.saturating_add(grace)) {
+                self.remove_record(&record.id, features);
+            }
+        }
     }
 
     fn make_room(&mut self, new: &CredentialRecord) -> CredentialReply {
@@ -227,9 +254,11 @@ impl ControlPart for CredentialState {
         let records = map_changes(&older.records, &self.records);
         let groups = map_changes(&older.groups, &self.groups);
         let generations = map_changes(&older.generations, &self.generations);
+        let former_tokens = map_changes(&older.former_tokens, &self.former_tokens);
         (records.map(|(id, record)| CredentialChange::Record(id, record.map(Box::new))))
             .chain(groups.map(|(name, mapping)| CredentialChange::Group(name, mapping)))
             .chain(generations.map(|(tenant, number)| CredentialChange::Generation(tenant, number)))
+            .chain(former_tokens.map(|(id, record)| CredentialChange::FormerToken(id, record.map(Box::new))))
             .chain(value_change(&older.used_proofs, &self.used_proofs).map(CredentialChange::UsedProofs))
             .chain(value_change(&older.version, &self.version).map(CredentialChange::Version))
     }
@@ -240,6 +269,9 @@ impl ControlPart for CredentialState {
             CredentialChange::Group(name, mapping) => drop(set_in_map(&mut self.groups, name, mapping)),
             CredentialChange::UsedProofs(proofs) => self.used_proofs = proofs,
             CredentialChange::Generation(tenant, number) => drop(set_in_map(&mut self.generations, tenant, number)),
+            CredentialChange::FormerToken(id, record) => {
+                drop(set_in_map(&mut self.former_tokens, id, record.map(|boxed| *boxed)))
+            }
             CredentialChange::Version(version) => self.version = version,
         }
     }
@@ -249,11 +281,14 @@ impl ControlPart for CredentialState {
         self.version += 1;
         *self.generations.entry(tenant.clone()).or_default() += 1;
         remove_from_scopes(&mut self.records, tenant, |record| &mut record.scope);
+        remove_from_scopes(&mut self.former_tokens, tenant, |record| &mut record.scope);
         remove_from_scopes(&mut self.groups, tenant, |mapping| &mut mapping.scope);
     }
 
     fn size_bytes(&self) -> u64 {
-        (self.records.len() + self.groups.len()) as u64 * RECORD_JSON_BYTES
+        let count = self.records.len() + self.former_tokens.len() + self.groups.len();
+        let chains = self.records.values().filter_map(|record| record.creators.as_deref());
+        count as u64 * RECORD_JSON_BYTES + chains.flatten().map(CreatorId::size_bytes).sum::<usize>() as u64
     }
 
     fn has_saved_changes(&self, copied: &CredentialState) -> bool {
@@ -273,7 +308,12 @@ impl ControlPart for CredentialState {
         let tokens = tokens.map(|record| CredentialCommand::Create { record: Box::new(record.clone()), proof: None });
         let groups = self.groups.clone().into_iter();
         let groups = groups.map(|(name, mapping)| CredentialCommand::SetGroup { name, mapping: Some(mapping) });
-        to_raw_value(&Vec::from_iter(tokens.chain(groups)))
+        let mut commands = Vec::from_iter(tokens.chain(groups));
+        for (id, record) in self.former_tokens.clone() {
+            commands.push(CredentialCommand::Create { record: Box::new(record), proof: None });
+            commands.push(CredentialCommand::Revoke { id });
+        }
+        to_raw_value(&commands)
     }
 
     fn decode_backup(json: &[u8], _: u64) -> serde_json::Result<CredentialState> {
@@ -283,7 +323,8 @@ impl ControlPart for CredentialState {
             match command {
                 CredentialCommand::Create { record, .. } => drop(state.records.insert(record.id.clone(), *record)),
                 CredentialCommand::SetGroup { name, mapping } => drop(set_in_map(&mut state.groups, name, mapping)),
-                _ => return Err(serde::de::Error::custom("a backup only creates tokens and groups")),
+                CredentialCommand::Revoke { id } => state.remove_record(&id, FeatureVersion::CREATOR_CHAINS),
+                _ => return Err(serde::de::Error::custom("a backup has only tokens and groups")),
             }
         }
         Ok(state)

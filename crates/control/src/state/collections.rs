@@ -22,14 +22,6 @@ pub fn set_in_map<K: Ord + Clone, V: Clone>(map: &mut OrdMap<K, V>, key: K, valu
     }
 }
 
-/// Removes the matching entries. Nodes without one stay shared.
-pub fn remove_from_map<K: Ord + Clone, V: Clone>(map: &mut OrdMap<K, V>, is_removed: impl Fn(&V) -> bool) {
-    let removed: Vec<K> = map.iter().filter(|(_, value)| is_removed(value)).map(|(key, _)| key.clone()).collect();
-    for key in removed {
-        map.remove(&key);
-    }
-}
-
 /// Like [`map_changes`], for lists that are sorted by `key`.
 pub fn list_changes<'a, K: Ord + 'a, T: PartialEq>(
     older: &'a [T],

@@ -44,6 +44,8 @@ impl FeatureVersion {
     pub const CATALOG_GAPS: FeatureVersion = FeatureVersion(8);
     /// Every leader copies the parts to the bucket. An older one would let these copies go stale.
     pub const PART_COPIES: FeatureVersion = FeatureVersion(8);
+    /// Credentials store their chain of creators, and older tokens are remembered as creators after their removal.
+    pub const CREATOR_CHAINS: FeatureVersion = FeatureVersion(8);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(8);
 

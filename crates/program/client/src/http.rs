@@ -134,6 +134,13 @@ impl ApiClient {
         self.fetch_text(self.http.request(method, format!("{}{path}", self.address)).body(body)).await
     }
 
+    /// Sends a request without a body. Returns the headers of the response, and its text.
+    pub async fn call(&self, method: Method, path: &str) -> anyhow::Result<(HeaderMap, String)> {
+        let request = self.http.request(method, format!("{}{path}", self.address));
+        let response = self.send(request.timeout(REQUEST_TIMEOUT)).await?;
+        Ok((response.headers().clone(), response.text().await?))
+    }
+
     /// Sends a GET request with a header. The error tells whether to retry.
     pub async fn get_bytes(
         &self,

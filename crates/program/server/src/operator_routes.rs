@@ -81,7 +81,7 @@ pub fn accept_forwarded(routes: Router) -> Router {
     wrap_routes(routes, |mut request, next| {
         let name = mesh::forwarded_actor(request.headers());
         let grants = AccessGrants { admin: true, ..AccessGrants::default() };
-        let credential = Arc::new(VerifiedCredential { name, grants, token_expires: None });
+        let credential = Arc::new(VerifiedCredential { name, grants, token_expires: None, account: None });
         let current = credential.clone();
         let caller =
             RequestCaller::verified(credential, Arc::new(move || Some(current.clone())), request.headers(), None);

@@ -9,15 +9,15 @@ pub use usage_link::create_usage_link;
 use crate::api::documents::{ListedDocument, TenantDocuments, check_title, decode};
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
-use access::accounts::describe_creator;
+use access::accounts::{describe_creator, new_creator_chain};
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::StatusCode;
 use control::catalog::object_name::LINK_FOLDER;
-use control::credentials::SecretHash;
-use model::CompactSort;
+use control::credentials::{CreatorChain, SecretHash};
 use model::clock::unix_seconds;
+use model::{CompactSort, TenantId};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -36,6 +36,9 @@ pub struct StoredLink {
     pub usage: Option<PublicUsage>,
     /// `None` if `access.mode` was `open`. Anyone could have made such a link, so it works only in that mode.
     pub created_by: Option<String>,
+    /// `None` also for a link of an older release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub creators: Option<CreatorChain>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -141,19 +144,31 @@ async fn store_link(
 
     let secret = format!("{}.{}", links.tenant, hex::encode(rand::random::<[u8; 16]>()));
     let id = link_id(&secret);
-    let created_by = caller.credential().map(|creator| describe_creator(&backends.gate.store.table(), &creator.name));
-    let link = StoredLink { shown, usage, created_by };
+    let mut link = StoredLink { shown, usage, created_by: None, creators: None };
+    if let Some(creator) = caller.credential() {
+        let table = backends.gate.store.table();
+        link.created_by = Some(describe_creator(&table, &creator.name));
+        link.creators = Some(new_creator_chain(&table, creator)?);
+    }
     links.write(&id, serde_json::to_vec(&link)?.into(), &backends.write_locks).await?;
-    // The creator may have been removed while the request was under way.
-    if let Err(error) = caller.recheck(&links.tenant, TenantRight::Manage) {
+    if let Err(error) = confirm_creator(request, &links.tenant).await {
         links.delete(&id).await?;
-        return Err(error.into());
+        return Err(error);
     }
 
     telemetry::audit("public link created", caller.name(), format_args!("{id} of {}", links.tenant));
     let mut created = link.describe(&id);
     created["secret"] = secret.into();
     Ok(Json(created))
+}
+
+/// Fails if the creator was removed while the request was under way. This member's copy of the credentials may not show
+/// that yet, although the offboarding has already listed the links for the last time.
+async fn confirm_creator(request: &WebRequest, tenant: &TenantId) -> Result<(), WebError> {
+    if !request.backends.gate.is_open() {
+        request.backends.gate.store.current_table().await?;
+    }
+    Ok(request.caller.recheck(tenant, TenantRight::Manage)?)
 }
 
 pub async fn revoke_link(request: WebRequest, Path(id): Path<String>) -> Result<StatusCode, WebError> {
@@ -177,7 +192,7 @@ mod tests {
                 range_seconds: 1,
                 expires,
             };
-            assert_eq!(StoredLink { shown, usage: None, created_by: None }.is_valid(true), is_valid);
+            assert_eq!(StoredLink { shown, usage: None, created_by: None, creators: None }.is_valid(true), is_valid);
         }
     }
 }

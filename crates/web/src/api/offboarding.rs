@@ -3,12 +3,16 @@
 use crate::api::documents::{decode, id_of};
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
-use access::accounts::{CreationSummary, DepartureSearch, revoke_credential};
+use access::accounts::{
+    CreationSummary, DEPARTURE_WARNING_HEADER, DepartureSearch, FoundCreations, ManagedLink, check_revocable,
+    revoke_credential,
+};
 use access::gate::AccessError;
 use axum::Json;
 use axum::extract::{Path, Query};
+use axum::response::{AppendHeaders, IntoResponse, Response};
 use control::catalog::object_name::{LINK_FOLDER, document_folder};
-use control::credentials::CredentialRecord;
+use control::credentials::{CreatorChain, CreatorId};
 use futures::{StreamExt, stream};
 use model::CompactCollect;
 use objects::{ListedObject, ObjectStorage};
@@ -18,6 +22,8 @@ use tenancy::{AccessGrants, TenantRight};
 const MAX_CONCURRENT_READS: usize = 4;
 /// The person's credentials work until they are revoked, so a further search may find new ones.
 const MAX_SEARCHES: usize = 4;
+/// An estimate for a link's names, without its chain of creators.
+const LINK_SUMMARY_BYTES: usize = 600;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -32,6 +38,7 @@ pub struct OffboardingParams {
 struct LinkOrigin {
     shown: LinkTitle,
     created_by: String,
+    creators: Option<CreatorChain>,
 }
 
 #[derive(Deserialize)]
@@ -39,50 +46,37 @@ struct LinkTitle {
     title: String,
 }
 
-struct FoundLink {
-    object_name: String,
-    summary: CreationSummary,
-}
-
-struct FoundCreations {
-    credentials: Vec<CredentialRecord>,
-    links: Vec<FoundLink>,
-}
-
 pub async fn list_creations(
     request: WebRequest,
     Path(person): Path<String>,
     Query(params): Query<OffboardingParams>,
-) -> Result<Json<Vec<CreationSummary>>, WebError> {
+) -> Result<Response, WebError> {
     let found = find_creations(&request, &mut params.start_search(person)).await?;
-    Ok(Json(found.into_summaries()))
+    Ok(respond(found.warnings.clone(), found.into_summaries()))
 }
 
+/// Succeeds only once a further search finds nothing.
 pub async fn end_creations(
     request: WebRequest,
     Path(person): Path<String>,
     Query(params): Query<OffboardingParams>,
-) -> Result<Json<Vec<CreationSummary>>, WebError> {
-    let WebRequest { backends, caller, .. } = &request;
+) -> Result<Response, WebError> {
     let mut search = params.start_search(person);
-    let mut ended = Vec::new();
-    for _ in 0..MAX_SEARCHES {
-        let found = find_creations(&request, &mut search).await?;
-        if found.credentials.is_empty() && found.links.is_empty() {
-            return Ok(Json(ended));
-        }
+    let mut found = find_creations(&request, &mut search).await?;
+    let warnings = found.warnings.clone();
 
-        // Creators come last, so that a request that is repeated after a failure still finds what they have made.
-        for link in &found.links {
-            backends.store.delete(&link.object_name).await?;
-            telemetry::audit("public link revoked", caller.name(), format_args!("{}", link.object_name));
-        }
-        for record in found.credentials.iter().rev() {
-            revoke_credential(&backends.gate, record, caller.name()).await?;
+    let mut ended = Vec::new();
+    let mut searches = 1;
+    while !found.is_empty() {
+        end_found(&request, &found).await?;
+        if searches == MAX_SEARCHES {
+            return Err(WebError::Conflict("this person's credentials are still creating new ones; try again".into()));
         }
         ended.extend(found.into_summaries());
+        found = find_creations(&request, &mut search).await?;
+        searches += 1;
     }
-    Err(WebError::Conflict("this person's credentials are still creating new ones; try again".into()))
+    Ok(respond(warnings, ended))
 }
 
 impl OffboardingParams {
@@ -91,23 +85,41 @@ impl OffboardingParams {
     }
 }
 
-impl FoundCreations {
-    fn into_summaries(self) -> Vec<CreationSummary> {
-        let links = self.links.into_iter().map(|link| link.summary);
-        self.credentials.iter().map(CreationSummary::of).chain(links).collect()
+fn respond(warnings: Vec<String>, creations: Vec<CreationSummary>) -> Response {
+    let headers = warnings.into_iter().map(|warning| (DEPARTURE_WARNING_HEADER, warning));
+    (AppendHeaders(headers), Json(creations)).into_response()
+}
+
+async fn end_found(request: &WebRequest, found: &FoundCreations) -> Result<(), WebError> {
+    let WebRequest { backends, caller, .. } = request;
+    for record in &found.credentials {
+        check_revocable(&backends.gate, record)?;
     }
+
+    // Creators come last. Beside older members, a request that is repeated after a failure needs them for its search.
+    for link in &found.links {
+        backends.store.delete(&link.object_name).await?;
+        telemetry::audit("public link revoked", caller.name(), format_args!("{}", link.object_name));
+    }
+    for record in found.credentials.iter().rev() {
+        revoke_credential(&backends.gate, record, caller.name()).await?;
+    }
+    Ok(())
 }
 
 async fn find_creations(request: &WebRequest, search: &mut DepartureSearch) -> Result<FoundCreations, WebError> {
     let Some(caller) = request.caller.credential() else {
         return Err(AccessError::Forbidden("access.mode is open, so there are no people".into()).into());
     };
+    let links = read_managed_links(request, &caller.grants).await?;
     let table = request.backends.gate.store.current_table().await?;
-    let credentials = search.find_credentials(&table, caller)?.into_iter().cloned().collect();
+    Ok(search.find_creations(&table, links, caller)?)
+}
 
+async fn read_managed_links(request: &WebRequest, grants: &AccessGrants) -> Result<Vec<ManagedLink>, WebError> {
     let store = &request.backends.store;
     let mut objects = Vec::new();
-    for folder in managed_link_folders(&caller.grants) {
+    for folder in managed_link_folders(grants) {
         objects.extend(store.list(&folder).await?);
     }
     let largest_bytes = objects.iter().map(|object| object.bytes).max().unwrap_or(0);
@@ -116,9 +128,12 @@ async fn find_creations(request: &WebRequest, search: &mut DepartureSearch) -> R
     let mut links = Vec::new();
     let mut reads = stream::iter(objects).map(|object| read_link(store, object)).buffered(MAX_CONCURRENT_READS);
     while let Some(link) = reads.next().await {
-        links.extend(link?.filter(|link| search.includes(&link.summary.id, &link.summary.created_by)));
+        let Some(link) = link? else { continue };
+        let chain_bytes: usize = link.creators.as_deref().unwrap_or_default().iter().map(CreatorId::size_bytes).sum();
+        request.memory.charge((LINK_SUMMARY_BYTES + chain_bytes) as u64)?;
+        links.push(link);
     }
-    Ok(FoundCreations { credentials, links })
+    Ok(links)
 }
 
 fn managed_link_folders(grants: &AccessGrants) -> Vec<String> {
@@ -130,10 +145,10 @@ fn managed_link_folders(grants: &AccessGrants) -> Vec<String> {
 }
 
 /// Returns `None` if the object is gone, is no link, or has no creator.
-async fn read_link(store: &ObjectStorage, object: ListedObject) -> Result<Option<FoundLink>, WebError> {
+async fn read_link(store: &ObjectStorage, object: ListedObject) -> Result<Option<ManagedLink>, WebError> {
     let Some(id) = id_of(&object).map(str::to_owned) else { return Ok(None) };
     let Some(json) = store.get_if_exists(&object.name).await? else { return Ok(None) };
-    let Ok(LinkOrigin { shown, created_by }) = decode(&json) else { return Ok(None) };
+    let Ok(LinkOrigin { shown, created_by, creators }) = decode(&json) else { return Ok(None) };
     let summary = CreationSummary { kind: "public link".into(), id, name: shown.title, created_by, last_used: None };
-    Ok(Some(FoundLink { object_name: object.name, summary }))
+    Ok(Some(ManagedLink { object_name: object.name, summary, creators }))
 }

@@ -27,7 +27,7 @@ pub fn run(data: &[u8]) {
     let scope: AccessScope = serde_json::from_str(r#"{"tenants": ["a"], "rights": ["read"]}"#).expect("a scope");
     let mut grants = AccessGrants::default();
     scope.add_to(&mut grants);
-    let credential = Arc::new(VerifiedCredential { name: String::new(), grants, token_expires: None });
+    let credential = Arc::new(VerifiedCredential { name: String::new(), grants, token_expires: None, account: None });
     let caller = RequestCaller::verified(credential, Arc::new(|| None), &headers, user.as_deref());
     assert!(caller.select_tenants(TenantRight::Read).iter().flatten().all(|tenant| tenant.as_str() == "a"));
     assert!(caller.select_tenants(TenantRight::Write).is_err());

@@ -4,7 +4,8 @@
 //! changes nothing, so a chat program's preview cannot use it up.
 
 use super::SignInStep;
-use crate::accounts::creator::describe_creator;
+use crate::accounts::creator::trace_record;
+use crate::accounts::creator_text::describe_creator;
 use crate::accounts::delegation::{has_lost_inviter, latest_expiry};
 use crate::accounts::issuing::{NewCredential, revoke_credential};
 use crate::accounts::people_api::PersonSummary;
@@ -35,6 +36,7 @@ impl SignInStep {
         let mut key =
             NewCredential::new(CredentialKind::Token, &invitation.name, invitation.scope.clone(), None, &actor);
         key.record.expires = table.find_by_name(inviter).and_then(|known| latest_expiry(&table, &known.verified));
+        key.record.creators = Some(trace_record(&table.stored, &invitation).into());
         let inviter = &describe_creator(&table, inviter);
         CredentialPurpose::PersonKey { invitation_id: &invitation.id, inviter }.mark(&mut key.record);
         key.proof = Some(SingleUseProof { hash: invitation.hash, expires: unix_seconds() + PROOF_SECONDS });

@@ -16,6 +16,7 @@ fn credential(tenants: &[(&str, TenantRight)]) -> Arc<VerifiedCredential> {
     Arc::new(VerifiedCredential {
         name: "token".into(),
         token_expires: None,
+        account: None,
         grants: AccessGrants { tenants, ..AccessGrants::default() },
     })
 }

@@ -15,6 +15,7 @@ fn record(kind: CredentialKind, owner: &str, created: u64) -> Box<CredentialReco
         scope: AccessScope { tenants, ..AccessScope::default() },
         groups: Vec::new(),
         created_by: owner.into(),
+        creators: None,
         created,
         expires: Some(created + 1000),
         last_used: None,
@@ -103,5 +104,45 @@ fn the_right_to_edit_is_unknown_beside_older_members() {
         assert_eq!(state.apply(command.clone(), FeatureVersion::SHARD_TENANTS), Err(CredentialError::UnknownCommand));
         assert_eq!(state, CredentialState::default());
         assert_eq!(state.apply(command, FeatureVersion::EDIT_RIGHT), Ok(()));
+    }
+}
+
+#[test]
+fn beside_older_replicas_no_creators_are_stored() {
+    let mut with_chain = record(Token, "a", 1);
+    with_chain.creators = Some([CreatorId::Credential("0".into())].into());
+    let mut state = CredentialState::default();
+    for command in [
+        CredentialCommand::Create { record: with_chain, proof: None },
+        CredentialCommand::Create { record: record(Token, "a", 2), proof: None },
+        CredentialCommand::Revoke { id: "2".into() },
+    ] {
+        state.apply(command, FeatureVersion::EDIT_RIGHT).expect("applied");
+    }
+    let json = String::from_utf8(state.encode()).expect("text");
+    assert!(!json.contains("creators") && !json.contains("former_tokens"), "{json}");
+}
+
+#[test]
+fn only_a_token_without_a_chain_is_remembered_and_never_its_hash() {
+    let mut with_chain = record(Token, "a", 1);
+    with_chain.creators = Some([].into());
+    let mut state = CredentialState::default();
+    for record in [with_chain, record(Token, "a", 2), record(Session, "a", 3)] {
+        let id = record.id.clone();
+        apply(&mut state, CredentialCommand::Create { record, proof: None }).expect("created");
+        apply(&mut state, CredentialCommand::Revoke { id }).expect("revoked");
+    }
+
+    let mut copy = CredentialState::default();
+    for change in state.changes_since(&CredentialState::default()) {
+        copy.apply_change(change);
+    }
+    let backup = state.encode_backup().expect("JSON");
+    for mut state in [copy, CredentialState::decode_backup(backup.get().as_bytes(), 0).expect("a backup")] {
+        let hashes = ["1", "2", "3"].map(|id| state.find_creator(id).map(|record| record.hash));
+        assert_eq!((hashes, state.records.len()), ([None, Some(SecretHash::of("")), None], 0));
+        state.remove_tenant(&TenantId::new("a").expect("a name"));
+        assert_eq!(state.find_creator("2"), None);
     }
 }

@@ -122,7 +122,8 @@ mod tests {
             shown: PublicDashboard,
         }
         let (shown, usage) = new_link(1, 31).expect("a link");
-        let json = serde_json::to_vec(&StoredLink { shown, usage: Some(usage), created_by: None }).expect("JSON");
+        let json = serde_json::to_vec(&StoredLink { shown, usage: Some(usage), created_by: None, creators: None })
+            .expect("JSON");
         let released: ReleasedLink = decode(&json).expect("a link");
         assert!(released.shown.queries.is_empty() && released.shown.dashboard.get().contains(OLDER_RELEASE_TEXT));
     }

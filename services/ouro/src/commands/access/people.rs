@@ -4,7 +4,7 @@ use super::credentials::{API_PATH, item_path, parse_scope, print_list, remove_it
 use crate::args::{PeopleSubcommand, ShowArgs};
 use crate::output::table::format_table;
 use crate::output::time_range::format_relative;
-use access::accounts::{CreationSummary, IssuedInvitation, PersonSummary, TokenRequest};
+use access::accounts::{CreationSummary, DEPARTURE_WARNING_HEADER, IssuedInvitation, PersonSummary, TokenRequest};
 use anyhow::bail;
 use client::ConnectionArgs;
 use client::http::{ApiClient, normalize_address};
@@ -52,7 +52,10 @@ async fn offboard_person(show: &ShowArgs, person: &str, keep: &[String], should_
     }
 
     let method = if should_end { Method::DELETE } else { Method::GET };
-    let text = client.change(method, &format!("{path}?keep={}", kept_ids.join(",")), String::new()).await?;
+    let (headers, text) = client.call(method, &format!("{path}?keep={}", kept_ids.join(","))).await?;
+    for warning in headers.get_all(DEPARTURE_WARNING_HEADER) {
+        eprintln!("warning: {}", String::from_utf8_lossy(warning.as_bytes()));
+    }
     if show.json {
         printing::print_document(&text);
         return Ok(());
@@ -67,10 +70,13 @@ async fn offboard_person(show: &ShowArgs, person: &str, keep: &[String], should_
     let rows = Vec::from_iter(items.into_iter().map(creation_row));
     let table = format_table(&["kind", "name", "last used", "created by", "id"], &rows);
     print!("{table}");
-    eprintln!(
-        "{}",
-        if should_end { "All of these have ended." } else { "Nothing has changed; --end ends all of these." }
-    );
+    if !should_end {
+        eprintln!("Nothing has changed; --end ends all of these.");
+    } else if headers.contains_key(DEPARTURE_WARNING_HEADER) {
+        eprintln!("Only these have ended; the warnings above say what stays.");
+    } else {
+        eprintln!("All of these have ended.");
+    }
     Ok(())
 }
 

@@ -1,0 +1,240 @@
+//! Chains of creators through removals, in the current release and across an upgrade.
+
+use super::*;
+use crate::accounts::creator::new_creator_chain;
+use crate::accounts::creator_text::describe_creator;
+use crate::accounts::issuing::NewCredential;
+use crate::gate::credential_name;
+use control::credentials::{AccessScope, CredentialCommand, CredentialState};
+use control::state::{ControlPart, FeatureVersion};
+use serde_json::{from_value, json};
+use std::sync::Arc;
+use std::time::Duration;
+
+const RELEASED: FeatureVersion = FeatureVersion::EDIT_RIGHT;
+const CURRENT: FeatureVersion = FeatureVersion::CREATOR_CHAINS;
+
+struct TestAccounts {
+    state: CredentialState,
+    features: FeatureVersion,
+    /// The title, text and chain of each link.
+    links: Vec<(String, String, Option<CreatorChain>)>,
+    admin: CredentialRecord,
+}
+
+impl TestAccounts {
+    fn new(features: FeatureVersion) -> TestAccounts {
+        let admin = NewCredential::for_local_owner(CredentialKind::Token, "login", Duration::from_hours(1)).record;
+        let state = CredentialState::default();
+        let mut accounts = TestAccounts { state, features, links: Vec::new(), admin: admin.clone() };
+        accounts.store(admin);
+        accounts
+    }
+
+    fn table(&self) -> CredentialTable {
+        CredentialTable::new(Arc::new(self.state.clone()), Arc::default(), Duration::from_hours(1))
+    }
+
+    fn verify(&self, record: &CredentialRecord) -> Arc<VerifiedCredential> {
+        self.table().find_by_name(&credential_name(record)).expect("stored").verified.clone()
+    }
+
+    fn store(&mut self, record: CredentialRecord) -> CredentialRecord {
+        let command = CredentialCommand::Create { record: Box::new(record.clone()), proof: None };
+        self.state.apply_command(&command.encode(), self.features);
+        record
+    }
+
+    fn remove(&mut self, record: &CredentialRecord) {
+        self.state.apply_command(&CredentialCommand::Revoke { id: record.id.clone() }.encode(), self.features);
+    }
+
+    fn prepare(&self, creator: &CredentialRecord, name: &str) -> Result<CredentialRecord, AccessError> {
+        let table = self.table();
+        let text = describe_creator(&table, &credential_name(creator));
+        let mut record = NewCredential::new(CredentialKind::Token, name, creator.scope.clone(), None, &text).record;
+        record.creators = Some(new_creator_chain(&table, &self.verify(creator))?);
+        Ok(record)
+    }
+
+    fn token(&mut self, creator: &CredentialRecord, name: &str) -> CredentialRecord {
+        self.store(self.prepare(creator, name).expect("allowed"))
+    }
+
+    fn person(&mut self, creator: &CredentialRecord, name: &str) -> CredentialRecord {
+        let mut key = self.prepare(creator, name).expect("allowed");
+        let inviter = &key.created_by.clone();
+        CredentialPurpose::PersonKey { invitation_id: SecretToken::generate().id(), inviter }.mark(&mut key);
+        self.store(key)
+    }
+
+    fn session(&mut self, name: &str, subject: &str) -> CredentialRecord {
+        let scope = AccessScope::administrator();
+        self.store(NewCredential::new(CredentialKind::Session, name, scope, None, subject).record)
+    }
+
+    fn link(&mut self, creator: &CredentialRecord, title: &str) {
+        let CredentialRecord { created_by, creators, .. } = self.prepare(creator, title).expect("allowed");
+        self.links.push((title.to_owned(), created_by, creators.filter(|_| self.features >= CURRENT)));
+    }
+
+    fn search(
+        &self,
+        caller: &CredentialRecord,
+        person: &str,
+        kept: &[&CredentialRecord],
+    ) -> Result<FoundCreations, AccessError> {
+        let mut links = Vec::new();
+        for (name, created_by, creators) in self.links.clone() {
+            let summary = CreationSummary { kind: "link".into(), id: name.clone(), name, created_by, last_used: None };
+            links.push(ManagedLink { object_name: String::new(), summary, creators });
+        }
+        let kept_ids = kept.iter().map(|record| record.id.clone()).collect();
+        DepartureSearch::new(person.into(), kept_ids).find_creations(&self.table(), links, &self.verify(caller))
+    }
+
+    fn find_names(&self, person: &str) -> Vec<String> {
+        sorted_names(self.search(&self.admin, person, &[]).expect("one person"))
+    }
+}
+
+fn sorted_names(found: FoundCreations) -> Vec<String> {
+    let mut names = Vec::from_iter(found.into_summaries().into_iter().map(|summary| summary.name));
+    names.compact_sort();
+    names
+}
+
+#[test]
+fn a_chain_survives_removals_and_backups_whatever_release_has_created_it() {
+    for features in [RELEASED, CURRENT] {
+        for (name, subject) in [
+            ("Ada", None),
+            ("Kim (contractor) for Example", None),
+            ("A (0123456789abcdef) for person B", None),
+            (") for (", None),
+            ("kim", Some("github:user:7")),
+            ("Kim (contractor) for Example", Some("oidc:a (b) c")),
+        ] {
+            let mut accounts = TestAccounts::new(features);
+            let admin = accounts.admin.clone();
+            let leaver = match subject {
+                Some(subject) => accounts.session(name, subject),
+                None => accounts.person(&admin, name),
+            };
+            let first = accounts.token(&leaver, name);
+            let second = accounts.token(&first, "second");
+            let intern = accounts.person(&second, "Intern (x) for y");
+            let guest = accounts.person(&intern, "guest");
+            accounts.token(&intern, "token");
+            accounts.link(&intern, "link");
+            accounts.token(&admin, "unrelated");
+
+            accounts.features = CURRENT;
+            accounts.token(&guest, "upgraded");
+            for record in [&leaver, &first, &second, &intern] {
+                accounts.remove(record);
+            }
+            let backup = accounts.state.encode_backup().expect("JSON");
+            accounts.state = CredentialState::decode_backup(backup.get().as_bytes(), 0).expect("a backup");
+
+            for person in [name, subject.unwrap_or(&leaver.id), &first.id, &intern.name] {
+                let found = accounts.find_names(person);
+                assert_eq!(found, ["guest", "link", "token", "upgraded"], "{features}, {name}, {person}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_chain_that_an_older_release_has_broken_is_reported() {
+    let mut accounts = TestAccounts::new(RELEASED);
+    let admin = accounts.admin.clone();
+    let robin = accounts.person(&admin, "Robin");
+    let intern = accounts.person(&robin, "Intern");
+    let old = accounts.token(&intern, "old");
+    accounts.remove(&intern);
+    accounts.features = CURRENT;
+    let new = accounts.token(&old, "new");
+
+    let found = accounts.search(&admin, "Robin", &[]).expect("one person");
+    let [warning] = &found.warnings[..] else { panic!("{:?}", found.warnings) };
+    assert!(warning.contains(&old.id) && warning.contains(&new.id), "{warning}");
+    assert_eq!(sorted_names(found), ["Robin"]);
+    assert_eq!(accounts.find_names("Intern"), ["new", "old"]);
+}
+
+#[test]
+fn equal_names_need_an_id_and_a_name_cannot_shadow_one() {
+    let mut accounts = TestAccounts::new(CURRENT);
+    let admin = accounts.admin.clone();
+    let invited = accounts.person(&admin, "Sam");
+    let signed_in = accounts.session("Sam", "github:user:7");
+    accounts.token(&invited, "of invited");
+    accounts.token(&signed_in, "of signed in");
+    accounts.person(&admin, "github:user:7");
+    accounts.remove(&invited);
+
+    assert!(matches!(accounts.search(&admin, "Sam", &[]), Err(AccessError::BadInput(_))));
+    assert_eq!(accounts.find_names(&invited.id), ["of invited"]);
+    assert_eq!(accounts.find_names(&credential_name(&invited)), ["of invited"]);
+    assert_eq!(accounts.find_names("github:user:7"), ["Sam", "of signed in"]);
+    assert!(accounts.find_names("nobody").is_empty());
+}
+
+#[test]
+fn kept_people_and_the_caller_keep_their_creations_but_kept_tokens_do_not() {
+    let mut accounts = TestAccounts::new(CURRENT);
+    let admin = accounts.admin.clone();
+    let ada = accounts.person(&admin, "Ada");
+    let bob = accounts.person(&ada, "Bob");
+    let of_bob = accounts.token(&bob, "of Bob");
+    let agent = accounts.token(&ada, "agent");
+    accounts.token(&agent, "of agent");
+
+    for (caller, kept, expected, warnings) in [
+        (&admin, &[&bob, &agent][..], &["Ada", "of agent"][..], 0),
+        (&of_bob, &[], &["Ada", "agent", "of agent"], 1),
+        (&agent, &[], &["Ada", "Bob", "agent", "of Bob", "of agent"], 0),
+    ] {
+        let found = accounts.search(caller, "Ada", kept).expect("one person");
+        assert_eq!(found.warnings.len(), warnings, "{}", caller.name);
+        assert_eq!(sorted_names(found), expected, "{}", caller.name);
+    }
+}
+
+#[test]
+fn a_manager_is_told_of_what_stays_and_a_stranger_learns_nothing() {
+    let mut accounts = TestAccounts::new(CURRENT);
+    let admin = accounts.admin.clone();
+    let ada = accounts.person(&admin, "Ada");
+    let [_, manager, stranger] = [(&ada, "shop"), (&admin, "shop"), (&admin, "blog")].map(|(creator, tenant)| {
+        let scope = from_value(json!({"tenants": [tenant], "rights": ["manage"]})).expect("a scope");
+        accounts.store(CredentialRecord { scope, ..accounts.prepare(creator, tenant).expect("allowed") })
+    });
+
+    let found = accounts.search(&manager, "Ada", &[]).expect("one person");
+    assert!(found.warnings[0].contains("do not manage stay valid: 1"), "{:?}", found.warnings);
+    assert_eq!(sorted_names(found), ["shop"]);
+    let found = accounts.search(&stranger, "Ada", &[]).expect("nobody");
+    assert!(found.is_empty() && found.warnings.is_empty());
+}
+
+#[test]
+fn a_long_chain_loses_only_credentials_that_have_ended() {
+    let mut accounts = TestAccounts::new(CURRENT);
+    let mut last = accounts.admin.clone();
+    for round in 0..200 {
+        let next = if round == 64 { accounts.person(&last, "Ada") } else { accounts.token(&last, "renewed") };
+        if round > 0 {
+            accounts.remove(&last);
+        }
+        last = next;
+    }
+    assert_eq!(last.creators.as_ref().map(|chain| chain.len()), Some(128));
+    assert_eq!(accounts.find_names("Ada"), ["renewed"]);
+
+    for _ in 0..126 {
+        last = accounts.token(&last, "valid");
+    }
+    assert!(matches!(accounts.prepare(&last, "too far"), Err(AccessError::Forbidden(_))));
+}
