@@ -15,7 +15,7 @@ pub fn encode_restore_entry(tag: u8, page: &[u8]) -> Vec<u8> {
 
 /// The first byte of the log entries with which a recovered group catches up with the bucket's copy of a part. The tag of
 /// the part and a page of its changes follow. The reply is a [`ClusterReply`].
-pub const CATCH_UP_TAG: u8 = 10;
+pub const CATCH_UP_TAG: u8 = 11;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "snake_case")]

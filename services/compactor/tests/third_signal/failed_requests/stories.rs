@@ -141,6 +141,7 @@ async fn derived_objects() {
         let process = trial.start_and_arm().await;
         let compactor = process.start_compactor_with(|settings| {
             settings.interval = COMPACTOR_INTERVAL;
+            settings.block_bytes = ByteSize(1);
             settings.derive_bytes = ByteSize(1);
         });
         let are_blocks_covered = async || {
