@@ -46,6 +46,12 @@ impl FeatureVersion {
     pub const PART_COPIES: FeatureVersion = FeatureVersion(8);
     /// Credentials store their chain of creators, and older tokens are remembered as creators after their removal.
     pub const CREATOR_CHAINS: FeatureVersion = FeatureVersion(8);
+    /// Delete requests can have parsers and label filters. An older querier or compactor could not apply them.
+    pub const DELETE_PIPELINES: FeatureVersion = FeatureVersion(8);
+    /// The catalog remembers how far the delete requests reached that it no longer lists.
+    pub const UNLISTED_DELETES: FeatureVersion = FeatureVersion(8);
+    /// Compactors tell distributors by which retention they destroy rows.
+    pub const APPLIED_RETENTION: FeatureVersion = FeatureVersion(8);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(8);
 
