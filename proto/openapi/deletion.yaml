@@ -48,7 +48,7 @@ paths:
       parameters:
         - name: query
           in: query
-          description: A stream selector with optional line filters.
+          description: A stream selector with optional line filters, label filters and parsers.
           required: true
           schema: {type: string}
           example: '{app="billing"} |= "password"'

@@ -25,7 +25,7 @@ pub fn has_deleted_lines(reader: &LogPartReader, request: &DeleteRequest) -> Res
 
     for page in reader.pages(&selection) {
         let page = page?;
-        if (0..page.len()).any(|row| selector.matches_line(page.line(row))) {
+        if !selector.pipeline.select_rows(&page, 0..page.len()).is_empty() {
             return Ok(true);
         }
     }

@@ -39,6 +39,7 @@ impl<'a> ShorterRetentions<'a> {
     }
 
     /// Returns a rule under which a row has expired. `labels` are those that queries see. Samples have an empty `line`.
+    /// Rules with parsers or label filters refuse nothing: queries hide their rows, and merges remove them.
     #[inline]
     pub fn find_expired<'r>(
         &'r self,
@@ -51,7 +52,7 @@ impl<'a> ShorterRetentions<'a> {
             return None;
         }
         let rules = selected.get_or_init(|| self.select_rules(&labels()));
-        let expired = rules.iter().find(|(rule, selector)| time < rule.oldest_time && selector.matches_line(line));
+        let expired = rules.iter().find(|(rule, selector)| time < rule.oldest_time && selector.matches_by_text(line));
         expired.map(|(rule, _)| *rule)
     }
 

@@ -5,8 +5,12 @@
 pub enum SelectorError {
     #[error("{0}")]
     Invalid(String),
-    #[error("a delete request supports only a stream selector and line filters: {query}")]
-    UnsupportedStages { query: String },
+    #[error("lines are deleted by a log query, not by a metric query")]
+    MetricQuery,
+    #[error("lines are deleted by line filters, label filters and parsers; remove the stage `{stage}`")]
+    UnsupportedStage { stage: String },
+    #[error("lines cannot be deleted by detected_level, which each query computes; filter by their own field or text")]
+    DetectedLevel,
     #[error(
         "spans are deleted by filters of single spans, such as {{ resource.service.name = \"a\" }} or {{ trace:id = \"…\" }}"
     )]

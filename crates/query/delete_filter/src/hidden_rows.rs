@@ -29,7 +29,7 @@ impl HiddenRows {
 
     /// Whether the text of lines is needed to decide.
     pub fn needs_lines(&self) -> bool {
-        self.selections.iter().any(|(selector, _)| !selector.line_filters.is_empty())
+        self.selections.iter().any(|(selector, _)| selector.pipeline.reads_lines())
     }
 
     /// Whether rows of a stream or series within a range may be hidden.
@@ -55,14 +55,14 @@ impl HiddenRows {
 
     /// Returns a page without its hidden rows.
     pub fn remove_hidden(&self, page: LogPage) -> LogPage {
-        let own = self.selections_for(&page.labels);
-        let is_hidden = |row: usize| {
-            let is_of = |(selector, range): &&(DeleteSelector, TimeRange)| {
-                range.contains(page.times[row]) && selector.line_filters.iter().all(|test| test.keeps(page.line(row)))
-            };
-            own.iter().any(is_of)
-        };
-        let hidden: Vec<bool> = (0..page.len()).map(is_hidden).collect();
+        let mut hidden = vec![false; page.len()];
+        for (selector, range) in self.selections_for(&page.labels) {
+            let candidates = (0..page.len()).filter(|row| !hidden[*row] && range.contains(page.times[*row]));
+            for row in selector.pipeline.select_rows(&page, candidates) {
+                hidden[row] = true;
+            }
+        }
+
         if !hidden.contains(&true) {
             return page;
         }

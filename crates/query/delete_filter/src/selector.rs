@@ -2,17 +2,21 @@
 
 use crate::error::SelectorError;
 use crate::hidden_spans::parse_span_selector;
-use logql::CompiledLineFilter;
+use control::state::FeatureVersion;
 use logql::ast::{LogExpr, PipelineStage};
+use logql::{LogqlExpr, PipelineFilter};
 use model::{ByteSize, Labels, Matcher, RegexBudget, Signal};
 
 /// Each query of a tenant compiles the selectors of all its open requests.
 const MAX_REGEX_BYTES: ByteSize = ByteSize(256 << 10);
 
-/// Matchers, and for logs also line filters.
+/// Matchers, and for logs also a pipeline. It selects the rows that a query with the same text returns.
+#[derive(Default)]
 pub struct DeleteSelector {
     pub matchers: Vec<Matcher>,
-    pub line_filters: Vec<CompiledLineFilter>,
+    pub pipeline: PipelineFilter,
+    /// From which on all members can parse it.
+    min_version: FeatureVersion,
 }
 
 impl DeleteSelector {
@@ -27,43 +31,73 @@ impl DeleteSelector {
         regexes: &mut RegexBudget,
     ) -> Result<DeleteSelector, SelectorError> {
         match signal {
-            _ if query.is_empty() => Ok(DeleteSelector { matchers: Vec::new(), line_filters: Vec::new() }),
+            _ if query.is_empty() => Ok(DeleteSelector::default()),
             Signal::Metrics => match promql::parse_selector_with_budget(query, regexes) {
-                Ok(matchers) => Ok(DeleteSelector { matchers, line_filters: Vec::new() }),
+                Ok(matchers) => Ok(DeleteSelector { matchers, ..DeleteSelector::default() }),
                 Err(error) => Err(SelectorError::Invalid(error.to_string())),
             },
             Signal::Logs => match logql::parse_with_budget(query, regexes) {
-                Ok(logql::LogqlExpr::Log(LogExpr { matchers, stages })) => {
-                    let lines = stages.iter().map(|stage| match stage {
-                        PipelineStage::Line(filter) => {
-                            CompiledLineFilter::new(filter).map_err(|e| SelectorError::Invalid(e.text))
-                        }
-                        _ => Err(SelectorError::UnsupportedStages { query: query.to_owned() }),
-                    });
-                    Ok(DeleteSelector { matchers, line_filters: lines.collect::<Result<_, _>>()? })
-                }
-                Ok(logql::LogqlExpr::Metric(_)) => Err(SelectorError::UnsupportedStages { query: query.to_owned() }),
+                Ok(LogqlExpr::Log(log)) => DeleteSelector::from_log_query(log),
+                Ok(LogqlExpr::Metric(_)) => Err(SelectorError::MetricQuery),
                 Err(error) => Err(SelectorError::Invalid(error.to_string())),
             },
             other => Err(SelectorError::Invalid(format!("{other} are not selected by LogQL or PromQL"))),
         }
     }
 
+    fn from_log_query(LogExpr { matchers, stages }: LogExpr) -> Result<DeleteSelector, SelectorError> {
+        let mut min_version = FeatureVersion::INITIAL;
+        for stage in &stages {
+            min_version = min_version.max(check_stage(stage)?);
+        }
+
+        let pipeline = PipelineFilter::new(&stages).map_err(|error| SelectorError::Invalid(error.text))?;
+        if pipeline.reads_detected_level() {
+            return Err(SelectorError::DetectedLevel);
+        }
+        Ok(DeleteSelector { matchers, pipeline, min_version })
+    }
+
     pub fn matches_labels(&self, labels: &Labels) -> bool {
         Matcher::all_match(&self.matchers, labels)
     }
 
-    pub fn matches_line(&self, line: &str) -> bool {
-        self.line_filters.iter().all(|filter| filter.keeps(line))
+    /// Whether the text of a line is enough to know that it is selected, if its stream is.
+    pub fn matches_by_text(&self, line: &str) -> bool {
+        self.pipeline.passes_by_text(line)
     }
 }
 
-/// Checks the selector of a request that is about to be made.
-pub fn check_new_selector(signal: Signal, query: &str) -> Result<(), SelectorError> {
+/// Returns the feature version that a stage needs.
+///
+/// Queriers must hide the same rows that a compactor removes later. So the result of a stage must not depend on the
+/// time, as that of a template can, or on heuristics that releases change.
+fn check_stage(stage: &PipelineStage) -> Result<FeatureVersion, SelectorError> {
+    match stage {
+        PipelineStage::Line(_) => Ok(FeatureVersion::INITIAL),
+        PipelineStage::Label(_)
+        | PipelineStage::Json(_)
+        | PipelineStage::Logfmt { .. }
+        | PipelineStage::Regexp(_)
+        | PipelineStage::Pattern(_)
+        | PipelineStage::Unpack
+        | PipelineStage::Decolorize
+        | PipelineStage::Drop(_)
+        | PipelineStage::Keep(_) => Ok(FeatureVersion::DELETE_PIPELINES),
+        PipelineStage::LineFormat(_)
+        | PipelineStage::LabelFormat(_)
+        | PipelineStage::Classify
+        | PipelineStage::Search(_)
+        | PipelineStage::Where(_) => Err(SelectorError::UnsupportedStage { stage: stage.to_string() }),
+    }
+}
+
+/// Checks the selector of a request that is about to be made. Returns the feature version that the cluster needs for it.
+pub fn check_new_selector(signal: Signal, query: &str) -> Result<FeatureVersion, SelectorError> {
     let regexes = &mut RegexBudget::new(MAX_REGEX_BYTES, "a delete request");
     match signal {
-        Signal::Traces => parse_span_selector(query, regexes).map(drop),
-        _ => DeleteSelector::parse_with_budget(signal, query, regexes).map(drop),
+        Signal::Traces => parse_span_selector(query, regexes).map(|_| FeatureVersion::INITIAL),
+        _ => DeleteSelector::parse_with_budget(signal, query, regexes).map(|selector| selector.min_version),
     }
 }
 

@@ -9,6 +9,7 @@
 //!   `field_filter` are those that Loki does not have.
 //! - `columns` runs the same stages on stored rows, mostly without building their lines.
 //! - [`entries`] evaluates log queries, and [`metric`] metric queries, with the shared operators of the crate `eval`.
+//! - [`PipelineFilter`] tells which rows a log query would return, for delete requests.
 //! - [`detected_fields`] and [`patterns`] analyze lines for Loki's APIs of the same names.
 
 pub mod ast;
@@ -35,6 +36,7 @@ mod line_filter;
 mod line_parsers;
 mod log_entry;
 mod pipeline;
+mod pipeline_filter;
 mod plan;
 mod pretty;
 mod quantity;
@@ -55,5 +57,6 @@ pub use metric::{evaluate_instant, evaluate_range, evaluate_task, is_metric_task
 pub use options::{LinePreview, LogqlOptions, PARALLEL_SEARCH_AFTER};
 pub use parse::{parse, parse_with_budget};
 pub use patterns::mine_patterns;
+pub use pipeline_filter::PipelineFilter;
 pub use plan::{PlanDescription, explain};
 pub use text_template::{TemplateScope, TextTemplate};

@@ -38,6 +38,11 @@ impl PeerQueriers {
         Arc::new(PeerQueriers { mesh, ..PeerQueriers::default() })
     }
 
+    /// `None` in a single process.
+    pub fn mesh(&self) -> Option<&Mesh> {
+        self.mesh.as_ref()
+    }
+
     /// Returns the querier that caches an object's subranges, unless it is this one or cannot get requests now.
     pub fn owner(&self, object: &str) -> Option<(String, ServiceLink)> {
         self.ring_owner(object).filter(|(name, _)| !self.is_avoided(name))

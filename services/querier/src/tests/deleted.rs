@@ -8,16 +8,19 @@ use tenancy::{RetentionSettings, ShorterRetention};
 
 /// Selectors of lines, with a predicate that selects the same rows.
 type RowPredicate = fn(&Row) -> bool;
-const LINE_SELECTORS: [(&str, RowPredicate); 5] = [
+const LINE_SELECTORS: [(&str, RowPredicate); 8] = [
     (r#"{app="api"}"#, |row| row.stream < 2),
     (r#"{pod="a"} |= "5""#, |row| row.stream == 0 && row.line.contains('5')),
     (r#"{app=~".+"} |= "404" or "x""#, |row| row.line.contains("404") || row.line.contains('x')),
     (r#"{app="text"} !~ "^a""#, |row| row.stream == 3 && !row.line.starts_with('a')),
     (r#"{app="nobody"}"#, |_| false),
+    (r#"{app=~".+"} | trace="t1""#, |row| row.trace == Some("t1")),
+    (r#"{app="api"} | trace="" |= "5""#, |row| row.stream < 2 && row.trace.is_none() && row.line.contains('5')),
+    (r#"{app=~".+"} | pod="a" or trace=~"t.""#, |row| row.stream == 0 || row.trace.is_some()),
 ];
 
 fn any_delete_requests() -> impl Strategy<Value = Vec<(usize, i64, i64)>> {
-    prop::collection::vec((0..5usize, 0..100i64, 0..60i64), 1..4)
+    prop::collection::vec((0..LINE_SELECTORS.len(), 0..100i64, 0..60i64), 1..4)
 }
 
 /// Takes delete requests from the previous state to `state`.
@@ -90,7 +93,7 @@ proptest! {
     fn lines_past_a_shorter_retention_are_not_returned(
         all in random_logs::rows(0..150),
         (numbers, lines) in (prop::collection::vec(random_logs::metric(), 3), prop::collection::vec(random_logs::log(), 3)),
-        shorter in prop::collection::vec((0..5usize, 1..110u64), 1..4),
+        shorter in prop::collection::vec((0..LINE_SELECTORS.len(), 1..110u64), 1..4),
         shards in 1..3u32,
         mut chance in any_choices(),
         (limit, newest) in (1..60usize, any::<bool>()),

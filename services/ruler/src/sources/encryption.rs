@@ -128,11 +128,7 @@ impl ConfigEncryption {
     async fn fetch_feature_version(&self) -> Result<FeatureVersion, RulerError> {
         let RulerBackend::Cluster(mesh) = &self.backend else { return Ok(FeatureVersion::SUPPORTED) };
         let reports = GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await;
-        // A replica that is not the leader may still be replaying its log.
-        if !reports.leader_statuses().contains_key(&GroupId::CONTROL) {
-            return Err(RulerError::ControlGroup("it has no leader".into()));
-        }
-        Ok(FeatureVersion(reports.replies.iter().map(|(_, reply)| reply.feature_version).max().unwrap_or(0)))
+        reports.feature_version().ok_or_else(|| RulerError::ControlGroup("it has no leader".into()))
     }
 
     fn find_tenants(&self, is_wanted: impl Fn(StoredForm) -> bool) -> Vec<TenantId> {

@@ -25,9 +25,14 @@ fn selectors_with_other_stages_are_refused() {
     };
     check(Signal::Logs, r#"{app="a"}"#, "");
     check(Signal::Logs, r#"{app="a"} |= "x" or "y" !~ "z.*" |> "<_> error <_>""#, "");
-    check(Signal::Logs, r#"{app="a"} | json"#, "supports only");
-    check(Signal::Logs, r#"{app="a"} |= "x" | level="error""#, "supports only");
-    check(Signal::Logs, r#"count_over_time({app="a"}[1m])"#, "supports only");
+    check(Signal::Logs, r#"{app="a"} |= "x" | json | level="error""#, "");
+    check(Signal::Logs, r#"{app="a"} | line_format "{{now}}" |= "x""#, "remove the stage `| line_format");
+    check(Signal::Logs, r#"{app="a"} | label_format a=b"#, "remove the stage");
+    check(Signal::Logs, r#"{app="a"} | classify | line_level="info""#, "remove the stage");
+    check(Signal::Logs, r#"{app="a"} | user="x" or detected_level!="error""#, "by detected_level");
+    check(Signal::Logs, r#"{app="a"} | user=~"(""#, "(");
+    check(Signal::Logs, r#"{app="a"} | address=ip("nowhere")"#, "nowhere");
+    check(Signal::Logs, r#"count_over_time({app="a"}[1m])"#, "not by a metric query");
     check(Signal::Logs, r#"{app=~".*"}"#, "at least one");
     check(Signal::Logs, r#"{app="a"} |~ "(""#, "(");
     check(Signal::Logs, " ", "syntax error");
@@ -38,6 +43,44 @@ fn selectors_with_other_stages_are_refused() {
     check(Signal::Metrics, "rate(up[1m])", "series selector");
     check(Signal::Metrics, "up offset 5m", "series selector");
     check(Signal::Metrics, r#"{app="a"} |= "x""#, "unexpected");
+}
+
+#[test]
+fn stages_that_older_members_cannot_parse_need_a_feature_version() {
+    for (stages, expected) in [("", 0), ("|= `a`", 0), ("| user=`a`", 8), ("|= `a` | json", 8)] {
+        let needed = crate::check_new_selector(Signal::Logs, &format!("{{app=`a`}} {stages}")).expect("valid");
+        assert_eq!(needed.0, expected, "{stages}");
+    }
+}
+
+#[test]
+fn pipelines_hide_the_lines_that_their_queries_return() {
+    let mut page = LogPage::new(Labels::from_pairs([("app", "a")]));
+    page.push(0, "user=ada", Labels::empty());
+    page.push(1, "in", Labels::from_pairs([("user", "ada"), ("status", "200")]));
+    page.push(2, "out", Labels::from_pairs([("user", "adam"), ("status", "500")]));
+    page.push(3, r#"{"user":"ada"}"#, Labels::from_pairs([("app", "b"), ("status", "none")]));
+    page.push(10, "too late", Labels::from_pairs([("user", "ada")]));
+
+    for (stages, needs_lines, hidden_times) in [
+        ("| user=`ada`", false, &[1][..]),
+        ("| user!=`ada`", false, &[0, 2, 3]),
+        ("| user=~`ada.*` |= `out`", true, &[2]),
+        ("| user=`adam` or status=`200`", false, &[1, 2]),
+        ("| app=`a`", false, &[0, 1, 2, 3]),
+        ("| app=`b`", false, &[]),
+        ("| app_extracted=`b`", false, &[3]),
+        ("| status>=500", false, &[2, 3]),
+        ("| status>=500 | __error__=``", false, &[2]),
+        ("| logfmt | user=`ada`", true, &[0, 1]),
+        ("| json | user=`ada`", true, &[1, 3]),
+    ] {
+        let request = delete_request(Signal::Logs, &format!("{{app=`a`}} {stages}"), 0, 9);
+        let hidden = HiddenRows::from_requests([&request]).expect("reads");
+        let shown = hidden.remove_hidden(page.clone()).times;
+        let missing: Vec<i64> = page.times.iter().copied().filter(|time| !shown.contains(time)).collect();
+        assert_eq!((hidden.needs_lines(), &missing[..]), (needs_lines, hidden_times), "{stages}");
+    }
 }
 
 #[test]
