@@ -13,6 +13,7 @@ pub fn new_state() -> ControlState {
         .with_part::<crate::credentials::CredentialState>()
         .with_part::<crate::alerting_store::AlertingStore>()
         .with_part::<crate::shard_tenants::ShardTenants>()
+        .with_part::<crate::retention::AppliedRetention>()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! - [`shard_tenants`] says which heads can have a tenant's rows.
 //! - [`placement`] decides which ingesters hold which shard, by the consistent hashing of [`ring`].
 //! - [`catalog`] lists the stored objects, and [`deletes`] the rows that tenants want removed.
+//! - [`retention`] has the rules by which compactors destroy rows.
 //! - [`alerting_store`] has what tenants save for the ruler, and [`rule_leases`] which ruler evaluates it.
 //! - [`ha_tracker`] elects one of several equal Prometheus servers.
 //! - [`credentials`] has tokens, sessions and groups.
@@ -16,6 +17,7 @@ pub mod credentials;
 pub mod deletes;
 pub mod ha_tracker;
 pub mod placement;
+pub mod retention;
 pub mod ring;
 pub mod rule_leases;
 pub mod shard_tenants;

@@ -63,7 +63,7 @@ impl Compactor {
             tokio::select! {
                 () = Box::pin(short_jobs.run()) => {}
                 () = Box::pin(long_jobs.run()) => {}
-                () = merger.retention.watch_held_rows(&merger.control) => {}
+                () = merger.retention.run(&merger.control) => {}
                 () = self.merge_and_maintain(stopping) => {}
             }
         })

@@ -2,6 +2,8 @@
 
 use crate::error::CompactorError;
 use control::catalog::{Catalog, CatalogCommand, CatalogReply};
+use control::retention::{AppliedRetention, RulesByTenant};
+use control::state::ClusterReply;
 use mesh::control_client::{ControlGroupClient, PartCopy, WatchOptions};
 use model::TenantId;
 use std::sync::Arc;
@@ -40,6 +42,20 @@ impl ControlGroup {
 
     pub async fn propose(&self, command: &CatalogCommand) -> Result<CatalogReply, CompactorError> {
         Ok(CatalogReply::decode(&with_timeout(self.client.commit::<Catalog>(command.encode())).await?))
+    }
+
+    /// Tells distributors by which rules rows are destroyed. Commits nothing if they know these already.
+    pub async fn publish_retention(&self, rules: &RulesByTenant) -> Result<(), CompactorError> {
+        let published = self.client.update(&PartCopy::<AppliedRetention>::default(), WatchOptions::default()).await?;
+        if published.part.rules() == Some(rules) {
+            return Ok(());
+        }
+
+        let command = AppliedRetention::encode_command(rules);
+        match ClusterReply::decode(&with_timeout(self.client.commit::<AppliedRetention>(command)).await?) {
+            ClusterReply::Done => Ok(()),
+            ClusterReply::Refused { why } => Err(CompactorError::Refused(why)),
+        }
     }
 
     /// Removes a tenant from all parts of the control group. Fails until all members support that.

@@ -3,15 +3,15 @@
 //! Queries follow the settings and the wall clock at once. Either can be wrong, so a row is destroyed only if it has
 //! expired under all settings of the last `compactor.retention_delay`, by a clock that has not jumped in that time.
 //!
-//! - `rules` has the limits that destroy rows, and combines two sets of them.
 //! - `ledger` remembers earlier rules and the time. `guard` keeps it in the bucket, and brings it up to date.
 //! - `expired_objects` finds the objects to remove, and `held_rows` counts the rows that wait.
+//! - `publisher` passes the rules on to distributors, which accept late rows by them.
 
 mod expired_objects;
 mod guard;
 mod held_rows;
 mod ledger;
-mod rules;
+mod publisher;
 
 pub use expired_objects::expired_objects;
 pub use guard::RetentionGuard;

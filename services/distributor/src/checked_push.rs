@@ -7,7 +7,7 @@ use crate::shorter_retentions::ShorterRetentions;
 use crate::time_rules::TimeRules;
 use bytes::Bytes;
 use model::TimeRange;
-use tenancy::{TenantAccess, WriteAccess};
+use tenancy::{RetentionSettings, TenantAccess, WriteAccess};
 use wire::batch::{BodyFormat, StreamHeader};
 
 /// A push without its refused rows.
@@ -117,6 +117,8 @@ pub struct CheckContext<'a> {
     pub admitted: &'a TenantAccess<WriteAccess>,
     pub known_series: &'a KnownSeries,
     pub counters: &'a DistributorCounters,
+    /// Applies instead of the one in the limits; see `push_retention`.
+    pub retention: &'a RetentionSettings,
     pub times: TimeRules,
     pub shorter: ShorterRetentions<'a>,
 }

@@ -10,6 +10,7 @@ use crate::ha_election::{HaReplica, ReplicaDecision, ReplicaElector};
 use crate::known_series::KnownSeries;
 use crate::lines::RecentLines;
 use crate::push_clock::PushClock;
+use crate::push_retention::PushRetention;
 use crate::refusals::record_refused_rows;
 use crate::settings::DistributorSettings;
 use crate::shard_batches::BatchBuilder;
@@ -21,6 +22,7 @@ use crate::translate::{PushKind, TranslatedPush, translate};
 use crate::{loki_check, remote_write_check, span_check};
 use axum::body::{Body, Bytes};
 use bytes::Buf;
+use control::retention::AppliedRetention;
 use encoding::compression::BodyEncoding;
 use encoding::grpc;
 use futures::future::join_all;
@@ -50,6 +52,7 @@ pub struct Distributor {
     known_series: KnownSeries,
     recent_lines: RecentLines,
     clock: PushClock,
+    retention: PushRetention,
     /// Limits how many large bodies are checked at a time, fairly between tenants.
     check_permits: ReadPermits,
     counters: Arc<DistributorCounters>,
@@ -100,7 +103,7 @@ struct PreparedPush {
 }
 
 impl Distributor {
-    /// `control` connects to any ingester, for the elections of replicas. They need `follow_elections` to run.
+    /// `control` connects to any ingester, for `follow_elections` and `follow_retention`, which must both run.
     pub fn new(
         settings: DistributorSettings,
         limits: Arc<LimitTable>,
@@ -113,10 +116,11 @@ impl Distributor {
             shard_queues: Arc::new(ShardQueues::new(&settings, append, Arc::clone(&counters))),
             budget: Arc::new(InflightBudget::new(settings.inflight)),
             tenant_states: TenantStates::default(),
-            replica_elector: ReplicaElector::new(control),
+            replica_elector: ReplicaElector::new(control.clone()),
             known_series: KnownSeries::new(settings.known_series),
             recent_lines: RecentLines::default(),
             clock: PushClock::start(),
+            retention: PushRetention::new(control),
             check_permits: ReadPermits::new(cores, RESERVED_CHECK_PERMITS),
             settings,
             limits,
@@ -128,6 +132,16 @@ impl Distributor {
     /// Follows the elections of replicas. Never returns.
     pub async fn follow_elections(self: Arc<Self>) {
         self.replica_elector.follow_elections(&self.limits).await;
+    }
+
+    /// Follows the retention that compactors apply. No row is refused as expired until that is known. Never returns.
+    pub async fn follow_retention(self: Arc<Self>) {
+        self.retention.follow().await;
+    }
+
+    /// Replaces `follow_retention` where there is no control group.
+    pub fn set_applied_retention(&self, applied: AppliedRetention) {
+        self.retention.set_applied(Arc::new(applied));
     }
 
     pub fn counters(&self) -> &DistributorCounters {
@@ -389,10 +403,11 @@ impl Distributor {
         TranslatedPush { kind, sent_unit, body, payload, refused, .. }: TranslatedPush,
     ) -> Result<CheckedPush, PushError> {
         let signal = kind.format().signal();
-        let times = TimeRules::new(self.clock.now(), admitted.limits(), signal, sent_unit);
-        let shorter = ShorterRetentions::new(&admitted.limits().retention, signal, times.now_millis());
-        let rules =
-            CheckContext { admitted, known_series: &self.known_series, counters: &self.counters, times, shorter };
+        let retention = &self.retention.of_tenant(admitted.tenant(), &admitted.limits().retention);
+        let times = TimeRules::new(self.clock.now(), admitted.limits(), retention, signal, sent_unit);
+        let shorter = ShorterRetentions::new(retention, signal, times.now_millis());
+        let Distributor { known_series, counters, .. } = self;
+        let rules = CheckContext { admitted, known_series, counters, retention, times, shorter };
         let mut checked = match kind {
             PushKind::NoLines => CheckedPush::without_lines(),
             PushKind::Loki => loki_check::check(body, payload, &rules)?,

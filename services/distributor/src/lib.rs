@@ -8,8 +8,8 @@
 //! - `translate` converts every format to a Loki push, a remote write or OTLP's spans.
 //! - `ha_election` deduplicates the samples of Prometheus replicas.
 //! - `loki_check`, `remote_write_check` and `span_check` check the rows, with `label_limits`, `known_series` (a cache
-//!   of checked label sets), `push_clock`, `time_rules` and `shorter_retentions`. `discard` has the reasons for refused
-//!   rows, and `refusals` notes them for the tenant.
+//!   of checked label sets), `push_clock`, `push_retention`, `time_rules` and `shorter_retentions`. `discard` has the
+//!   reasons for refused rows, and `refusals` notes them for the tenant.
 //! - `shard_batches` divides the accepted rows into batches for shards.
 //! - `shard_queues` combines batches of concurrent pushes, which `linger` lets wait for each other, and
 //!   `leader_appender` sends them to the shards' leaders.
@@ -33,6 +33,7 @@ mod linger;
 mod loki_check;
 mod otlp;
 mod push_clock;
+mod push_retention;
 mod rate;
 mod refusals;
 mod remote_write_check;

@@ -47,8 +47,7 @@ pub fn check(body: Vec<u8>, payload: Option<Bytes>, rules: &CheckContext<'_>) ->
 
 /// Removes the spans that have passed a shorter retention. Most pushes have no span that is old enough.
 fn refuse_expired(push: &mut CheckedPush, rules: &CheckContext<'_>) -> Result<(), PushError> {
-    let retention = &rules.admitted.limits().retention;
-    for request in expired_requests(retention, Signal::Traces, rules.times.now_millis()) {
+    for request in expired_requests(rules.retention, Signal::Traces, rules.times.now_millis()) {
         if push.is_empty || push.times.min > request.end {
             continue;
         }

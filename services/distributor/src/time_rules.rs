@@ -9,7 +9,7 @@ use model::{Signal, TimeRange};
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::time::Duration;
-use tenancy::TenantLimits;
+use tenancy::{RetentionSettings, TenantLimits};
 
 const DAY_NANOS: i128 = 86_400_000_000_000;
 
@@ -60,7 +60,8 @@ impl fmt::Display for TimeUnit {
 pub struct TimeRules {
     /// The range that the tenant's limits allow, in the signal's unit.
     allowed: TimeRange,
-    /// The oldest time within the tenant's retention.
+    retention: Option<Duration>,
+    /// The oldest time within the retention.
     oldest_kept: i64,
     /// Times that cannot be recent times in another unit. Others need a closer check.
     unambiguous: TimeRange,
@@ -75,7 +76,13 @@ pub struct TimeRules {
 
 impl TimeRules {
     /// `now` has the earliest and the latest time since 1970 that it can be.
-    pub fn new(now: RangeInclusive<Duration>, limits: &TenantLimits, signal: Signal, sent_unit: TimeUnit) -> TimeRules {
+    pub fn new(
+        now: RangeInclusive<Duration>,
+        limits: &TenantLimits,
+        retention: &RetentionSettings,
+        signal: Signal,
+        sent_unit: TimeUnit,
+    ) -> TimeRules {
         let stored_unit = TimeUnit::of_signal(signal);
         // `i64::MIN` and `i64::MAX` stand for times that do not fit, so they are never allowed.
         let unit = |nanos: i128| {
@@ -87,7 +94,8 @@ impl TimeRules {
         let oldest = limits.reject_old.map_or(i128::MIN, |age| now - nanos(age));
         TimeRules {
             allowed: TimeRange::new(unit(oldest), unit(newest)),
-            oldest_kept: limits.retention.oldest_time(signal, (now / TimeUnit::Milliseconds.nanos()) as i64),
+            retention: retention.period(signal),
+            oldest_kept: retention.oldest_time(signal, (now / TimeUnit::Milliseconds.nanos()) as i64),
             unambiguous: TimeRange::new(unit(now / 500), unit(now * 500)),
             now,
             signal,
@@ -152,7 +160,7 @@ impl TimeRules {
             let age = settings::duration::format(limits.reject_old.unwrap_or_default());
             format!("{time} {unit} is more than {age} ago (limits.reject_old)")
         } else if self.is_valid(time) {
-            let kept = settings::duration::format(limits.retention.period(self.signal).unwrap_or_default());
+            let kept = settings::duration::format(self.retention.unwrap_or_default());
             format!("{time} {unit} is beyond the retention of {kept} (limits.retention.{})", self.signal.name())
         } else {
             format!("{time} {unit} is not plausible")
@@ -182,7 +190,7 @@ mod tests {
 
     fn rules(limits: &TenantLimits, signal: Signal, sent: TimeUnit) -> TimeRules {
         let now = Duration::from_secs(NOW as u64);
-        TimeRules::new(now..=now, limits, signal, sent)
+        TimeRules::new(now..=now, limits, &limits.retention, signal, sent)
     }
 
     #[test]
@@ -192,7 +200,7 @@ mod tests {
         limits.retention = limits.retention.with_period(Signal::Metrics, Duration::from_secs(DAY));
         let [earlier, later] = [NOW as u64, NOW as u64 + 365 * DAY];
         let now = Duration::from_secs(earlier)..=Duration::from_secs(later);
-        let rules = TimeRules::new(now, &limits, Signal::Metrics, TimeUnit::Milliseconds);
+        let rules = TimeRules::new(now, &limits, &limits.retention, Signal::Metrics, TimeUnit::Milliseconds);
 
         let seconds = [earlier - 2 * DAY, earlier, later, later + 2 * DAY];
         assert_eq!(seconds.map(|second| rules.is_allowed(second as i64 * 1000)), [false, true, true, false]);

@@ -34,6 +34,7 @@ impl ServiceStarter<'_> {
         let distributor = Arc::new(Distributor::new(settings.distributor.clone(), limits.clone(), leaders, control));
 
         node.spawn_until_stop("elections", distributor.clone().follow_elections());
+        node.spawn_until_stop("applied retention", distributor.clone().follow_retention());
         distributor
     }
 

@@ -2,9 +2,9 @@
 
 use block::PartSections;
 use control::deletes::DeleteRequest;
+pub use control::retention::SamplingRule;
 use model::{TenantId, TimeRange};
 use std::sync::Arc;
-use std::time::Duration;
 use tenancy::TenantLimits;
 
 /// Which of a tenant's rows a merge keeps, and how it divides them.
@@ -22,17 +22,6 @@ pub struct MergeRequest<'a> {
     /// Set if the signal's [`SamplingRule`] is to be applied. It has the tenant's parts of all other objects within the
     /// rule's `reach`.
     pub sampling_neighbours: Option<&'a [Arc<dyn PartSections>]>,
-}
-
-/// Tells the compactor to rewrite each block of a tenant once, so that the signal can keep only a sample of its rows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SamplingRule {
-    /// Identifies what the rule keeps. Blocks record it, and are rewritten again for another one.
-    pub version: u64,
-    /// The age at which a block is rewritten.
-    pub after: Duration,
-    /// Rows that are this far apart in time may have to be kept or dropped together.
-    pub reach: Duration,
 }
 
 /// What `ouro inspect` shows of a part.

@@ -6,22 +6,24 @@
 
 use super::held_rows::{HeldRows, find_held_rows};
 use super::ledger::{LedgerInputs, RetentionLedger};
-use super::rules::ConfiguredRules;
+use super::publisher::publish_rules;
 use crate::control_group::ControlGroup;
 use crate::error::CompactorError;
 use crate::settings::CompactorSettings;
 use control::catalog::Catalog;
+use control::retention::{ExpiryRules, RulesByTenant};
 use integrity::IntegrityError;
 use integrity::compression::{compress_json, decompress};
 use mesh::ShardDirectory;
-use model::{TenantId, lock};
+use model::{CompactCollect, TenantId, lock};
 use node::ClockJumpLimits;
 use objects::ObjectStorage;
 use signals::SignalRegistry;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use telemetry::Exposition;
-use tenancy::LimitTable;
+use tenancy::{LimitTable, TenantLimits};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 const LEDGER_NAME: &str = "retention/ledger.json.zst";
@@ -38,6 +40,8 @@ pub struct RetentionGuard {
     known: tokio::sync::Mutex<Option<KnownLedger>>,
     /// For the metrics.
     held: Mutex<Vec<HeldRows>>,
+    /// For distributors. `None` until the ledger has been read.
+    applied_rules: watch::Sender<Option<RulesByTenant>>,
 }
 
 struct KnownLedger {
@@ -62,6 +66,7 @@ impl RetentionGuard {
             store,
             known: Default::default(),
             held: Mutex::default(),
+            applied_rules: watch::Sender::new(None),
         }
     }
 
@@ -84,18 +89,22 @@ impl RetentionGuard {
         };
         let ledger = self.update(catalog, confirm).await?;
 
-        let still_held = self.count_held_rows(catalog, &ledger);
+        let still_held = self.report(catalog, &ledger);
         released.retain(|rows| !still_held.contains(rows));
         Ok(released)
     }
 
     /// Returns the rows that wait.
     pub async fn held_rows(&self, catalog: &Catalog) -> Result<Vec<HeldRows>, CompactorError> {
-        Ok(self.count_held_rows(catalog, &self.current(catalog).await?))
+        Ok(self.report(catalog, &self.current(catalog).await?))
     }
 
-    /// Keeps the metrics up to date. Never returns.
-    pub async fn watch_held_rows(&self, control: &ControlGroup) {
+    /// Keeps the metrics and the distributors up to date. Never returns.
+    pub async fn run(&self, control: &ControlGroup) {
+        tokio::join!(self.watch_held_rows(control), publish_rules(self.applied_rules.subscribe(), control));
+    }
+
+    async fn watch_held_rows(&self, control: &ControlGroup) {
         loop {
             let limits = self.limits.default_limits();
             let counted = async { self.held_rows(&control.catalog(0).await?).await }.await;
@@ -127,7 +136,10 @@ impl RetentionGuard {
         out.gauge("ouro_compactor_held_remaining_seconds", help, &[], remaining as f64);
     }
 
-    fn count_held_rows(&self, catalog: &Catalog, ledger: &RetentionLedger) -> Vec<HeldRows> {
+    /// Updates what metrics and distributors know of the ledger. Returns the rows that wait.
+    fn report(&self, catalog: &Catalog, ledger: &RetentionLedger) -> Vec<HeldRows> {
+        self.applied_rules.send_replace(Some(ledger.rules_by_tenant()));
+
         let found = node::run_blocking(|| find_held_rows(catalog, ledger));
         let mut held = lock(&self.held);
         if found.len() > held.len() {
@@ -165,7 +177,7 @@ impl RetentionGuard {
 
         let wall_ms = self.directory.agreed_time_ms().await;
         let now = Instant::now();
-        let rules = ConfiguredRules::read(&self.limits, &self.signals);
+        let rules = self.read_configured_rules();
         let inputs = LedgerInputs { wall_ms, rules: &rules, deletes: catalog.deletes(), limits: self.jump_limits() };
         let known = known.get_or_insert_with(|| {
             let mut ledger = RetentionLedger::new(&inputs);
@@ -179,6 +191,15 @@ impl RetentionGuard {
         let mut ledger = known.ledger.clone();
         ledger.advance(now - known.seen_at, &inputs);
         Ok(KnownLedger { ledger, seen_at: now })
+    }
+
+    fn read_configured_rules(&self) -> RulesByTenant {
+        let rules_of = |limits: &TenantLimits| {
+            ExpiryRules::new(&limits.retention, |signal| self.signals.get(signal).ok()?.sampling_rule(limits))
+        };
+        let named = self.limits.named_tenants().into_iter();
+        let tenants = named.map(|tenant| (tenant.clone(), rules_of(&self.limits.tenant_limits(&tenant))));
+        RulesByTenant { defaults: rules_of(&self.limits.default_limits()), tenants: tenants.compact_collect() }
     }
 
     /// Returns `None` if it is missing or damaged.

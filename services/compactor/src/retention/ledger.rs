@@ -1,7 +1,7 @@
 //! The recent rules of all tenants, and the time by which rows expire. It reads no clock and does no I/O.
 
-use super::rules::{ConfiguredRules, ExpiryRules};
 use control::deletes::{DeleteCommand, DeleteRequest, DeleteRequests};
+use control::retention::{ExpiryRules, RulesByTenant};
 use model::{CompactCollect, Signal, TenantId};
 use node::{ClockJumpLimits, SteadyClock};
 use serde::{Deserialize, Serialize};
@@ -47,7 +47,7 @@ struct ReplacedRules {
 /// What a compactor sees at one moment.
 pub struct LedgerInputs<'a> {
     pub wall_ms: i64,
-    pub rules: &'a ConfiguredRules,
+    pub rules: &'a RulesByTenant,
     pub deletes: &'a DeleteRequests,
     /// Their delay applies to changed rules too.
     pub limits: ClockJumpLimits,
@@ -125,8 +125,13 @@ impl RetentionLedger {
 
     /// The rules by which a tenant's rows are destroyed.
     pub fn rules(&self, tenant: &TenantId) -> ExpiryRules {
-        let RuleHistory { current, replaced } = self.history(tenant);
-        replaced.iter().fold(current.clone(), |rules, earlier| rules.intersect(&earlier.rules))
+        self.history(tenant).applied_rules()
+    }
+
+    /// The same for all tenants.
+    pub(super) fn rules_by_tenant(&self) -> RulesByTenant {
+        let tenants = self.tenants.iter().map(|(tenant, history)| (tenant.clone(), history.applied_rules()));
+        RulesByTenant { defaults: self.defaults.applied_rules(), tenants: tenants.compact_collect() }
     }
 
     /// Whether a request arrived at least `delay` ago.
@@ -189,6 +194,10 @@ impl DeleteArrival {
 }
 
 impl RuleHistory {
+    fn applied_rules(&self) -> ExpiryRules {
+        self.replaced.iter().fold(self.current.clone(), |rules, earlier| rules.intersect(&earlier.rules))
+    }
+
     fn advance(&mut self, elapsed: Duration, configured: &ExpiryRules, delay: Duration) {
         for earlier in &mut self.replaced {
             earlier.remaining = earlier.remaining.saturating_sub(elapsed).min(delay);

@@ -56,6 +56,7 @@ impl TestAgent {
         let append = Arc::clone(&shards) as Arc<dyn ouro_distributor::ShardAppender>;
         let distributor =
             Distributor::new(settings, Arc::clone(&limits), append, transport::link::select_per_request(|| None));
+        distributor.set_applied_retention(Default::default());
         let distributor = Arc::new(distributor);
         let routes = access::gate::trust_callers(router(distributor.clone()));
         TestAgent { distributor, shards, limits, routes }

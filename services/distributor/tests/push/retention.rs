@@ -3,8 +3,10 @@
 use crate::agent::{
     JSON_HEADER, LOKI_PATH, TestAgent, V1_HEADER, V2_HEADER, decode_lines, encode_logs, encode_v1, encode_v2,
 };
+use control::retention::{AppliedRetention, ExpiryRules, RulesByTenant};
+use control::state::{ControlPart, FeatureVersion};
 use model::clock::unix_nanos;
-use serde_json::json;
+use serde_json::{Value, json};
 
 const HOUR_NANOS: i64 = 3_600_000_000_000;
 
@@ -63,5 +65,37 @@ async fn a_shorter_retention_refuses_only_the_rows_that_it_selects() {
     // The second time, the labels are in the cache.
     for _ in 0..2 {
         agent.push_metrics(V1_HEADER, &body).await.assert_status(400, &["[beyond_retention]", "2 of 6 rows"]);
+    }
+}
+
+fn publish_retention(agent: &TestAgent, retention: Value) {
+    let retention = serde_json::from_value(retention).expect("a retention");
+    let rules = RulesByTenant { defaults: ExpiryRules::new(&retention, |_| None), ..RulesByTenant::default() };
+    let mut applied = AppliedRetention::default();
+    applied.apply_command(&AppliedRetention::encode_command(&rules), FeatureVersion::SUPPORTED);
+    agent.distributor.set_applied_retention(applied);
+}
+
+#[tokio::test]
+async fn a_row_is_refused_only_if_compactors_would_destroy_it_too() {
+    let shorter = json!({"shorter": [{"logs": "{app=\"a\"}", "keep": "2h"}]});
+    let by_metadata = json!({"shorter": [{"logs": "{app=\"a\"} | user=\"ada\"", "keep": "2h"}]});
+    for (configured, applied, refusal) in [
+        (json!({"logs": "1h"}), json!({}), None),
+        (json!({"logs": "1h"}), json!({"logs": "4h"}), None),
+        (json!({"logs": "4h"}), json!({"logs": "1h"}), None),
+        (json!({"logs": "1h"}), json!({"logs": "2h"}), Some("retention of 2h")),
+        (shorter.clone(), json!({"logs": "4h"}), None),
+        (shorter.clone(), shorter.clone(), Some("limits.retention.shorter")),
+        (json!({"logs": "1h"}), shorter, Some("limits.retention.shorter")),
+        (by_metadata.clone(), by_metadata, None),
+    ] {
+        let agent = TestAgent::with_limits(&json!({"retention": configured}).to_string());
+        publish_retention(&agent, applied);
+        let answer = agent.push_logs(&encode_logs(&[("{app=\"a\"}", &[(unix_nanos() - 3 * HOUR_NANOS, "x")])])).await;
+        match refusal {
+            Some(words) => answer.assert_status(400, &[words]),
+            None => answer.assert_status(204, &[]),
+        };
     }
 }

@@ -111,9 +111,9 @@ fn tenant(name: &str) -> TenantId {
     TenantId::new(name).expect("a name")
 }
 
-fn configure((defaults, own): PlainSettings) -> ConfiguredRules {
+fn configure((defaults, own): PlainSettings) -> RulesByTenant {
     let tenants = own.map(|own| (tenant("a"), own.to_rules())).into_iter().collect();
-    ConfiguredRules { defaults: defaults.to_rules(), tenants }
+    RulesByTenant { defaults: defaults.to_rules(), tenants }
 }
 
 fn any_settings() -> impl Strategy<Value = PlainSettings> {

@@ -2,14 +2,13 @@
 
 use model::{CompactCollect, Signal, TenantId};
 use serde::{Deserialize, Serialize};
-use signals::{SamplingRule, SignalRegistry};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tenancy::{LimitTable, RetentionSettings, ShorterRetention, TenantLimits};
+use tenancy::{RetentionSettings, ShorterRetention};
 
-/// The rules that the settings give to all tenants.
-#[derive(Debug, Clone, Default)]
-pub struct ConfiguredRules {
+/// The rules of all tenants.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RulesByTenant {
     pub defaults: ExpiryRules,
     pub tenants: BTreeMap<TenantId, ExpiryRules>,
 }
@@ -23,27 +22,21 @@ pub struct SignalRules {
     pub period: Option<Duration>,
     /// By selector. Each is shorter than `period`.
     pub shorter: BTreeMap<String, Duration>,
-    sampling: Option<StoredSampling>,
+    sampling: Option<SamplingRule>,
 }
 
-/// A [`SamplingRule`] as the ledger stores it.
+/// Tells the compactor to rewrite each block of a tenant once, so that the signal can keep only a sample of its rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct StoredSampling {
-    version: u64,
-    after: Duration,
-    reach: Duration,
+pub struct SamplingRule {
+    /// Identifies what the rule keeps. Blocks record it, and are rewritten again for another one.
+    pub version: u64,
+    /// The age at which a block is rewritten.
+    pub after: Duration,
+    /// Rows that are this far apart in time may have to be kept or dropped together.
+    pub reach: Duration,
 }
 
-impl ConfiguredRules {
-    pub fn read(table: &LimitTable, signals: &SignalRegistry) -> ConfiguredRules {
-        let rules_of = |limits: &TenantLimits| {
-            ExpiryRules::new(&limits.retention, |signal| signals.get(signal).ok()?.sampling_rule(limits))
-        };
-        let named = table.named_tenants().into_iter();
-        let tenants = named.map(|tenant| (tenant.clone(), rules_of(&table.tenant_limits(&tenant)))).compact_collect();
-        ConfiguredRules { defaults: rules_of(&table.default_limits()), tenants }
-    }
-
+impl RulesByTenant {
     pub fn of_tenant(&self, tenant: &TenantId) -> &ExpiryRules {
         self.tenants.get(tenant).unwrap_or(&self.defaults)
     }
@@ -52,8 +45,7 @@ impl ConfiguredRules {
 impl ExpiryRules {
     pub fn new(retention: &RetentionSettings, sampling: impl Fn(Signal) -> Option<SamplingRule>) -> ExpiryRules {
         ExpiryRules::from_fn(|signal| {
-            let sampling =
-                sampling(signal).map(|SamplingRule { version, after, reach }| StoredSampling { version, after, reach });
+            let sampling = sampling(signal);
             let mut rules = SignalRules { period: retention.period(signal), shorter: BTreeMap::new(), sampling };
             for shorter in retention.shorter.iter().filter(|shorter| !shorter.keep.is_zero()) {
                 if let Some((_, selector)) = shorter.selector().filter(|(own, _)| *own == signal) {
@@ -96,7 +88,7 @@ impl ExpiryRules {
 
 impl SignalRules {
     pub fn sampling(&self) -> Option<SamplingRule> {
-        self.sampling.map(|StoredSampling { version, after, reach }| SamplingRule { version, after, reach })
+        self.sampling
     }
 
     /// How long the rows of a selector are kept at most. `None` is forever.
@@ -120,7 +112,7 @@ impl SignalRules {
         let longer = |a: Option<Duration>, b: Option<Duration>| Some(a?.max(b?));
         let samplings = self.sampling.zip(other.sampling).filter(|(a, b)| a.version == b.version);
         let sampling =
-            samplings.map(|(a, b)| StoredSampling { after: a.after.max(b.after), reach: a.reach.max(b.reach), ..a });
+            samplings.map(|(a, b)| SamplingRule { after: a.after.max(b.after), reach: a.reach.max(b.reach), ..a });
 
         let mut both = SignalRules { period: longer(self.period, other.period), shorter: BTreeMap::new(), sampling };
         for selector in self.shorter.keys().chain(other.shorter.keys()) {
