@@ -1,7 +1,9 @@
 //! Appends a distributor's batches: checks them, logs them, and answers once queries can see them.
 
+use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::guest_tenants::GuestTenants;
+use crate::resent_batches::choose_batch_id;
 use crate::shard::LocalShard;
 use crate::zstd_readers::ZstdReaders;
 use bytes::Bytes;
@@ -43,13 +45,12 @@ impl InFlightBytes {
     }
 }
 
-/// Appends the batches of one log entry. The reply has one outcome for each batch, in order. `total_shards` is the
-/// number of writable shards of the signal.
+/// Appends the batches of one log entry. The reply has one outcome for each batch, in order.
 pub async fn append_entry(
     shard: &Arc<LocalShard>,
     entry: Bytes,
     limits: Arc<LimitTable>,
-    total_shards: u32,
+    control: &ControlReplica,
     compute: &ComputePools,
     zstd_readers: &ZstdReaders,
     guests: &GuestTenants,
@@ -63,17 +64,21 @@ pub async fn append_entry(
     }
 
     let tenants: Vec<TenantId> = batches.iter().map(|batch| batch.header.tenant.clone()).collect();
+    let total_shards = control.table().borrow().writable().count(shard.id.signal);
     let head = shard.head();
     let admit = move || admit_batches(&*head, batches, &limits, total_shards);
     let admitted = if shard.profile().admits_inline { admit()? } else { compute.run(WorkKind::Writes, admit).await? };
-    let untouched = admitted.iter().all(|a| a.refused.is_empty() && a.batch.is_some());
+    let mut untouched = admitted.iter().all(|a| a.refused.is_empty() && a.batch.is_some());
     let mut outcomes: Vec<v1::Outcome> = Vec::with_capacity(admitted.len());
     let mut kept = Vec::new();
     let mut places = Vec::new();
     let mut decoded = Vec::new();
     for (at, admission) in admitted.into_iter().enumerate() {
         outcomes.push(v1::Outcome { refused: admission.refused, ..v1::Outcome::default() });
-        let Some(batch) = admission.batch else { continue };
+        let Some(mut batch) = admission.batch else { continue };
+        let id = choose_batch_id(shard, control, &batch.header).await;
+        untouched &= id == batch.header.id;
+        batch.header.id = id;
         decoded.extend(admission.decoded.map(|decoded| (batch.header.id, decoded)));
         places.push(at);
         kept.push(batch);

@@ -28,7 +28,6 @@ use telemetry::{child_span, task_span};
 use tokio::time::{Instant, timeout};
 use tracing::Instrument;
 use tracing::field::{Empty, display};
-use wire::batch::ShardLogEntry;
 
 /// The dependencies of flushes, shared by all shards.
 #[derive(Clone)]
@@ -62,6 +61,8 @@ impl HeadFlusher {
     /// Flushes a shard whenever it is due and this node leads it, until the shard is closed or the process stops.
     pub async fn run(self, shard: Arc<LocalShard>, mut stopping: StopSignal) {
         let mut closed = shard.is_closed.subscribe();
+        // The entry that last truncated a log without rows. It needs no truncation of its own.
+        let mut last_truncation = 0;
         loop {
             let wanted = tokio::select! {
                 () = stopping.wait() => return,
@@ -71,6 +72,21 @@ impl HeadFlusher {
             };
             if !shard.is_serving() {
                 continue;
+            }
+            // Such a log can still have text: that of repeated batches.
+            if wanted
+                && self.find_unlogged_flush(&shard).is_none()
+                && let Some((flushed, through)) = shard.find_rowless_log()
+                && through > last_truncation
+            {
+                tokio::select! {
+                    () = stopping.wait() => return,
+                    _ = closed.wait_for(|closed| *closed) => return,
+                    result = shard.log_flushed(flushed, through) => match result {
+                        Ok(index) => last_truncation = index,
+                        Err(error) => tracing::warn!(shard = %shard.id, %error, "cannot truncate a log without rows"),
+                    },
+                }
             }
 
             // A full segment does not make the rows after it due: they would become a small segment.
@@ -207,10 +223,7 @@ impl HeadFlusher {
 
     /// Logs how far the shard is flushed, with a snapshot by which every replica truncates its log.
     async fn log_flushed(&self, shard: &LocalShard, through: u64, version: u64) -> Result<(), IngesterError> {
-        let snapshot = shard.snapshot(FlushPosition { through, version });
-        let entry = ShardLogEntry::Flushed { through, version }.encode();
-        let logged = shard.group()?.propose_truncation(entry, through, snapshot).await;
-        logged.map_err(|source| IngesterError::Consensus { shard: shard.id, source })?;
+        shard.log_flushed(FlushPosition { through, version }, through).await?;
         fail::fail_point!("flush::after_flushed");
         shard.head().drop_idle_series();
         Ok(())

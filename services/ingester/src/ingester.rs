@@ -12,6 +12,7 @@ use crate::flush::{self, FlushCounters, HeadFlusher};
 use crate::guest_tenants::GuestTenants;
 use crate::handover::{HandoverContext, ShardHandover};
 use crate::head_parts::PartWorker;
+use crate::journal_purge::JournalPurge;
 use crate::journal_watcher::watch_journal;
 use crate::node_id::{SINGLE_NODE_ID, WAITING_FOR_STORE};
 use crate::open_shards::OpenShards;
@@ -26,6 +27,7 @@ use block::HeadPartPool;
 use consensus::{NoPeers, RaftGroup, RaftHost};
 use control::new_state;
 use control::state::{ClusterCommand, FeatureVersion};
+use futures::future::join_all;
 use integrity::ownership::HeartbeatWatch;
 use model::{ByteSize, GroupId, ShardCounts, ShardId, lock};
 use node::{ComputePools, ProcessFault, ProcessHealth, ProcessNode};
@@ -235,11 +237,12 @@ impl Ingester {
         (supervisor, ingester)
     }
 
-    /// Flushes the shard that keeps the oldest journal file, so that the file can be deleted, and shards whose log
-    /// a replica cannot read.
+    /// Flushes the shard that keeps the oldest journal file, so that the file can be deleted, shards whose log
+    /// a replica cannot read, and shards whose log may have deleted rows.
     pub(crate) async fn watch_pressure(self, node: ProcessNode) {
         let mut stopping = node.stop_signal();
         let mut secret_removal = SecretRemoval::default();
+        let mut purge = JournalPurge::default();
         loop {
             tokio::select! {
                 () = stopping.wait() => return,
@@ -252,7 +255,16 @@ impl Ingester {
                 self.flush_group(oldest).await;
             }
             self.flush_unreadable_logs();
+            self.purge_deleted_rows(&mut purge).await;
         }
+    }
+
+    async fn purge_deleted_rows(&self, purge: &mut JournalPurge) {
+        let processed_version = self.inner.control.catalog().deletes().last_processed_version();
+        let open = self.inner.shards.all();
+        let shards: Vec<RaftGroup> = open.iter().filter_map(|shard| shard.group().ok().cloned()).collect();
+        let due = purge.advance(processed_version, &shards, &self.inner.host);
+        join_all(due.into_iter().map(|shard| self.flush_group(shard))).await;
     }
 
     /// A replica on an older version may have joined since entries in Zstandard were logged. A flush removes them.

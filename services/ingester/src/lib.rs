@@ -11,6 +11,8 @@
 //! `stop_guard` when it may stop. `zstd_readers` keeps log entries from versions that cannot read them.
 //! `handover` has a follower build a head before it leads, which `standby_heads` does under a `standby_lease`.
 //!
+//! After a delete request, `journal_purge` clears the disk of its rows, and `resent_batches` lets them be pushed again.
+//!
 //! `guest_tenants` tells queries which shards to ask. `sync_watcher` measures the disk for the placement loop.
 //!
 //! `bucket_owner` keeps all members from writing to the bucket of another installation. `cluster_identity` ties a disk
@@ -39,6 +41,7 @@ mod head_parts;
 mod in_process;
 mod ingester;
 mod join;
+mod journal_purge;
 mod journal_watcher;
 mod leadership;
 mod mesh_transport;
@@ -48,6 +51,7 @@ mod own_metrics;
 mod peers;
 mod placement_loop;
 mod recovery;
+mod resent_batches;
 mod salvage;
 mod select;
 mod settings;

@@ -321,6 +321,32 @@ impl LocalShard {
         shard_snapshot::encode_snapshot(flushed, &state.recent_batches, &state.listed_guests, flushed.through)
     }
 
+    /// Returns the index of the entry that stored a recent batch, if that is flushed.
+    pub fn find_flushed_batch(&self, id: BatchId) -> Option<u64> {
+        let state = self.lock();
+        state.recent_batches.find_entry(id).filter(|index| *index <= state.flushed.through)
+    }
+
+    /// Returns the flush position and the last applied entry, if the log has entries but none of them has unflushed
+    /// rows. No flush would remove them.
+    pub fn find_rowless_log(&self) -> Option<(FlushPosition, u64)> {
+        let group = self.group.get()?;
+        // Read first: the state then includes at least these entries.
+        let applied = group.applied();
+        let state = self.lock();
+        self.check_serving(&state).ok()?;
+        let is_rowless = state.rows_through <= state.flushed.through && state.flushed.through <= applied;
+        (is_rowless && group.status().first <= applied).then_some((state.flushed, applied))
+    }
+
+    /// Truncates the log of every replica up to `through`. The entries after `flushed` must have no rows. Returns the
+    /// index of the entry that this logs.
+    pub async fn log_flushed(&self, flushed: FlushPosition, through: u64) -> Result<u64, IngesterError> {
+        let entry = ShardLogEntry::Flushed { through: flushed.through, version: flushed.version }.encode();
+        let logged = self.group()?.propose_truncation(entry, through, self.snapshot(flushed)).await;
+        logged.map(|logged| logged.index).map_err(|source| IngesterError::Consensus { shard: self.id, source })
+    }
+
     /// Stores decoded batches until they are applied.
     pub fn store_decoded(&self, decoded: Vec<(BatchId, DecodedBatch)>) {
         lock(&self.decoded).extend(decoded);

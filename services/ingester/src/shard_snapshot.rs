@@ -5,7 +5,7 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::{BatchId, TenantId};
-use std::collections::{BTreeSet, HashSet, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use wire::batch::{ShardLogEntry, take_prefixed};
 
 /// The number of recent batches in which repeats are detected. A count and not a time, so that all replicas agree.
@@ -23,15 +23,17 @@ pub struct FlushPosition {
 #[derive(Debug, Default)]
 pub struct RecentBatches {
     order: VecDeque<(u64, BatchId)>,
-    known: HashSet<BatchId>,
+    /// The log index of each.
+    known: HashMap<BatchId, u64>,
 }
 
 impl RecentBatches {
     /// Adds a batch. Returns false if it is a repeat.
     pub fn add(&mut self, index: u64, id: BatchId) -> bool {
-        if !self.known.insert(id) {
+        if self.known.contains_key(&id) {
             return false;
         }
+        self.known.insert(id, index);
         self.order.push_back((index, id));
         if self.order.len() > MAX_RECENT_BATCHES
             && let Some((_, oldest)) = self.order.pop_front()
@@ -41,9 +43,14 @@ impl RecentBatches {
         true
     }
 
+    /// Returns the index of the entry that stored a batch.
+    pub fn find_entry(&self, id: BatchId) -> Option<u64> {
+        self.known.get(&id).copied()
+    }
+
     /// Forgets the batches of a lost entry, so that they can be sent again.
     pub fn forget(&mut self, entry: u64) {
-        self.order.retain(|(index, id)| *index != entry || !self.known.remove(id));
+        self.order.retain(|(index, id)| *index != entry || self.known.remove(id).is_none());
     }
 }
 

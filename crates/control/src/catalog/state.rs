@@ -4,6 +4,7 @@ mod changes;
 mod derived;
 mod gaps;
 mod imports;
+mod removed_rows;
 
 pub use changes::CatalogChange;
 
@@ -244,12 +245,16 @@ impl Catalog {
                 if let crate::deletes::DeleteCommand::Finish { done } = &command {
                     done.iter().for_each(|(tenant, _)| self.merge_records.forget_tenant(tenant));
                 }
-                let before = self.deletes.changed_version();
+                let earlier = self.deletes.clone();
+                let before = earlier.changed_version();
                 let deletes = Arc::make_mut(&mut self.deletes);
                 let reply = match features >= FeatureVersion::TENANT_REMOVAL && command.is_for_whole_tenant() {
                     true => deletes.apply_without_limits(command, self.version + 1),
                     false => deletes.apply(command, self.version + 1),
                 };
+                if features >= FeatureVersion::UNLISTED_DELETES {
+                    deletes.record_unlisted(&earlier);
+                }
                 self.version = if self.deletes.changed_version() == before { self.version } else { self.version + 1 };
                 CatalogReply::Delete { reply, version: self.version }
             }

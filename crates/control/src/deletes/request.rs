@@ -8,7 +8,7 @@ pub struct DeleteRequest {
     /// The catalog version that accepted it. Unique.
     pub version: u64,
     pub signal: Signal,
-    /// A selector in the signal's query language, for logs optionally with line filters. Empty for all rows of the
+    /// A selector in the signal's query language, for logs optionally with a pipeline. Empty for all rows of the
     /// tenant, which only operators may request.
     pub query: String,
     /// First and last time in the signal's unit.
@@ -49,6 +49,11 @@ impl DeleteRequest {
     /// Whether it names all rows of the tenant up to a time.
     pub fn is_whole_tenant(&self) -> bool {
         self.query.is_empty() && self.start == i64::MIN
+    }
+
+    /// Whether objects may have been rewritten without its rows.
+    pub(crate) fn has_removed_rows(&self) -> bool {
+        self.progress != DeleteProgress::Received
     }
 
     /// Whether it is not processed yet.

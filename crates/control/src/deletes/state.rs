@@ -2,9 +2,9 @@
 
 use crate::deletes::command::{DeleteCommand, DeleteReply};
 use crate::deletes::request::{DeleteProgress, DeleteRequest};
-use model::{ShardCounts, Signal, TenantId, TimeRange};
+use model::{CompactCollect, ShardCounts, Signal, TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The most bytes of a selector.
@@ -30,6 +30,9 @@ pub struct DeleteRequests {
     changed: u64,
     /// By tenant, oldest first.
     tenants: BTreeMap<TenantId, Vec<Arc<DeleteRequest>>>,
+    /// The latest end of the requests that have removed rows and are no longer in `tenants`, in Unix milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unlisted_end_ms: Option<i64>,
 }
 
 impl DeleteRequests {
@@ -63,6 +66,40 @@ impl DeleteRequests {
     pub fn open_requests(&self) -> impl Iterator<Item = (&TenantId, &Arc<DeleteRequest>)> {
         let all = self.tenants.iter().flat_map(|(tenant, own)| own.iter().map(move |request| (tenant, request)));
         all.filter(|(_, request)| request.is_open())
+    }
+
+    /// The catalog version in which a listed request was last processed.
+    pub fn last_processed_version(&self) -> Option<u64> {
+        let processed_in = |request: &DeleteRequest| match request.progress {
+            DeleteProgress::Processed(version) => Some(version),
+            DeleteProgress::Received | DeleteProgress::Begun => None,
+        };
+        self.all_requests().filter_map(processed_in).max()
+    }
+
+    /// Whether a request may have removed rows of a tenant within a range from objects.
+    pub(crate) fn may_have_removed(&self, tenant: &TenantId, signal: Signal, times: TimeRange) -> bool {
+        let oldest_ms = times.min.div_euclid(signal.units_per_milli());
+        if self.unlisted_end_ms.is_some_and(|end_ms| oldest_ms <= end_ms) {
+            return true;
+        }
+        let mut own = self.tenant_requests(tenant).iter();
+        own.any(|request| request.has_removed_rows() && request.signal == signal && request.range().overlaps(times))
+    }
+
+    /// Records the requests of `earlier` that have been cancelled by force, or dropped from the list.
+    pub(crate) fn record_unlisted(&mut self, earlier: &DeleteRequests) {
+        let listed: BTreeSet<u64> = self.all_requests().map(|request| request.version).compact_collect();
+        for request in earlier.all_requests() {
+            if request.has_removed_rows() && !listed.contains(&request.version) {
+                let end_ms = request.end.div_euclid(request.signal.units_per_milli());
+                self.unlisted_end_ms = self.unlisted_end_ms.max(Some(end_ms));
+            }
+        }
+    }
+
+    fn all_requests(&self) -> impl Iterator<Item = &DeleteRequest> {
+        self.tenants.values().flatten().map(Arc::as_ref)
     }
 
     /// The requests whose rows a reader must hide. `asked` is the catalog version when the reader read the heads: a

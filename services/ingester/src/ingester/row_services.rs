@@ -27,10 +27,9 @@ impl Ingester {
             return Err(IngesterError::ClusterStopping);
         }
         let limits = inner.limits.clone();
-        let total = inner.control.table().borrow().writable().count(shard.signal);
-        let IngesterShared { compute, zstd_readers, guests, .. } = &**inner;
+        let IngesterShared { control, compute, zstd_readers, guests, .. } = &**inner;
         let shard = inner.shards.find(shard)?;
-        append::append_entry(&shard, request.entry, limits, total, compute, zstd_readers, guests).await
+        append::append_entry(&shard, request.entry, limits, control, compute, zstd_readers, guests).await
     }
 
     async fn select(&self, request: v1::SelectRequest) -> Result<SelectMessages, Status> {

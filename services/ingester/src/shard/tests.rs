@@ -1,5 +1,6 @@
 //! A shard on a single-node log, with flushes by another leader.
 
+mod deleted_rows;
 mod standby;
 
 use super::*;

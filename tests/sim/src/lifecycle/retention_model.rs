@@ -69,6 +69,15 @@ impl PolicyTimeline {
         self.replaced.push(ReplacedPolicy { policy, replaced_at: now, protects_until });
     }
 
+    /// Whether any policy so far has had a shorter retention for a tenant and signal.
+    pub fn has_had_shorter(&self, source: RowSource) -> bool {
+        let mut all = self.replaced.iter().map(|replaced| &replaced.policy).chain([&self.current]);
+        all.any(|policy| {
+            let own = policy.tenants.get(source.tenant).unwrap_or(&policy.defaults);
+            own.shorter.keys().any(|(signal, _)| *signal == source.signal)
+        })
+    }
+
     /// Returns the true time up to which a row must be stored: until it has expired under every policy that was in
     /// force within the delay.
     pub fn protected_until(&self, source: RowSource, row_time: i64, sent_at: i64) -> i64 {

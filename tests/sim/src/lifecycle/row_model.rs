@@ -7,6 +7,8 @@ use std::ops::RangeInclusive;
 
 /// The time of what has not happened.
 pub const NEVER: i64 = i64::MAX;
+/// The lowest `compactor.segment_age` of a run.
+pub const MIN_SEGMENT_AGE_MS: u64 = 1_000;
 
 /// The position of a row in [`RowModel::rows`]. It is the text of a line, and the value of a sample.
 pub type RowNumber = usize;
@@ -88,7 +90,7 @@ impl RowModel {
         for (number, row) in self.rows.iter().enumerate().filter(|(_, row)| is_selected(row)) {
             let mut report = |what: &str| verdict.violations.push(format!("row {number} {what}: {row:?}"));
             match (self.expect(row, read), copies[number]) {
-                (_, 2..) => report("was read more than once"),
+                (_, 2..) if !self.may_be_stored_again(row) => report("was read more than once"),
                 (RowExpectation::Must, 0) => report("must be readable, and was not read"),
                 (RowExpectation::Must, _) => verdict.required_rows += 1,
                 (RowExpectation::MustNot(_), 0) => verdict.hidden_rows += 1,
@@ -97,6 +99,17 @@ impl RowModel {
             }
         }
         verdict
+    }
+
+    /// A shard stores a retry again if its first copy was merged, and rows of its tenant and time may have been removed.
+    /// The reads of a run are below the queries' removal of duplicates.
+    fn may_be_stored_again(&self, row: &ModelRow) -> bool {
+        let may_have_removed = |delete: &ModelDelete| {
+            let is_of_tenant = delete.source.tenant == row.source.tenant && delete.source.signal == row.source.signal;
+            is_of_tenant && delete.times.contains(&row.time) && delete.sent_at < row.acked_at
+        };
+        row.acked_at.abs_diff(row.sent_at) >= MIN_SEGMENT_AGE_MS
+            && (self.deletes.iter().any(may_have_removed) || self.policies.has_had_shorter(row.source))
     }
 
     fn expect(&self, row: &ModelRow, read: &ObservedRead) -> RowExpectation {
@@ -155,6 +168,7 @@ mod tests {
     fn rows_must_may_or_must_not_be_read() {
         assert_eq!(allowed_copies(|_, _| {}), MUST);
         assert_eq!(allowed_copies(|model, _| model.rows[0].acked_at = 55), MAY);
+        assert_eq!(allowed_copies(|model, _| model.rows[0].acked_at = 1_000), [true; 3], "a late retry");
         assert_eq!(allowed_copies(|model, _| model.rows[0].is_damaged = true), MAY);
         let damage_silently = |model: &mut RowModel, read: &mut ObservedRead| {
             model.rows[0].is_damaged = true;

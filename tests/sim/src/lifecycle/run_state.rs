@@ -2,7 +2,7 @@
 
 use super::retention_changes::{build_overrides, draw_policy};
 use super::retention_model::{RETENTION_DELAY_MS, RetentionPolicy};
-use super::row_model::RowModel;
+use super::row_model::{MIN_SEGMENT_AGE_MS, RowModel};
 use crate::random::SeededRandom;
 use crate::simulation::{self, Simulation, SimulationProfile};
 use crate::wall_clock;
@@ -119,7 +119,7 @@ fn draw_compactor_settings(sim: &Simulation) -> CompactorSettings {
     CompactorSettings {
         interval: random.millis_in(1_500..4_000),
         grace: random.millis_in(3_000..6_000),
-        segment_age: random.millis_in(1_000..5_000),
+        segment_age: random.millis_in(MIN_SEGMENT_AGE_MS..5_000),
         delete_delay: random.millis_in(4_000..10_000),
         retention_delay: Duration::from_millis(RETENTION_DELAY_MS as u64),
         scrub_rate: ByteSize(random.one_of([16 << 10, 64 << 10])),
