@@ -1,24 +1,24 @@
 //! Removes what the caches hold of objects and head parts that no longer exist.
 //!
 //! A busy tenant's rows are in several parts, a segment and a block within minutes. Without this, a dashboard would fill
-//! every cache with entries that cannot be used again.
+//! every cache with entries that cannot be used again. Deleted rows leave the caches in the same way.
 
 use crate::backends::QueryBackends;
 use crate::object_cache::salvaged_parts::MIN_RECHECK_INTERVAL;
 use std::sync::Arc;
 use std::time::Duration;
 
-const SWEEP_INTERVAL: Duration = Duration::from_secs(30);
+const MIN_SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_SWEEP_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Never returns.
-pub async fn sweep_caches(backends: Arc<QueryBackends>) {
+/// Sweeps about as often as queries refresh the catalog. Never returns.
+pub async fn sweep_caches(backends: Arc<QueryBackends>, catalog_age: Duration) {
+    let interval = catalog_age.clamp(MIN_SWEEP_INTERVAL, MAX_SWEEP_INTERVAL);
     let sweep = async {
         loop {
-            tokio::time::sleep(SWEEP_INTERVAL).await;
+            tokio::time::sleep(interval).await;
             // Queries report the error if the catalog is not available.
-            if !backends.object_readers.is_empty()
-                && let Ok(catalog) = backends.catalog.newest().await
-            {
+            if let Ok(catalog) = backends.catalog.newest().await {
                 let backends = backends.clone();
                 let _ = node::spawn_blocking(move || backends.forget_replaced_objects(&catalog)).await;
             }

@@ -77,6 +77,46 @@ fn the_oldest_ranges_are_evicted() {
     assert!(!has_range(&cache, 1000, 3 << 20));
 }
 
+fn has_text(folder: &Path, text: &str) -> bool {
+    list_files(folder).iter().any(|file| String::from_utf8_lossy(&fs::read(file).expect("read")).contains(text))
+}
+
+#[test]
+fn unwanted_objects_leave_the_disk() {
+    for (restarts, is_damaged) in [(false, false), (true, false), (false, true), (true, true)] {
+        let dir = tempfile::tempdir().expect("a folder");
+        let mut cache = open_cache(dir.path());
+        put_range(&cache, 1, 1000);
+        // The second copy replaces the first in the index.
+        for _ in 0..2 {
+            cache.put("gone", 0, b"hush-hush").expect("kept");
+        }
+        put_range(&cache, 2, 1000);
+        if is_damaged {
+            let path = list_files(dir.path()).pop().expect("a file");
+            let mut bytes = fs::read(&path).expect("read");
+            bytes[0] ^= 1;
+            fs::write(path, bytes).expect("written");
+        }
+        assert!(has_text(dir.path(), "hush-hush"));
+        if restarts {
+            drop(cache);
+            cache = open_cache(dir.path());
+        }
+
+        cache.retain_objects(&|name| name != "gone").expect("erases");
+        assert!(!has_text(dir.path(), "hush-hush") && !cache.contains("gone", &(0..9)));
+        put_range(&cache, 3, 1000);
+        assert_eq!(cache.bytes(), total_bytes(dir.path()));
+        drop(cache);
+
+        let cache = open_cache(dir.path());
+        assert_eq!([1, 2, 3].map(|number| has_range(&cache, number, 1000)), [!is_damaged, !is_damaged, true]);
+        cache.retain_objects(&|_| false).expect("erases");
+        assert!(list_files(dir.path()).is_empty() && cache.bytes() == 0);
+    }
+}
+
 #[test]
 fn a_folder_is_used_by_one_process() {
     let dir = tempfile::tempdir().expect("a folder");

@@ -144,6 +144,7 @@ impl ObjectReaders {
     }
 
     /// Whether no reader is cached.
+    #[cfg(test)]
     pub fn is_empty(&self) -> bool {
         let has_no_spans = self.traces.is_empty() && self.decoded_spans.is_empty() && self.span_counts.is_empty();
         self.directories.is_empty() && self.logs.is_empty() && self.metrics.is_empty() && has_no_spans

@@ -77,6 +77,7 @@ impl<R: Send + Sync + 'static> ReaderCache<R> {
         self.entries.retain(|(name, _), _| keeps(name));
     }
 
+    #[cfg(test)]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }

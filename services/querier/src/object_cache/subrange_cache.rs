@@ -106,7 +106,7 @@ impl SubrangeCache {
     pub fn new(store: ObjectStorage, settings: &QuerierSettings, peers: Arc<PeerQueriers>) -> SubrangeCache {
         let bytes = settings.cache.0;
         let cache = Cache::with_weighter((bytes / SUBRANGE_BYTES) as usize + 1, bytes, SubrangeWeighter);
-        let disk = if store.is_local() { None } else { SubrangeDiskCache::open(&settings.disk_cache) };
+        let disk = SubrangeDiskCache::open(&settings.disk_cache, store.is_local());
         let peer_read_permits = Semaphore::new(MAX_PEER_READS);
         let prefetch_permits = Semaphore::new((bytes / 2).clamp(MAX_CACHED_READ_BYTES, u32::MAX.into()) as usize);
         let counters = SubrangeCounters::default();
@@ -131,9 +131,12 @@ impl SubrangeCache {
         self.state.store.is_local()
     }
 
-    /// Drops from memory the subranges of other objects than those for which `keeps` is true.
+    /// Drops from memory and disk the subranges of other objects than those for which `keeps` is true. Blocks.
     pub fn retain_objects(&self, keeps: impl Fn(&str) -> bool) {
         self.state.cache.retain(|key, _| keeps(&key.object));
+        if let Some(disk) = &self.state.disk {
+            disk.retain_objects(&keeps);
+        }
     }
 
     /// Returns the subranges of a range of at most [`MAX_CACHED_READ_BYTES`].

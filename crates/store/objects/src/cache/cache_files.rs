@@ -1,6 +1,6 @@
 //! The files in a cache's folder.
 
-use crate::cache::record::{HEADER_BYTES, RecordHeader};
+use crate::cache::record::{self, HEADER_BYTES, RecordHeader};
 use model::CompactSort;
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -9,6 +9,8 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 const FILE_EXTENSION: &str = "ranges";
+/// Fills the name of an erased record.
+const ERASED_NAME_CHAR: &str = "\0";
 /// Bytes read per record while scanning: a header and most names.
 const SCAN_READ_BYTES: usize = 256;
 
@@ -34,8 +36,13 @@ pub fn create_file(folder: &Path, number: u64) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).create_new(true).open(file_path(folder, number))
 }
 
-/// Calls `found` with the name, range and offset of each record. Stops at the first incomplete one.
-pub fn scan_records(file: &File, mut found: impl FnMut(&str, Range<u64>, u64)) -> io::Result<()> {
+pub fn open_file(folder: &Path, number: u64) -> io::Result<File> {
+    OpenOptions::new().read(true).write(true).open(file_path(folder, number))
+}
+
+/// Calls `found` with the name, range and offset of each record that is not erased. Stops at the first incomplete one,
+/// and returns its offset.
+pub fn scan_records(file: &File, mut found: impl FnMut(&str, Range<u64>, u64)) -> io::Result<u64> {
     let len = file.metadata()?.len();
     let mut at = 0;
     let mut bytes = vec![0; SCAN_READ_BYTES];
@@ -52,8 +59,29 @@ pub fn scan_records(file: &File, mut found: impl FnMut(&str, Range<u64>, u64)) -
         }
         let name = &bytes[HEADER_BYTES..end];
         let Some(name) = std::str::from_utf8(name).ok().filter(|_| head.matches_name(&bytes, name)) else { break };
-        found(name, head.range(), at);
+        if !name.starts_with(ERASED_NAME_CHAR) {
+            found(name, head.range(), at);
+        }
         at += head.record_len();
+    }
+    Ok(at)
+}
+
+/// Overwrites records with zeros. Each is given as by [`scan_records`].
+///
+/// The names go last, so that a record whose data has survived a crash is found again. An erased record is valid to a
+/// scan, which therefore reaches the records after it.
+pub fn erase_records(file: &File, records: &[(String, Range<u64>, u64)]) -> io::Result<()> {
+    let zeros = |range: &Range<u64>| vec![0; (range.end - range.start) as usize];
+    for (name, range, offset) in records {
+        file.write_all_at(&zeros(range), offset + (HEADER_BYTES + name.len()) as u64)?;
+    }
+    file.sync_data()?;
+
+    for (name, range, offset) in records {
+        let erased = record::encode_record(&ERASED_NAME_CHAR.repeat(name.len()), 0, &zeros(range));
+        let erased = erased.ok_or_else(|| io::Error::other("a record is too long"))?;
+        file.write_all_at(&erased[..HEADER_BYTES + name.len()], *offset)?;
     }
     Ok(())
 }

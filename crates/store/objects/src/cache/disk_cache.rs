@@ -3,7 +3,7 @@
 use crate::cache::cache_files;
 use crate::cache::record::{self, HEADER_BYTES, RecordHeader};
 use bytes::Bytes;
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 use model::lock;
 use std::collections::VecDeque;
 use std::fs::{self, File};
@@ -54,6 +54,8 @@ struct CacheFile {
     file: Arc<File>,
     len: u64,
     is_open: bool,
+    /// The names in its records, also in those that `locations` no longer has.
+    objects: HashSet<Box<str>>,
 }
 
 fn range_key(name: &str, range: &Range<u64>) -> u128 {
@@ -71,12 +73,15 @@ impl DiskCache {
         lock.try_lock().map_err(|error| io::Error::other(format!("another process has it: {error}")))?;
         let mut state = CacheState::default();
         for number in cache_files::list_file_numbers(folder)? {
-            let file = File::open(cache_files::file_path(folder, number))?;
-            cache_files::scan_records(&file, |name, range, offset| {
+            let file = cache_files::open_file(folder, number)?;
+            let mut objects = HashSet::new();
+            let len = cache_files::scan_records(&file, |name, range, offset| {
                 state.locations.insert(range_key(name, &range), CachedRecord { file: number, offset });
+                objects.insert(Box::from(name));
             })?;
-            let len = file.metadata()?.len();
-            state.files.push_back(CacheFile { number, file: Arc::new(file), len, is_open: false });
+            // Bytes behind a damaged record belong to no known object, so nothing would erase them.
+            file.set_len(len)?;
+            state.files.push_back(CacheFile { number, file: Arc::new(file), len, is_open: false, objects });
             (state.bytes, state.next) = (state.bytes + len, number + 1);
         }
         let max_file_bytes = (limit / FILE_COUNT).clamp(FILE_BYTES.start, FILE_BYTES.end).min(limit);
@@ -140,8 +145,21 @@ impl DiskCache {
         if self.disabled_reason().is_some() {
             return Ok(());
         }
-        let place = self.append(&record).map_err(|error| io::Error::new(error.kind(), self.disable(&error)))?;
+        let place = self.append(name, &record).map_err(|error| io::Error::new(error.kind(), self.disable(&error)))?;
         lock(&self.state).locations.insert(range_key(name, &(start..start + data.len() as u64)), place);
+        Ok(())
+    }
+
+    /// Removes from the disk all bytes of the objects for which `keeps` is false. Without such objects, it does no I/O.
+    ///
+    /// # Errors
+    /// As for [`Self::put`].
+    pub fn retain_objects(&self, keeps: &dyn Fn(&str) -> bool) -> io::Result<()> {
+        let numbers: Vec<u64> = lock(&self.state).files.iter().map(|file| file.number).collect();
+        for number in numbers {
+            let _turn = lock(&self.write_lock);
+            self.retain_in_file(number, keeps).map_err(|error| io::Error::new(error.kind(), self.disable(&error)))?;
+        }
         Ok(())
     }
 
@@ -155,7 +173,7 @@ impl DiskCache {
         lock(&self.state).disabled_reason.clone()
     }
 
-    fn append(&self, record: &[u8]) -> io::Result<CachedRecord> {
+    fn append(&self, name: &str, record: &[u8]) -> io::Result<CachedRecord> {
         let len = record.len() as u64;
         let has_room = |file: &CacheFile| file.is_open && file.len + len <= self.max_file_bytes;
         if !lock(&self.state).files.back().is_some_and(has_room) {
@@ -164,15 +182,63 @@ impl DiskCache {
             let file = Arc::new(cache_files::create_file(&self.folder, number)?);
             let mut state = lock(&self.state);
             state.next += 1;
-            state.files.push_back(CacheFile { number, file, len: 0, is_open: true });
+            state.files.push_back(CacheFile { number, file, len: 0, is_open: true, objects: HashSet::new() });
         }
         let last = lock(&self.state).files.back().map(|last| (last.file.clone(), last.number, last.len));
         let Some((file, number, offset)) = last else { return Err(io::Error::other("there is no file")) };
         file.write_all_at(record, offset)?;
         let mut state = lock(&self.state);
         state.bytes += len;
-        state.files.back_mut().into_iter().for_each(|last| last.len += len);
+        if let Some(last) = state.files.back_mut() {
+            last.len += len;
+            last.objects.insert(Box::from(name));
+        }
         Ok(CachedRecord { file: number, offset })
+    }
+
+    /// Erases the records of unwanted objects in one file. Deletes the file if it has no others.
+    fn retain_in_file(&self, number: u64, keeps: &dyn Fn(&str) -> bool) -> io::Result<()> {
+        let mut state = lock(&self.state);
+        let Some(cached) = state.files.iter_mut().find(|file| file.number == number) else { return Ok(()) };
+        let count = cached.objects.len();
+        cached.objects.retain(|name| keeps(name));
+        if cached.objects.len() == count && count > 0 {
+            return Ok(());
+        }
+        let file = cached.file.clone();
+        let len = cached.len;
+        let is_needed = !cached.objects.is_empty();
+        drop(state);
+        if !is_needed {
+            return self.remove_file(number, len);
+        }
+
+        let mut unwanted = Vec::new();
+        let scanned = cache_files::scan_records(&file, |name, range, offset| {
+            if !keeps(name) {
+                unwanted.push((name.to_owned(), range, offset));
+            }
+        })?;
+        if scanned < len {
+            // A damaged record hides those after it.
+            return self.remove_file(number, len);
+        }
+
+        let mut state = lock(&self.state);
+        for (name, range, _) in &unwanted {
+            state.locations.remove(&range_key(name, range));
+        }
+        drop(state);
+        cache_files::erase_records(&file, &unwanted)
+    }
+
+    fn remove_file(&self, number: u64, len: u64) -> io::Result<()> {
+        let mut state = lock(&self.state);
+        state.files.retain(|file| file.number != number);
+        state.locations.retain(|_, place| place.file != number);
+        state.bytes -= len;
+        drop(state);
+        fs::remove_file(cache_files::file_path(&self.folder, number))
     }
 
     /// Deletes the oldest files until `bytes` fit below the limit.

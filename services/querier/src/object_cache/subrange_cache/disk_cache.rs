@@ -34,11 +34,13 @@ struct SubrangeDiskState {
 }
 
 impl SubrangeDiskCache {
-    /// Opens the folder in the background. Returns `None` if the size is 0. Must be called within the Tokio runtime.
-    pub fn open(settings: &DiskCacheSettings) -> Option<SubrangeDiskCache> {
+    /// Opens the folder in the background. Returns `None` if the size is 0, or the objects are local files anyway. Must
+    /// be called within the Tokio runtime.
+    pub fn open(settings: &DiskCacheSettings, has_local_objects: bool) -> Option<SubrangeDiskCache> {
         let folder = settings.folder.clone();
         let size = settings.size.0;
-        if size == 0 {
+        if size == 0 || has_local_objects {
+            SubrangeDiskCache::clear_folder(settings);
             return None;
         }
 
@@ -68,6 +70,28 @@ impl SubrangeDiskCache {
             let _ = opened.0.checked.set(());
         });
         Some(disk)
+    }
+
+    /// Deletes, in the background, what an earlier run has cached. Delete requests would not reach it otherwise.
+    fn clear_folder(settings: &DiskCacheSettings) {
+        let folder = settings.folder.clone();
+        if !folder.is_dir() {
+            return;
+        }
+        node::spawn_blocking(move || {
+            if let Err(error) = DiskCache::open(&folder, 0) {
+                tracing::warn!(folder = %folder.display(), %error, "cannot clear the unused disk cache");
+            }
+        });
+    }
+
+    /// Erases the subranges of other objects than those for which `keeps` is true. Blocks.
+    pub fn retain_objects(&self, keeps: &dyn Fn(&str) -> bool) {
+        if let Some(cache) = self.0.cache.get()
+            && let Err(error) = cache.retain_objects(keeps)
+        {
+            tracing::warn!(%error, "disk cache disabled after a write failed (querier.disk_cache)");
+        }
     }
 
     pub async fn wait_until_checked(&self) {
