@@ -33,6 +33,7 @@ class HookCluster(ApiServer):
         self.program = program
         self.rules: list[Json] = []
         self.written: list[Json] = []
+        self.printed = ""
 
     def answer(self, method: str, path: list[str], labels: Json, body: Json) -> tuple[int, Json]:
         verbs = {"GET": ["get" if path[1:] else "list"], "PUT": ["update"], "PATCH": ["patch", "create"]}[method]
@@ -56,7 +57,7 @@ class HookCluster(ApiServer):
         replaced = tuple(flag.partition("=")[0] for flag in flags)
         args = [arg.replace("=/data", f"={self.program.folder}") for arg in hook_command(documents, name) if not arg.startswith(replaced)]
         try:
-            self.program.run([*args, *flags, f"--address={self.url}"])
+            self.printed = self.program.run([*args, *flags, f"--address={self.url}"])
         except Failed as error:
             return str(error)
         return ""
@@ -80,6 +81,13 @@ def check_prepare(render: Renderer, program: Program) -> None:
             error = cluster.run_hook(render(values), "prepare")
             is_recorded = len(of(cluster.written, "ConfigMap")) == len(cluster.written) == count
             expect(f"an upgrade with {values}", not error and is_recorded, f"gives {error!r}, and writes {len(cluster.written)} objects")
+
+        # The hook has neither the agent's token nor the folders of its node. Nor will the agent have /var/log/apache.
+        jobs = [{"job_name": name, "static_configs": [{"labels": {"__path__": f"/var/log/{name}/*.gone"}}]} for name in ("nginx", "apache")]
+        agent = {"enabled": True, "hostPaths": ["/var/log/nginx"], "config": {"host_metrics": True, "logs": jobs}}
+        error = cluster.run_hook(render({"access": {"mode": "tokens"}, "agent": agent}), "prepare")
+        warnings = [line for line in cluster.printed.splitlines() if "warning" in line]
+        expect("the agent's files", not error and len(warnings) == 1 and "apache" in warnings[0], f"give {error!r} and {warnings}")
 
         for flags, count in [([], 0), (["--renew-before=2160h"], 5)]:
             error = cluster.run_hook(first, "renew", *flags)

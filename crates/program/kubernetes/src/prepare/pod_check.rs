@@ -50,8 +50,13 @@ fn check_pod(inputs: PodInputs, scratch: &Path) -> anyhow::Result<PodFindings> {
     if !output.is_success {
         return Ok(PodFindings { problems: vec![lines.join("\n")], warnings });
     }
-    warnings.extend(lines.into_iter().filter(|line| line.contains("warning: ")));
+    warnings.extend(lines.into_iter().filter(|line| line.contains("warning: ") && !names_pod_only_path(line, &inputs)));
     Ok(PodFindings { problems: Vec::new(), warnings })
+}
+
+/// The check runs in the hook's pod, where such a path is always missing.
+fn names_pod_only_path(warning: &str, inputs: &PodInputs) -> bool {
+    warning.split([' ', '"', ':', ';', ',']).any(|word| inputs.is_only_in_pod(word))
 }
 
 /// Helm prints the hook's log as a single line, in which a list of all valid keys would hide the suggestion.

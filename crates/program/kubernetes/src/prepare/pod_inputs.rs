@@ -5,6 +5,7 @@ use crate::object::{FileObjects, KeyedFiles, items_at, text_at};
 use control::credentials::SecretToken;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 /// The fields that refer to an object, in a projected volume, in `envFrom` and in `valueFrom`.
 const REFERENCE_FIELDS: [(ObjectKind, [&str; 3]); 2] =
@@ -13,6 +14,7 @@ const REFERENCE_FIELDS: [(ObjectKind, [&str; 3]); 2] =
 const EXAMPLE_IP: &str = "192.0.2.1";
 const EXAMPLE_NAME: &str = "example";
 const EXAMPLE_QUANTITY: &str = "1073741824";
+const SERVICE_ACCOUNT_FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 #[derive(Default)]
 pub struct PodInputs {
@@ -26,6 +28,15 @@ pub struct PodInputs {
     pub missing: BTreeSet<String>,
     /// Secrets of tokens that do not exist. The pod starts without them.
     pub missing_tokens: BTreeSet<String>,
+    /// Files and folders that the pod will have and the hook has not: volumes, folders of the node, and later Secrets.
+    pod_only_paths: Vec<String>,
+}
+
+impl PodInputs {
+    /// Whether only the running pod can tell what is at this path.
+    pub fn is_only_in_pod(&self, path: &str) -> bool {
+        self.pod_only_paths.iter().any(|own| Path::new(path).starts_with(own))
+    }
 }
 
 pub struct PodResolver<'a> {
@@ -40,6 +51,9 @@ impl PodResolver<'_> {
         let container = &pod["spec"]["containers"][0];
         let args = items_at(container, "/args").iter().filter_map(Value::as_str).map(str::to_owned).collect();
         let mut inputs = PodInputs { args, ..PodInputs::default() };
+        if pod["spec"]["automountServiceAccountToken"] == true {
+            inputs.pod_only_paths.push(SERVICE_ACCOUNT_FOLDER.to_owned());
+        }
         for mount in items_at(container, "/volumeMounts") {
             if let Some(volume) = items_at(pod, "/spec/volumes").iter().find(|volume| volume["name"] == mount["name"]) {
                 self.add_volume(&mut inputs, text_at(mount, "/mountPath"), volume);
@@ -63,9 +77,18 @@ impl PodResolver<'_> {
             Some(_) => std::slice::from_ref(volume),
             None => items_at(volume, "/projected/sources"),
         };
-        inputs.mounts.extend(sources.first().map(|_| folder.to_owned()));
+        if sources.is_empty() {
+            inputs.pod_only_paths.push(folder.to_owned());
+            return;
+        }
+
+        inputs.mounts.push(folder.to_owned());
         // The optional ConfigMap has the fallback settings, which would hide a mistake in the new ones.
         for source in sources.iter().filter(|source| source["configMap"]["optional"] != true) {
+            if self.later_secrets.iter().any(|later| source["secret"]["name"] == *later) {
+                let items = items_at(source, "/secret/items").iter();
+                inputs.pod_only_paths.extend(items.map(|item| format!("{folder}/{}", text_at(item, "/path"))));
+            }
             let mut files = self.read_reference(inputs, source);
             // `--check` reports a missing token, which is revoked on purpose or created later.
             if files.is_empty() && source["secret"]["optional"] == true {
@@ -187,5 +210,6 @@ mod tests {
             json!(["the Secret keys has no key ca.crt", "the Secret oidc does not exist"])
         );
         assert_eq!(json!(inputs.missing_tokens), json!(["revoked"]));
+        assert_eq!(inputs.pod_only_paths, ["/etc/ouro/tls"]);
     }
 }
