@@ -121,9 +121,12 @@ async fn requests_leave_metrics_spans_and_log_lines() {
 async fn own_spans_are_stored_and_their_pushes_have_none() {
     let roles = &[(Role::Ingester, 1), (Role::Distributor, 1), (Role::Querier, 1)];
     let mut cluster = new_cluster(ClusterSpec { roles, ..ClusterSpec::default() });
-    let push_url = cluster.member("distributor-0").url();
-    let tables = format!("[traces]\nsample_ratio = 1\n[observe]\npush_url = '{push_url}'\ninterval = '500ms'\n");
-    (0..roles.len()).for_each(|at| cluster.write_settings(at, "replicas = 1", &tables));
+    let push_url = format!("push_url = '{}'", cluster.member("distributor-0").url());
+    // The ingester, which flushes, pushes over the port for members.
+    for (at, destination) in ["in_cluster = true", &push_url, "in_cluster = true"].into_iter().enumerate() {
+        let tables = format!("[traces]\nsample_ratio = 1\n[observe]\n{destination}\ninterval = '500ms'\n");
+        cluster.write_settings(at, "replicas = 1", &tables);
+    }
     let _running = cluster.start_all().await;
     let distributor = cluster.distributor_client();
     let querier = cluster.querier_client();
@@ -136,6 +139,11 @@ async fn own_spans_are_stored_and_their_pushes_have_none() {
     wait_until("its push has spans", async || has_span("POST.*push").await).await;
     querier.flush().await;
     wait_until("the flush has spans", async || has_span("flush").await).await;
+    wait_until("all members have stored metrics", async || {
+        let query = [("query", "count(ouro_build_info) == 3")];
+        querier.get_complete("ouro", "/prometheus/api/v1/query", &query).await["data"]["result"][0].is_object()
+    })
+    .await;
     assert!(!has_span("POST.*traces").await);
 }
 

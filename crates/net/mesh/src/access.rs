@@ -47,6 +47,8 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     (LIMITS_PATH, ALL_ROLES),
     // Distributors tell each other how much of the ingestion rates they have used.
     ("/distributor/", &[Distributor]),
+    // Members store their own logs, metrics and spans, always as the tenant `ouro`.
+    ("/observe/", ALL_ROLES),
     // The state of rule groups and alerts that another ruler has.
     ("/ruler/", &[Ruler]),
     // Queriers forward users' requests for rules, alerts and silences.
@@ -115,6 +117,8 @@ mod tests {
             (Ruler, "/catalog/adopt", false),
             (Ruler, "/snapshot", false),
             (Distributor, "/compactor/delete_tenant", false),
+            (Compactor, "/observe/api/v1/push", true),
+            (Compactor, "/api/v1/push", false),
             (Ruler, "/ruler/groups", true),
             (Distributor, "/ruler/groups", false),
             (Ingester, "/ouro.v1.Unheard/Of", false),

@@ -2,7 +2,7 @@
 
 use crate::api_port::ApiPort;
 use crate::doctor_report::start_reporter;
-use crate::observe::{self, ObservedProcess};
+use crate::observe::{self, ObservedProcess, OwnDistributor};
 use crate::readiness::{open_watched_store, readiness_page};
 use crate::service_starter::ServiceStarter;
 use crate::settings::OuroSettings;
@@ -111,6 +111,7 @@ impl MemberServer {
         let for_members = routes
             .clone()
             .merge(access::accounts::refusal_router(gate.clone(), None))
+            .merge(observe::member_push_router(routes.clone(), starter.directory.watch()))
             .merge(distributor::peer_router(distributor.clone()));
         let mesh = joining.serve(Routes::default(), trust_callers(for_members), node);
         node.spawn_until_stop("ingestion rates", distributor::share_rates(distributor.clone(), mesh.clone()));
@@ -253,7 +254,8 @@ impl MemberServer {
         let facts = facts.map(|facts| operator_routes::refuse_tenants(facts, settings.access.mode));
         let routes = routes.merge(facts.unwrap_or_default());
 
-        observe::start(settings, node, ObservedProcess { role: Some(*role), captured, exposition, distributor: None })?;
+        let distributor = OwnDistributor::InCluster(mesh.clone());
+        observe::start(settings, node, ObservedProcess { role: Some(*role), captured, exposition, distributor })?;
         banner::announce_member(mesh.me(), &port.url, routes.clone(), node);
         port.serve(routes, Some(*role), &gate, node).await;
         handover.leave_cluster(&mesh).await;

@@ -1,10 +1,13 @@
 //! What a process reports about itself: `own_rows` stores its logs and metrics, `span_export` exports its traces, and
-//! `own_spans` stores them.
+//! `own_spans` stores them. `member_pushes` takes a member's rows to a distributor of its cluster.
 
 mod destination;
+mod member_pushes;
 mod own_rows;
 mod own_spans;
 mod span_export;
+
+pub use member_pushes::member_push_router;
 
 use crate::settings::OuroSettings;
 use access::gate::{AccessPolicy, RoutePolicy};
@@ -12,6 +15,7 @@ use axum::Router;
 use destination::{PushDestination, PushTransport};
 use http::HeaderMap;
 use http_server::RouteClass;
+use mesh::Mesh;
 use model::Role;
 use node::ProcessNode;
 use own_spans::OwnSpanWriter;
@@ -26,8 +30,14 @@ pub struct ObservedProcess {
     pub role: Option<Role>,
     pub captured: CapturedLog,
     pub exposition: Box<dyn Fn() -> Exposition + Send + Sync>,
+    pub distributor: OwnDistributor,
+}
+
+/// How a process reaches a distributor of its own installation.
+pub enum OwnDistributor {
     /// The push routes of a single process.
-    pub distributor: Option<Router>,
+    InProcess(Router),
+    InCluster(Mesh),
 }
 
 /// Starts the tasks that the settings `observe` and `traces` ask for.
@@ -40,7 +50,11 @@ pub fn start(settings: &OuroSettings, node: &ProcessNode, process: ObservedProce
         start_span_export(settings, node, role, span_destination)?;
     }
     if let Some(tenant) = own_tenant {
-        let setting = if tenant.instance.is_some() { "observe.push_url" } else { "observe.enabled" };
+        let setting = match tenant.transport {
+            PushTransport::InProcess(_) => "observe.enabled",
+            PushTransport::InCluster(_) => "observe.in_cluster",
+            PushTransport::Remote { .. } => "observe.push_url",
+        };
         let destination = tenant.destination(setting);
         let interval = settings.observe.interval;
         let observer =
@@ -60,11 +74,14 @@ struct OwnTenant {
 
 impl OwnTenant {
     /// `None` if this process stores nothing about itself.
-    fn find(settings: &OuroSettings, distributor: Option<Router>) -> anyhow::Result<Option<OwnTenant>> {
+    fn find(settings: &OuroSettings, distributor: OwnDistributor) -> anyhow::Result<Option<OwnTenant>> {
         let (transport, instance) = match (settings.observe.push_url.as_str(), distributor) {
             _ if !settings.observe.enabled => return Ok(None),
-            ("", None) => return Ok(None),
-            ("", Some(routes)) => (PushTransport::InProcess(routes), None),
+            ("", OwnDistributor::InProcess(routes)) => (PushTransport::InProcess(routes), None),
+            ("", OwnDistributor::InCluster(_)) if !settings.observe.in_cluster => return Ok(None),
+            ("", OwnDistributor::InCluster(mesh)) => {
+                (PushTransport::InCluster(mesh), Some(settings.cluster.member_name()?))
+            }
             (url, _) => (PushTransport::remote(url)?, Some(settings.cluster.member_name()?)),
         };
         let mut headers = own_rows::push_headers();

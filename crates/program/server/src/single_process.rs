@@ -3,7 +3,7 @@
 use crate::api_port::ApiPort;
 use crate::banner;
 use crate::doctor_report::start_reporter;
-use crate::observe::{self, ObservedProcess};
+use crate::observe::{self, ObservedProcess, OwnDistributor};
 use crate::operator_routes;
 use crate::services::ServiceRoles;
 use crate::settings::OuroSettings;
@@ -30,7 +30,7 @@ pub async fn serve(settings: OuroSettings, node: ProcessNode, captured: Captured
         write_port_metrics,
     };
     let app = app.merge(status::router(process.clone()));
-    let distributor = Some(trust_callers(distributor::router(roles.distributor.clone())));
+    let distributor = OwnDistributor::InProcess(trust_callers(distributor::router(roles.distributor.clone())));
     let exposition = Box::new(move || process.exposition());
     let reporter = start_reporter(&settings, &node, &roles.gate, None, exposition.clone());
     let operator_pages = operator_routes::page_router(&reporter, &roles.querier, &roles.gate);

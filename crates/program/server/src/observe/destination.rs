@@ -1,9 +1,11 @@
-//! Where a process sends its own logs, metrics or spans: a server, or its own distributor.
+//! Where a process sends its own logs, metrics or spans: a server, or a distributor of its own installation.
 
+use crate::observe::member_pushes;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, Request, StatusCode};
+use mesh::Mesh;
 use std::time::Duration;
 use telemetry::traces::UNTRACED_HEADER;
 use tower::ServiceExt;
@@ -23,6 +25,7 @@ pub struct PushDestination {
 #[derive(Clone)]
 pub enum PushTransport {
     InProcess(Router),
+    InCluster(Mesh),
     Remote { client: reqwest::Client, url: String },
 }
 
@@ -47,6 +50,7 @@ impl PushTransport {
                 *request.headers_mut() = headers;
                 Ok(routes.clone().oneshot(request).await?.status())
             }
+            PushTransport::InCluster(mesh) => member_pushes::send_push(mesh, path, &headers, body, SEND_TIMEOUT).await,
             PushTransport::Remote { client, url } => {
                 let sent = client.post(format!("{url}{path}")).headers(headers).body(body).send().await;
                 Ok(sent.map_err(reqwest::Error::without_url)?.status())

@@ -17,8 +17,11 @@ pub struct ObserveSettings {
     #[serde(with = "settings::duration")]
     pub interval: Duration,
     /// The Ouro that stores them: this cluster or another one, such as `http://ouro-push:3100`. If it is empty, a
-    /// single process stores them in itself, and a member of a cluster stores none.
+    /// single process stores them in itself, and a member of a cluster follows `observe.in_cluster`.
     pub push_url: String,
+    /// Whether a member without a `push_url` stores them in its own cluster. It needs no token for that. The Helm chart
+    /// turns this on.
+    pub in_cluster: bool,
     /// Headers of these pushes, such as `Authorization`.
     pub headers: BTreeMap<String, String>,
 }
@@ -42,7 +45,8 @@ pub struct TraceSettings {
 impl Default for ObserveSettings {
     fn default() -> ObserveSettings {
         let (push_url, headers) = Default::default();
-        ObserveSettings { enabled: true, traces: true, interval: Duration::from_secs(15), push_url, headers }
+        let interval = Duration::from_secs(15);
+        ObserveSettings { enabled: true, traces: true, interval, push_url, in_cluster: false, headers }
     }
 }
 
