@@ -52,6 +52,8 @@ tests:
       # Restarts take two minutes each, then one stays away from minute 60 on.
       - {series: 'ouro_members{job="ouro", instance="q-0", role="ingester"}', values: '3x10 2x1 3x10 2x1 3x35 2x60'}
       - {series: 'ouro_members{job="ouro", instance="q-0", role="querier"}', values: '1x60 2x60'}
+      # A rolling update starts each new ruler before it stops an old one.
+      - {series: 'ouro_members{job="ouro", instance="q-0", role="ruler"}', values: '2x15 3x7 2x100'}
     alert_rule_test:
       - {eval_time: 30m, alertname: OuroMemberLost, exp_alerts: []}
       - eval_time: 75m
@@ -66,6 +68,25 @@ tests:
               runbook: docs/runbook.md#ouromemberlost
       - {eval_time: 110m, alertname: OuroMembersDisagree, exp_alerts: []}
       - {eval_time: 110m, alertname: OuroRoleMissing, exp_alerts: []}
+
+  - name: a backup is overdue unless a compactor knows a recent one, or none is expected
+    interval: 5m
+    input_series:
+      - {series: 'ouro_backup_age_seconds{job="late", instance="c-0"}', values: '172000+300x20'}
+      - {series: 'ouro_backup_age_limit_seconds{job="late", instance="c-0"}', values: '172800x20'}
+      - {series: 'ouro_backup_age_seconds{job="recent", instance="c-0"}', values: '200000+300x20'}
+      - {series: 'ouro_backup_age_seconds{job="recent", instance="c-1"}', values: '0+300x20'}
+      - {series: 'ouro_backup_age_limit_seconds{job="recent", instance="c-0"}', values: '172800x20'}
+      - {series: 'ouro_backup_age_seconds{job="off", instance="c-0"}', values: '200000+300x20'}
+      - {series: 'ouro_backup_age_limit_seconds{job="off", instance="c-0"}', values: '0x20'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="OuroBackupOverdue", alertstate="firing"}
+        eval_time: 70m
+        exp_samples: []
+      - expr: ALERTS{alertname="OuroBackupOverdue", alertstate="firing"}
+        eval_time: 80m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="OuroBackupOverdue", alertstate="firing", job="late", severity="warning"}', value: 1}
 
   - name: one in ten pushes fails
     interval: 1m

@@ -250,6 +250,17 @@ groups:
             Queries read many small objects and get slower. `ouro compactor status` shows the remaining work.
           runbook: docs/runbook.md#ourocompactorlags
 
+      - alert: OuroBackupOverdue
+        expr: min by (namespace, job) (ouro_backup_age_seconds) > max by (namespace, job) (ouro_backup_age_limit_seconds > 0)
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'no backup has been completed for {{ $value | humanizeDuration }}'
+          description: >-
+            A lost bucket or a mistaken delete would cost all data of that time. Schedule `ouro backup`, or read why it
+            fails.
+          runbook: docs/runbook.md#ourobackupoverdue
+
   - name: ouro-members
     rules:
       - alert: OuroNotScraped
@@ -262,10 +273,11 @@ groups:
             All processes are down, or Prometheus does not reach them. No other alert can fire.
           runbook: docs/runbook.md#ouronotscraped
 
+      # A number counts once it has lasted for a quarter of an hour, because a rolling update briefly adds a ruler.
       - alert: OuroMemberLost
         expr: |
           max by (namespace, job, role) (ouro_members{role!~"distributor|querier"})
-            < max by (namespace, job, role) (max_over_time(ouro_members[3h]))
+            < max_over_time(min_over_time((max by (namespace, job, role) (ouro_members))[15m:1m])[3h:5m])
         for: 10m
         labels: {severity: warning}
         annotations:

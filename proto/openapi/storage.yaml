@@ -173,6 +173,15 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Done"}
 
+  /compactor/backup_done:
+    post:
+      operationId: recordBackup
+      summary: Record that a backup is complete
+      description: "`ouro backup` calls it. The doctor and `ouro_backup_age_seconds` count from then on."
+      x-traits: [admin, storage, errors]
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+
 components:
   schemas:
     OperatorSignal: {enum: [logs, metrics, traces]}

@@ -34,7 +34,8 @@ pub fn router(compactor: Compactor) -> Router {
         .route("/compactor/delete_tenant_status", GET, tenant_deletion::deletion_status)
         .route("/compactor/import", POST, backfill::upload_block)
         .route("/compactor/import", GET, backfill::import_status)
-        .route("/compactor/import_done", POST, backfill::save_catalog);
+        .route("/compactor/import_done", POST, backfill::save_catalog)
+        .route("/compactor/backup_done", POST, record_backup);
     // Only uploads have a body.
     limit_bodies(routes.into_router(), DefaultBodyLimit::max(MAX_UPLOAD_BYTES.as_usize()))
 }
@@ -197,6 +198,14 @@ async fn confirm_expiry(
     let tenants = only.map_or("all tenants", TenantId::as_str);
     telemetry::audit("early expiry confirmed", caller.name(), format_args!("rows of {tenants}"));
     json_response(async { compactor.merger.retention.confirm(&compactor.read_catalog().await?, only).await }.await)
+}
+
+/// Records that `ouro backup` has completed a backup. The clock of that command's host plays no part.
+async fn record_backup(State(compactor): State<Compactor>) -> Response {
+    match compactor.backups.record(unix_millis()).await {
+        Ok(()) => StatusCode::OK.into_response(),
+        Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response(),
+    }
 }
 
 pub fn json_response<T: Serialize>(result: Result<T, CompactorError>) -> Response {

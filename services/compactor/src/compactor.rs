@@ -1,5 +1,6 @@
 //! A compactor: merges objects, and maintains the bucket while it holds the janitor lease.
 
+use crate::backup_age::BackupAge;
 use crate::bucket_janitor::BucketJanitor;
 use crate::control_group::ControlGroup;
 use crate::counters::CompactorCounters;
@@ -30,6 +31,7 @@ use tenancy::{LimitTable, TenantLimits};
 pub struct Compactor {
     pub(crate) merger: Arc<BlockMerger>,
     pub(crate) directory: ShardDirectory,
+    pub(crate) backups: Arc<BackupAge>,
     counts: Arc<CompactorCounters>,
 }
 
@@ -48,10 +50,11 @@ impl Compactor {
         let damaged = DamagedObjects::new(store.clone(), signals.clone(), compute.clone());
         let retention =
             RetentionGuard::new(settings.clone(), signals.clone(), limits.clone(), directory.clone(), store.clone());
+        let backups = Arc::new(BackupAge::new(store.clone(), settings.max_backup_age));
         let progress = Default::default();
         let merger =
             BlockMerger { settings, signals, control, store, scratch, limits, retention, compute, progress, damaged };
-        Compactor { merger: Arc::new(merger), directory, counts: Arc::default() }
+        Compactor { merger: Arc::new(merger), directory, backups, counts: Arc::default() }
     }
 
     /// Runs until the process stops.
@@ -60,10 +63,12 @@ impl Compactor {
             let merger = self.merger.clone();
             let short_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Short);
             let long_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Long);
+            let backups = self.backups.clone();
             tokio::select! {
                 () = Box::pin(short_jobs.run()) => {}
                 () = Box::pin(long_jobs.run()) => {}
                 () = merger.retention.run(&merger.control) => {}
+                () = backups.watch(&merger.control) => {}
                 () = self.merge_and_maintain(stopping) => {}
             }
         })
@@ -75,7 +80,7 @@ impl Compactor {
             () = stopping.wait() => return,
             () = tokio::time::sleep(self.merger.settings.interval) => {}
         }
-        let Compactor { merger, directory, counts } = self;
+        let Compactor { merger, directory, counts, .. } = self;
         let merging = MergeLoop::new(merger.clone(), counts.clone());
         let scrubber = ObjectScrubber::new(merger.clone(), counts.clone());
         let salvage = SalvageLoop::new(merger.clone(), counts.clone());
@@ -121,6 +126,7 @@ impl Compactor {
     /// Writes this compactor's metrics.
     pub fn write_metrics(&self, out: &mut Exposition) {
         self.counts.write_metrics(out);
+        self.backups.write_metrics(out);
         self.merger.retention.write_metrics(out);
         self.merger.damaged.write_metrics(out);
     }

@@ -14,10 +14,12 @@
 //! - `scrubber` reads all objects slowly. `damaged_objects` has those that it or a merge found damaged, and `salvage`
 //!   rewrites them when that is due.
 //! - `backfill` stores the blocks of `ouro import`.
+//! - `backup_age` records backups, and measures the time without one.
 //! - `api` reports the state and `counters` the metrics.
 
 mod api;
 mod backfill;
+mod backup_age;
 mod bucket_janitor;
 mod buffered_object;
 mod compactor;

@@ -48,6 +48,10 @@ pub struct CompactorSettings {
     /// Damaged or missing objects whose unreadable rows are given up for good. They are rewritten without these rows,
     /// and answers are no longer partial. Gaps of the catalog are given up by their name, or by a folder with a final `/`.
     pub accepted_losses: Vec<String>,
+    /// How long the installation may go without a [backup](../operating/backup.md), before `ouro doctor` and the alert
+    /// `OuroBackupOverdue` warn. 0 turns that off.
+    #[serde(with = "settings::duration")]
+    pub max_backup_age: Duration,
     /// How logs are encoded.
     pub logs: logs::LogStoreSettings,
     /// How metrics are encoded.
@@ -72,6 +76,7 @@ impl Default for CompactorSettings {
             lease: Duration::from_secs(30),
             scrub_rate: ByteSize::mib(1),
             accepted_losses: Vec::new(),
+            max_backup_age: Duration::from_secs(48 * 60 * 60),
             logs: logs::LogStoreSettings::default(),
             metrics: metrics::MetricStoreSettings::default(),
             traces: traces::TraceStoreSettings::default(),

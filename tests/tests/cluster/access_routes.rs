@@ -74,15 +74,17 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("manager admin", "", "/api/v1/ouro/usage/links"),
     ("admin", "", "/doctor /api/v1/ouro/cluster /api/v1/ouro/tenants"),
     ("admin", "/compactor/", "status expired held confirm delete_tenant delete_tenant_status import import_done"),
+    ("admin", "/compactor/", "backup_done"),
     ("admin", "/api/v1/ouro/", "sessions sessions/{id} groups groups/{name}"),
 ];
 /// Served only on the port for members.
-const MEMBER_ROUTES: [&str; 7] = [
+const MEMBER_ROUTES: [&str; 8] = [
     "/ruler/groups",
     "/ruler/alerts",
     "/ruler/encryption-key",
     "/prometheus/rule_batch/1",
     "/distributor/accepted",
+    "/observe/{*path}",
     "/doctor/report",
     "/settings/limits",
 ];

@@ -131,7 +131,13 @@ async fn a_single_process_is_backed_up_to_a_folder() {
     let backup = |data| ["backup", text(&backups), "--address", &process.url, "--data", text(data)];
     fs::create_dir_all(new.data().join("objects")).expect("created");
     assert_fails(&backup(new.data()), "names the store of this server");
+    wait_until("no backup is recorded", async || {
+        process.client().get_text("/metrics").await.contains("\nouro_backup_recorded 0")
+    })
+    .await;
     run_client(&backup(old.data())).expect("a backup");
+    let (Ok(found) | Err(found)) = run_client(&["doctor", "--address", &process.url]);
+    assert!(found.contains("the last one was completed"), "{found}");
     assert_fails(&["restore", text(&backups), "--data", text(old.data())], "empty data folder");
     assert_fails(&["restore", text(&backups), "--id", "yesterday"], "has no backup yesterday");
     run_client(&["restore", text(&backups), "--data", text(new.data())]).expect("restored");

@@ -4,6 +4,7 @@
 
 mod access;
 mod agents;
+mod backups;
 mod bucket;
 mod certificates;
 mod clocks;
@@ -28,7 +29,7 @@ struct AreaCheck {
     check: fn(&InstallationFacts, &mut FindingList) -> String,
 }
 
-const AREAS: [AreaCheck; 11] = [
+const AREAS: [AreaCheck; 12] = [
     AreaCheck { area: "members", roles: &Role::ALL, check: members::check },
     AreaCheck { area: "versions", roles: &[], check: versions::check },
     AreaCheck { area: "shards", roles: &[Role::Ingester], check: shards::check },
@@ -40,6 +41,7 @@ const AREAS: [AreaCheck; 11] = [
     AreaCheck { area: "agents", roles: &[], check: agents::check },
     AreaCheck { area: "access", roles: &Role::ALL, check: access::check },
     AreaCheck { area: "compaction", roles: &[Role::Compactor], check: compaction::check },
+    AreaCheck { area: "backups", roles: &[Role::Compactor], check: backups::check },
 ];
 
 const NO_REPORT: FindingKind = FindingKind {

@@ -22,6 +22,9 @@ use tenancy::{RefusalEntry, RequestCaller};
 const REPORTED_METRICS: &[&str] = &[
     "ouro_access_copy_age_seconds",
     "ouro_access_open",
+    "ouro_backup_age_limit_seconds",
+    "ouro_backup_age_seconds",
+    "ouro_backup_recorded",
     "ouro_compactor_damaged_merges",
     "ouro_compactor_failures_total",
     "ouro_compactor_held_bytes",

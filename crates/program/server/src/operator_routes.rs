@@ -48,6 +48,7 @@ pub fn proxy_router(mesh: Mesh) -> Router {
         .route("/compactor/delete_tenant_status", GET, forward_to(Role::Compactor))
         .route("/compactor/import", GET.or(POST), forward_to(Role::Compactor))
         .route("/compactor/import_done", POST, forward_to(Role::Compactor))
+        .route("/compactor/backup_done", POST, forward_to(Role::Compactor))
         .route("/compactor/status", GET, collect_statuses);
     // The gate has limited the bodies.
     limit_bodies(routes.into_router(), DefaultBodyLimit::disable())

@@ -102,6 +102,12 @@ impl InstallationFacts {
         self.report("c").damaged_parts.push(part);
     }
 
+    fn set_backup(&mut self, name: &str, is_recorded: bool, age_days: i64, limit_days: i64) {
+        self.set_metric(name, "ouro_backup_recorded", is_recorded.into());
+        self.set_metric(name, "ouro_backup_age_seconds", (age_days * DAY_SECONDS) as f64);
+        self.set_metric(name, "ouro_backup_age_limit_seconds", (limit_days * DAY_SECONDS) as f64);
+    }
+
     fn add_fault(&mut self, name: &str, fault: &str) {
         self.report(name).faults.push(ReportedFault { name: fault.into(), summary: "bad".into(), cause: "why".into() });
     }
@@ -269,10 +275,33 @@ fn access_and_compaction_are_checked() {
 }
 
 #[test]
+fn backups_are_due_after_their_limit() {
+    check(&[
+        (|facts| facts.set_backup("c", false, 1, 2), &[]),
+        (|facts| facts.set_backup("c", false, 3, 0), &[]),
+        (
+            |facts| facts.set_backup("c", false, 3, 2),
+            &["Warning backup_missing: the bucket (its oldest rows were flushed 3 days ago)"],
+        ),
+        (
+            |facts| facts.set_backup("c", true, 3, 2),
+            &["Warning backup_old: the bucket (the last one was completed 3 days ago)"],
+        ),
+        (
+            |facts| {
+                facts.set_backup("c", true, 3, 2);
+                facts.set_backup("r", true, 0, 2);
+            },
+            &[],
+        ),
+    ]);
+}
+
+#[test]
 fn an_area_that_needs_a_missing_report_does_not_pass() {
     for (member, passed) in [
-        ("i0", &["versions", "tenants", "agents", "compaction"][..]),
-        ("d", &["versions", "shards", "bucket", "disks", "agents", "compaction"]),
+        ("i0", &["versions", "tenants", "agents", "compaction", "backups"][..]),
+        ("d", &["versions", "shards", "bucket", "disks", "agents", "compaction", "backups"]),
         ("c", &["versions", "shards", "disks", "tenants", "agents"]),
     ] {
         let mut facts = InstallationFacts::healthy();

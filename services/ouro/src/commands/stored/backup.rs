@@ -10,6 +10,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use integrity::backup::{BackupManifest, BackupRepository};
 use model::ByteSize;
 use objects::ObjectStorage;
+use reqwest::Method;
 use std::collections::HashSet;
 
 /// Each snapshot leaves less to copy than the one before, unless the cluster writes faster than the backup copies.
@@ -33,6 +34,10 @@ pub async fn create_backup(args: BackupArgs) -> anyhow::Result<()> {
     }
     repository.write_manifest(&manifest).await?;
     println!("{} is complete; {} were copied", describe_backup(&manifest), ByteSize(progress.position()));
+    // The backup is usable without its record, which an older server cannot keep.
+    if let Err(error) = server.change(Method::POST, "/compactor/backup_done", String::new()).await {
+        eprintln!("warning: the server has not recorded this backup, so it may warn of a missing one: {error:#}");
+    }
     if let Some(keep) = args.keep {
         for id in repository.prune(&manifest, keep.get()).await.context("cannot delete the old backups")? {
             println!("backup {id} is deleted");
