@@ -44,6 +44,32 @@ objects:
     secret: ""
     key: ca.crt
 
+# A CronJob that copies the installation to a second object store (docs/operating/backup.md).
+backup:
+  # The repository: s3://bucket/prefix, gs://… or az://…, one for each release. Empty: no backups.
+  url: ""
+  # For another server or account: an existing Secret whose key repository.yaml has `objects: {options: {…}}`.
+  # Empty: the options and keys of `objects`.
+  secret: ""
+  # In the time zone of Kubernetes, usually UTC.
+  schedule: "47 2 * * *"
+  # Older backups are deleted.
+  keep: 7
+  # `ouro doctor` and an alert warn after this time without a backup, also if `url` is empty. 0s turns that off.
+  maxAge: 48h
+  # For the Jobs that back up and restore.
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 1Gi}
+
+# A Job that restores from backup.url into `objects.url`, or into a new volume of a single pod without one. It runs before
+# the install: helm template … --set restore.enabled=true --show-only templates/backup/restore.yaml
+# (docs/operating/backup.md#restore-on-kubernetes).
+restore:
+  enabled: false
+  # For `ouro restore`: --list, --check, or --id=ID for an older backup.
+  flags: []
+
 # The limits of every tenant, such as retention: {logs: 30d} or ingestion_rate: 10MiB. An error names the limit that caused it.
 limits:
   # The memory of one query. A pod of 2Gi has room for two such queries.
@@ -174,7 +200,8 @@ compactor:
 
 # Evaluates rules and alerts. Several replicas divide the rule groups, and take over those of a replica that fails.
 ruler:
-  replicas: 1
+  # They run on different nodes, so that alerts continue when one is lost.
+  replicas: 2
   # Prometheus rule groups by tenant:
   #   team-a:
   #     - name: requests
@@ -355,6 +382,12 @@ networkPolicy:
   clients: []
 
 monitoring:
+  # Ouro watches itself, and needs no Prometheus for that (docs/operating/kubernetes/operating.md#monitoring).
+  self:
+    # All pods store their metrics, logs and spans in the tenant ouro.
+    enabled: true
+    # The rulers evaluate deploy/alerts/ouro.yaml on them.
+    alerts: true
   # Needs the Prometheus operator.
   serviceMonitor:
     enabled: false

@@ -1,5 +1,6 @@
 # The agent beside a cluster with tokens and HTTPS, with everything that can be switched on.
 objects: {url: s3://logs/ouro, options: {region: eu-central-1}}
+backup: {url: gs://backups/ouro, secret: backup-store, keep: 30, maxAge: 26h}
 access: {mode: tokens}
 http: {tlsSecret: ouro-https}
 networkPolicy:

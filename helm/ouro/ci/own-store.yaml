@@ -4,5 +4,6 @@ objects:
   options: {endpoint: "https://rustfs.storage.svc:9000", virtual_hosted_style_request: "false"}
   secret: rustfs-keys
   ca: {configMap: rustfs-ca, key: root.pem}
+backup: {url: s3://backups/ouro}
 ingester: {zoneFrom: label, stopTimeout: 1h30m}
 hooks: {check: false, rollout: false}

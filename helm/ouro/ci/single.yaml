@@ -2,6 +2,7 @@
 mode: single
 single:
   settings: {tenants: {team-a: {shards: 2}}, observe: {enabled: false}}
+backup: {url: s3://backups/ouro, secret: backup-store}
 ruler:
   rules: {team-a: [{name: up, rules: [{record: "job:up:sum", expr: "sum by (job) (up)"}]}]}
 networkPolicy: {enabled: true}

@@ -8,10 +8,12 @@ limits:
   query_memory: 256MiB
   query_bytes: 16GiB
   query_timeout: 30s
+# Ouro's own metrics have series for each tenant.
+tenants:
+  ouro: {ingestion_rate: unlimited, max_series: unlimited}
 distributor: {autoscaling: {enabled: true, maxReplicas: 6}}
 querier: {autoscaling: {enabled: true, maxReplicas: 6}}
 ingester:
   # The schema refuses these placeholders.
   zones: [YOUR-FIRST-ZONE, YOUR-SECOND-ZONE, YOUR-THIRD-ZONE]
-ruler: {replicas: 2}
 networkPolicy: {enabled: true}

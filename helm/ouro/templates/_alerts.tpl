@@ -21,3 +21,29 @@
 {{- end -}}
 {{- toJson $groups -}}
 {{- end }}
+
+{{/* Not empty if members store their own metrics, logs and spans. After --reuse-values, the value may be missing. */}}
+{{- define "ouro.observesItself" -}}
+{{- if ne (toString (.Values.monitoring.self).enabled) "false" }}yes{{ end -}}
+{{- end }}
+
+{{/* Not empty if Ouro evaluates the alerts about itself. They would fire for good if its metrics went elsewhere. */}}
+{{- define "ouro.alertsOnItself" -}}
+{{- $ruler := ternary .Values.single .Values.ruler (eq .Values.mode "single") -}}
+{{- $observe := $ruler.settings.observe | default dict -}}
+{{- $isElsewhere := or $observe.push_url (eq (toString $observe.enabled) "false") -}}
+{{- range $ruler.pod.env | default .Values.pod.env -}}
+{{- $isElsewhere = or $isElsewhere (has .name (list "OURO_OBSERVE__PUSH_URL" "OURO_OBSERVE__ENABLED")) -}}
+{{- end -}}
+{{- if and (include "ouro.observesItself" .) (ne (toString (.Values.monitoring.self).alerts) "false") (not $isElsewhere) }}yes{{ end -}}
+{{- end }}
+
+{{/* The value `tenants` with those alerts, as JSON. */}}
+{{- define "ouro.tenants" -}}
+{{- $tenants := deepCopy (.Values.tenants | default dict) -}}
+{{- if include "ouro.alertsOnItself" . -}}
+{{- $shipped := append (dig "ouro" "rules" "shipped" list $tenants) "ouro" | uniq -}}
+{{- $tenants = mergeOverwrite $tenants (dict "ouro" (dict "rules" (dict "shipped" $shipped))) -}}
+{{- end -}}
+{{- toJson $tenants -}}
+{{- end }}

@@ -58,21 +58,47 @@ spec:
   nodeSelector:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with $pod.tolerations }}
+  {{- $tolerations := $pod.tolerations | default list }}
+  {{- if eq .role "ruler" }}
+  {{- /* By default, Kubernetes replaces the pods of a lost node after five minutes. The first toleration that fits counts. */}}
+  {{- range list "node.kubernetes.io/unreachable" "node.kubernetes.io/not-ready" }}
+  {{- $tolerations = append $tolerations (dict "key" . "operator" "Exists" "effect" "NoExecute" "tolerationSeconds" 20) }}
+  {{- end }}
+  {{- end }}
+  {{- with $tolerations }}
   tolerations:
     {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- if has .role (list "distributor" "querier") }}
+  # Alerts need one of each. The scheduler ignores the soft constraints below on nodes without a zone, and a hard one
+  # would keep an autoscaler from adding pods while one node is full.
+  affinity:
+    podAntiAffinity:
+      preferredDuringSchedulingIgnoredDuringExecution:
+        - weight: 100
+          podAffinityTerm:
+            topologyKey: kubernetes.io/hostname
+            matchLabelKeys: [pod-template-hash]
+            labelSelector:
+              matchLabels:
+                {{- include "ouro.selector" $root | nindent 16 }}
+                app.kubernetes.io/component: {{ .role }}
   {{- end }}
   {{- if $member }}
   topologySpreadConstraints:
     {{- range $key := list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
     - topologyKey: {{ $key }}
       maxSkew: 1
-      {{- if and (eq $.role "ingester") (eq $key "kubernetes.io/hostname") }}
-      # Two ingesters on one node would be lost together.
+      {{- if and (has $.role (list "ingester" "ruler")) (eq $key "kubernetes.io/hostname") }}
+      # Two on one node would be lost together.
       whenUnsatisfiable: DoNotSchedule
       nodeTaintsPolicy: Honor
       {{- else }}
       whenUnsatisfiable: ScheduleAnyway
+      {{- end }}
+      {{- if ne $.role "ingester" }}
+      # The pods that an upgrade replaces do not count.
+      matchLabelKeys: [pod-template-hash]
       {{- end }}
       labelSelector:
         matchLabels:
@@ -127,6 +153,11 @@ spec:
               fieldPath: status.hostIP
               {{- end }}
           {{- end }}
+        {{- if include "ouro.observesItself" $root }}
+        # Not in the ConfigMap, which the pods of an older version read too during an upgrade.
+        - name: OURO_OBSERVE__IN_CLUSTER
+          value: "true"
+        {{- end }}
         {{- end }}
         {{- if $ca }}
         - name: SSL_CERT_FILE

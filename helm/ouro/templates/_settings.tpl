@@ -2,6 +2,9 @@
 
 {{/* Checks that the schema cannot express. */}}
 {{- define "ouro.checkValues" -}}
+{{- if hasPrefix "file:" (include "ouro.backup.values" . | fromJson).url -}}
+{{- fail "backup.url: a folder would be lost with the pod of the Job; name an object store" -}}
+{{- end -}}
 {{- if eq .Values.mode "cluster" -}}
 {{- $_ := required "objects.url: a cluster needs one, for example s3://bucket/prefix" .Values.objects.url -}}
 {{- $ingester := .Values.ingester -}}
@@ -52,7 +55,7 @@
 {{- $_ := set $settings "tls" (set $files "names" $names) -}}
 {{- end -}}
 {{- $_ := set $settings "limits" $values.limits -}}
-{{- with $values.tenants -}}
+{{- with include "ouro.tenants" $root | fromJson -}}
 {{- $_ := set $settings "tenants" . -}}
 {{- end -}}
 {{- if and (include "ouro.stores" .role) $values.objects.url -}}
@@ -60,6 +63,12 @@
 {{- end -}}
 {{- if or (include "ouro.keeps" .role) (eq .role "compactor") -}}
 {{- $_ := set $settings "data" "/data" -}}
+{{- end -}}
+{{- if has .role (list "compactor" "single") -}}
+{{- $_ := set $settings "compactor" (dict "max_backup_age" (include "ouro.backup.values" $root | fromJson).maxAge) -}}
+{{- end -}}
+{{- if and (eq .role "single") (not (include "ouro.observesItself" $root)) -}}
+{{- $_ := set $settings "observe" (dict "enabled" false) -}}
 {{- end -}}
 {{- if and (eq .role "distributor") (eq (toString $values.distributor.compression) "zstd") -}}
 {{- $_ := set $settings "distributor" (dict "compression" "zstd") -}}

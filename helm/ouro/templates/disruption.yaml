@@ -1,5 +1,5 @@
 {{- if eq .Values.mode "cluster" }}
-{{- range $role := list "distributor" "ingester" "querier" }}
+{{- range $role := list "distributor" "ingester" "querier" "ruler" }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
