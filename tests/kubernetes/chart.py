@@ -42,13 +42,13 @@ def parse_arguments() -> argparse.Namespace:
 
 
 @contextlib.contextmanager
-def running_cluster(folder: Path, ipv6: bool) -> Iterator[None]:
+def running_cluster(folder: Path, nodes: int, ipv6: bool) -> Iterator[None]:
     """Afterwards, only the logs and volumes are left."""
     # The cluster of a run that was killed.
     cluster.stop(folder)
     shutil.rmtree(folder, ignore_errors=True)
     try:
-        cluster.up(folder, nodes=3, ipv6=ipv6)
+        cluster.up(folder, nodes, ipv6)
         yield
     finally:
         cluster.stop(folder)
@@ -63,7 +63,8 @@ def main() -> int:
     install_minio()
     folder = TARGET.resolve() / "kubernetes_chart_cluster"
     program = arguments.ouro.resolve()
-    with running_cluster(folder, arguments.ipv6):
+    nodes = 4 if "lost_node" in arguments.scenes else 3
+    with running_cluster(folder, nodes, arguments.ipv6):
         cluster.distribute_image(folder, package_image("ouro:test", program))
         if "previous_release" in arguments.scenes:
             cluster.distribute_image(folder, package_image("ouro:previous", arguments.previous.resolve()))

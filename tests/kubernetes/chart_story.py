@@ -8,7 +8,9 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / "real"))
 
+import scenes_backup  # noqa: E402
 import scenes_install  # noqa: E402
+import scenes_loss  # noqa: E402
 import scenes_operate  # noqa: E402
 import scenes_scale  # noqa: E402
 import scenes_settings  # noqa: E402
@@ -48,6 +50,11 @@ ORDER: list[Scene] = [
     scenes_install.zone_from_label,
     scenes_install.zones,
     scenes_install.previous_release,
+    scenes_backup.restore_cluster,
+    scenes_backup.restore_volume,
+    scenes_loss.lost_volumes,
+    # Its node does not come back.
+    scenes_loss.lost_node,
 ]
 SCENES = {scene.__name__: scene for scene in ORDER}
 QUICK_SCENES = ["helm_test", "rollback", "typo"]

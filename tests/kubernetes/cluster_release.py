@@ -1,5 +1,6 @@
 """A release of the chart in mode cluster, with tokens, in a namespace of its own. Works within the cluster's network."""
 
+import base64
 import json
 import os
 import subprocess
@@ -133,8 +134,14 @@ class ClusterRelease:
 
     def sign_in(self) -> None:
         """Gets a token of the administrator, as the chart's notes say."""
-        self.admin_token = self.kubectl(f"exec {min(self.pods('ingester'))} -- /ouro login --data /data --print-token").strip()
-        self.wait_until("the query Service", lambda: self.call("GET", "/ring")[0] == 200)
+        pod = min(self.pods("ingester") or self.pods("single"))
+        self.admin_token = self.kubectl(f"exec {pod} -- /ouro login --data /data --print-token").strip()
+        path = "/ready" if self.values.get("mode") == "single" else "/ring"
+        self.wait_until("the query Service", lambda: self.call("GET", path)[0] == 200)
+
+    def use_token_of_hooks(self) -> None:
+        """A sign-in does not survive the loss of the control group."""
+        self.admin_token = base64.b64decode(self.kubectl("get secret ouro-hooks --output=jsonpath={.data.token}")).decode()
 
     def call(self, method: str, path: str, body: Json | None = None) -> tuple[int, str]:
         """Sends a request of the administrator to the query Service."""

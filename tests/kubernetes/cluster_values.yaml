@@ -6,6 +6,6 @@ ingester: &small
   resources: {requests: {cpu: 100m, memory: 128Mi}}
   settings: {cluster: {gossip: {suspicion: 10s}}}
 compactor: *small
-ruler: *small
+ruler: {<<: *small, replicas: 1}
 distributor: {<<: *small, replicas: 1}
 querier: {<<: *small, replicas: 1}

@@ -1,5 +1,6 @@
 """Pushes numbered lines of several tenants all the time, and checks that queries return each acknowledged one once."""
 
+import copy
 import json
 import threading
 import time
@@ -106,6 +107,19 @@ class LineWriter:
         while not self.stopping.is_set():
             lines.push(self.push_url)
             self.stopping.wait(PUSH_INTERVAL_SECONDS)
+
+    def verify_only(self, kept: list[list[int]], token: str) -> str:
+        """Gives up all lines so far but those `kept` for each tenant, and checks them with another token."""
+        self.stop()
+        for lines, numbers in zip(self.tenants, kept):
+            lines.acknowledged = list(numbers)
+        readers = [copy.copy(lines) for lines in self.tenants]
+        try:
+            for reader in readers:
+                reader.headers = reader.headers | {"Authorization": f"Bearer {token}"}
+            return f"{sum(reader.check_lines(self.query_url) for reader in readers)} lines read once"
+        finally:
+            self.start()
 
     def verify(self) -> str:
         """Checks that each tenant can push now, and can read all its acknowledged lines. Returns the counts as a text."""

@@ -7,16 +7,41 @@ from addresses import url_host
 from cluster_release import ClusterRelease
 from harness import request
 from object_store import BUCKET, KEYS
-from release import create_certificate
+from release import Json, create_certificate
 from stage import Stage
 
 
 def helm_test(stage: Stage) -> None:
-    """An install without cert-manager passes `helm test`."""
+    """An install without cert-manager passes `helm test`, and watches itself."""
     release = stage.shared_release()
     output = release.helm("test", "ouro")
     release.check("helm test runs a test, which succeeds", re.search(r"Phase:\s+Succeeded", output), output)
     release.verify("helm test")
+    check_own_monitoring(release)
+
+
+def check_own_monitoring(release: ClusterRelease) -> None:
+    def ask(path: str) -> Json:
+        headers = {"Authorization": f"Bearer {release.admin_token}", "X-Scope-OrgID": "ouro"}
+        status, text = request(f"{release.url('query')}/prometheus/api/v1/{path}", None, headers)
+        if status != 200:
+            raise OSError(f"{path} answered {status}: {text[:300]}")
+        return dict(json.loads(text)["data"])
+
+    def instances() -> set[str]:
+        return {series["metric"]["instance"] for series in ask("query?query=ouro_build_info")["result"]}
+
+    def rules() -> list[Json]:
+        return [rule for group in ask("rules")["groups"] for rule in group["rules"]]
+
+    pods = set(release.pods())
+    release.wait_until("metrics of all pods", lambda: instances() >= pods)
+    release.wait_until("a shipped rule to be evaluated", lambda: any(rule["health"] == "ok" for rule in rules()))
+    # A group that was due while the ingesters started keeps that error for a minute.
+    failing = [rule["lastError"] for rule in rules() if rule["health"] == "err" and "answered 503" not in rule["lastError"]]
+    release.check("the tenant ouro has the metrics of all pods, and the shipped rules run on them", not failing, failing)
+    report = release.try_ouro("doctor").stdout
+    release.check("the doctor has no finding about that tenant", "tenant ouro" not in report and "ok  backups" in report, report)
 
 
 def commands_with_tls(stage: Stage) -> None:

@@ -15,6 +15,8 @@ from volumes import recycle_volumes, reserve_volumes
 
 # The zones of ingesters decide where shards go. With these, the last two become the majority of a shard of logs.
 NODES_OF_INGESTERS = ["node-1", "node-2", "node-3", "node-3", "node-1"]
+# Exists only for the scene that replaces a node.
+SPARE_NODE = "node-4"
 
 
 class Stage:
@@ -24,6 +26,8 @@ class Stage:
         self.endpoint = start_minio(story, self.host)
         self.release: ClusterRelease | None = None
         self.is_shared = False
+        if (cluster_folder / SPARE_NODE).exists():
+            kubectl("cordon", SPARE_NODE)
         # Namespaces of an earlier run in the same cluster may still be there.
         self.namespaces = (f"ouro-{time.strftime('%H%M%S')}-{number}" for number in itertools.count(1))
 

@@ -2,12 +2,18 @@
 
 import os
 import re
+import signal
+import subprocess
+from contextlib import suppress
 from dataclasses import dataclass
+from pathlib import Path
 
-from harness import Story
+from harness import Failed, Story, wait_for
 
 # Times, trace ids and durations differ in each run.
 VARYING = re.compile(r"\d{4}-\d\d-\d\d [\d:.+-]+|\b[0-9a-f]{32}\b|\b[\d.]+[mµ]?s\b")
+# For each line of input, runs a file of commands, and then creates another file.
+SHELL_LOOP = "set -e; while read -r; do . ./commands </dev/null >stdout 2>stderr; : >finished; done"
 
 
 @dataclass
@@ -29,6 +35,34 @@ def normalize(output: str) -> str:
 
 def read_examples(page: str) -> list[PageExample]:
     return [PageExample(*blocks) for blocks in re.findall(r"(?s)```sh\n(.*?)```(?:\s*```text\n(.*?)```)?", page)]
+
+
+class ReaderShell:
+    """Keeps variables and background jobs from one example to the next, as the reader's terminal does."""
+
+    def __init__(self, folder: Path, env: dict[str, str]) -> None:
+        self.folder = folder
+        self.process = subprocess.Popen(["bash", "-c", SHELL_LOOP], cwd=folder, env=env, stdin=subprocess.PIPE, bufsize=0, process_group=0)
+
+    def run(self, commands: str) -> str:
+        finished = self.folder / "finished"
+        finished.unlink(missing_ok=True)
+        (self.folder / "commands").write_text(commands)
+        assert self.process.stdin
+        self.process.stdin.write(b"\n")
+
+        wait_for(commands, lambda: finished.exists() or self.process.poll() is not None, 300)
+        if not finished.exists():
+            raise Failed(f"{commands}exited with code {self.process.returncode}: {self.read_output()}")
+        return (self.folder / "stdout").read_text()
+
+    def read_output(self) -> str:
+        return (self.folder / "stdout").read_text() + (self.folder / "stderr").read_text()
+
+    def close(self) -> None:
+        with suppress(ProcessLookupError):
+            os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
 
 
 def make_search_path(story: Story) -> str:

@@ -3,49 +3,17 @@
 
 import os
 import re
-import signal
-import subprocess
 import sys
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import ROOT, Failed, Story, free_ports, install, wait_for
-from operations.manual import PageExample, make_search_path, read_examples
+from operations.manual import PageExample, ReaderShell, make_search_path, read_examples
 
 PAGE = ROOT / "docs/get-started/tutorial.md"
 PORTS = ["3100", "8000", "8001"]
-# For each line of input, runs a file of commands, and then creates another file.
-SHELL_LOOP = "set -e; while read -r; do . ./commands </dev/null >stdout 2>stderr; : >finished; done"
-
-
-class ReaderShell:
-    """Keeps variables and background jobs from one example to the next, as the reader's terminal does."""
-
-    def __init__(self, folder: Path, env: dict[str, str]) -> None:
-        self.folder = folder
-        self.process = subprocess.Popen(["bash", "-c", SHELL_LOOP], cwd=folder, env=env, stdin=subprocess.PIPE, bufsize=0, process_group=0)
-
-    def run(self, commands: str) -> str:
-        finished = self.folder / "finished"
-        finished.unlink(missing_ok=True)
-        (self.folder / "commands").write_text(commands)
-        assert self.process.stdin
-        self.process.stdin.write(b"\n")
-
-        wait_for(commands, lambda: finished.exists() or self.process.poll() is not None, 300)
-        if not finished.exists():
-            raise Failed(f"{commands}exited with code {self.process.returncode}: {self.read_output()}")
-        return (self.folder / "stdout").read_text()
-
-    def read_output(self) -> str:
-        return (self.folder / "stdout").read_text() + (self.folder / "stderr").read_text()
-
-    def close(self) -> None:
-        with suppress(ProcessLookupError):
-            os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.wait()
 
 
 def check_output(story: Story, shell: ReaderShell, example: PageExample) -> None:
