@@ -3,7 +3,7 @@
 use super::*;
 use crate::journal_purge::JournalPurge;
 use crate::resent_batches::skip_removed_copies;
-use control::catalog::Catalog;
+use control::catalog::{Catalog, CatalogCommand, CatalogGap, LogRange};
 
 async fn append(shard: &LocalShard, catalog: &Catalog, mut batch: ShardBatch) {
     batch.header.id = skip_removed_copies(shard, catalog, &batch.header);
@@ -15,7 +15,8 @@ async fn flush_and_delete(shard: &LocalShard) -> Catalog {
     let through = shard.next_to_flush().expect("sound").expect("there are rows").through;
     shard.log_flushed(FlushPosition { through, version: 1 }, through).await.expect("logged");
     let mut catalog = Catalog::default();
-    catalog.resume(0, &[(shard.id, through)]);
+    let gap = CatalogGap::skipped(LogRange { shard: shard.id, after: 0, through });
+    catalog.apply(&CatalogCommand::OpenGap { gap }.encode());
     catalog
 }
 
