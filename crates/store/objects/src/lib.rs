@@ -1,6 +1,7 @@
 //! Object storage: a local folder, S3, Google Cloud Storage or Azure behind one interface.
 //!
-//! Object names are never reused, so nothing here needs conditional writes.
+//! Object names are never reused, so nothing here needs conditional writes. A value that changes is a
+//! [`VersionedObject`].
 //! [`cache`] keeps ranges of objects on a local disk.
 
 pub mod cache;
@@ -24,6 +25,7 @@ mod store;
 mod trusted_client;
 mod upload;
 mod upload_body;
+mod versioned;
 
 pub use counters::ReadCosts;
 pub use error::ObjectStorageError;
@@ -33,3 +35,4 @@ pub use object::ObjectHandle;
 pub use settings::ObjectStorageSettings;
 pub use store::{ListedObject, ObjectStorage};
 pub use upload_body::UploadBody;
+pub use versioned::VersionedObject;
