@@ -102,3 +102,46 @@ impl VersionedObject {
         if is_padded(number) && is_padded(time) { number.parse().ok() } else { None }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::ObjectStorageSettings;
+    use std::collections::BTreeSet;
+
+    fn open_store() -> (tempfile::TempDir, ObjectStorage) {
+        let folder = tempfile::tempdir().expect("a folder");
+        let store = ObjectStorage::open(&ObjectStorageSettings::default(), folder.path()).expect("opens");
+        (folder, store)
+    }
+
+    #[tokio::test]
+    async fn each_write_has_a_new_key_and_old_ones_go() {
+        let (_folder, store) = open_store();
+        let object = VersionedObject::new("value").with_legacy_name("value.json");
+        assert_eq!(object.read(&store).await.expect("read"), None);
+        for name in ["value.json", "value/notes"] {
+            store.put(name, "old".into()).await.expect("written");
+        }
+        assert_eq!(object.read(&store).await.expect("read"), Some("old".into()));
+
+        let mut names = BTreeSet::new();
+        for turn in 0..12 {
+            let data = Bytes::from(turn.to_string());
+            object.write(&store, data.clone()).await.expect("written");
+            assert_eq!(object.read(&store).await.expect("read"), Some(data));
+            names.extend(store.list("value").await.expect("listed").into_iter().map(|object| object.name));
+        }
+        assert_eq!(names.len(), 12 + 1);
+        assert_eq!(store.list("value").await.expect("listed").len(), 2 + 1);
+    }
+
+    #[tokio::test]
+    async fn a_version_of_a_fast_clock_is_replaced() {
+        let (_folder, store) = open_store();
+        let object = VersionedObject::new("value");
+        store.put(&format!("value/{:020}-{}", 1, u64::MAX), "fast".into()).await.expect("written");
+        object.write(&store, "right".into()).await.expect("written");
+        assert_eq!(object.read(&store).await.expect("read"), Some("right".into()));
+    }
+}
