@@ -245,6 +245,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'ouro_fault{instance="a", fault="object_store"}', values: '0x20 1x130'}
+      - {series: 'ouro_fault{instance="b", fault="heartbeat"}', values: '0x20 1x130'}
       - {series: 'ouro_fault{instance="a", fault="bucket_owner"}', values: '0x20 1x130'}
       - {series: 'ouro_fault{instance="a", fault="unsaved_changes"}', values: '0x20 1x130'}
       - {series: 'ouro_catalog_gaps{instance="a"}', values: '0x20 2x130'}
@@ -278,6 +279,7 @@ tests:
           - {labels: '{alertname="OuroCatalogGaps"}', value: 1}
           - {labels: '{alertname="OuroCompactorMissing"}', value: 1}
           - {labels: '{alertname="OuroObjectStoreAway", instance="a"}', value: 1}
+          - {labels: '{alertname="OuroObjectStoreAway", instance="b"}', value: 1}
           - {labels: '{alertname="OuroJournalFull", instance="a"}', value: 1}
           - {labels: '{alertname="OuroJournalFailed", instance="a"}', value: 1}
           - {labels: '{alertname="OuroJournalDamaged", instance="a"}', value: 1}

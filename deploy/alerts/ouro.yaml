@@ -30,7 +30,7 @@ groups:
           runbook: docs/runbook.md#ouropushesslow
 
       - alert: OuroObjectStoreAway
-        expr: max without (fault) (ouro_object_store_unreachable or ouro_fault{fault="object_store"}) == 1
+        expr: max without (fault) (ouro_object_store_unreachable or ouro_fault{fault=~"object_store|heartbeat"}) == 1
         for: 15m
         labels: {severity: warning}
         annotations:

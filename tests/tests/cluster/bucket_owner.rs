@@ -108,9 +108,9 @@ fn read_owner(bucket: &Path) -> String {
     marker["installation"].as_str().expect("an id").to_owned()
 }
 
-/// All objects but the heartbeat, which changes while the owner runs.
+/// All objects but the challenges to the owner and its answers.
 fn read_objects(bucket: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let files = object_files(bucket).into_iter().filter(|path| !path.ends_with("control/heartbeat"));
+    let files = object_files(bucket).into_iter().filter(|path| !path.starts_with(bucket.join("control/challenges")));
     files.map(|path| (path.clone(), fs::read(path).expect("read"))).collect()
 }
 

@@ -9,7 +9,7 @@ use model::Role;
 use ouro_tests::client::wait_until;
 use ouro_tests::ledger::{PushGenerator, RowLedger};
 use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster, RunningMembers};
-use ouro_tests::s3::S3Server;
+use ouro_tests::s3::{FaultRule, S3Fault, S3Server};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
 
@@ -67,6 +67,26 @@ async fn a_cluster_reports_its_lost_store() {
     s3.heal();
     running["ingester-0"].wait_fault_cleared("upload").await;
     running["querier-0"].wait_fault_cleared("object_store").await;
+}
+
+#[tokio::test]
+async fn a_failing_heartbeat_is_a_fault_and_a_working_one_writes_nothing() {
+    let s3 = S3Server::start();
+    let home = new_home(&s3_settings(&s3));
+    home.start().kill();
+    // Only listings have the folder in their query. A restart saves waiting for the next heartbeat.
+    s3.inject(FaultRule::for_method("GET", S3Fault::Internal).containing("prefix%2Fcontrol%2F"));
+    let process = home.start();
+    process.wait_fault("heartbeat", "list control").await;
+
+    s3.take_requests();
+    s3.heal();
+    process.wait_fault_cleared("heartbeat").await;
+    let requests = s3.take_requests();
+    assert!(
+        !requests.iter().any(|request| request.method == "PUT" && request.path.contains("/control/")),
+        "{requests:?}"
+    );
 }
 
 #[tokio::test]

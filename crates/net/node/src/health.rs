@@ -23,13 +23,14 @@ pub enum ProcessFault {
     NoMembers,
     ObjectStore,
     BucketOwner,
+    Heartbeat,
     Upload,
     UnsavedChanges,
     InvalidLimits,
 }
 
 impl ProcessFault {
-    const ALL: [ProcessFault; 12] = [
+    const ALL: [ProcessFault; 13] = [
         Self::ControlLost,
         Self::NoMajority,
         Self::StopDelayed,
@@ -39,6 +40,7 @@ impl ProcessFault {
         Self::NoMembers,
         Self::ObjectStore,
         Self::BucketOwner,
+        Self::Heartbeat,
         Self::Upload,
         Self::UnsavedChanges,
         Self::InvalidLimits,
@@ -55,6 +57,7 @@ impl ProcessFault {
             Self::NoMembers => "no_members",
             Self::ObjectStore => "object_store",
             Self::BucketOwner => "bucket_owner",
+            Self::Heartbeat => "heartbeat",
             Self::Upload => "upload",
             Self::UnsavedChanges => "unsaved_changes",
             Self::InvalidLimits => "invalid_limits",
@@ -89,6 +92,7 @@ impl ProcessFault {
                 "the object store does not match this installation, so nothing is written to it or deleted from it; \
                  check objects.url"
             }
+            Self::Heartbeat => "the heartbeat in the object store fails, so a new installation could take the bucket",
             Self::Upload => "flushes cannot write to the object store; their rows stay in the journal",
             Self::UnsavedChanges => {
                 "changes of tokens, people, rules or delete requests are not in the object store yet; losing all disks \

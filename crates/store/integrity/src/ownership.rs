@@ -10,7 +10,9 @@ mod marker;
 mod survey;
 
 pub use conflict::OwnerConflict;
-pub use heartbeat::{HEARTBEAT_INTERVAL, HeartbeatWatch, MAX_OWNER_SILENCE, OwnerActivity, write_heartbeat};
+pub use heartbeat::{
+    ControlListing, HEARTBEAT_INTERVAL, HeartbeatWatch, MAX_OWNER_SILENCE, OwnerActivity, OwnerChallenge,
+};
 pub use marker::{BucketClaim, OwnerMarker};
 pub use survey::BucketSurvey;
 

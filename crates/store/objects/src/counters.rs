@@ -83,6 +83,12 @@ impl StorageCounters {
         CountedRequest { counts: &self.counts[operation as usize], started: Instant::now(), outcome: ABANDONED }
     }
 
+    pub fn unanswered(&self) -> u64 {
+        let of_operation =
+            |counts: &OperationCounters| counts.ended[FAILED].load(Relaxed) + counts.ended[ABANDONED].load(Relaxed);
+        self.counts.iter().map(of_operation).sum()
+    }
+
     pub fn write(&self, out: &mut Exposition) {
         for operation in OPERATIONS {
             let counts = &self.counts[operation as usize];

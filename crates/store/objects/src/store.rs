@@ -31,9 +31,12 @@ const PROBE_ATTEMPTS: usize = 3;
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const PROBE_RETRY_DELAY: Duration = Duration::from_millis(250);
 const MAX_CONCURRENT_DELETES: usize = 16;
+/// Writes and deletes in a row share the check that comes before them. A request can arrive as long as
+/// `objects.timeout` after its check in any case, and a takeover waits much longer than this.
+const MAX_OWNER_CHECK_AGE: Duration = Duration::from_secs(1);
 
-/// Returns an error unless this installation owns the store at the time of the call.
-type OwnerCheck = dyn Fn() -> BoxFuture<'static, Result<(), ObjectStorageError>> + Send + Sync;
+/// Returns an error unless this installation has owned the store within the given time before the call.
+type OwnerCheck = dyn Fn(Duration) -> BoxFuture<'static, Result<(), ObjectStorageError>> + Send + Sync;
 
 /// A bucket with a prefix, or a local folder. Cheap to clone.
 #[derive(Clone)]
@@ -129,15 +132,19 @@ impl ObjectStorage {
     /// Returns a handle that writes and deletes only while `check` succeeds. The check must use another handle.
     pub fn with_owner_check(
         &self,
-        check: impl Fn() -> BoxFuture<'static, Result<(), ObjectStorageError>> + Send + Sync + 'static,
+        check: impl Fn(Duration) -> BoxFuture<'static, Result<(), ObjectStorageError>> + Send + Sync + 'static,
     ) -> ObjectStorage {
         ObjectStorage { owner_check: Some(Arc::new(check)), ..self.clone() }
     }
 
     /// Returns an error if this handle may not write now. For work that must not begin on the wrong store.
     pub async fn check_owner(&self) -> Result<(), ObjectStorageError> {
+        self.check_owner_within(Duration::ZERO).await
+    }
+
+    async fn check_owner_within(&self, max_age: Duration) -> Result<(), ObjectStorageError> {
         match &self.owner_check {
-            Some(check) => check().await,
+            Some(check) => check(max_age).await,
             None => Ok(()),
         }
     }
@@ -145,6 +152,11 @@ impl ObjectStorage {
     /// Writes the counters of requests to the store.
     pub fn write_metrics(&self, out: &mut Exposition) {
         self.requests.counters.write(out);
+    }
+
+    /// How many requests have failed or were abandoned since the start of the process.
+    pub fn unanswered_requests(&self) -> u64 {
+        self.requests.counters.unanswered()
     }
 
     /// The store's name for operators: its folder or URL.
@@ -168,7 +180,7 @@ impl ObjectStorage {
     /// Like `put`, for bytes that are not in one piece of memory.
     pub fn put_body<'a>(&'a self, name: &'a str, body: UploadBody) -> BoxFuture<'a, Result<(), ObjectStorageError>> {
         Box::pin(async move {
-            self.check_owner().await?;
+            self.check_owner_within(MAX_OWNER_CHECK_AGE).await?;
             self.put_unchecked(name, &body).await?;
             self.check_owner().await
         })
@@ -277,7 +289,7 @@ impl ObjectStorage {
     /// Deletes an object. Succeeds if there is none.
     pub fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(), ObjectStorageError>> {
         Box::pin(async move {
-            self.check_owner().await?;
+            self.check_owner_within(MAX_OWNER_CHECK_AGE).await?;
             let path = object_path(name);
             match self.request(StorageOperation::Delete, name, |_| 0, || self.client.delete(&path)).await {
                 Err(ObjectStorageError::NotFound { .. }) => Ok(()),

@@ -4,6 +4,7 @@
 //! The id is committed before the marker is written, so a claim that a crash interrupts is repeated with the same id.
 
 use super::guard::BucketGuard;
+use super::heartbeat::OwnerHeartbeat;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::peers::IngesterPeers;
@@ -11,15 +12,15 @@ use control::catalog::{CatalogCommand, InstallationId};
 use control::state::ControlPart;
 use integrity::backup::check_restore_finished;
 use integrity::catalog_copies::{delete_copies_after, save_copy};
-use integrity::ownership::{
-    BucketClaim, BucketSurvey, HEARTBEAT_INTERVAL, HeartbeatWatch, OwnerActivity, OwnerMarker, write_heartbeat,
-};
+use integrity::ownership::{BucketClaim, BucketSurvey, HeartbeatWatch, OwnerActivity, OwnerMarker};
 use node::{ProcessFault, ProcessHealth, ProcessNode};
 use objects::{ObjectStorage, ObjectStorageError};
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-/// How often an adoption reads the heartbeat of the previous owner.
+/// How soon an id is restored that the bucket or this replica lacks.
+const RENEW_INTERVAL: Duration = Duration::from_secs(4);
+/// How often an adoption looks for an answer of the previous owner.
 const HEARTBEAT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Cheap to clone.
@@ -38,6 +39,7 @@ impl BucketClaims {
         node: &ProcessNode,
     ) -> BucketClaims {
         let guard = BucketGuard::start(store, Some(control.clone()), peers, node);
+        node.spawn_until_stop("ingester: heartbeat", OwnerHeartbeat::new(guard.clone()).run(control.clone()));
         let claims = BucketClaims { guard, control: control.clone() };
         node.spawn_until_stop("ingester: bucket claim", claims.clone().keep_claim());
         claims
@@ -115,26 +117,22 @@ impl BucketClaims {
             {
                 tracing::debug!(%error, "the claim of the bucket was not renewed; will retry");
             }
-            sleep(HEARTBEAT_INTERVAL).await;
+            sleep(RENEW_INTERVAL).await;
         }
     }
 
-    /// Restores the id where the bucket or this replica lacks it, and on the leader writes the heartbeat.
+    /// Restores the id where the bucket or this replica lacks it.
     async fn renew_claim(&self) -> Result<(), IngesterError> {
         let leads = self.control.leading_term().is_some();
         let has_id = self.control.catalog().installation().is_some();
-        if has_id && !leads {
+        let lacks_marker = self.guard.last_marker() == Some(OwnerMarker::Missing);
+        if has_id && !(leads && lacks_marker) {
             return Ok(());
         }
         match self.guard.check().await? {
             OwnerMarker::Missing if leads => self.claim_unmarked().await?,
             OwnerMarker::Claimed(claim) if !has_id => self.commit_id(&claim.installation, true).await?,
             _ => {}
-        }
-        if leads {
-            // The check above has just confirmed the owner. A write that hangs must not delay the next ones.
-            let written = timeout(HEARTBEAT_INTERVAL, write_heartbeat(&self.guard.unguarded_store, rand::random()));
-            written.await.unwrap_or(Ok(()))?;
         }
         Ok(())
     }
@@ -160,6 +158,7 @@ impl BucketClaims {
         self.guard.check_marker_is(expected).await?;
         fail::fail_point!("claim::before_marker");
         claim.write(store).await?;
+        self.guard.forget_marker();
         let previous = expected.owner().map(tracing::field::display);
         tracing::info!(installation = %claim.installation, previous, store = store.describe(), "bucket claimed");
         Ok(())

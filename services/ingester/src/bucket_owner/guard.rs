@@ -1,6 +1,6 @@
 //! Decides for every write and delete of a process whether the bucket is this installation's.
 //!
-//! Each check reads the marker. The verdict is kept as long as the marker stays the same, so the control group and the
+//! A check reads the marker. The verdict is kept as long as the marker stays the same, so the control group and the
 //! listing of the bucket are needed about once after a start.
 
 use crate::control::ControlReplica;
@@ -19,8 +19,11 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
 
-/// How often an idle process checks the owner, and how long a refusal is kept.
+/// How long a refusal is kept, and how often a local folder is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// How often a process that writes nothing checks a bucket. This only keeps its faults up to date, and the heartbeat
+/// notices changes sooner.
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_mins(10);
 /// The delay after a check without a verdict.
 const CHECK_RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -33,6 +36,7 @@ pub struct BucketGuard {
     replica: Option<ControlReplica>,
     peers: IngesterPeers,
     verdict: Arc<Mutex<Option<OwnerVerdict>>>,
+    last_read: Arc<Mutex<Option<MarkerRead>>>,
     /// One permit, so that concurrent writes wait for one listing.
     surveys: Arc<Semaphore>,
 }
@@ -41,6 +45,11 @@ struct OwnerVerdict {
     marker: OwnerMarker,
     refusal: Option<String>,
     at: Instant,
+}
+
+struct MarkerRead {
+    marker: OwnerMarker,
+    requested_at: Instant,
 }
 
 impl BucketGuard {
@@ -57,7 +66,15 @@ impl BucketGuard {
     ) -> BucketGuard {
         let health = node.health().clone();
         let surveys = Arc::new(Semaphore::new(1));
-        let guard = BucketGuard { unguarded_store, health, replica, peers, verdict: Arc::default(), surveys };
+        let guard = BucketGuard {
+            unguarded_store,
+            health,
+            replica,
+            peers,
+            verdict: Arc::default(),
+            last_read: Arc::default(),
+            surveys,
+        };
         node.spawn_until_stop("bucket owner checks", guard.clone().keep_checking());
         guard
     }
@@ -65,25 +82,53 @@ impl BucketGuard {
     /// Returns a handle that writes and deletes only while this installation owns the bucket.
     pub fn store(&self) -> ObjectStorage {
         let guard = self.clone();
-        self.unguarded_store.with_owner_check(move || {
+        self.unguarded_store.with_owner_check(move |max_age| {
             let guard = guard.clone();
-            async move { guard.check().await.map(drop) }.boxed()
+            async move { guard.check_unless_recent(max_age).await }.boxed()
         })
     }
 
     /// Raises and clears the fault before a write needs the bucket.
     async fn keep_checking(self) {
+        let max_age = if self.unguarded_store.is_local() { CHECK_INTERVAL } else { IDLE_CHECK_INTERVAL };
         loop {
             let has_verdict = !self.health.has_fault(ProcessFault::ObjectStore)
-                && matches!(self.check().await, Ok(_) | Err(ObjectStorageError::NotOwned { .. }));
+                && matches!(self.check_unless_recent(max_age).await, Ok(()) | Err(ObjectStorageError::NotOwned { .. }));
             sleep(if has_verdict { CHECK_INTERVAL } else { CHECK_RETRY_DELAY }).await;
         }
+    }
+
+    /// Makes no request if a marker that was requested less than `max_age` ago allows writes.
+    async fn check_unless_recent(&self, max_age: Duration) -> Result<(), ObjectStorageError> {
+        let is_recent = lock(&self.last_read).as_ref().is_some_and(|read| read.requested_at.elapsed() < max_age);
+        if is_recent && self.last_marker().is_some_and(|marker| self.known_refusal(&marker) == Some(None)) {
+            return Ok(());
+        }
+        self.check().await.map(drop)
+    }
+
+    /// Whether the last verdict allowed writes.
+    pub(super) fn was_owner(&self) -> bool {
+        lock(&self.verdict).as_ref().is_some_and(|verdict| verdict.refusal.is_none())
+    }
+
+    /// The marker that the last check found.
+    pub(super) fn last_marker(&self) -> Option<OwnerMarker> {
+        lock(&self.last_read).as_ref().map(|read| read.marker.clone())
+    }
+
+    /// Makes the next check read the marker.
+    pub(super) fn forget_marker(&self) {
+        *lock(&self.last_read) = None;
     }
 
     /// Returns the current marker if this installation may write. A store or a control group that does not answer is an
     /// error, but no verdict.
     pub(super) async fn check(&self) -> Result<OwnerMarker, ObjectStorageError> {
+        let requested_at = Instant::now();
         let marker = OwnerMarker::read(&self.unguarded_store).await?;
+        *lock(&self.last_read) = Some(MarkerRead { marker: marker.clone(), requested_at });
+
         let _permit = self.surveys.acquire().await;
         let refusal = match self.known_refusal(&marker) {
             Some(refusal) => refusal,

@@ -47,6 +47,13 @@ const BUCKET_OWNER: FindingKind = FindingKind {
     advice: "Correct objects.url and restart. If it is right, read the runbook before you run `ouro catalog adopt`.",
     docs: "docs/runbook.md#ourobucketnotowned",
 };
+const HEARTBEAT: FindingKind = FindingKind {
+    name: "heartbeat",
+    severity: FindingSeverity::Problem,
+    message: "the heartbeat in the bucket fails, so a new installation with the same objects.url could take it",
+    advice: "Repair the store, or give its credentials the rights to list, read and write under control/.",
+    docs: "docs/runbook.md#ouroobjectstoreaway",
+};
 const UPLOAD: FindingKind = FindingKind {
     name: "upload",
     severity: FindingSeverity::Problem,
@@ -100,13 +107,14 @@ pub const OTHER_FAULT: FindingKind = FindingKind {
 };
 
 /// The area of each known fault. The finding has the name of the fault.
-const KNOWN_FAULTS: [(&str, FindingKind); 12] = [
+const KNOWN_FAULTS: [(&str, FindingKind); 13] = [
     ("members", NO_MEMBERS),
     ("members", STOP_DELAYED),
     ("shards", NO_MAJORITY),
     ("shards", CONTROL_LOST),
     ("bucket", OBJECT_STORE),
     ("bucket", BUCKET_OWNER),
+    ("bucket", HEARTBEAT),
     ("bucket", UPLOAD),
     ("bucket", UNSAVED_CHANGES),
     ("disks", JOURNAL_FULL),

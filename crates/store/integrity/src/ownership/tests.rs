@@ -6,7 +6,8 @@ use block::{SegmentMeta, TenantPart};
 use bytes::Bytes;
 use control::catalog::{Catalog, CatalogCommand, InstallationId, SegmentEntry};
 use model::{ShardId, Signal, TenantId, TimeRange};
-use objects::{ObjectStorage, ObjectStorageSettings};
+use objects::{ObjectStorage, ObjectStorageError, ObjectStorageSettings};
+use std::time::Duration;
 
 /// The times at which this installation and another one flush.
 const OWN_TIME: i64 = 1000;
@@ -132,24 +133,84 @@ async fn markers_are_read_back() {
     }
 }
 
+/// A new installation that watches a bucket.
+struct Newcomer {
+    store: ObjectStorage,
+    watch: HeartbeatWatch,
+}
+
+impl Newcomer {
+    /// Has just challenged the owner.
+    async fn start() -> Newcomer {
+        let mut newcomer = Newcomer { store: empty_bucket(), watch: HeartbeatWatch::default() };
+        newcomer.check_after(Duration::ZERO, OwnerActivity::Absent).await;
+        claim(1).write(&newcomer.store).await.expect("written");
+        newcomer.check_after(MAX_OWNER_SILENCE, OwnerActivity::Unknown).await;
+        newcomer
+    }
+
+    async fn check_after(&mut self, pause: Duration, want: OwnerActivity) {
+        tokio::time::sleep(pause).await;
+        assert_eq!(self.watch.poll(&self.store).await.expect("read").1, want, "after {pause:?}");
+    }
+
+    async fn listing(&self) -> ControlListing {
+        ControlListing::take(&self.store).await.expect("listed")
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_owner_is_absent_only_if_it_was_never_seen_running() {
-    let store = empty_bucket();
-    let mut watch = HeartbeatWatch::default();
-    let mut poll_after = async |pause| {
-        tokio::time::sleep(pause).await;
-        watch.poll(&store).await.expect("read").1
-    };
-    assert_eq!(poll_after(HEARTBEAT_INTERVAL).await, OwnerActivity::Absent);
-    claim(1).write(&store).await.expect("written");
-    assert_eq!(poll_after(MAX_OWNER_SILENCE).await, OwnerActivity::Unknown);
-    assert_eq!(poll_after(HEARTBEAT_INTERVAL).await, OwnerActivity::Unknown);
-    assert_eq!(poll_after(MAX_OWNER_SILENCE).await, OwnerActivity::Absent);
-    claim(2).write(&store).await.expect("written");
-    assert_eq!(poll_after(MAX_OWNER_SILENCE).await, OwnerActivity::Unknown, "each owner gets the whole time");
-    write_heartbeat(&store, 1).await.expect("written");
-    assert_eq!(poll_after(HEARTBEAT_INTERVAL).await, OwnerActivity::Running);
-    assert_eq!(poll_after(10 * MAX_OWNER_SILENCE).await, OwnerActivity::Running);
-    OwnerMarker::write_vacant(&store).await.expect("written");
-    assert_eq!(poll_after(HEARTBEAT_INTERVAL).await, OwnerActivity::Absent);
+    let mut newcomer = Newcomer::start().await;
+    newcomer.check_after(HEARTBEAT_INTERVAL, OwnerActivity::Unknown).await;
+    newcomer.check_after(MAX_OWNER_SILENCE - HEARTBEAT_INTERVAL, OwnerActivity::Absent).await;
+
+    // Each owner gets the whole time.
+    claim(2).write(&newcomer.store).await.expect("written");
+    newcomer.check_after(MAX_OWNER_SILENCE, OwnerActivity::Unknown).await;
+    for challenge in newcomer.listing().await.open_challenges() {
+        challenge.answer(&newcomer.store).await.expect("written");
+    }
+    assert!(newcomer.listing().await.open_challenges().is_empty());
+    newcomer.check_after(MAX_OWNER_SILENCE, OwnerActivity::Running).await;
+    assert_eq!(newcomer.listing().await.answered_challenges().len(), 1, "the one to the first owner is left");
+    newcomer.check_after(10 * MAX_OWNER_SILENCE, OwnerActivity::Running).await;
+
+    OwnerMarker::write_vacant(&newcomer.store).await.expect("written");
+    newcomer.check_after(Duration::ZERO, OwnerActivity::Absent).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_owner_of_an_older_release_is_seen_running() {
+    let mut newcomer = Newcomer::start().await;
+    newcomer.store.put(heartbeat::LEGACY_HEARTBEAT_OBJECT, "1".into()).await.expect("written");
+    newcomer.check_after(MAX_OWNER_SILENCE, OwnerActivity::Running).await;
+    assert!(newcomer.listing().await.open_challenges().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_challenge_that_has_vanished_is_repeated() {
+    let mut newcomer = Newcomer::start().await;
+    newcomer.listing().await.open_challenges()[0].remove(&newcomer.store).await.expect("deleted");
+    newcomer.check_after(MAX_OWNER_SILENCE, OwnerActivity::Unknown).await;
+    newcomer.check_after(MAX_OWNER_SILENCE, OwnerActivity::Absent).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_request_is_no_silence() {
+    let mut newcomer = Newcomer::start().await;
+    // This handle cannot write the challenge that the other marker needs.
+    let failing = newcomer
+        .store
+        .with_owner_check(|_| Box::pin(async { Err(ObjectStorageError::NotOwned { why: String::new() }) }));
+    claim(2).write(&newcomer.store).await.expect("written");
+    for _ in 0..3 {
+        tokio::time::sleep(MAX_OWNER_SILENCE).await;
+        newcomer.watch.poll(&failing).await.expect_err("no challenge");
+    }
+
+    claim(1).write(&newcomer.store).await.expect("written");
+    newcomer.check_after(Duration::ZERO, OwnerActivity::Unknown).await;
+    newcomer.check_after(heartbeat::MIN_SILENCE_AFTER_ERROR / 2, OwnerActivity::Unknown).await;
+    newcomer.check_after(heartbeat::MIN_SILENCE_AFTER_ERROR / 2, OwnerActivity::Absent).await;
 }

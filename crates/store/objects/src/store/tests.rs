@@ -11,8 +11,10 @@ async fn the_owner_is_checked_around_writes_and_before_deletes() {
     let store = ObjectStorage::open(&ObjectStorageSettings::default(), dir.path()).expect("opens");
     let owned_for = |allowed: usize| {
         let checks = AtomicUsize::new(0);
-        store.with_owner_check(move || {
-            let is_owned = checks.fetch_add(1, Relaxed) < allowed;
+        store.with_owner_check(move |max_age| {
+            let earlier = checks.fetch_add(1, Relaxed);
+            assert!(earlier == 0 || max_age.is_zero(), "the check after a write must read the marker");
+            let is_owned = earlier < allowed;
             async move { is_owned.then_some(()).ok_or(ObjectStorageError::NotOwned { why: String::new() }) }.boxed()
         })
     };
@@ -31,7 +33,7 @@ async fn deletes_share_their_waits_and_stop_with_the_caller() {
     for index in 0..10 * MAX_CONCURRENT_DELETES {
         store.put(&format!("a/{index}"), "-".into()).await.expect("written");
     }
-    let slow = store.with_owner_check(|| tokio::time::sleep(ROUND_TRIP).map(Ok).boxed());
+    let slow = store.with_owner_check(|_| tokio::time::sleep(ROUND_TRIP).map(Ok).boxed());
     let list = async || store.list("a").await.expect("listed");
 
     let start = tokio::time::Instant::now();
