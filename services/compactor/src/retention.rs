@@ -11,6 +11,7 @@ mod expired_objects;
 mod guard;
 mod held_rows;
 mod ledger;
+mod ledger_store;
 mod publisher;
 
 pub use expired_objects::expired_objects;

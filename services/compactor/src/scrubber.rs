@@ -9,6 +9,7 @@ use crate::error::CompactorError;
 use crate::merger::BlockMerger;
 use control::catalog::Catalog;
 use model::{CompactCollect, CompactSort};
+use objects::VersionedObject;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,10 +17,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
-const PROGRESS_OBJECT: &str = "control/scrub";
+const PROGRESS_FOLDER: &str = "control/scrub-progress";
+const LEGACY_PROGRESS_OBJECT: &str = "control/scrub";
 /// An object counts at least this much, which bounds the rate of requests.
 const MIN_COUNTED_BYTES: u64 = 32 << 10;
 /// Objects are read again after one `compactor.interval` for each of these, up to a week at the default interval.
+/// In a pass, each object counts at least this much, or a small store would be read whole at every interval.
 const BYTES_PER_IDLE_INTERVAL: u64 = 16 << 20;
 const MAX_IDLE_INTERVALS: u64 = 1000;
 
@@ -78,7 +81,8 @@ impl ObjectScrubber {
         let after = self.continue_pass(&catalog, saved.after.clone(), deadline).await?;
         let progress = ScrubProgress { after, damaged: self.rechecks.keys().cloned().collect() };
         if progress != saved {
-            self.merger.store.put(PROGRESS_OBJECT, serde_json::to_vec(&progress).unwrap_or_default().into()).await?;
+            let json = serde_json::to_vec(&progress).unwrap_or_default();
+            progress_object().write(&self.merger.store, json.into()).await?;
             self.saved = Some(progress);
         }
         Ok(())
@@ -86,7 +90,7 @@ impl ObjectScrubber {
 
     /// Without readable progress, a pass starts from the beginning.
     async fn load_progress(&self) -> Result<ScrubProgress, CompactorError> {
-        let json = self.merger.store.get_if_exists(PROGRESS_OBJECT).await?.unwrap_or_default();
+        let json = progress_object().read(&self.merger.store).await?.unwrap_or_default();
         Ok(serde_json::from_slice(&json).unwrap_or_default())
     }
 
@@ -122,7 +126,7 @@ impl ObjectScrubber {
         let segments = catalog.segments().map(|segment| (&segment.name, segment.bytes));
         let mut objects: Vec<_> = segments.chain(catalog.blocks().map(|block| (&block.name, block.bytes))).collect();
         objects.extend(catalog.all_derived_objects().map(|entry| (&entry.name, entry.bytes)));
-        let total_bytes = objects.iter().map(|(_, bytes)| MIN_COUNTED_BYTES.max(*bytes)).sum();
+        let total_bytes = objects.iter().map(|(_, bytes)| BYTES_PER_IDLE_INTERVAL.max(*bytes)).sum();
         objects.retain(|(name, _)| **name > after);
         node::run_blocking(|| objects.sort_unstable());
 
@@ -173,4 +177,8 @@ impl ObjectScrubber {
     fn idle_time(&self, bytes: u64) -> Duration {
         self.merger.settings.interval * (bytes / BYTES_PER_IDLE_INTERVAL).min(MAX_IDLE_INTERVALS) as u32
     }
+}
+
+fn progress_object() -> VersionedObject {
+    VersionedObject::new(PROGRESS_FOLDER).with_legacy_name(LEGACY_PROGRESS_OBJECT)
 }

@@ -52,6 +52,8 @@ impl FeatureVersion {
     pub const UNLISTED_DELETES: FeatureVersion = FeatureVersion(8);
     /// Compactors tell distributors by which retention they destroy rows.
     pub const APPLIED_RETENTION: FeatureVersion = FeatureVersion(8);
+    /// Compactors read the retention ledger from numbered objects.
+    pub const VERSIONED_LEDGER: FeatureVersion = FeatureVersion(8);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(8);
 

@@ -6,6 +6,7 @@ use crate::group_reports::GroupReports;
 use crate::leader_lookup;
 use crate::mesh::Mesh;
 use control::placement::PlacementTable;
+use control::state::FeatureVersion;
 use futures::future::BoxFuture;
 use model::clock::unix_millis;
 use model::{GroupId, Role, ShardId, lock};
@@ -119,6 +120,12 @@ impl ShardDirectory {
         }
         times.sort_unstable();
         times[(times.len() - 1) / 2]
+    }
+
+    /// Returns a feature version that the cluster has reached. It is too low while the control group has no leader.
+    pub async fn feature_version(&self) -> FeatureVersion {
+        let DirectorySource::Cluster(mesh) = &self.inner.way else { return FeatureVersion::SUPPORTED };
+        GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await.feature_version().unwrap_or(FeatureVersion::INITIAL)
     }
 
     /// A link to the control group. Each request goes to any live ingester.

@@ -1,4 +1,4 @@
-//! Keeps the ledger in the bucket, as JSON in one zstd frame with a checksum.
+//! Keeps the ledger up to date, in memory and in the bucket.
 //!
 //! The janitor writes it at each maintenance. Everyone else brings a copy up to date and drops it after use, so a
 //! compactor whose settings differ from the janitor's destroys only what both allow. If two writes race, a wait gets
@@ -6,14 +6,13 @@
 
 use super::held_rows::{HeldRows, find_held_rows};
 use super::ledger::{LedgerInputs, RetentionLedger};
+use super::ledger_store::LedgerStore;
 use super::publisher::publish_rules;
 use crate::control_group::ControlGroup;
 use crate::error::CompactorError;
 use crate::settings::CompactorSettings;
 use control::catalog::Catalog;
 use control::retention::{ExpiryRules, RulesByTenant};
-use integrity::IntegrityError;
-use integrity::compression::{compress_json, decompress};
 use mesh::ShardDirectory;
 use model::{CompactCollect, TenantId, lock};
 use node::ClockJumpLimits;
@@ -26,7 +25,6 @@ use tenancy::{LimitTable, TenantLimits};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-const LEDGER_NAME: &str = "retention/ledger.json.zst";
 /// How soon changed limits show in the metrics.
 const LIMIT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -35,7 +33,7 @@ pub struct RetentionGuard {
     signals: SignalRegistry,
     limits: Arc<LimitTable>,
     directory: ShardDirectory,
-    store: ObjectStorage,
+    store: LedgerStore,
     /// Locked from a read to the write that follows it, so that the janitor does not undo a confirmation.
     known: tokio::sync::Mutex<Option<KnownLedger>>,
     /// For the metrics.
@@ -48,6 +46,8 @@ struct KnownLedger {
     ledger: RetentionLedger,
     /// When this process first saw it.
     seen_at: Instant,
+    /// Whether this process stored it as the janitor.
+    is_own: bool,
 }
 
 impl RetentionGuard {
@@ -63,21 +63,27 @@ impl RetentionGuard {
             signals,
             limits,
             directory,
-            store,
+            store: LedgerStore::new(store),
             known: Default::default(),
             held: Mutex::default(),
             applied_rules: watch::Sender::new(None),
         }
     }
 
-    /// Returns the ledger as of now.
+    /// Returns the ledger as of now. Between two maintenances, the janitor does not read what it has stored. It may then
+    /// miss a confirmation at another compactor, which only keeps rows for longer.
     pub async fn current(&self, catalog: &Catalog) -> Result<RetentionLedger, CompactorError> {
-        Ok(self.read_and_advance(&mut *self.known.lock().await, catalog).await?.ledger)
+        let mut known = self.known.lock().await;
+        let max_age = self.settings.interval.saturating_add(self.settings.lease);
+        if !known.as_ref().is_some_and(|known| known.is_own && known.seen_at.elapsed() < max_age) {
+            self.refresh(&mut known).await?;
+        }
+        Ok(self.advance(&mut known, catalog).await.ledger)
     }
 
     /// Stores the ledger as of now, and returns it.
     pub async fn record(&self, catalog: &Catalog) -> Result<RetentionLedger, CompactorError> {
-        self.update(catalog, |_| {}).await
+        self.update(catalog, true, |_| {}).await
     }
 
     /// Ends the waits of one tenant, or all. Returns the rows that they held back.
@@ -87,7 +93,7 @@ impl RetentionGuard {
             released = find_held_rows(catalog, ledger);
             ledger.confirm(only);
         };
-        let ledger = self.update(catalog, confirm).await?;
+        let ledger = self.update(catalog, false, confirm).await?;
 
         let still_held = self.report(catalog, &ledger);
         released.retain(|rows| !still_held.contains(rows));
@@ -96,7 +102,8 @@ impl RetentionGuard {
 
     /// Returns the rows that wait.
     pub async fn held_rows(&self, catalog: &Catalog) -> Result<Vec<HeldRows>, CompactorError> {
-        Ok(self.report(catalog, &self.current(catalog).await?))
+        self.refresh(&mut *self.known.lock().await).await?;
+        self.update_held_rows(catalog).await
     }
 
     /// Keeps the metrics and the distributors up to date. Never returns.
@@ -107,7 +114,7 @@ impl RetentionGuard {
     async fn watch_held_rows(&self, control: &ControlGroup) {
         loop {
             let limits = self.limits.default_limits();
-            let counted = async { self.held_rows(&control.catalog(0).await?).await }.await;
+            let counted = async { self.update_held_rows(&control.catalog(0).await?).await }.await;
             let pause = match counted {
                 // A new installation must be seen before its first flush.
                 Err(CompactorError::Control(_) | CompactorError::Timeout { .. }) => LIMIT_POLL_INTERVAL,
@@ -136,6 +143,10 @@ impl RetentionGuard {
         out.gauge("ouro_compactor_held_remaining_seconds", help, &[], remaining as f64);
     }
 
+    async fn update_held_rows(&self, catalog: &Catalog) -> Result<Vec<HeldRows>, CompactorError> {
+        Ok(self.report(catalog, &self.current(catalog).await?))
+    }
+
     /// Updates what metrics and distributors know of the ledger. Returns the rows that wait.
     fn report(&self, catalog: &Catalog, ledger: &RetentionLedger) -> Vec<HeldRows> {
         self.applied_rules.send_replace(Some(ledger.rules_by_tenant()));
@@ -153,28 +164,30 @@ impl RetentionGuard {
     async fn update(
         &self,
         catalog: &Catalog,
+        is_maintenance: bool,
         change: impl FnOnce(&mut RetentionLedger),
     ) -> Result<RetentionLedger, CompactorError> {
         let mut known = self.known.lock().await;
-        let mut next = self.read_and_advance(&mut known, catalog).await?;
+        self.refresh(&mut known).await?;
+        let mut next = self.advance(&mut known, catalog).await;
         change(&mut next.ledger);
 
-        let data = compress_json(&next.ledger).map_err(IntegrityError::from)?;
-        self.store.put(LEDGER_NAME, data.into()).await?;
+        self.store.write(&next.ledger, self.directory.feature_version().await).await?;
+        next.is_own = is_maintenance;
         Ok(known.insert(next).ledger.clone())
     }
 
-    /// Updates `known` from the bucket, and returns a copy of it as of now.
-    async fn read_and_advance(
-        &self,
-        known: &mut Option<KnownLedger>,
-        catalog: &Catalog,
-    ) -> Result<KnownLedger, CompactorError> {
-        let stored = self.read_ledger().await?;
+    /// Updates `known` from the bucket.
+    async fn refresh(&self, known: &mut Option<KnownLedger>) -> Result<(), CompactorError> {
+        let stored = self.store.read().await?;
         if let Some(ledger) = stored.filter(|stored| known.as_ref().is_none_or(|known| known.ledger != *stored)) {
-            *known = Some(KnownLedger { ledger, seen_at: Instant::now() });
+            *known = Some(KnownLedger { ledger, seen_at: Instant::now(), is_own: false });
         }
+        Ok(())
+    }
 
+    /// Returns a copy of `known` as of now. Begins a ledger if there is none.
+    async fn advance(&self, known: &mut Option<KnownLedger>, catalog: &Catalog) -> KnownLedger {
         let wall_ms = self.directory.agreed_time_ms().await;
         let now = Instant::now();
         let rules = self.read_configured_rules();
@@ -185,12 +198,12 @@ impl RetentionGuard {
             if catalog.tenants().is_empty() {
                 ledger.confirm(None);
             }
-            KnownLedger { ledger, seen_at: now }
+            KnownLedger { ledger, seen_at: now, is_own: false }
         });
 
         let mut ledger = known.ledger.clone();
         ledger.advance(now - known.seen_at, &inputs);
-        Ok(KnownLedger { ledger, seen_at: now })
+        KnownLedger { ledger, seen_at: now, is_own: false }
     }
 
     fn read_configured_rules(&self) -> RulesByTenant {
@@ -200,13 +213,6 @@ impl RetentionGuard {
         let named = self.limits.named_tenants().into_iter();
         let tenants = named.map(|tenant| (tenant.clone(), rules_of(&self.limits.tenant_limits(&tenant))));
         RulesByTenant { defaults: rules_of(&self.limits.default_limits()), tenants: tenants.compact_collect() }
-    }
-
-    /// Returns `None` if it is missing or damaged.
-    async fn read_ledger(&self) -> Result<Option<RetentionLedger>, CompactorError> {
-        let Some(data) = self.store.get_if_exists(LEDGER_NAME).await? else { return Ok(None) };
-        let decoded = decompress(&data).and_then(|json| Ok(serde_json::from_slice(&json)?));
-        Ok(decoded.inspect_err(|error| tracing::warn!(object = LEDGER_NAME, %error, "damaged object ignored")).ok())
     }
 
     fn jump_limits(&self) -> ClockJumpLimits {

@@ -94,7 +94,10 @@ async fn the_background_check_continues_after_a_restart() {
         })
     };
     let compactor = start(&process);
-    wait_until("the progress is saved", async || process.store.get("control/scrub").await.is_ok()).await;
+    wait_until("the progress is saved", async || {
+        !process.store.list("control/scrub-progress").await.expect("listed").is_empty()
+    })
+    .await;
     wait_for_report(&compactor, &name, &[]).await;
     process.stop().await;
 
