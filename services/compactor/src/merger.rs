@@ -10,13 +10,15 @@ use crate::merge_planner::{MergeJob, count_blocks};
 use crate::merge_progress::{MergeProgress, ProgressGuard};
 use crate::retention::RetentionGuard;
 use crate::settings::CompactorSettings;
-use block::{BlockMeta, PartSections, SegmentReader, TenantPart};
+use block::{BlockError, BlockMeta, PartSections, SegmentReader, TenantPart};
+use bytes::Bytes;
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
 use control::deletes::DeleteRequest;
+use integrity::LoadedObject;
 use integrity::loss_marker::{LossMarker, MARKER_SERIAL_BIT};
 use model::{CompactCollect, TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
-use objects::{ObjectStorage, UploadBody};
+use objects::{ObjectHandle, ObjectStorage, UploadBody};
 use signals::{MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -28,6 +30,9 @@ use tracing::Instrument;
 
 /// Parts up to this size are read completely.
 pub const MAX_WHOLE_READ_BYTES: u64 = 4 << 20;
+/// Inputs up to this size are loaded by one request instead of four, as long as they fit `MAX_LOADED_BYTES` together.
+const MAX_SMALL_OBJECT_BYTES: u64 = 1 << 20;
+const MAX_LOADED_BYTES: u64 = 16 << 20;
 
 /// What merging needs.
 pub struct BlockMerger {
@@ -121,9 +126,23 @@ impl BlockMerger {
     }
 
     async fn open_objects(&self, names: Vec<String>) -> Result<Vec<SegmentReader>, CompactorError> {
-        let objects: Vec<_> = names.iter().map(|name| self.store.object(name)).collect();
-        let open = move || objects.into_iter().map(SegmentReader::open).collect::<Result<Vec<_>, _>>();
-        Ok(self.compute.run(WorkKind::Compactions, open).await?)
+        let catalog = self.control.catalog(0).await?;
+        let mut room_bytes = if self.store.is_local() { 0 } else { MAX_LOADED_BYTES };
+        let mut objects = Vec::new();
+        for name in names {
+            let mut data = None;
+            if let Some(bytes) = catalog.object_bytes(&name)
+                && bytes <= room_bytes.min(MAX_SMALL_OBJECT_BYTES)
+            {
+                room_bytes -= bytes;
+                data = Some(self.store.get(&name).await.map_err(BlockError::from)?);
+            }
+            objects.push((self.store.object(&name), data));
+        }
+
+        let open_all =
+            move || objects.into_iter().map(|(object, data)| open_object(object, data)).collect::<Result<Vec<_>, _>>();
+        Ok(self.compute.run(WorkKind::Compactions, open_all).await?)
     }
 
     /// Opens the tenant's parts that sampling must compare the inputs with. Returns `None` if one is damaged or lost.
@@ -319,5 +338,13 @@ impl TenantMerge {
         };
         let parts = signal.merge(sections, &request);
         parts.map_err(|source| CompactorError::Merge { signal: signal.profile().signal, tenant, source })
+    }
+}
+
+/// `data` is the whole object, if it is loaded.
+fn open_object(object: ObjectHandle, data: Option<Bytes>) -> Result<SegmentReader, BlockError> {
+    match data {
+        Some(data) => SegmentReader::open(LoadedObject { name: object.name().to_owned(), data }),
+        None => SegmentReader::open(object),
     }
 }
