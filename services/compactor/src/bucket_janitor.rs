@@ -17,6 +17,7 @@ use control::catalog::object_name::OBJECT_FOLDERS;
 use control::catalog::{Catalog, CatalogCommand, CatalogReply};
 use control::deletes::DeleteReply;
 use futures::TryStreamExt;
+use integrity::usage_reports::UsageReportSchedule;
 use mesh::ShardDirectory;
 use node::StopSignal;
 use objects::ListedObject;
@@ -35,8 +36,7 @@ pub struct BucketJanitor {
     unnamed: UnnamedObjects,
     /// The catalog version of the last backup.
     saved_version: Option<u64>,
-    /// The catalog version and the day of the last usage reports.
-    reported: Option<(u64, i64)>,
+    usage_reports: UsageReportSchedule,
     /// Catalog versions of merges with damaged blocks that cannot be rebuilt, because their inputs are damaged too.
     damaged_merges: HashSet<u64>,
     removals: TenantRemovals,
@@ -51,7 +51,7 @@ impl BucketJanitor {
             counters,
             unnamed: UnnamedObjects::default(),
             saved_version: None,
-            reported: None,
+            usage_reports: UsageReportSchedule::default(),
             damaged_merges: HashSet::new(),
             removals: TenantRemovals::default(),
             remains: DerivedRemains::default(),
@@ -252,9 +252,9 @@ impl BucketJanitor {
     async fn save_usage(&mut self, lease: &HeldLease) -> Result<(), CompactorError> {
         let catalog = self.current_catalog(lease).await?;
         let today = integrity::usage_reports::today();
-        if catalog.version() > 0 && self.reported != Some((catalog.version(), today)) {
+        if self.usage_reports.is_due(catalog.version(), today) {
             integrity::usage_reports::save_reports(&self.merger.store, &catalog, today).await?;
-            self.reported = Some((catalog.version(), today));
+            self.usage_reports.record_save(catalog.version(), today);
         }
         Ok(())
     }

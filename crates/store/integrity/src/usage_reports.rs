@@ -7,6 +7,32 @@ use jiff::Timestamp;
 use model::CompactCollect;
 use objects::{ObjectStorage, ObjectStorageError};
 use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Readers add what the catalog knows of recent days, so a report need not be current. This bounds the writes of a key.
+const MIN_SAVE_INTERVAL: Duration = Duration::from_hours(1);
+
+/// Decides when the reports are saved: once a day at least, and at most hourly within a day.
+#[derive(Default)]
+pub struct UsageReportSchedule(Option<SavedReports>);
+
+struct SavedReports {
+    catalog_version: u64,
+    day: i64,
+    at: Instant,
+}
+
+impl UsageReportSchedule {
+    pub fn is_due(&self, catalog_version: u64, today: i64) -> bool {
+        let Some(saved) = &self.0 else { return catalog_version > 0 };
+        saved.day != today || (saved.catalog_version != catalog_version && saved.at.elapsed() >= MIN_SAVE_INTERVAL)
+    }
+
+    pub fn record_save(&mut self, catalog_version: u64, today: i64) {
+        self.0 = Some(SavedReports { catalog_version, day: today, at: Instant::now() });
+    }
+}
 
 pub fn format_day(day: i64) -> String {
     Timestamp::from_millisecond(day.saturating_mul(DAY_MS)).unwrap_or_default().strftime("%F").to_string()
@@ -48,4 +74,19 @@ pub async fn save_reports(store: &ObjectStorage, catalog: &Catalog, today: i64) 
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn changes_are_saved_hourly_and_a_new_day_at_once() {
+        let mut schedule = UsageReportSchedule::default();
+        assert!(!schedule.is_due(0, 7) && schedule.is_due(1, 7));
+        schedule.record_save(1, 7);
+        assert!(!schedule.is_due(2, 7) && schedule.is_due(1, 8));
+        tokio::time::sleep(MIN_SAVE_INTERVAL).await;
+        assert!(!schedule.is_due(1, 7) && schedule.is_due(2, 7));
+    }
 }

@@ -83,6 +83,10 @@ impl TenantDocuments {
         let name = self.object_name(id)?;
         let bytes = json.len();
         let previous = self.read(id).await?;
+        // A script may save the same document every minute, and buckets limit the versions of a key.
+        if previous.as_ref() == Some(&json) {
+            return Ok(());
+        }
         if previous.as_ref().is_some_and(|previous| previous.len() >= bytes) {
             return Ok(self.store.put(&name, json).await?);
         }

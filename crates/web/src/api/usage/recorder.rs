@@ -32,12 +32,14 @@ struct ApplicationRecorder {
     store: ObjectStorage,
     /// Days before yesterday that need no more work.
     complete_days: BTreeSet<i64>,
+    /// The settled hour, counted from 1970, in which a round found nothing to measure. Its other rounds are skipped.
+    idle_hour: Option<i64>,
 }
 
 /// Never ends.
 pub fn record_applications(querier: Querier, store: ObjectStorage, gate: Arc<AccessGate>) -> BoxFuture<'static, ()> {
     let meter = ApplicationMeter::new(&querier, &gate);
-    let mut recorder = ApplicationRecorder { meter, store, complete_days: BTreeSet::new() };
+    let mut recorder = ApplicationRecorder { meter, store, complete_days: BTreeSet::new(), idle_hour: None };
     Box::pin(async move {
         loop {
             tokio::time::sleep(ROUND_INTERVAL.mul_f64(0.5 + rand::random::<f64>())).await;
@@ -51,16 +53,26 @@ pub fn record_applications(querier: Querier, store: ObjectStorage, gate: Arc<Acc
 impl ApplicationRecorder {
     /// Measures today, yesterday, and at most one older day. `now` returns Unix seconds.
     async fn run_round(&mut self, limits: &LimitTable, now: impl Fn() -> i64) -> Result<(), ObjectStorageError> {
+        let settled_hour = (now() - SETTLE_SECONDS) / HOUR_SECONDS;
+        if self.idle_hour == Some(settled_hour) {
+            return Ok(());
+        }
+
         let today = now() / DAY_SECONDS;
+        let mut had_work = false;
         for day in [today - 1, today] {
-            self.record_day(limits, day, now()).await?;
+            had_work |= self.record_day(limits, day, now()).await?;
         }
         self.complete_days.retain(|day| *day >= today - MAX_BACKFILL_DAYS);
         for day in (today - MAX_BACKFILL_DAYS..today - 1).rev() {
             if !self.complete_days.contains(&day) && self.record_day(limits, day, now()).await? {
-                break;
+                return Ok(());
             }
             self.complete_days.insert(day);
+        }
+
+        if !had_work {
+            self.idle_hour = Some(settled_hour);
         }
         Ok(())
     }
@@ -71,9 +83,13 @@ impl ApplicationRecorder {
         let until_seconds = (settled_hours * HOUR_SECONDS).min(DAY_SECONDS);
         let senders = load_report(&self.store, day).await?.into_iter();
         let senders = senders.filter(|(_, usage)| usage.log_lines > 0 || usage.samples > 0);
+        let mut due: Vec<TenantId> = senders.map(|(tenant, _)| tenant).collect();
+        if due.is_empty() {
+            return Ok(false);
+        }
+
         let mut shares = DayShares::load(&self.store, day).await?;
         let done_seconds = |tenant: &TenantId| shares.tenants.get(tenant).map_or(0, |own| own.done_seconds);
-        let mut due: Vec<TenantId> = senders.map(|(tenant, _)| tenant).collect();
         due.retain(|tenant| done_seconds(tenant) < until_seconds);
         // Those that the last round did not reach come first.
         due.compact_sort_by_key(done_seconds);
@@ -121,7 +137,7 @@ mod tests {
             store.put(&format!("usage/{}.json", format_day(*day)), report.into()).await.expect("stored");
         }
         let meter = ApplicationMeter { query_routes: Router::new().fallback(answer) };
-        ApplicationRecorder { meter, store, complete_days: BTreeSet::new() }
+        ApplicationRecorder { meter, store, complete_days: BTreeSet::new(), idle_hour: None }
     }
 
     async fn run_at(recorder: &mut ApplicationRecorder, minute: i64) {
@@ -149,6 +165,18 @@ mod tests {
             (90, "broken:1/0 team:1/5"),
             (130, "broken:1/0 team:2/10"),
         ] {
+            run_at(&mut recorder, minute).await;
+            assert_eq!(describe(&recorder, DAY).await, expected, "at minute {minute}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_hour_without_work_has_one_round() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut recorder = new_recorder(folder.path(), &[]).await;
+        run_at(&mut recorder, 70).await;
+        new_recorder(folder.path(), &[DAY]).await;
+        for (minute, expected) in [(129, ""), (130, "broken:0/0 team:2/5")] {
             run_at(&mut recorder, minute).await;
             assert_eq!(describe(&recorder, DAY).await, expected, "at minute {minute}");
         }
