@@ -8,13 +8,19 @@ use crate::backup::{MAX_CONCURRENT_COPIES, TransferProgress};
 use crate::catalog_copies::COPIES_FOLDER;
 use control::catalog::object_name::OBJECT_FOLDERS;
 use futures::{StreamExt, stream};
-use objects::{ObjectStorage, ObjectStorageError};
+use objects::ObjectStorage;
 use std::collections::HashMap;
 use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A backup may run in the container of an ingester. A larger object is copied alone.
 const MAX_BYTES_IN_FLIGHT: u64 = 128 << 20;
+
+enum CopyOutcome {
+    Copied(ObjectCopy),
+    /// The source says that it has no object of this name.
+    Gone(String),
+}
 
 /// Copies the segments and blocks of the snapshot's catalog, and all documents, unless the repository has them.
 ///
@@ -52,21 +58,21 @@ pub async fn copy_snapshot(
     let memory = Semaphore::new(MAX_BYTES_IN_FLIGHT as usize);
     let copy_object = async |(name, created, bytes): (&String, i64, u64)| {
         let _permit = memory.acquire_many(bytes.min(MAX_BYTES_IN_FLIGHT) as u32).await;
-        let data = source.get(name).await?;
+        let Some(data) = source.get_if_exists(name).await? else { return Ok(CopyOutcome::Gone(name.clone())) };
         let copy = ObjectCopy { name: name.clone(), created, bytes: data.len() as u64, checksum: xxh3_64(&data) };
         if !stored.contains(&copy) {
             repository.write_copy(&copy, data).await?;
             progress(copy.bytes);
         }
-        Ok::<_, BackupError>(copy)
+        Ok::<_, BackupError>(CopyOutcome::Copied(copy))
     };
     let mut copies = stream::iter(to_read).map(copy_object).buffer_unordered(MAX_CONCURRENT_COPIES);
     while let Some(result) = copies.next().await {
-        match result {
+        match result? {
+            CopyOutcome::Copied(copy) => manifest.objects.push(copy),
             // Tenants delete documents at any time, and nothing refers to them.
-            Err(BackupError::Store(ObjectStorageError::NotFound { name })) if is_document(&name) => {}
-            Err(BackupError::Store(ObjectStorageError::NotFound { name })) => manifest.missing.push(name),
-            result => manifest.objects.push(result?),
+            CopyOutcome::Gone(name) if is_document(&name) => {}
+            CopyOutcome::Gone(name) => manifest.missing.push(name),
         }
     }
     Ok(manifest)
