@@ -46,6 +46,7 @@ pub fn rebuild_catalog(store: &ObjectStorage) -> BoxFuture<'_, Result<RebuiltCat
         let named = catalog.segments().map(|segment| &segment.name).chain(catalog.blocks().map(|block| &block.name));
         let missing = named.filter(|name| !present.contains(name.as_str()));
         faults.extend(missing.map(|name| format!("{name} is missing")));
+        catalog.forget_merges_without_inputs(|name| present.contains(name));
 
         let blocks = LaterBlocks::read(store, &catalog, &listed).await?;
         let steps = later_segments::continue_shards(store, &catalog, &listed, &blocks.flush_positions()).await?;

@@ -47,6 +47,12 @@ impl Catalog {
         self.version = self.version.max(version);
     }
 
+    /// A copy can be older than the confirmation of a merge, after which its inputs were deleted. Nothing would confirm
+    /// that merge again.
+    pub fn forget_merges_without_inputs(&mut self, is_stored: impl Fn(&str) -> bool) {
+        self.merge_records.0.retain(|record| record.of.iter().any(|name| is_stored(name)));
+    }
+
     /// Lets all shards continue far beyond their last segments. The lost logs may have had further ones, which are
     /// still being copied to the bucket. New segments must neither take their names nor make them look replaced.
     pub fn skip_entries(&mut self) {
