@@ -1,6 +1,7 @@
 //! `ouro plan`: estimates the size and cost of a cluster. loadtest/README.md has the measurements behind it.
 
 mod args;
+mod bucket_traffic;
 mod costs;
 mod estimate;
 
@@ -29,9 +30,15 @@ pub fn print_plan(args: &PlanArgs) -> anyhow::Result<()> {
     let services: Vec<_> = plan.services.iter().map(service_row).collect();
     println!("{}", format_table(&["service", "replicas", "cores each", "memory GiB", "disk GiB"], &services));
     println!(
-        "bucket: {}; shards.logs, and limits.shards of a tenant that sends it all: {}\n",
+        "bucket: {}; shards.logs, and limits.shards of a tenant that sends it all: {}",
         ByteSize(plan.bucket_bytes),
         plan.log_shards
+    );
+    println!(
+        "a day, without queries: {} writes and listings, {} reads; the scrub reads {}\n",
+        plan.bucket_traffic.writes_per_day,
+        plan.bucket_traffic.reads_per_day,
+        ByteSize(plan.bucket_traffic.scrub_bytes_per_day)
     );
     let costs = plan.monthly_costs.iter().chain([(&"total", &plan.monthly_total)]);
     let costs: Vec<_> = costs.map(|(item, cost)| vec![item.to_string(), format!("{cost:.0}")]).collect();

@@ -68,6 +68,15 @@ pub struct UnitPrices {
     /// A GiB in the bucket for a month.
     #[arg(long, default_value = "0.023", value_parser = parse_amount)]
     pub bucket_price: f64,
+    /// A thousand writes or listings of the bucket.
+    #[arg(long, default_value = "0.005", value_parser = parse_amount)]
+    pub write_price: f64,
+    /// A thousand reads from the bucket.
+    #[arg(long, default_value = "0.0004", value_parser = parse_amount)]
+    pub read_price: f64,
+    /// A GiB that the scrub reads from the bucket. Clouds charge for it if the cluster runs elsewhere.
+    #[arg(long, default_value = "0", value_parser = parse_amount)]
+    pub egress_price: f64,
     /// A GiB from one zone to another.
     #[arg(long, default_value = "0.02", value_parser = parse_amount)]
     pub traffic_price: f64,

@@ -33,6 +33,11 @@ pub const MEMORY_BYTES_PER_SERIES: f64 = 500.0;
 /// In each ingester, querier and compactor.
 pub const CATALOG_BYTES_PER_BLOCK: f64 = 560.0;
 
+// Measured by `loadtest/idle_requests.py`, for a cluster.
+/// With listings.
+pub const IDLE_WRITES_PER_DAY: f64 = 6500.0;
+pub const IDLE_READS_PER_DAY: f64 = 3000.0;
+
 // Measured by `loadtest/logs/scale.py --days 7`, which prints each by its name.
 /// One pass over the lines, for both kinds of derived objects.
 pub const DERIVE_CPU_SECONDS_PER_GB: f64 = 17.2;

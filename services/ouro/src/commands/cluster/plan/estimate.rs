@@ -1,6 +1,7 @@
 //! The model: the costs of rows and requests, multiplied by the load, with headroom. It assumes three zones.
 
 use super::args::{PlanArgs, PlannedCompression};
+use super::bucket_traffic::{BucketLoad, BucketTraffic};
 use super::costs::{
     BENCHMARK_GB_PER_DAY, BUCKET_BYTES, CATALOG_BYTES_PER_BLOCK, DERIVE_CPU_SECONDS_PER_GB, HOME_CPU_SECONDS,
     INDEX_BYTES_PER_GB, INGESTER_CPU_SECONDS, MEMORY_BYTES_PER_SERIES, MERGE_CPU_SECONDS, PARSE_CPU_SECONDS_PER_GB,
@@ -29,6 +30,10 @@ const DERIVE_PASSES: f64 = 2.0;
 const MIN_DERIVED_BYTES_PER_DAY: f64 = 0.25 * GIB;
 /// `compactor.block_bytes`.
 const BLOCK_GB: f64 = 2.0 * GIB / 1e9;
+/// `ingester.flush.bytes`.
+const SEGMENT_GB: f64 = 0.5 * GIB / 1e9;
+/// Each shard flushes at least every `ingester.flush.age`.
+const MIN_FLUSHES_PER_DAY: f64 = 96.0;
 /// Indexes of past days are merged up to 4 GiB.
 const MEAN_INDEX_BYTES: f64 = 3.2 * GIB;
 /// Those of the current day, which are not merged yet.
@@ -39,6 +44,7 @@ const MIN_STANDBY_SERIES: f64 = 25e3;
 const STANDBY_MEMORY_SHARE: f64 = 0.75;
 
 const DAY_SECONDS: f64 = 86_400.0;
+const MONTH_DAYS: f64 = 30.0;
 const GIB: f64 = (1 << 30) as f64;
 
 #[derive(Debug, Serialize)]
@@ -48,6 +54,7 @@ pub struct CapacityPlan {
     pub services: Vec<ServiceSize>,
     pub log_shards: u32,
     pub bucket_bytes: u64,
+    pub bucket_traffic: BucketTraffic,
     pub blocks: u64,
     pub monthly_costs: BTreeMap<&'static str, f64>,
     pub monthly_total: f64,
@@ -135,7 +142,13 @@ impl CapacityPlan {
         ];
 
         let bucket_bytes = mean.per_second(BUCKET_BYTES) * args.retention.as_secs_f64() + stored.derived_bytes();
-        let traffic_bytes = mean.per_second(writes.journal_bytes) * ZONE_CROSSINGS * 30.0 * DAY_SECONDS;
+        let log_shards = round_up(peak.log_gb / MAX_SHARD_GB_PER_SECOND, 4.0);
+        let bucket_traffic = estimate_bucket_traffic(&mean, &stored, bucket_bytes, log_shards);
+        let request_cost_per_day = bucket_traffic.writes_per_day as f64 / 1000.0 * args.prices.write_price
+            + bucket_traffic.reads_per_day as f64 / 1000.0 * args.prices.read_price;
+        let scrub_gib = bucket_traffic.scrub_bytes_per_day as f64 * MONTH_DAYS / GIB;
+
+        let traffic_bytes = mean.per_second(writes.journal_bytes) * ZONE_CROSSINGS * MONTH_DAYS * DAY_SECONDS;
         let sum = |each: fn(&ServiceSize) -> f64| services.iter().map(|size| size.replicas * each(size)).sum::<f64>();
         let mut monthly_costs = BTreeMap::new();
         monthly_costs.extend([
@@ -143,14 +156,17 @@ impl CapacityPlan {
             ("memory", sum(|size| size.memory_gib) * args.prices.memory_price),
             ("disks", sum(|size| size.disk_gib) * args.prices.disk_price),
             ("bucket", bucket_bytes / GIB * args.prices.bucket_price),
+            ("bucket requests", request_cost_per_day * MONTH_DAYS),
+            ("traffic of the scrub", scrub_gib * args.prices.egress_price),
             ("traffic between zones", traffic_bytes / GIB * args.prices.traffic_price),
         ]);
         CapacityPlan {
             lines_per_second,
             raw_bytes_per_day: (mean.log_gb * 1e9 * DAY_SECONDS) as u64,
             services,
-            log_shards: round_up(peak.log_gb / MAX_SHARD_GB_PER_SECOND, 4.0) as u32,
+            log_shards: log_shards as u32,
             bucket_bytes: bucket_bytes as u64,
+            bucket_traffic,
             blocks: stored.blocks() as u64,
             monthly_total: monthly_costs.values().sum(),
             monthly_costs,
@@ -198,6 +214,25 @@ fn size_ingesters(args: &PlanArgs, peak: &IngestRate, writes: &WriteCosts) -> Se
     }
 }
 
+fn estimate_bucket_traffic(
+    mean: &IngestRate,
+    stored: &StoredLogs,
+    stored_bytes: f64,
+    log_shards: f64,
+) -> BucketTraffic {
+    let flushed_bytes = mean.per_second(BUCKET_BYTES) * DAY_SECONDS;
+    let derived_bytes = stored.derived_bytes() / stored.days;
+    let segments = (stored.gb_per_day / SEGMENT_GB).max(log_shards * MIN_FLUSHES_PER_DAY);
+    let blocks = stored.gb_per_day / BLOCK_GB;
+    BucketTraffic::new(&BucketLoad {
+        stored_bytes,
+        // Each day leaves at least one block.
+        stored_objects: stored.blocks().max(stored.days),
+        written_bytes_per_day: flushed_bytes * (1.0 + MERGES_PER_ROW) + derived_bytes * DERIVE_PASSES,
+        written_objects_per_day: segments + blocks * MERGES_PER_ROW,
+    })
+}
+
 /// The next multiple of `step`, at least one.
 fn round_up(value: f64, step: f64) -> f64 {
     (value / step).ceil().max(1.0) * step
@@ -242,6 +277,15 @@ mod tests {
     fn each_busy_thread_for_indexes_has_a_compactor() {
         let compactors = ["1e6", "5e9"].map(|load| plan(load).expect("valid").services[3].replicas);
         assert_eq!(compactors, [1.0, 3.0]);
+    }
+
+    #[test]
+    fn requests_and_the_scrub_are_priced() {
+        let cost = |flags: &str, item: &str| plan(flags).expect("valid").monthly_costs[item];
+        assert!(
+            cost("0", "bucket requests") > 0.0 && cost("5e9", "bucket requests") > 5.0 * cost("0", "bucket requests")
+        );
+        assert!((2000.0..2532.0).contains(&cost("5e9 --egress-price 1", "traffic of the scrub")));
     }
 
     #[test]
