@@ -11,6 +11,9 @@ use std::error::Error;
 
 /// The most bytes of a store's error message that are kept.
 const MAX_ERROR_TEXT_BYTES: usize = 300;
+/// How the root element of a listing begins in S3, in some of its imitations, and in Azure.
+const LISTING_ROOTS: [&str; 3] = ["ListBucket", "ListObjects", "EnumerationResults"];
+const MAX_LISTING_PROLOG_BYTES: usize = 512;
 /// Where a client without credentials asks the machine for them: on AWS, Azure and Google Cloud.
 const METADATA_PATHS: [&str; 3] = ["/latest/api/token", "/metadata/identity/oauth2/token", "/computeMetadata/v1/"];
 const PLAIN_HTTP_ADVICE: &str = "begin the endpoint with http://, and set objects.options.allow_http to \"true\"";
@@ -62,6 +65,7 @@ impl HttpService for StoreHttpService {
             let uri = request.uri().clone();
             let trusted_client = self.trusted_client.as_ref().filter(|_| uri.scheme_str() == Some("https"));
             match trusted_client.unwrap_or(&self.client).execute(request).await {
+                Ok(answer) if answer.status().is_success() && is_listing(uri.query()) => check_listing(answer).await,
                 Ok(answer) => check_status(answer, self.omits_bucket).await,
                 Err(error) => Err(explain_failure(error, uri.host().unwrap_or_default(), uri.path())),
             }
@@ -77,6 +81,21 @@ fn explain_failure(error: HttpError, host: &str, path: &str) -> HttpError {
         return HttpError::new(error.kind(), NoCredentials(error));
     }
     error
+}
+
+fn is_listing(query: Option<&str>) -> bool {
+    query.unwrap_or_default().split('&').any(|pair| matches!(pair, "list-type=2" | "comp=list"))
+}
+
+/// The client would read any other page, such as that of a proxy, as a listing without objects.
+async fn check_listing(answer: HttpResponse) -> Result<HttpResponse, HttpError> {
+    let (head, body) = answer.into_parts();
+    let body = body.bytes().await?;
+    let start = String::from_utf8_lossy(&body[..body.len().min(MAX_LISTING_PROLOG_BYTES)]);
+    if LISTING_ROOTS.iter().any(|root| start.contains(root)) {
+        return Ok(HttpResponse::from_parts(head, body.into()));
+    }
+    Err(to_http_error(RetryableStatus { status: head.status.as_u16(), body: "a page that is no listing".to_owned() }))
 }
 
 /// Passes on all answers but refusals and those with a retryable status.
@@ -154,6 +173,16 @@ mod tests {
         }
         let missing = check_status(answer(404, "NoSuchKey"), false).await.expect("is passed on");
         assert_eq!(missing.into_body().bytes().await.expect("read"), "<Error><Code>NoSuchKey</Code></Error>");
+    }
+
+    #[tokio::test]
+    async fn another_page_is_no_empty_listing() {
+        assert!(is_listing(Some("list-type=2&prefix=a")) && is_listing(Some("restype=container&comp=list")));
+        let page = |text: &str| HttpResponse::new(text.to_owned().into());
+        for text in ["", "<html><body>Sign in</body></html>", "<Error><Code>InternalError</Code></Error>"] {
+            check_error(check_listing(page(text)).await.expect_err(text), true, "no listing");
+        }
+        check_listing(page("<?xml version=\"1.0\"?><ListBucketResult/>")).await.expect("an empty listing");
     }
 
     #[test]
