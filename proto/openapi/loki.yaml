@@ -13,6 +13,7 @@ x-traits:
       - $ref: "#/components/parameters/LokiEnd"
       - $ref: "#/components/parameters/LokiSince"
       - $ref: "#/components/parameters/PartialResponse"
+      - $ref: "#/components/parameters/AllowGaps"
 
 paths:
   /loki/api/v1/query:
@@ -34,6 +35,7 @@ paths:
           schema: {$ref: "#/components/schemas/LokiTime"}
         - $ref: "#/components/parameters/LokiExplain"
         - $ref: "#/components/parameters/PartialResponse"
+        - $ref: "#/components/parameters/AllowGaps"
         - $ref: "#/components/parameters/CacheControl"
       responses:
         "200":

@@ -23,6 +23,7 @@ x-traits:
         description: A deadline that is shorter than `limits.query_timeout`.
         schema: {$ref: "#/components/schemas/PrometheusDuration"}
       - $ref: "#/components/parameters/PartialResponse"
+      - $ref: "#/components/parameters/AllowGaps"
   promql:
     parameters:
       - $ref: "#/components/parameters/PrometheusQuery"

@@ -84,6 +84,11 @@ components:
       in: query
       description: With `false`, rows that cannot be read cause the status 503 instead of a warning.
       schema: {type: boolean, default: true}
+    AllowGaps:
+      name: allow_gaps
+      in: query
+      description: With `true`, a gap of the catalog stays a warning despite `partial_response=false`.
+      schema: {type: boolean, default: false}
     CacheControl:
       name: Cache-Control
       in: header

@@ -36,6 +36,8 @@ use tracing::Instrument;
 pub struct QueryOptions {
     /// Fail instead of leaving out rows that cannot be read.
     pub require_complete: bool,
+    /// Answer even so if the catalog has a gap. It lasts until an operator acts, and may concern every tenant.
+    pub allows_gaps: bool,
     /// A timeout shorter than the tenant's limit.
     pub timeout: Option<Duration>,
     /// Do not evaluate again without an unreadable object, because output was already sent.
@@ -121,8 +123,10 @@ impl QueryExecutor {
         let timeout = limits.query_timeout.min(options.timeout.unwrap_or(Duration::MAX));
         let timeout_name = if timeout < limits.query_timeout { "timeout" } else { "limits.query_timeout" };
         let deadline = QueryDeadline::new(timeout);
-        let partials: Vec<Arc<PartialResponse>> =
-            admitted.iter().map(|_| Arc::new(PartialResponse::new(options.require_complete))).collect();
+        let partials: Vec<Arc<PartialResponse>> = admitted
+            .iter()
+            .map(|_| Arc::new(PartialResponse::new(options.require_complete).allow_gaps(options.allows_gaps)))
+            .collect();
         let context = Arc::new(self.new_context(&admitted, &partials, limits, &deadline));
         let holder = permit_holder(&admitted);
         let mut query = self.query_log.start(&context);

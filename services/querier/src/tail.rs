@@ -139,7 +139,7 @@ impl LogTail {
             found.iter_mut().for_each(|stream| stream.entries.reverse());
             Ok(found)
         };
-        let options = QueryOptions { require_complete: true, ..QueryOptions::default() };
+        let options = QueryOptions { require_complete: true, allows_gaps: true, ..QueryOptions::default() };
         let (found, _) = executor.run_query(vec![admitted.clone()], options, Arc::new(work)).await?;
         let is_closed = Arc::default();
         let reader = new_reader(&executor, &admitted, &is_closed);
@@ -296,7 +296,7 @@ fn new_reader(executor: &QueryExecutor, admitted: &TenantAccess<ReadAccess>, is_
     let limits = admitted.limits();
     let is_closed = is_closed.clone();
     let budget = ReadBudget::new(limits.query_memory, limits.query_bytes, Arc::new(move || is_closed.load(Relaxed)));
-    LogReader::new(executor.tenant_scope(admitted, budget, Arc::new(PartialResponse::new(true))))
+    LogReader::new(executor.tenant_scope(admitted, budget, Arc::new(PartialResponse::new(true).allow_gaps(true))))
 }
 
 fn query_options(

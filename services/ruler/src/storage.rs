@@ -214,8 +214,9 @@ fn query_form(query: &str, times: &[(&str, i64)]) -> String {
     for (name, time) in times {
         form.append_pair(name, &seconds(*time));
     }
-    // Recorded series have no mark for partial results, so partial results are errors.
-    form.append_pair("partial_response", "false").finish()
+    // Recorded series have no mark for partial results, so partial results are errors. A gap of the catalog is no reason
+    // to stop rules: it is as lasting as the loss of the unflushed rows that came with it.
+    form.append_pair("partial_response", "false").append_pair("allow_gaps", "true").finish()
 }
 
 #[derive(Deserialize)]

@@ -61,6 +61,11 @@ impl RequestParams {
         Ok(self.get_bool("partial_response")? == Some(false))
     }
 
+    /// Rulers send `allow_gaps=true`, so that one damaged segment does not stop the alerts of all tenants.
+    pub fn allows_gaps(&self) -> Result<bool, QueryError> {
+        Ok(self.get_bool("allow_gaps")? == Some(true))
+    }
+
     pub fn get_bool(&self, name: &str) -> Result<Option<bool>, QueryError> {
         self.get_parsed(name, |text| match text {
             "true" | "1" => Ok(true),

@@ -11,6 +11,7 @@ use std::sync::Mutex;
 pub struct PartialResponse {
     /// Whether the client wants an error instead of a partial answer.
     pub require_complete: bool,
+    allows_gaps: bool,
     missing_shards: Mutex<BTreeMap<ShardId, String>>,
     unreadable_objects: Mutex<BTreeMap<String, UnreadableObject>>,
     lasting_gaps: Mutex<BTreeSet<String>>,
@@ -28,6 +29,11 @@ struct UnreadableObject {
 impl PartialResponse {
     pub fn new(require_complete: bool) -> PartialResponse {
         PartialResponse { require_complete, ..PartialResponse::default() }
+    }
+
+    /// With `true`, a gap of the catalog is only a warning, even if the answer must be complete.
+    pub fn allow_gaps(self, allows_gaps: bool) -> PartialResponse {
+        PartialResponse { allows_gaps, ..self }
     }
 
     /// Skips a shard whose leader cannot be reached. Returns the error if the answer must be complete, or if a retry
@@ -57,6 +63,15 @@ impl PartialResponse {
             return Err(QueryError::new(Reason::Unprocessable, why));
         }
         lock(&self.lasting_gaps).insert(why.to_owned());
+        Ok(())
+    }
+
+    /// Notes a gap of the catalog. Returns an error if the answer must be complete, unless it allows gaps.
+    pub fn add_catalog_gap(&self, why: String) -> Result<(), QueryError> {
+        if self.require_complete && !self.allows_gaps {
+            return Err(QueryError::new(Reason::Unavailable, why));
+        }
+        lock(&self.lasting_gaps).insert(why);
         Ok(())
     }
 

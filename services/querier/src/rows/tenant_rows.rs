@@ -158,7 +158,7 @@ impl TenantRows {
     pub fn report_gap(&self, catalog: &Catalog, range: TimeRange) -> Result<(), QueryError> {
         let Some(gap) = catalog.find_gap(&self.tenant, self.signal, range) else { return Ok(()) };
         let why = format!("rows may be missing since the catalog was rebuilt: {} {}", gap.name, gap.cause());
-        self.partial.add_lasting_gap(&why)
+        self.partial.add_catalog_gap(why)
     }
 
     /// Returns the snapshot of a range in which no head has rows.

@@ -47,7 +47,11 @@ impl Deref for LokiRequest {
 impl LokiRequest {
     pub async fn run_query(&self, work: QueryWork<String>) -> Result<DataWithWarnings, QueryError> {
         let admitted = self.admit_tenants()?;
-        let options = QueryOptions { require_complete: self.params.requires_complete()?, ..QueryOptions::default() };
+        let options = QueryOptions {
+            require_complete: self.params.requires_complete()?,
+            allows_gaps: self.params.allows_gaps()?,
+            ..QueryOptions::default()
+        };
         self.querier.executor().run_query(admitted, options, work).await
     }
 

@@ -46,7 +46,8 @@ async fn answer_request(request: &ApiRequest) -> Result<Response, QueryError> {
     let (queries, kind) = parse_in_scope(message.len(), |regexes| decode_request(&message, regexes))?;
     let admitted = request.admit_tenants()?;
     // The response has no place for warnings, so it must be complete.
-    let options = QueryOptions { require_complete: true, timeout: None, no_retry: kind == ResponseType::Chunks };
+    let options =
+        QueryOptions { require_complete: true, no_retry: kind == ResponseType::Chunks, ..QueryOptions::default() };
     if kind == ResponseType::Chunks {
         let body = chunk_stream::stream_body(request.querier.clone(), admitted, options, queries).await?;
         return Ok(([(header::CONTENT_TYPE, chunk_stream::CHUNKED_READ_TYPE)], body).into_response());
