@@ -3,10 +3,9 @@
 use crate::error::CompactorError;
 use crate::lease::HeldLease;
 use crate::merger::BlockMerger;
-use control::catalog::{Catalog, CatalogCommand, CatalogGap, CatalogReply, GapKind, LogRange};
-use model::{CompactSort, Signal, TenantId};
+use control::catalog::{Catalog, CatalogCommand, CatalogGap, CatalogReply, GapKind};
+use model::{Signal, TenantId};
 use objects::ListedObject;
-use std::cmp::Reverse;
 
 /// Adds the listed segments that are readable and fit into a gap. The janitor keeps all others, so they are tried again.
 pub async fn place_segments(
@@ -14,19 +13,11 @@ pub async fn place_segments(
     catalog: &Catalog,
     listed: &[ListedObject],
 ) -> Result<(), CompactorError> {
-    let has_room = |entries: &LogRange| catalog.gap_around(*entries).is_some();
-    let mut found = Vec::from_iter(
-        listed.iter().filter_map(|object| Some((LogRange::of_segment(&object.name).filter(has_room)?, object))),
-    );
-    // Of two leaders' segments with the same beginning, the longer one has all rows of the other.
-    found.compact_sort_by_key(|(entries, _)| (entries.after, Reverse(entries.through)));
-
-    for (_, object) in found {
-        let entry = integrity::read_segment_entry(&merger.store, object).await;
-        let entry = entry.map_err(|source| CompactorError::Check { name: object.name.clone(), source })?;
-        let Some(segment) = entry else { continue };
+    let returned = integrity::find_returned_segments(&merger.store, catalog, listed).await;
+    for segment in returned.map_err(|source| CompactorError::Check { name: "the segments of gaps".into(), source })? {
+        let object = segment.name.clone();
         if let CatalogReply::Done { .. } = merger.control.propose(&CatalogCommand::FillGap { segment }).await? {
-            tracing::info!(object = object.name, "segment added to the catalog, which had a gap for it");
+            tracing::info!(object, "segment added to the catalog, which had a gap for it");
         }
     }
     Ok(())
@@ -70,6 +61,7 @@ fn is_accepted(gap: &CatalogGap, accepted_losses: &[String]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use control::catalog::LogRange;
     use model::ShardId;
 
     #[test]

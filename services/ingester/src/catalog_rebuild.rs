@@ -3,19 +3,29 @@
 use crate::bucket_owner::BucketClaims;
 use crate::control::StateRestore;
 use crate::error::IngesterError;
+use consensus::RaftHost;
 use control::catalog::Catalog;
 use control::state::FeatureVersion;
 use integrity::ownership::HeartbeatWatch;
+use model::{GroupId, ShardCounts};
 
 /// A bucket that has lost a folder could otherwise fill the log.
 const MAX_LOGGED_FAULTS: usize = 100;
 
 /// What has become of the logs of the shards.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 pub enum ShardLogs {
-    Lost,
+    /// These shards at least begin anew.
+    Lost(ShardCounts),
     /// A salvage has emptied only the control group. The shards continue at their own log indexes.
     Kept,
+}
+
+impl ShardLogs {
+    pub fn find(host: &RaftHost, configured: ShardCounts) -> ShardLogs {
+        let has_shard_logs = host.known_groups().iter().any(|group| *group != GroupId::CONTROL);
+        if has_shard_logs { ShardLogs::Kept } else { ShardLogs::Lost(configured) }
+    }
 }
 
 /// Does nothing if the control group has any state. Returns an error if the object store cannot be read, or may have an
@@ -47,8 +57,10 @@ pub async fn rebuild_if_empty(
     if !found.faults.is_empty() {
         claims.accept_losses(found.catalog.version()).await?;
     }
-    if shard_logs == ShardLogs::Lost && restore.supported >= FeatureVersion::CATALOG_GAPS {
-        found.catalog.skip_entries();
+    if let ShardLogs::Lost(shards) = shard_logs
+        && restore.supported >= FeatureVersion::CATALOG_GAPS
+    {
+        found.catalog.skip_entries(shards);
     }
     restore.restore_catalog(found.catalog).await?;
     tracing::warn!(segments, blocks, "no log found, but rows in the object store: rebuilt the catalog");

@@ -224,8 +224,11 @@ impl ControlReplica {
 
     /// A change before a restore or repair would prevent it, and a reader would miss what it brings.
     fn check_started(&self) -> Result<(), IngesterError> {
-        let awaits_repair = self.shared.awaits_repair.load(Ordering::Relaxed);
-        if awaits_repair || self.is_new() { Err(IngesterError::Starting) } else { Ok(()) }
+        if self.awaits_repair() || self.is_new() { Err(IngesterError::Starting) } else { Ok(()) }
+    }
+
+    pub(crate) fn awaits_repair(&self) -> bool {
+        self.shared.awaits_repair.load(Ordering::Relaxed)
     }
 
     pub(crate) fn set_awaits_repair(&self, awaits_repair: bool) {

@@ -128,8 +128,7 @@ impl Ingester {
         let claims = BucketClaims::start(store, &control, IngesterPeers::none(), node);
         let mut owner_watch = HeartbeatWatch::default();
         let restore = StateRestore { control: &control, supported: FeatureVersion::SUPPORTED };
-        let has_shard_logs = host.known_groups().iter().any(|group| *group != GroupId::CONTROL);
-        let shard_logs = if has_shard_logs { ShardLogs::Kept } else { ShardLogs::Lost };
+        let shard_logs = ShardLogs::find(&host, signals.supported_shards(shards, restore.supported));
         let mut backoff = STORE_RETRY_BACKOFF;
         while let Err(error) = catalog_rebuild::rebuild_if_empty(restore, shard_logs, &claims, &mut owner_watch).await {
             tracing::warn!(%error, "first start: waiting for the object store, which may have rows already");

@@ -3,7 +3,7 @@
 mod shard_opening;
 
 use crate::bucket_owner::BucketClaims;
-use crate::catalog_rebuild;
+use crate::catalog_rebuild::{self, ShardLogs};
 use crate::control::{ControlReplica, StateRestore};
 use crate::error::IngesterError;
 use crate::ingester::Ingester;
@@ -34,6 +34,7 @@ use transport::v1::{Change, ChangeRequest, GroupStatus, GroupsReply, StopPhase};
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(12);
 
 pub struct PlacementLoop {
+    host: consensus::RaftHost,
     control: ControlReplica,
     claims: BucketClaims,
     recovery_ledger: RecoveryLedger,
@@ -67,6 +68,7 @@ impl PlacementLoop {
         shards: ShardCounts,
     ) -> PlacementLoop {
         PlacementLoop {
+            host: ingester.host(),
             control: ingester.control().clone(),
             claims: ingester.bucket_claims().clone(),
             recovery_ledger: ingester.recovery_ledger().clone(),
@@ -119,19 +121,18 @@ impl PlacementLoop {
         };
         self.leading_since = Some((term, since));
         let restore = StateRestore { control: &self.control, supported: self.supported_feature_version() };
-        catalog_rebuild::rebuild_if_empty(
-            restore,
-            catalog_rebuild::ShardLogs::Lost,
-            &self.claims,
-            &mut self.owner_watch,
-        )
-        .await?;
+        let shard_logs = ShardLogs::find(&self.host, self.signals.supported_shards(self.shards, restore.supported));
+        catalog_rebuild::rebuild_if_empty(restore, shard_logs, &self.claims, &mut self.owner_watch).await?;
         let members = self.mesh.members().borrow().clone();
         let live: Vec<Arc<ClusterMember>> = members.with_role(Role::Ingester).cloned().collect();
         let reports = GroupReports::fetch(&self.mesh, None).await;
         self.record_ingesters(&reports).await?;
         self.evicts_replicas.extend(reports.replies.iter().map(|(member, reply)| (member.id, reply.evicts_replicas())));
         self.raise_feature_version(&reports).await?;
+        // Only this node knows that the state is outdated, so no other may become a voter or the leader.
+        if self.control.awaits_repair() {
+            return Ok(());
+        }
         let ingesters = self.current_ingesters(&live, &reports, now);
         self.probe_disks(&ingesters)?;
         self.shard_growth.observe(&ingesters, now.into_std());

@@ -4,7 +4,7 @@ use crate::compaction::{COMPACTOR_SETTINGS, object_files};
 use crate::object_tools::run_client;
 use crate::store_outage::s3_settings;
 use crate::{new_cluster, new_home};
-use model::Role;
+use model::{GroupId, Role};
 use ouro_tests::client::wait_until;
 use ouro_tests::ledger::{PushGenerator, RowLedger};
 use ouro_tests::process_cluster::{ClusterSpec, RunningMembers};
@@ -121,6 +121,11 @@ async fn answers_and_the_doctor_tell_of_a_gap_until_its_segments_return() {
     for (path, query) in [("/loki/api/v1/query_range", r#"{a=~".+"}"#), ("/prometheus/api/v1/query", "up")] {
         let answer = client.get_json("a", path, &[("query", query)]).await;
         assert!(answer["warnings"][0].as_str().is_some_and(|text| text.contains(".seg is damaged")), "{answer}");
+
+        let complete = [("query", query), ("partial_response", "false"), ("allow_gaps", "true")];
+        for (parameters, status) in [(&complete[..2], 503), (&complete[..], 200)] {
+            assert_eq!(client.get("b", path, parameters).await.expect("an answer").status, status, "{parameters:?}");
+        }
     }
     let report = run_client(&["doctor", "--address", &process.url]).expect_err("a problem");
     assert!(segments.iter().all(|key| report.contains(key.trim_start_matches("one/prefix/"))), "{report}");
@@ -145,4 +150,38 @@ async fn a_change_that_the_bucket_refuses_is_a_fault_until_it_is_saved() {
     s3.heal();
     process.wait_fault_cleared("unsaved_changes").await;
     assert!(s3.keys(BUCKET).iter().any(|key| key.contains("/catalog/")));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn shards_keep_their_logs_when_only_the_control_group_is_lost() {
+    let roles = &[(Role::Ingester, 1), (Role::Distributor, 1), (Role::Querier, 1)];
+    let placement = "replicas = 1\ninterval = \"200ms\"";
+    let cluster = new_cluster(ClusterSpec { roles, placement, flush_age: "1h", ..ClusterSpec::default() });
+    let running = cluster.start_all().await;
+    cluster.wait_settled(1).await;
+    let generator = PushGenerator::new("salvaged");
+    let mut ledger = RowLedger::default();
+    ledger.send_many(&cluster.distributor_client(), &generator, 2).await;
+    cluster.client("ingester-0").flush().await;
+    ledger.send_many(&cluster.distributor_client(), &generator, 2).await;
+    drop(running);
+
+    let data = cluster.data_folder("ingester-0");
+    let control_prefix = format!("{:016x}-", GroupId::CONTROL.0);
+    for snapshot in object_files(&data.join("raft/snapshots")) {
+        if snapshot.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&control_prefix)) {
+            let mut bytes = fs::read(&snapshot).expect("read");
+            bytes[100..110].fill(0xff);
+            fs::write(snapshot, bytes).expect("written");
+        }
+    }
+    let report = run_client(&["salvage", "--data", &data.to_string_lossy()]).expect("salvaged");
+    assert!(report.contains("from the bucket"), "{report}");
+    // This spares the wait for the heartbeat.
+    fs::write(cluster.objects_folder().join("control/owner.json"), "null").expect("written");
+
+    let _running = cluster.start_all().await;
+    cluster.wait_settled(1).await;
+    ledger.send_many(&cluster.distributor_client(), &generator, 2).await;
+    ledger.check_rows(&cluster.querier_client(), "after the salvage").await;
 }

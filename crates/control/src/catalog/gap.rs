@@ -55,7 +55,7 @@ impl LogRange {
         self.shard == other.shard && self.after <= other.after && other.through <= self.through
     }
 
-    fn overlaps(self, other: LogRange) -> bool {
+    pub(crate) fn overlaps(self, other: LogRange) -> bool {
         self.shard == other.shard && self.after < other.through && other.after < self.through
     }
 
@@ -110,15 +110,6 @@ impl CatalogGap {
 
     pub fn may_have_rows(&self, tenant: &TenantId, signal: Signal, range: TimeRange) -> bool {
         self.signal() == signal && TimeRange::new(self.min, self.max).overlaps(range) && self.may_concern(tenant)
-    }
-
-    /// Whether a segment may have the only copy of some of its rows.
-    pub(crate) fn needs_segment(&self, segment: LogRange) -> bool {
-        match self.kind {
-            // One that begins earlier has lost against another leader's flush.
-            GapKind::SkippedEntries(entries) => entries.contains(segment),
-            _ => self.entries().is_some_and(|entries| entries.overlaps(segment)),
-        }
     }
 
     /// Returns what is left before and after a segment that it contains.

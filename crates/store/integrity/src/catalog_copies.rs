@@ -1,36 +1,55 @@
 //! Copies of the catalog in the bucket, for a rebuild after the control group is lost.
 //!
 //! `catalog/VERSION.json.zst`, with the version as 16 hexadecimal digits: the catalog as JSON in one zstd frame with a
-//! checksum.
+//! checksum. `catalog/VERSION.spare.json.zst` has the same bytes.
 
 use crate::compression::{compress_json, decompress};
 use crate::error::IntegrityError;
 use crate::stored_directory::READS_OF_DAMAGE;
+use bytes::Bytes;
 use control::catalog::Catalog;
 use futures::future::BoxFuture;
 use model::CompactSort;
 use objects::ObjectStorage;
 
 pub const COPIES_FOLDER: &str = "catalog";
+const COPY_SUFFIX: &str = ".json.zst";
+const SPARE_MARK: &str = ".spare";
 /// The newest copy, and two more in case it is damaged.
 const MAX_COPIES: usize = 3;
 
 /// Writes a copy and deletes the oldest ones.
 pub fn save_copy<'a>(store: &'a ObjectStorage, catalog: &'a Catalog) -> BoxFuture<'a, Result<(), IntegrityError>> {
-    Box::pin(async move {
-        let copy = catalog.clone();
-        let data = run_blocking(move || compress_json(&copy)).await??;
-        store.put(&copy_name(catalog.version()), data.into()).await?;
-        for old in list_copies(store).await?.into_iter().skip(MAX_COPIES) {
-            store.delete(&old).await?;
-        }
-        Ok(())
-    })
+    Box::pin(write_copies(store, catalog, vec![copy_name(catalog.version())]))
+}
+
+/// Whether two copies have this version or a later one.
+pub async fn is_saved_twice(store: &ObjectStorage, version: u64) -> Result<bool, IntegrityError> {
+    Ok(list_copies(store).await?.get(1).is_some_and(|second| parse_copy_name(second) >= Some(version)))
+}
+
+/// Like [`save_copy`], with a spare. A rebuild would otherwise replace a damaged copy by one from before the last delete
+/// request or cancellation, and then show deleted rows or destroy others.
+pub async fn save_copy_twice(store: &ObjectStorage, catalog: &Catalog) -> Result<(), IntegrityError> {
+    let spare = format!("{COPIES_FOLDER}/{:016x}{SPARE_MARK}{COPY_SUFFIX}", catalog.version());
+    write_copies(store, catalog, vec![copy_name(catalog.version()), spare]).await
+}
+
+async fn write_copies(store: &ObjectStorage, catalog: &Catalog, names: Vec<String>) -> Result<(), IntegrityError> {
+    let copy = catalog.clone();
+    let data = Bytes::from(run_blocking(move || compress_json(&copy)).await??);
+    for name in names {
+        store.put(&name, data.clone()).await?;
+    }
+    for old in list_copies(store).await?.into_iter().skip(MAX_COPIES) {
+        store.delete(&old).await?;
+    }
+    Ok(())
 }
 
 /// Deletes the copies of higher versions, which another catalog has left. A rebuild would prefer them.
 pub async fn delete_copies_after(store: &ObjectStorage, version: u64) -> Result<(), IntegrityError> {
-    for name in list_copies(store).await?.iter().filter(|name| **name > copy_name(version)) {
+    for name in list_copies(store).await?.iter().filter(|name| parse_copy_name(name) > Some(version)) {
         store.delete(name).await?;
     }
     Ok(())
@@ -81,13 +100,13 @@ async fn read_copy(store: &ObjectStorage, name: &str) -> Result<Result<Catalog, 
 }
 
 fn copy_name(version: u64) -> String {
-    format!("{COPIES_FOLDER}/{version:016x}.json.zst")
+    format!("{COPIES_FOLDER}/{version:016x}{COPY_SUFFIX}")
 }
 
 /// Returns `None` also for the copies of an installation whose prefix lies inside of the folder.
 fn parse_copy_name(name: &str) -> Option<u64> {
-    let version = name.strip_prefix(COPIES_FOLDER)?.strip_prefix('/')?.strip_suffix(".json.zst")?;
-    u64::from_str_radix(version, 16).ok()
+    let version = name.strip_prefix(COPIES_FOLDER)?.strip_prefix('/')?.strip_suffix(COPY_SUFFIX)?;
+    u64::from_str_radix(version.trim_end_matches(SPARE_MARK), 16).ok()
 }
 
 /// Ordered from newest to oldest.
@@ -129,6 +148,15 @@ mod tests {
         assert_eq!(newest().await, Some(4));
         delete_copies_after(&store, 3).await.expect("deleted");
         assert_eq!(newest().await, Some(3));
+        assert!(!is_saved_twice(&store, 3).await.expect("listed"));
+        save_copy_twice(&store, &catalog).await.expect("written");
+        assert!(is_saved_twice(&store, 5).await.expect("listed"));
+        for name in &list_copies(&store).await.expect("listed")[..2] {
+            let intact = store.get(name).await.expect("read");
+            store.put(name, "damaged".into()).await.expect("written");
+            assert_eq!(newest().await, Some(5), "without {name}");
+            store.put(name, intact).await.expect("written");
+        }
         store.get(&nested).await.expect("the other installation's copy stays");
     }
 }

@@ -9,6 +9,8 @@
 mod later_blocks;
 mod later_segments;
 
+pub use later_segments::find_returned_segments;
+
 use crate::catalog_copies;
 use crate::error::IntegrityError;
 use control::catalog::object_name::OBJECT_FOLDERS;

@@ -23,11 +23,10 @@ pub mod usage_reports;
 mod verify;
 
 pub use bucket_audit::{BucketAudit, CatalogObject};
-pub use catalog_rebuild::{RebuiltCatalog, find_later_segments, rebuild_catalog};
+pub use catalog_rebuild::{RebuiltCatalog, find_later_segments, find_returned_segments, rebuild_catalog};
 pub use damage::{PartCondition, PartFinding, SalvagedObject, write_damage_metric};
 pub use error::IntegrityError;
 pub use inspect::{ContentSize, ObjectInspection, ObjectOrigin, PartInspection, inspect_object};
 pub use loaded_object::LoadedObject;
 pub use segment_entry::segment_entry;
-pub use stored_directory::read_segment_entry;
 pub use verify::{VerifiedObject, count_tenant_rows, verify_object};

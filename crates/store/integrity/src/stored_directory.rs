@@ -2,35 +2,14 @@
 
 use crate::catalog_copies::run_blocking;
 use crate::error::IntegrityError;
-use crate::segment_entry::segment_entry;
 use crate::verify::check_name;
-use block::{BlockError, ContainerDirectory, ContainerMeta, SegmentReader};
-use control::catalog::SegmentEntry;
+use block::{BlockError, ContainerDirectory, SegmentReader};
 use futures::{StreamExt, TryStreamExt, stream};
 use objects::{ListedObject, ObjectStorage};
 
 /// A fault of the network can change bytes too, so an object is damaged only if this many reads agree.
 pub(crate) const READS_OF_DAMAGE: usize = 2;
 const MAX_CONCURRENT_READS: usize = 16;
-
-/// Returns the catalog's entry for a listed segment, or `None` if its directory is damaged.
-///
-/// # Errors
-/// A request has failed, the object is gone, or a newer release has written it. None of these is damage.
-pub async fn read_segment_entry(
-    store: &ObjectStorage,
-    object: &ListedObject,
-) -> Result<Option<SegmentEntry>, IntegrityError> {
-    let directory = read_directory(store.clone(), object.name.clone()).await?;
-    Ok(directory.and_then(|directory| to_segment_entry(&directory, object)))
-}
-
-pub(crate) fn to_segment_entry(directory: &ContainerDirectory, object: &ListedObject) -> Option<SegmentEntry> {
-    match &directory.meta {
-        ContainerMeta::Segment(meta) => Some(segment_entry(meta, directory, object.bytes)),
-        ContainerMeta::Block(_) => None,
-    }
-}
 
 /// Returns the directory of each object, or `None` if it is damaged.
 pub(crate) async fn read_directories(
@@ -42,6 +21,9 @@ pub(crate) async fn read_directories(
 }
 
 /// Returns `None` if it is damaged.
+///
+/// # Errors
+/// A request has failed, the object is gone, or a newer release has written it. None of these is damage.
 pub(crate) async fn read_directory(
     store: ObjectStorage,
     name: String,

@@ -142,7 +142,9 @@ impl InjectorState {
 fn repeated_name(name: &Path) -> String {
     let name = name.as_ref();
     match name.rsplit_once('/') {
-        Some((folder, file)) if file.chars().all(|char| char.is_ascii_hexdigit() || char == '-') => format!("{folder}/"),
+        Some((folder, file)) if file.chars().all(|char| char.is_ascii_hexdigit() || char == '-') => {
+            format!("{folder}/")
+        }
         _ => name.to_owned(),
     }
 }

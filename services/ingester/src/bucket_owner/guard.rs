@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep};
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How often a process that writes nothing checks a bucket. This only keeps its faults up to date, and the heartbeat
 /// notices changes sooner.
-const IDLE_CHECK_INTERVAL: Duration = Duration::from_mins(10);
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_mins(30);
 /// The delay after a check without a verdict.
 const CHECK_RETRY_DELAY: Duration = Duration::from_secs(1);
 

@@ -154,10 +154,9 @@ impl StateCopier {
         }
 
         // The janitor and earlier leaders write copies too.
-        let stored_version = catalog_copies::find_newest_version(&self.store).await?.unwrap_or(0);
-        if stored_version < needed_version {
+        if !catalog_copies::is_saved_twice(&self.store, needed_version).await? {
             self.confirm_leadership(progress.term).await?;
-            catalog_copies::save_copy(&self.store, &catalog).await?;
+            catalog_copies::save_copy_twice(&self.store, &catalog).await?;
         }
         progress.catalog_version = needed_version;
         Ok(())

@@ -5,7 +5,7 @@ use crate::error::IngesterError;
 use crate::ingester::Ingester;
 use crate::stop_guard::StopNote;
 use consensus::{ConsensusError, ForcedLeadership, NodeId, RaftGroup};
-use control::catalog::CatalogReply;
+use control::catalog::{CatalogCommand, CatalogReply};
 use control::placement::{PlacementCommand, PlacementTable};
 use control::state::ControlPart;
 use integrity::catalog_copies::read_newest_copy;
@@ -144,9 +144,11 @@ async fn add_later_segments(ingester: &Ingester) -> Result<(), IngesterError> {
     let store = ingester.bucket_claims().store();
     let catalog = control.confirmed_catalog().await?;
     for command in integrity::find_later_segments(&store, &catalog).await? {
-        if let CatalogReply::Refused { why } = control.commit_catalog(&command).await? {
-            return Err(IngesterError::CatalogRebuild { why });
+        let CatalogReply::Refused { mut why } = control.commit_catalog(&command).await? else { continue };
+        if let CatalogCommand::OpenGap { gap } = &command {
+            why = format!("{} {}, and {why}; put it back, or upgrade all members", gap.name, gap.cause());
         }
+        return Err(IngesterError::CatalogRebuild { why });
     }
     Ok(())
 }

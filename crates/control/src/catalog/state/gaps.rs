@@ -6,7 +6,8 @@ use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
 use crate::catalog::entry::{SegmentEntry, ShardEntry};
 use crate::catalog::gap::{CatalogGap, LogRange, SKIPPED_ENTRIES};
 use crate::catalog::object_name::block_prefix;
-use model::{Signal, TenantId, TimeRange};
+use model::{ShardCounts, Signal, TenantId, TimeRange};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 const SEGMENT_PREFIX: &str = "segments/";
@@ -29,7 +30,9 @@ impl Catalog {
     /// Whether an object may have rows that the catalog could not place.
     pub fn is_in_gap(&self, name: &str) -> bool {
         match LogRange::of_segment(name) {
-            Some(segment) => self.gaps_under(SEGMENT_PREFIX.to_owned()).any(|gap| gap.needs_segment(segment)),
+            Some(segment) => self
+                .gaps_under(SEGMENT_PREFIX.to_owned())
+                .any(|gap| gap.entries().is_some_and(|own| own.overlaps(segment))),
             None => self.gaps.contains_key(name),
         }
     }
@@ -55,8 +58,10 @@ impl Catalog {
 
     /// Lets all shards continue far beyond their last segments. The lost logs may have had further ones, which are
     /// still being copied to the bucket. New segments must neither take their names nor make them look replaced.
-    pub fn skip_entries(&mut self) {
-        for (shard, ShardEntry { through: after, .. }) in self.shards.clone() {
+    pub fn skip_entries(&mut self, configured: ShardCounts) {
+        let flushed = self.shards().map(|(shard, _)| shard);
+        for shard in BTreeSet::from_iter(flushed.chain(configured.all_shards())) {
+            let after = self.shard(shard).through;
             let through = (after + SKIPPED_ENTRIES / 2).next_multiple_of(SKIPPED_ENTRIES);
             self.open_gap(CatalogGap::skipped(LogRange { shard, after, through }));
         }

@@ -1,7 +1,9 @@
 //! Continues the shards of a catalog with the segments that it does not know. Their names say which log entries they hold.
 
 use crate::error::IntegrityError;
-use crate::stored_directory::{read_directories, to_segment_entry};
+use crate::segment_entry::segment_entry;
+use crate::stored_directory::read_directories;
+use block::{ContainerDirectory, ContainerMeta};
 use control::catalog::{Catalog, CatalogCommand, CatalogGap, GapKind, LogRange, SKIPPED_ENTRIES, SegmentEntry};
 use model::clock::unix_millis;
 use model::{CompactSort, ShardId};
@@ -38,19 +40,10 @@ pub(super) async fn continue_shards(
     known_ends: &BTreeMap<ShardId, u64>,
 ) -> Result<Vec<CatalogCommand>, IntegrityError> {
     // A segment that begins earlier is in the catalog, has been replaced, or has lost against another leader's flush.
-    let is_later = |own: &LogRange| catalog.shard(own.shard).through <= own.after && own.after < own.through;
-    let (objects, ranges): (Vec<&ListedObject>, Vec<LogRange>) =
-        listed.iter().filter_map(|object| Some((object, LogRange::of_segment(&object.name).filter(is_later)?))).unzip();
-    let directories = read_directories(store, &objects).await?;
-
+    let is_later = |entries: LogRange| catalog.shard(entries.shard).through <= entries.after;
     let mut by_shard = BTreeMap::from_iter(known_ends.keys().map(|shard| (*shard, Vec::new())));
-    for ((object, entries), directory) in objects.into_iter().zip(ranges).zip(directories) {
-        by_shard.entry(entries.shard).or_default().push(LaterSegment {
-            name: object.name.clone(),
-            entries,
-            written_millis: object.modified.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64,
-            entry: directory.and_then(|directory| to_segment_entry(&directory, object)),
-        });
+    for segment in read_segments(store, listed, is_later).await? {
+        by_shard.entry(segment.entries.shard).or_default().push(segment);
     }
 
     let mut commands = Vec::new();
@@ -60,6 +53,65 @@ pub(super) async fn continue_shards(
         commands.extend(cover_entries(entries, &segments));
     }
     Ok(commands)
+}
+
+/// Returns the listed segments that are readable and fit into the gaps of a catalog. No two have an entry in common.
+pub async fn find_returned_segments(
+    store: &ObjectStorage,
+    catalog: &Catalog,
+    listed: &[ListedObject],
+) -> Result<Vec<SegmentEntry>, IntegrityError> {
+    let mut by_shard: BTreeMap<ShardId, Vec<LaterSegment>> = BTreeMap::new();
+    for segment in read_segments(store, listed, |entries| catalog.gap_around(entries).is_some()).await? {
+        by_shard.entry(segment.entries.shard).or_default().push(segment);
+    }
+
+    let mut returned = Vec::new();
+    for (shard, segments) in by_shard {
+        for command in cover_entries(LogRange { shard, after: 0, through: u64::MAX }, &segments) {
+            if let CatalogCommand::Add { segment } = command {
+                returned.push(segment);
+            }
+        }
+    }
+    Ok(returned)
+}
+
+async fn read_segments(
+    store: &ObjectStorage,
+    listed: &[ListedObject],
+    is_wanted: impl Fn(LogRange) -> bool,
+) -> Result<Vec<LaterSegment>, IntegrityError> {
+    let mut objects = Vec::new();
+    let mut ranges = Vec::new();
+    for object in listed {
+        if let Some(entries) = LogRange::of_segment(&object.name)
+            && entries.after < entries.through
+            && is_wanted(entries)
+        {
+            objects.push(object);
+            ranges.push(entries);
+        }
+    }
+
+    let directories = read_directories(store, &objects).await?;
+    let mut segments = Vec::new();
+    for ((object, entries), directory) in objects.into_iter().zip(ranges).zip(directories) {
+        segments.push(LaterSegment {
+            name: object.name.clone(),
+            entries,
+            written_millis: object.modified.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64,
+            entry: directory.and_then(|directory| to_segment_entry(&directory, object)),
+        });
+    }
+    Ok(segments)
+}
+
+fn to_segment_entry(directory: &ContainerDirectory, object: &ListedObject) -> Option<SegmentEntry> {
+    match &directory.meta {
+        ContainerMeta::Segment(meta) => Some(segment_entry(meta, directory, object.bytes)),
+        ContainerMeta::Block(_) => None,
+    }
 }
 
 fn cover_entries(mut rest: LogRange, segments: &[LaterSegment]) -> Vec<CatalogCommand> {

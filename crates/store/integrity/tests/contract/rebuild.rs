@@ -3,11 +3,11 @@
 use block::{BlockMeta, SegmentMeta, TenantPart};
 use bytes::Bytes;
 use control::catalog::{Catalog, GapKind, ObjectName, SKIPPED_ENTRIES};
-use model::{ShardId, Signal, TenantId, TimeRange};
+use model::{ShardCounts, ShardId, Signal, TenantId, TimeRange};
 use objects::ObjectStorage;
 use ouro_integrity::catalog_copies::save_copy;
 use ouro_integrity::compression::compress_json;
-use ouro_integrity::rebuild_catalog;
+use ouro_integrity::{find_returned_segments, rebuild_catalog};
 
 #[derive(Debug, Clone, Copy)]
 enum TestObject {
@@ -132,4 +132,15 @@ async fn a_damaged_copy_is_passed_over_and_an_unknown_one_is_not() {
     store.put(name, compress_json(&"another format").expect("packed").into()).await.expect("written");
     let error = rebuild_catalog(&store).await.expect_err("its objects are unknown");
     assert!(error.to_string().contains(name), "{error}");
+}
+
+#[tokio::test]
+async fn of_late_segments_the_longest_chain_is_taken() {
+    let (_folder, store) = store_with(&[Segment(0, 20), Segment(0, 15), Segment(15, 30), DamagedSegment(30, 40)]).await;
+    let mut catalog = Catalog::default();
+    catalog.skip_entries(ShardCounts::none().with_count(Signal::Logs, 1));
+
+    let listed = store.list("segments").await.expect("listed");
+    let returned = find_returned_segments(&store, &catalog, &listed).await.expect("read");
+    assert_eq!(Vec::from_iter(returned.iter().map(|segment| (segment.after, segment.through))), [(0, 15), (15, 30)]);
 }

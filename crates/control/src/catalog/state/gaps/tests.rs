@@ -2,7 +2,7 @@
 
 use crate::catalog::{Catalog, CatalogCommand, CatalogGap, CatalogReply, GapKind, LogRange, ObjectName, SegmentEntry};
 use crate::state::{ControlPart, FeatureVersion};
-use model::{ShardId, Signal, TenantId, TimeRange};
+use model::{ShardCounts, ShardId, Signal, TenantId, TimeRange};
 
 fn entries(after: u64, through: u64) -> LogRange {
     LogRange { shard: ShardId::new(Signal::Logs, 0), after, through }
@@ -64,10 +64,13 @@ fn a_gap_shrinks_as_its_segments_return() {
 fn skipped_entries_take_late_segments_and_warn_nobody() {
     let mut catalog = Catalog::default();
     assert!(is_done(&mut catalog, CatalogCommand::Add { segment: segment(0, 5) }));
-    catalog.skip_entries();
+    catalog.skip_entries(ShardCounts::none().with_count(Signal::Logs, 2));
 
     assert!(!is_done(&mut catalog, CatalogCommand::Add { segment: segment(5, 7) }));
-    assert!(catalog.is_in_gap(&segment(5, 7).name) && !catalog.is_in_gap(&segment(0, 7).name));
+    assert!(catalog.is_in_gap(&segment(5, 7).name) && !catalog.is_in_gap(&segment(0, 5).name));
+    let of_unflushed_shard =
+        ObjectName::Segment { shard: ShardId::new(Signal::Logs, 1), after: 0, through: 3, term: 1 };
+    assert!(catalog.is_in_gap(&of_unflushed_shard.to_string()));
     assert!(is_done(&mut catalog, CatalogCommand::FillGap { segment: segment(5, 7) }));
     assert_eq!(catalog.gaps().count(), 0);
     assert_eq!(catalog.find_gap(&TenantId::anonymous(), Signal::Logs, TimeRange::ALL), None);
