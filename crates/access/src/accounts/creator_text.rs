@@ -84,6 +84,11 @@ pub fn parse_name(text: &str) -> Option<CreatorId> {
     Some(CreatorId::Credential(id.to_owned()))
 }
 
+pub fn has_form_of_id(name: &str) -> bool {
+    let prefixes = [CONFIGURED_SOURCE, OIDC_PREFIX, GITHUB_PREFIX, PLATFORM_PREFIX];
+    SecretToken::is_id(name) || prefixes.iter().any(|prefix| name.starts_with(prefix))
+}
+
 fn person_name(text: &str) -> Option<&str> {
     text.strip_prefix("person ").or_else(|| text.strip_prefix("user "))
 }
@@ -109,6 +114,12 @@ fn split_id(text: &str) -> Option<(&str, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn names_are_told_from_ids() {
+        assert!(["access.tokens.root", "oidc:ada", "3f9c0a1b2d4e5f60"].into_iter().all(has_form_of_id));
+        assert!(!["Ada", "Kim (contractor) for Example", "3f9c"].into_iter().any(has_form_of_id));
+    }
 
     /// Releases have stored these texts. `<1>` stands for an id, which is known; `<9>` for one that is not.
     #[test]

@@ -1,6 +1,6 @@
 //! Invites, lists and removes people who have no account at an identity provider.
 
-use crate::accounts::creator_text::split_names;
+use crate::accounts::creator_text::{has_form_of_id, split_names};
 use crate::accounts::delegation::{bind_invitation, has_lost_inviter};
 use crate::accounts::issuing::{NewCredential, revoke_with_invitations};
 use crate::accounts::token_api::{CallerParts, TokenRequest, issue_for_caller};
@@ -83,6 +83,9 @@ async fn invite_person(
     }
     if scope.rights.iter().eq([&TenantRight::Write]) {
         return Err(AccessError::BadInput("a person needs read or manage; to push, create a token".into()));
+    }
+    if has_form_of_id(name.trim()) {
+        return Err(AccessError::BadInput("this name has the form of an id; offboarding would confuse the two".into()));
     }
 
     let mut invitation = NewCredential::new(CredentialKind::Link, name.trim(), scope, Some(lifetime), caller.name());
