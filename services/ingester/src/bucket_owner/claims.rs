@@ -68,7 +68,9 @@ impl BucketClaims {
         let is_takeover = marker != OwnerMarker::Missing || !BucketSurvey::take(store).await?.is_empty();
         let installation = own.unwrap_or_else(draw_id);
         self.commit_id(&installation, false).await?;
-        self.replace_marker(&marker, BucketClaim { installation, is_takeover, complete_from_version: 0 }).await
+        self.replace_marker(&marker, BucketClaim { installation, is_takeover, complete_from_version: 0 }).await?;
+        watch.withdraw(store).await;
+        Ok(())
     }
 
     /// Records that objects of the catalog up to this version are known to be missing.
@@ -105,6 +107,7 @@ impl BucketClaims {
         let complete_from_version = catalog.version() + 1;
         let claim = BucketClaim { installation: installation.clone(), is_takeover: true, complete_from_version };
         self.replace_marker(&marker, claim).await?;
+        watch.withdraw(store).await;
         self.guard.check().await?;
         Ok(Some(installation))
     }

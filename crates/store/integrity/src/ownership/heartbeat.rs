@@ -143,8 +143,15 @@ impl HeartbeatWatch {
         Ok((marker, activity))
     }
 
-    /// A challenge without an answer stays in the bucket, so that the watch can go on until the takeover. The next owner
-    /// removes it.
+    /// Removes the challenge after a takeover, so that the new owner does not answer its own. If that fails, it does, and
+    /// removes it afterwards.
+    pub async fn withdraw(&mut self, store: &ObjectStorage) {
+        if let Some(pending) = self.pending.take() {
+            let _ = store.delete(&pending.challenge.name).await;
+        }
+    }
+
+    /// A challenge without an answer stays in the bucket, so that the watch can go on until the takeover.
     async fn follow_challenge(
         &mut self,
         store: &ObjectStorage,
