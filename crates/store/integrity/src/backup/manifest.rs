@@ -56,6 +56,11 @@ impl BackupManifest {
         self.started.zip(parse_id(&self.id)).is_some_and(|(started, id)| id.as_second() > started + 1)
     }
 
+    /// The gaps of its catalog. Earlier backups may have their rows.
+    pub fn count_gaps(&self) -> Result<usize, BackupError> {
+        Ok(self.snapshot.catalog()?.gaps().count())
+    }
+
     pub fn object_count(&self) -> usize {
         self.objects.len()
     }

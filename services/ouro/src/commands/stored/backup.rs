@@ -38,7 +38,10 @@ pub async fn create_backup(args: BackupArgs) -> anyhow::Result<()> {
     if let Err(error) = server.change(Method::POST, "/compactor/backup_done", String::new()).await {
         eprintln!("warning: the server has not recorded this backup, so it may warn of a missing one: {error:#}");
     }
-    if let Some(keep) = args.keep {
+    let gaps = manifest.count_gaps()?;
+    if gaps > 0 {
+        eprintln!("warning: it lacks the rows of {gaps} gaps, which `ouro doctor` names; all earlier backups are kept");
+    } else if let Some(keep) = args.keep {
         for id in repository.prune(&manifest, keep.get()).await.context("cannot delete the old backups")? {
             println!("backup {id} is deleted");
         }

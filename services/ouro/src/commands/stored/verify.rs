@@ -54,7 +54,8 @@ pub async fn verify_catalog(args: CatalogVerifyArgs) -> anyhow::Result<()> {
     let unnamed: Vec<&ListedObject> =
         audit.unnamed.iter().filter(|object| !is_derived(&object.name) && listed.contains(object)).collect();
     let bytes = ByteSize(unnamed.iter().map(|object| object.bytes).sum());
-    let (named_count, other_count) = (named.len(), unnamed.len());
+    let named_count = named.len();
+    let other_count = unnamed.len();
     println!(
         "the catalog names {named_count} objects; {other_count} others ({bytes}) will be removed, unless they lie in a gap"
     );
