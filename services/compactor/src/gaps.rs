@@ -3,7 +3,7 @@
 use crate::error::CompactorError;
 use crate::lease::HeldLease;
 use crate::merger::BlockMerger;
-use control::catalog::{Catalog, CatalogCommand, CatalogGap, CatalogReply, GapKind};
+use control::catalog::{Catalog, CatalogCommand, CatalogReply, GapKind};
 use model::{Signal, TenantId};
 use objects::ListedObject;
 
@@ -36,7 +36,7 @@ pub fn find_given_up(
             GapKind::UnlistedBlock { signal, tenant: Some(tenant) } => gap.max < oldest_kept(tenant, *signal),
             _ => false,
         };
-        if has_expired || is_accepted(gap, accepted_losses) {
+        if has_expired || accepted_losses.contains(&gap.name) {
             names.push(gap.name.clone());
         }
     }
@@ -54,14 +54,10 @@ pub async fn close_gaps(merger: &BlockMerger, lease: &HeldLease, names: &[String
     }
 }
 
-fn is_accepted(gap: &CatalogGap, accepted_losses: &[String]) -> bool {
-    accepted_losses.iter().any(|name| *name == gap.name || (name.ends_with('/') && gap.name.starts_with(name)))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use control::catalog::LogRange;
+    use control::catalog::{CatalogGap, LogRange};
     use model::ShardId;
 
     #[test]
@@ -76,12 +72,9 @@ mod tests {
             catalog.apply(&CatalogCommand::OpenGap { gap }.encode());
         }
 
-        for (accepted, oldest_kept, want) in [
-            ("", 5, &[][..]),
-            ("", 6, &["blocks/a/1"]),
-            ("blocks/a/1", 0, &["blocks/a/1"]),
-            ("blocks/a/", 0, &["blocks/a/1", "blocks/a/10"]),
-        ] {
+        for (accepted, oldest_kept, want) in
+            [("", 5, &[][..]), ("", 6, &["blocks/a/1"]), ("blocks/a/1", 0, &["blocks/a/1"]), ("blocks/a/", 0, &[])]
+        {
             assert_eq!(find_given_up(&catalog, &[accepted.to_owned()], |_, _| oldest_kept), want, "{accepted}");
         }
     }

@@ -46,7 +46,7 @@ pub struct CompactorSettings {
     /// How many bytes a second the background check of stored objects reads at most. 0 turns it off.
     pub scrub_rate: ByteSize,
     /// Damaged or missing objects whose unreadable rows are given up for good. They are rewritten without these rows,
-    /// and answers are no longer partial. Gaps of the catalog are given up by their name, or by a folder with a final `/`.
+    /// and answers are no longer partial. The same holds for the names of gaps.
     pub accepted_losses: Vec<String>,
     /// How long the installation may go without a [backup](../operating/backup.md), before `ouro doctor` and the alert
     /// `OuroBackupOverdue` warn. 0 turns that off.

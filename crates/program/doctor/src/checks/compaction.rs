@@ -63,8 +63,8 @@ const CATALOG_GAPS: FindingKind = FindingKind {
     name: "catalog_gaps",
     severity: FindingSeverity::Problem,
     message: "a rebuild of the catalog could not place some rows, so answers are partial and delete requests wait",
-    advice: "Nothing is deleted. Copy damaged or missing segments back from a backup or an older version of the bucket. \
-             To give the rows up, list each name in compactor.accepted_losses.",
+    advice: "Their objects are kept. Copy damaged or missing segments back from a backup or an older version of the \
+             bucket; for blocks, the folder catalog/ is needed. To give the rows up, list each name in compactor.accepted_losses.",
     docs: "docs/runbook.md#ourocataloggaps",
 };
 
