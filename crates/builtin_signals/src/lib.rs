@@ -70,7 +70,8 @@ mod tests {
         check(shorter_retention(Some("{a=\"b\"}"), Some("up")), Some("either `logs` or `metrics`"));
         check(shorter_retention(Some("{app=}"), None), Some("{app=}"));
         check(shorter_retention(None, Some("")), Some("empty"));
-        check(shorter_retention(Some("{app=\"a\"} | json"), None), Some("line filters"));
+        check(shorter_retention(Some("{app=\"a\"} | json | user=\"ada\""), None), None);
+        check(shorter_retention(Some("{app=\"a\"} | line_format \"x\""), None), Some("remove the stage"));
         check(shorter_retention(None, Some("rate(up[5m])")), Some("rate"));
         let of_spans = |selector| ShorterRetention::new(Signal::Traces, selector, Duration::from_secs(10));
         check(of_spans(r#"{ resource.service.name = "a" } || { trace:id = "ab" }"#), None);

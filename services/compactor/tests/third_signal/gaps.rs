@@ -101,7 +101,8 @@ async fn blocks_without_a_copy_of_the_catalog_stay_until_their_loss_is_accepted(
         process = restart_with_empty_disk(process, folder.path()).await;
     }
 
-    process.start_compactor_with(|settings| settings.accepted_losses = vec![blocks[0].name.clone()]);
+    let accepted = blocks.iter().map(|block| block.name.clone()).filter(|name| name.starts_with("blocks/a/"));
+    process.start_compactor_with(|settings| settings.accepted_losses.extend(accepted));
     wait_until("one is deleted", async || process.store.list("blocks/a").await.expect("listed").is_empty()).await;
     assert_eq!(process.store.list("blocks/b").await.expect("listed").len(), 1);
     process.stop().await;
