@@ -114,6 +114,13 @@ fn read_objects(bucket: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     files.map(|path| (path.clone(), fs::read(path).expect("read"))).collect()
 }
 
+fn check_unchanged(bucket: &Path, before: &BTreeMap<PathBuf, Vec<u8>>, when: &str) {
+    let after = read_objects(bucket);
+    let changed: Vec<_> =
+        before.keys().chain(after.keys()).filter(|path| before.get(*path) != after.get(*path)).collect();
+    assert!(changed.is_empty(), "{when}: {changed:?}");
+}
+
 fn adopt(process: &TestProcess) -> Result<String, String> {
     run_client(&["catalog", "adopt", "--force", "--address", &process.url])
 }
@@ -138,7 +145,7 @@ async fn a_wrong_bucket_is_left_alone_until_the_url_is_corrected() {
         if *conflict == foreign {
             assert!(adopt(&process).expect_err("the owner runs").contains("was seen running"));
         }
-        assert!(read_objects(bucket.path()) == before, "{conflict}");
+        check_unchanged(bucket.path(), &before, conflict);
     }
     first.check_works(&owner, "in the first installation").await;
     let process = second.start(&second_bucket);
@@ -163,15 +170,17 @@ async fn a_new_installation_replaces_only_an_owner_that_is_silent() {
     let ingester = WaitingProcess { child, client: cluster.client("ingester-0") };
     ingester.client.wait_readiness(503, &running).await;
     drop(ingester);
-    assert!(read_objects(bucket.path()) == before);
+    check_unchanged(bucket.path(), &before, "while the owner runs");
 
     former.pause();
     let successor = new.fill(&bucket, 1).await;
     old.ledger.check_rows(&successor.client(), "after the takeover").await;
+    // It is about to copy its catalog, and every change must be the former owner's.
+    successor.pause();
     let before = read_objects(bucket.path());
     former.resume();
     old.check_refused(&former, &format!("belongs to installation {}", read_owner(bucket.path()))).await;
-    assert!(read_objects(bucket.path()) == before);
+    check_unchanged(bucket.path(), &before, "after the takeover");
 
     successor.kill();
     assert!(adopt(&former).expect("the successor has stopped").contains("now belongs to this installation"));

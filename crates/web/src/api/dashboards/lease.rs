@@ -32,6 +32,8 @@ pub async fn with_lease<T>(
 
 /// Returns the name of the claim and the end of the lease.
 async fn acquire(store: &ObjectStorage, folder: &str) -> Result<(String, Instant), WebError> {
+    // A claim in a bucket that has just changed its owner could not be withdrawn.
+    store.check_owner().await?;
     let start = Instant::now();
     while start.elapsed() < MAX_WAIT {
         let claim = format!("{folder}/{:032x}", rand::random::<u128>());
