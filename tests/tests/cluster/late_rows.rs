@@ -1,5 +1,6 @@
 //! Late rows are accepted while a shortened retention can be taken back.
 
+use crate::compaction::object_files;
 use crate::object_tools::run_client;
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::{LOKI_PUSH_PATH, now_ms};
@@ -28,8 +29,8 @@ async fn has_line(client: &TestClient, line: &str) -> bool {
 async fn late_rows_outlive_a_mistaken_retention() {
     let mut home = crate::new_home(&format!("[compactor]\ninterval = \"200ms\"\n{}", settings("30d")));
     let process = home.start();
-    let ledger = home.data().join("objects/retention/ledger.json.zst");
-    wait_until("the retention is recorded", async || ledger.exists()).await;
+    let ledger = home.data().join("objects/retention/ledger");
+    wait_until("the retention is recorded", async || !object_files(&ledger).is_empty()).await;
     process.kill();
 
     home.write_test_settings(&settings("30m"));

@@ -157,7 +157,7 @@ async fn groups_without_any_replica_continue_from_the_bucket() {
 async fn tokens_and_revocations_outlive_the_replicas_that_had_them() {
     let cluster = cluster_with_tokens(PROGRAM, &[(Role::Ingester, 3), (Role::Distributor, 1), (Role::Querier, 1)]);
     let mut running = cluster.start_all().await;
-    let root = admin_token(&cluster.data_folder("querier-0")).await;
+    let root = admin_token(&cluster.data_folder("ingester-0")).await;
     let admin = cluster.querier_client().with_token(&root);
     let revoked = create_token(&admin, "revoked-tenant", &["read"], None).await;
     let copies = cluster.objects_folder().join("control/state");
@@ -168,7 +168,8 @@ async fn tokens_and_revocations_outlive_the_replicas_that_had_them() {
     let kept = create_token(&admin, "kept-tenant", &["read"], None).await;
     wait_until("the changes are in the bucket", async || has_text(&copies, "kept-tenant")).await;
 
-    let token_file = cluster.data_folder("querier-0").join("root.token");
+    let folder = tempfile::tempdir().expect("a folder");
+    let token_file = folder.path().join("root.token");
     std::fs::write(&token_file, &root).expect("written");
     let recover = ["recover", "--yes", "--token-file", token_file.to_str().expect("a name")];
     // First a replica is left that has missed both changes, then none.
