@@ -178,6 +178,11 @@ components:
               tenant: {type: string}
               series: {type: integer, description: The most series that were flushed at once today.}
               limit: {type: integer}
+        gaps:
+          type: array
+          description: The first gaps of the catalog. Each is a pair of the object's name and a description.
+          items: {type: array, items: {type: string}}
+        further_gaps: {type: integer, description: The number of gaps that are not listed.}
     TenantFacts:
       type: object
       required: [count, skipped, agents, unknown]
