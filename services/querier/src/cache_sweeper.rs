@@ -8,15 +8,13 @@ use crate::object_cache::salvaged_parts::MIN_RECHECK_INTERVAL;
 use std::sync::Arc;
 use std::time::Duration;
 
-const MIN_SWEEP_INTERVAL: Duration = Duration::from_secs(1);
-const MAX_SWEEP_INTERVAL: Duration = Duration::from_secs(30);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Sweeps about as often as queries refresh the catalog. Never returns.
-pub async fn sweep_caches(backends: Arc<QueryBackends>, catalog_age: Duration) {
-    let interval = catalog_age.clamp(MIN_SWEEP_INTERVAL, MAX_SWEEP_INTERVAL);
+/// Never returns.
+pub async fn sweep_caches(backends: Arc<QueryBackends>) {
     let sweep = async {
         loop {
-            tokio::time::sleep(interval).await;
+            tokio::time::sleep(SWEEP_INTERVAL).await;
             // Queries report the error if the catalog is not available.
             if let Ok(catalog) = backends.catalog.newest().await {
                 let backends = backends.clone();

@@ -80,7 +80,7 @@ impl Querier {
             let ends = prefetch::prefetch_object_ends(backends.catalog.clone(), subranges.clone(), settings.cache.0);
             node.spawn_until_stop("ends of objects", ends);
         }
-        node.spawn_until_stop("sweeps of caches", sweep_caches(backends.clone(), settings.catalog_age));
+        node.spawn_until_stop("sweeps of caches", sweep_caches(backends.clone()));
         let query_log = QueryLog::new(settings.slow_query);
         let state = QuerierState {
             executor: Arc::new(QueryExecutor { backends, compute: node.compute().clone(), query_log }),
