@@ -1,8 +1,8 @@
 //! The errors of an ingester.
 
-use integrity::ownership::MAX_OWNER_SILENCE;
 use model::{ByteSize, Reason, ShardId};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 #[derive(Debug, thiserror::Error)]
 pub enum IngesterError {
@@ -59,8 +59,8 @@ pub enum IngesterError {
     Integrity(#[from] integrity::IntegrityError),
     #[error(transparent)]
     Backup(#[from] integrity::backup::BackupError),
-    #[error("{store} belongs to {owner}; waiting {MAX_OWNER_SILENCE:?} to see whether that still runs")]
-    OwnerUnknown { store: String, owner: String },
+    #[error("{store} belongs to {owner}; waiting {wait:?} to see whether that still runs")]
+    OwnerUnknown { store: String, owner: String, wait: Duration },
     #[error(
         "{store} belongs to {owner}, which was seen running. Correct objects.url and restart. To replace that \
          installation instead, stop it first and start again"

@@ -10,9 +10,7 @@ mod marker;
 mod survey;
 
 pub use conflict::OwnerConflict;
-pub use heartbeat::{
-    ControlListing, HEARTBEAT_INTERVAL, HeartbeatWatch, MAX_OWNER_SILENCE, OwnerActivity, OwnerChallenge,
-};
+pub use heartbeat::{ControlListing, HeartbeatTiming, HeartbeatWatch, OwnerActivity, OwnerChallenge};
 pub use marker::{BucketClaim, OwnerMarker};
 pub use survey::BucketSurvey;
 

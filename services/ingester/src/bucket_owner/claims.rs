@@ -12,7 +12,7 @@ use control::catalog::{CatalogCommand, InstallationId};
 use control::state::ControlPart;
 use integrity::backup::check_restore_finished;
 use integrity::catalog_copies::{delete_copies_after, save_copy};
-use integrity::ownership::{BucketClaim, BucketSurvey, HeartbeatWatch, OwnerActivity, OwnerMarker};
+use integrity::ownership::{BucketClaim, BucketSurvey, HeartbeatTiming, HeartbeatWatch, OwnerActivity, OwnerMarker};
 use node::{ProcessFault, ProcessHealth, ProcessNode};
 use objects::{ObjectStorage, ObjectStorageError};
 use std::time::Duration;
@@ -181,7 +181,8 @@ pub async fn check_owner_absent(
         OwnerActivity::Absent => Ok(marker),
         OwnerActivity::Running => Err(owner_running_error(store, &marker)),
         OwnerActivity::Unknown => {
-            Err(IngesterError::OwnerUnknown { store: store.describe(), owner: describe_owner(&marker) })
+            let wait = HeartbeatTiming::of(store).max_silence;
+            Err(IngesterError::OwnerUnknown { store: store.describe(), owner: describe_owner(&marker), wait })
         }
     }
 }

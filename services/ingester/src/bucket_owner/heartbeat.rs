@@ -5,7 +5,7 @@
 
 use super::guard::BucketGuard;
 use crate::control::ControlReplica;
-use integrity::ownership::{ControlListing, HEARTBEAT_INTERVAL, MAX_OWNER_SILENCE};
+use integrity::ownership::{ControlListing, HeartbeatTiming};
 use node::ProcessFault;
 use objects::ObjectStorageError;
 use std::time::Duration;
@@ -17,11 +17,10 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Longer, because the store may just be slow.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
-/// Failures that last this long can cost the bucket.
-const MAX_FAILING_TIME: Duration = MAX_OWNER_SILENCE.saturating_sub(HEARTBEAT_INTERVAL);
 
 pub(super) struct OwnerHeartbeat {
     guard: BucketGuard,
+    timing: HeartbeatTiming,
     last_success: Option<FinishedHeartbeat>,
     failing_since: Option<Instant>,
 }
@@ -33,7 +32,8 @@ struct FinishedHeartbeat {
 
 impl OwnerHeartbeat {
     pub(super) fn new(guard: BucketGuard) -> OwnerHeartbeat {
-        OwnerHeartbeat { guard, last_success: None, failing_since: None }
+        let timing = HeartbeatTiming::of(&guard.unguarded_store);
+        OwnerHeartbeat { guard, timing, last_success: None, failing_since: None }
     }
 
     /// Never returns.
@@ -47,7 +47,7 @@ impl OwnerHeartbeat {
                 let failure = self.beat().await.err();
                 self.report(started_at, failure.as_ref());
                 if failure.is_none() {
-                    sleep_until(started_at + HEARTBEAT_INTERVAL).await;
+                    sleep_until(started_at + self.timing.interval).await;
                     continue;
                 }
             }
@@ -84,7 +84,7 @@ impl OwnerHeartbeat {
     /// After a long gap, a takeover may have come and gone unseen.
     fn may_have_new_marker(&self, listing: &ControlListing) -> bool {
         let Some(last) = &self.last_success else { return true };
-        last.marker_bytes != listing.marker_bytes() || last.started_at.elapsed() >= MAX_OWNER_SILENCE
+        last.marker_bytes != listing.marker_bytes() || last.started_at.elapsed() >= self.timing.max_silence
     }
 
     async fn limit_time<T>(
@@ -106,7 +106,9 @@ impl OwnerHeartbeat {
             self.guard.health.report(ProcessFault::Heartbeat, None);
             return;
         };
-        if self.failing_since.get_or_insert(started_at).elapsed() >= MAX_FAILING_TIME {
+        // Failures that outlast the margin can cost the bucket.
+        let margin = self.timing.max_silence.saturating_sub(self.timing.interval);
+        if self.failing_since.get_or_insert(started_at).elapsed() >= margin {
             self.guard.health.report(ProcessFault::Heartbeat, Some(error.to_string()));
         }
     }

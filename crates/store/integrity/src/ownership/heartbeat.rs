@@ -17,16 +17,33 @@ const CHALLENGE_PREFIX: &str = "control/challenges/";
 const ANSWER_SUFFIX: &str = ".answer";
 pub(super) const LEGACY_HEARTBEAT_OBJECT: &str = "control/heartbeat";
 
-/// How often the owner looks for challenges. These listings are most of the requests of an idle installation.
-pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(16);
-/// After this time without an answer, the owner counts as lost. The margin covers an election or a retry. Later
-/// releases cannot make the interval longer than this, because this one would take their buckets.
-pub const MAX_OWNER_SILENCE: Duration = Duration::from_secs(20);
 /// After a failed request, the owner gets at least this long, because it may have been unable to reach the store too.
 /// It is three heartbeats of an older release.
 pub(super) const MIN_SILENCE_AFTER_ERROR: Duration = Duration::from_secs(12);
 /// A poll just before the end of the wait is delayed until then, so that a start need not wait for the next one.
 const MAX_POLL_DELAY: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Clone, Copy)]
+pub struct HeartbeatTiming {
+    /// How often the owner looks for challenges.
+    pub interval: Duration,
+    /// After this time without an answer, the owner counts as lost. The margin covers an election or a retry. Later
+    /// releases cannot make the interval longer than this, because this one would take their buckets.
+    pub max_silence: Duration,
+}
+
+impl HeartbeatTiming {
+    /// Its listings are most of the requests of an idle installation.
+    pub(super) const BUCKET: HeartbeatTiming =
+        HeartbeatTiming { interval: Duration::from_secs(16), max_silence: Duration::from_secs(20) };
+    /// Listings of a folder cost nothing, so a takeover need not wait as long.
+    const FOLDER: HeartbeatTiming =
+        HeartbeatTiming { interval: Duration::from_secs(4), max_silence: Duration::from_secs(12) };
+
+    pub fn of(store: &ObjectStorage) -> HeartbeatTiming {
+        if store.is_local() { HeartbeatTiming::FOLDER } else { HeartbeatTiming::BUCKET }
+    }
+}
 
 /// A listing of `control/`.
 pub struct ControlListing(Vec<ListedObject>);
@@ -179,7 +196,7 @@ impl HeartbeatWatch {
             challenge: OwnerChallenge::write(store).await?,
             marker: marker.clone(),
             legacy_heartbeat,
-            deadline: Instant::now() + MAX_OWNER_SILENCE,
+            deadline: Instant::now() + HeartbeatTiming::of(store).max_silence,
             slowest_poll: started_at.elapsed(),
         });
         Ok(OwnerActivity::Unknown)

@@ -9,6 +9,8 @@ use model::{ShardId, Signal, TenantId, TimeRange};
 use objects::{ObjectStorage, ObjectStorageError, ObjectStorageSettings};
 use std::time::Duration;
 
+const HEARTBEAT_INTERVAL: Duration = HeartbeatTiming::BUCKET.interval;
+const MAX_OWNER_SILENCE: Duration = HeartbeatTiming::BUCKET.max_silence;
 /// The times at which this installation and another one flush.
 const OWN_TIME: i64 = 1000;
 const OTHER_TIME: i64 = 1001;
