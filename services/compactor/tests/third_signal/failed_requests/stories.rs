@@ -36,6 +36,8 @@ impl Trial<'_> {
 
     /// For stories whose work ends before the compactor begins.
     fn heal_and_compact(&self, process: ToyProcess) -> StoryEnd {
+        // The janitor would fill such a gap, and hide that an error was taken for damage.
+        assert_eq!(process.catalog().gaps().next(), None);
         self.faults.heal();
         let compactor = start_compactor(&process);
         StoryEnd::Running(process.into(), compactor)
