@@ -90,8 +90,19 @@ pub enum CredentialChange {
     Group(String, Option<GroupMapping>),
     UsedProofs(Vec<SingleUseProof>),
     Generation(TenantId, Option<u64>),
-    FormerToken(String, Option<Box<CredentialRecord>>),
     Version(u64),
+}
+
+/// Members of older releases reject a page with an unknown change. So a change of a former token is sent as the removal
+/// of a record that does not exist, whose id is this prefix and the change in JSON.
+const FORMER_TOKEN_PREFIX: &str = "former_token:";
+
+fn encode_former_token(change: (String, Option<CredentialRecord>)) -> CredentialChange {
+    CredentialChange::Record(format!("{FORMER_TOKEN_PREFIX}{}", serde_json::json!(change)), None)
+}
+
+fn decode_former_token(id: &str) -> Option<(String, Option<CredentialRecord>)> {
+    serde_json::from_str(id.strip_prefix(FORMER_TOKEN_PREFIX)?).ok()
 }
 
 impl CredentialCommand {
@@ -258,20 +269,20 @@ impl ControlPart for CredentialState {
         (records.map(|(id, record)| CredentialChange::Record(id, record.map(Box::new))))
             .chain(groups.map(|(name, mapping)| CredentialChange::Group(name, mapping)))
             .chain(generations.map(|(tenant, number)| CredentialChange::Generation(tenant, number)))
-            .chain(former_tokens.map(|(id, record)| CredentialChange::FormerToken(id, record.map(Box::new))))
+            .chain(former_tokens.map(encode_former_token))
             .chain(value_change(&older.used_proofs, &self.used_proofs).map(CredentialChange::UsedProofs))
             .chain(value_change(&older.version, &self.version).map(CredentialChange::Version))
     }
 
     fn apply_change(&mut self, change: CredentialChange) {
         match change {
-            CredentialChange::Record(id, record) => drop(set_in_map(&mut self.records, id, record.map(|boxed| *boxed))),
+            CredentialChange::Record(id, record) => match decode_former_token(&id) {
+                Some((id, former)) => drop(set_in_map(&mut self.former_tokens, id, former)),
+                None => drop(set_in_map(&mut self.records, id, record.map(|boxed| *boxed))),
+            },
             CredentialChange::Group(name, mapping) => drop(set_in_map(&mut self.groups, name, mapping)),
             CredentialChange::UsedProofs(proofs) => self.used_proofs = proofs,
             CredentialChange::Generation(tenant, number) => drop(set_in_map(&mut self.generations, tenant, number)),
-            CredentialChange::FormerToken(id, record) => {
-                drop(set_in_map(&mut self.former_tokens, id, record.map(|boxed| *boxed)))
-            }
             CredentialChange::Version(version) => self.version = version,
         }
     }

@@ -146,3 +146,20 @@ fn only_a_token_without_a_chain_is_remembered_and_never_its_hash() {
         assert_eq!(state.find_creator("2"), None);
     }
 }
+
+#[test]
+fn older_members_see_only_removals_when_a_token_is_remembered() {
+    let mut state = CredentialState::default();
+    let create = CredentialCommand::Create { record: record(Token, "a", 1), proof: None };
+    for command in [create, CredentialCommand::Revoke { id: "1".into() }] {
+        state.apply(command, FeatureVersion::CREATOR_CHAINS).expect("applied");
+    }
+
+    let mut copy = CredentialState::default();
+    for change in state.changes_since(&CredentialState::default()) {
+        assert!(matches!(change, CredentialChange::Record(_, None) | CredentialChange::Version(_)), "{change:?}");
+        copy.apply_change(change);
+    }
+    assert!(copy.find_creator("1").is_some());
+    assert_eq!(copy.encode(), state.encode());
+}
