@@ -336,7 +336,10 @@ impl LocalShard {
         let state = self.lock();
         self.check_serving(&state).ok()?;
         let is_rowless = state.rows_through <= state.flushed.through && state.flushed.through <= applied;
-        (is_rowless && group.status().first <= applied).then_some((state.flushed, applied))
+        if !is_rowless || group.status().first > applied {
+            return None;
+        }
+        Some((state.flushed, applied))
     }
 
     /// Truncates the log of every replica up to `through`. The entries after `flushed` must have no rows. Returns the

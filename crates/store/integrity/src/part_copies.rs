@@ -124,7 +124,10 @@ impl PartCopyWriter {
 
         let json = encode_changes(part, written.base.clone()).await?;
         let is_small = json.len() as u64 <= base_bytes / INCREMENT_DIVISOR;
-        Ok(is_small.then(|| (json, WrittenCopy { latest: part.clone(), ..written })))
+        if !is_small {
+            return Ok(None);
+        }
+        Ok(Some((json, WrittenCopy { latest: part.clone(), ..written })))
     }
 }
 
