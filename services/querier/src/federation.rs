@@ -7,16 +7,15 @@
 pub mod combined_limits;
 mod log_source;
 mod series_source;
-mod tenant_label;
 
 use crate::error::QueryError;
-use crate::federation::tenant_label::{ORIGINAL_TENANT_LABEL, SplitMatchers, TENANT_LABEL};
 use crate::read_control::parallel_reads::{ItemSender, MAX_PARALLEL_SOURCES, ParallelReads, map_in_parallel};
 use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
 use crate::rows::signal_reader::SignalReader;
 use crate::rows::tenant_rows::TenantScope;
 use eval::source::SourceError;
+use eval::tenant_label::{ORIGINAL_TENANT_LABEL, SplitMatchers, TENANT_LABEL};
 use model::{Labels, Matcher, TenantId, TimeRange};
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -4,6 +4,7 @@
 //!
 //! In the order in which data pass through them:
 //! - [`source`] has the interfaces from which engines read series and log lines;
+//! - [`tenant_label`] tells the rows of several tenants apart;
 //! - [`column`] holds a series with one value per step, and [`histogram`] the arithmetic of native histograms;
 //! - [`merged_columns`] merges series with equal labels;
 //! - [`aggregate`] and [`binary`] are the operators;
@@ -23,6 +24,7 @@ pub mod label_pointer_cache;
 pub mod merged_columns;
 pub mod number;
 pub mod source;
+pub mod tenant_label;
 pub mod threads;
 pub mod value;
 

@@ -1,6 +1,5 @@
 //! The lines of one or several tenants for the LogQL engine.
 
-use crate::federation::tenant_label::SplitMatchers;
 use crate::federation::{FederatedRows, send_rows};
 use crate::log_rows::log_reader::LogReader;
 use crate::log_rows::shared_search::SearchQuery;
@@ -9,6 +8,7 @@ use eval::source::{
     LocalRows, LogSelection, LogSource, PageIter, PageScans, PushdownPlan, RemoteTasks, RowProducer, SourceError,
     produce_pages,
 };
+use eval::tenant_label::SplitMatchers;
 
 impl FederatedRows<LogReader> {
     /// Returns these rows with detected levels for lines without one.

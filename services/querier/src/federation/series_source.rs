@@ -1,7 +1,6 @@
 //! The series of one or several tenants for the PromQL engine, and their metadata and exemplars.
 
 use crate::error::QueryError;
-use crate::federation::tenant_label::SplitMatchers;
 use crate::federation::{FederatedRows, send_rows};
 use crate::metric_rows::series_partitions::MinSizeIter;
 use crate::metric_rows::series_reader::SeriesReader;
@@ -10,6 +9,7 @@ use crate::read_control::parallel_reads::MAX_PARALLEL_SOURCES;
 use crate::result_cache::SourceObjects;
 use crate::rows::signal_reader::SignalReader;
 use eval::source::{PushdownPlan, SelectHints, SeriesIter, SeriesSource, SourceError};
+use eval::tenant_label::SplitMatchers;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use model::{Exemplar, Labels, Matcher, MetricMetadata, TimeRange};
 use std::collections::{BTreeMap, BTreeSet};
