@@ -1,8 +1,11 @@
 //! Runs CPU-bound and blocking work outside of the threads that serve sockets, and limits how much of each kind runs at
 //! once.
 
+mod read_job;
 mod request_pool;
 mod work_pool;
+
+pub use read_job::is_read_thread;
 
 use crate::read_permits::{ReadPermit, ReadPermits};
 use crate::task_handle::spawn_blocking;
@@ -113,7 +116,10 @@ impl ComputePools {
 
     /// Runs a function that holds a read permit. Propagates panics of the function.
     pub async fn read<T: Send + 'static>(&self, place: ReadPermit, work: impl FnOnce() -> T + Send + 'static) -> T {
-        self.run_holding(place, work).await
+        if self.inline {
+            return work();
+        }
+        read_job::receive_output(read_job::start(place, work)).await
     }
 
     /// Runs a function when its pool has capacity. Propagates panics of the function.
@@ -122,25 +128,9 @@ impl ComputePools {
             return work();
         }
         let permit = self.pools[pool as usize].acquire().await;
-        self.run_holding(permit, work).await
-    }
-
-    pub fn write_metrics(&self, out: &mut Exposition) {
-        self.pools.iter().for_each(|pool| pool.write_metrics(out));
-    }
-
-    async fn run_holding<T: Send + 'static>(
-        &self,
-        held: impl Send + 'static,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> T {
-        if self.inline {
-            return work();
-        }
-
         let task = spawn_blocking(move || {
             // Held until the work ends, even if the caller no longer waits.
-            let _held = held;
+            let _permit = permit;
             work()
         });
         match task.await.map_err(JoinError::try_into_panic) {
@@ -148,6 +138,12 @@ impl ComputePools {
             Err(Ok(panic)) => std::panic::resume_unwind(panic),
             // The runtime is shutting down, so no caller waits for the result.
             Err(Err(_)) => std::future::pending().await,
+        }
+    }
+
+    pub fn write_metrics(&self, out: &mut Exposition) {
+        for pool in self.pools.iter() {
+            pool.write_metrics(out);
         }
     }
 }

@@ -19,7 +19,7 @@ mod task_gate;
 mod task_handle;
 
 pub use blocking::{poll_blocking, run_blocking};
-pub use compute_pools::{ComputePools, WorkKind};
+pub use compute_pools::{ComputePools, WorkKind, is_read_thread};
 pub use health::{CurrentFault, ProcessFault, ProcessHealth};
 pub use limit_watcher::FileCheck;
 pub use listen::{bind_tcp, bind_udp, read_udp_drops};
