@@ -9,7 +9,8 @@
 //! The shard logs each guest after rule 1, and revokes that before rule 3. Later leaders therefore accept its pushes
 //! without asking anybody.
 //!
-//! Times and settings only decide how long an idle guest stays listed. A single process lists nothing.
+//! Times and settings only decide how long an idle guest stays listed. A single process lists nothing, because
+//! it can look at all heads.
 
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
@@ -129,6 +130,8 @@ impl GuestTenants {
             let _ = timeout_at(deadline, term.catch_up(&self.control)).await;
         }
         let has_caught_up = term.caught_up.initialized();
+        // Before the catalog is read, which then lists the segments of the shards that are left out.
+        let local_shards = self.find_local_shards(shard.id, tenant);
 
         let signal = shard.id.signal;
         let state = self.control.state();
@@ -136,13 +139,29 @@ impl GuestTenants {
         let lists = state.part::<ShardTenants>();
         let shard_count = state.part::<PlacementTable>().readable().count(signal);
         let catalog_version = catalog.deletes().changed_version();
-        if !has_caught_up || !lists.is_in_use(signal) || !is_home(shard.id, tenant, shard_count) {
-            return Ok(QueryScope { catalog_version, shard_count, tenant_shards: Vec::new() });
-        }
+        let tenant_shards = match local_shards {
+            Some(shards) => shards,
+            None if has_caught_up && lists.is_in_use(signal) && is_home(shard.id, tenant, shard_count) => {
+                lists.find_shards(tenant, signal, shard_count)
+            }
+            None => return Ok(QueryScope { catalog_version, shard_count, tenant_shards: Vec::new() }),
+        };
 
         let flushes = catalog.shards().filter(|(other, _)| other.signal == signal);
         let catalog_version = flushes.map(|(_, entry)| entry.version).fold(catalog_version, u64::max);
-        Ok(QueryScope { catalog_version, shard_count, tenant_shards: lists.find_shards(tenant, signal, shard_count) })
+        Ok(QueryScope { catalog_version, shard_count, tenant_shards })
+    }
+
+    /// Returns the shards that a tenant writes to or may have rows in, if `asked` is its home in a single process.
+    fn find_local_shards(&self, asked: ShardId, tenant: &TenantId) -> Option<Vec<u32>> {
+        let shard_count = self.readable_count(asked);
+        if self.control.is_in_cluster() || !is_home(asked, tenant, shard_count) {
+            return None;
+        }
+        let own = tenant_shards(tenant, asked.signal, shard_count, self.limits.tenant_limits(tenant).shards);
+        let lacks_rows =
+            |index| self.shards.find(ShardId::new(asked.signal, index)).is_ok_and(|shard| shard.lacks_rows_of(tenant));
+        Some((0..shard_count).filter(|index| own.contains(index) || !lacks_rows(*index)).collect())
     }
 
     /// Keeps the lists of the shards that this node leads exact.

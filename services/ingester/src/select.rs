@@ -2,19 +2,22 @@
 //!
 //! An answer is sent message by message and waits for its reader, so the number of concurrent answers is limited by a
 //! semaphore and not by a thread pool: a querier that reads its shards one after the other could otherwise deadlock
-//! with others.
+//! with others. A query of this process that wants the whole answer reads the head on its own thread.
 
 use crate::error::IngesterError;
 use crate::guest_tenants::GuestTenants;
 use crate::shard::LocalShard;
 use block::HeadPart;
 use bytes::Bytes;
-use model::ByteSize;
+use futures::stream::{self, BoxStream, StreamExt};
+use model::{ByteSize, QueryMemory, Reason};
 use node::ComputePools;
-use signals::{HeadReply, HeadView, QueryResources, ShardQuery};
+use prost::Message;
+use signals::{HeadReply, HeadView, LocalReader, QueryResources, ShardQuery};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use transport::{status, v1};
 
@@ -25,12 +28,14 @@ const MAX_QUEUED_MESSAGES: usize = 8;
 /// Replies are packed until they have this many bytes, because each message wakes the reader's threads.
 const MIN_MESSAGE_BYTES: usize = 64 << 10;
 
-pub type SelectMessages = mpsc::Receiver<Result<v1::SelectReply, Status>>;
+type SelectMessage = Result<v1::SelectReply, Status>;
+pub type SelectMessages = BoxStream<'static, SelectMessage>;
 
 /// Answers a query: first a `HeadPosition` that says where the head begins and lists its parts, then the other rows.
 pub async fn select_from_head(
     shard: &Arc<LocalShard>,
     query: ShardQuery,
+    reader: Option<LocalReader>,
     reads: &Arc<Semaphore>,
     compute: &ComputePools,
     guests: &GuestTenants,
@@ -54,59 +59,95 @@ pub async fn select_from_head(
     let is_empty = query.kind != v1::SelectKind::Tenants && !view.may_have_tenant(&query.tenant);
     if is_empty && query.kind == v1::SelectKind::Pushdown {
         let replies = [HeadReply::Position(start), HeadReply::PushdownEnd(v1::PushdownEnd::default())];
-        return Ok(queue_all(replies.map(|reply| Ok(v1::SelectReply { reply: Some(reply) })).into()));
+        return Ok(stream::iter(replies.map(|reply| Ok(v1::SelectReply { reply: Some(reply) }))).boxed());
     }
     if is_empty || compute.is_inline() {
         let mut all = Vec::new();
-        send_answer(start, view, query, &query_resources(|| false, compute), |message| {
+        HeadAnswer::new(start, view, query).send(&query_resources(Arc::new(|| false), compute), |message| {
             all.push(message);
             true
         });
-        return Ok(queue_all(all));
+        return Ok(stream::iter(all).boxed());
     }
-    let (sender, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
+
     let compute = compute.clone();
+    let Some(reader) = reader.filter(|reader| reader.reads_whole_answer) else {
+        return Ok(stream_answer(move || HeadAnswer::new(start, view, query), permit, compute));
+    };
+    let answer = HeadAnswer::new(start, view, query);
+    let collected = answer.collect(&query_resources(reader.is_cancelled, &compute), compute.memory().new_query());
+    Ok(collected.unwrap_or_else(|| stream_answer(move || answer, permit, compute)))
+}
+
+/// Prepares an answer on another thread, and sends it as fast as it is read.
+fn stream_answer(
+    prepare: impl FnOnce() -> HeadAnswer + Send + 'static,
+    permit: OwnedSemaphorePermit,
+    compute: ComputePools,
+) -> SelectMessages {
+    let (sender, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
     node::spawn_blocking(move || {
         let _permit = permit;
         // A closed channel means that the reader is gone.
         let channel = sender.clone();
-        let resources = query_resources(move || channel.is_closed(), &compute);
-        send_answer(start, view, query, &resources, |message| sender.blocking_send(message).is_ok());
+        let resources = query_resources(Arc::new(move || channel.is_closed()), &compute);
+        prepare().send(&resources, |message| sender.blocking_send(message).is_ok());
     });
-    Ok(receiver)
+    ReceiverStream::new(receiver).boxed()
 }
 
-fn queue_all(messages: Vec<Result<v1::SelectReply, Status>>) -> SelectMessages {
-    let (sender, receiver) = mpsc::channel(messages.len().max(1));
-    for message in messages {
-        // The channel has room, and its receiver is here.
-        let _ = sender.try_send(message);
-    }
-    receiver
+fn query_resources(is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>, compute: &ComputePools) -> QueryResources {
+    QueryResources { is_cancelled, idle_threads: compute.spare_core_fn(), memory: compute.memory().new_query() }
 }
 
-fn query_resources(gone: impl Fn() -> bool + Send + Sync + 'static, compute: &ComputePools) -> QueryResources {
-    QueryResources {
-        is_cancelled: Arc::new(gone),
-        idle_threads: compute.spare_core_fn(),
-        memory: compute.memory().new_query(),
-    }
-}
-
-fn send_answer(
+/// The position of a head with its parts, and a view of its other rows.
+struct HeadAnswer {
     start: v1::HeadPosition,
     view: Box<dyn HeadView>,
-    mut query: ShardQuery,
-    resources: &QueryResources,
-    mut send: impl FnMut(Result<v1::SelectReply, Status>) -> bool,
-) {
-    let (parts, view) = view.split_parts(&query);
-    // Like an object, a part can have a line that was sent again later.
-    let part_times = parts.iter().map(|part| part.times()).filter(|times| times.overlaps(query.range));
-    query.stored_until = query.stored_until.max(part_times.map(|times| times.max).max());
-    let start = v1::HeadPosition { parts: parts.into_iter().map(|part| describe_part(&part)).collect(), ..start };
-    if send(Ok(v1::SelectReply { reply: Some(HeadReply::Position(start)) })) {
-        send_rows(&*view, &query, resources, send);
+    query: ShardQuery,
+}
+
+impl HeadAnswer {
+    /// May encode rows as parts. Blocks.
+    fn new(start: v1::HeadPosition, view: Box<dyn HeadView>, mut query: ShardQuery) -> HeadAnswer {
+        let (parts, view) = view.split_parts(&query);
+        // Like an object, a part can have a line that was sent again later.
+        let part_times = parts.iter().map(|part| part.times()).filter(|times| times.overlaps(query.range));
+        query.stored_until = query.stored_until.max(part_times.map(|times| times.max).max());
+        let start = v1::HeadPosition { parts: parts.into_iter().map(|part| describe_part(&part)).collect(), ..start };
+        HeadAnswer { start, view, query }
+    }
+
+    fn send(&self, resources: &QueryResources, mut send: impl FnMut(SelectMessage) -> bool) {
+        if send(Ok(v1::SelectReply { reply: Some(HeadReply::Position(self.start.clone())) })) {
+            send_rows(&*self.view, &self.query, resources, send);
+        }
+    }
+
+    /// Computes all messages on this thread. Each is charged to `memory` until it is read. Returns `None` if there is
+    /// no room for them.
+    fn collect(&self, resources: &QueryResources, memory: Arc<QueryMemory>) -> Option<SelectMessages> {
+        let mut all = Vec::new();
+        let mut has_room = true;
+        self.send(resources, |message| {
+            let bytes = message.as_ref().map_or(0, Message::encoded_len) as u64;
+            has_room &= memory.charge(bytes).is_ok();
+            all.push((message, bytes));
+            has_room && !(resources.is_cancelled)()
+        });
+        if (resources.is_cancelled)() {
+            // The answer may be incomplete.
+            return Some(stream::iter([Err(status::grpc_status(Reason::Timeout, "the query was cancelled"))]).boxed());
+        }
+        if !has_room {
+            return None;
+        }
+
+        let messages = stream::iter(all).map(move |(message, bytes)| {
+            memory.release(bytes);
+            message
+        });
+        Some(messages.boxed())
     }
 }
 
@@ -181,12 +222,72 @@ fn limit_exceeded(query: &ShardQuery, limit: &str) -> Status {
         "the query reads more than {} of recent rows ({limit}): narrow its labels or its time range",
         ByteSize(query.max_bytes)
     );
-    status::grpc_status(model::Reason::Unprocessable, text)
+    status::grpc_status(Reason::Unprocessable, text)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::{MemoryPool, TenantId, TimeRange};
+    use signals::{EmitReply, SignalError, SignalProfile};
+
+    /// Answers with four replies of 1 MiB.
+    struct LargeView;
+
+    impl HeadView for LargeView {
+        fn profile(&self) -> SignalProfile {
+            unreachable!("no limit is exceeded")
+        }
+
+        fn may_have_tenant(&self, _: &TenantId) -> bool {
+            true
+        }
+
+        fn split_parts(self: Box<Self>, _: &ShardQuery) -> (Vec<Arc<HeadPart>>, Box<dyn HeadView>) {
+            (Vec::new(), self)
+        }
+
+        fn select(&self, _: &ShardQuery, _: &QueryResources, emit: EmitReply<'_>) -> Result<(), SignalError> {
+            for _ in 0..4 {
+                if !emit(HeadReply::Encoded(vec![0; 1 << 20].into()), 1 << 20) {
+                    break;
+                }
+            }
+            Ok(())
+        }
+    }
+
+    fn collect_large_answer(pool: &Arc<MemoryPool>, is_cancelled: bool) -> Option<SelectMessages> {
+        let query = ShardQuery {
+            tenant: TenantId::anonymous(),
+            kind: v1::SelectKind::Rows,
+            matchers: Vec::new(),
+            range: TimeRange::ALL,
+            contains: Vec::new(),
+            limit: None,
+            newest: false,
+            after_index: 0,
+            argument: Bytes::new(),
+            max_bytes: u64::MAX,
+            accepts_batches: true,
+            stored_until: None,
+            parts: v1::PartUse::Unspecified,
+            times_only: false,
+        };
+        let resources = query_resources(Arc::new(move || is_cancelled), &ComputePools::inline());
+        HeadAnswer::new(v1::HeadPosition::default(), Box::new(LargeView), query).collect(&resources, pool.new_query())
+    }
+
+    #[tokio::test]
+    async fn a_collected_answer_is_charged_until_it_is_read_and_is_never_cut_short() {
+        let pool = MemoryPool::new(ByteSize::mib(6), ByteSize::mib(12));
+        let mut messages = collect_large_answer(&pool, false).expect("there is room");
+        assert!(collect_large_answer(&pool, false).is_none(), "there is no room for two");
+        assert_eq!((messages.by_ref().count().await, pool.held()), (5, ByteSize(0)));
+
+        let cancelled: Vec<_> = collect_large_answer(&pool, true).expect("an answer").collect().await;
+        assert!(matches!(cancelled[..], [Err(_)]));
+    }
 
     /// Ten replies, each a quarter of the packing size.
     fn packed_replies(sends_batches: bool) -> Vec<HeadReply> {

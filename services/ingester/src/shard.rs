@@ -217,6 +217,12 @@ impl LocalShard {
         Ok(state.tenants.keys().cloned().collect())
     }
 
+    /// Whether it is certain that the shard has no unflushed batch of a tenant.
+    pub fn lacks_rows_of(&self, tenant: &TenantId) -> bool {
+        let state = self.lock();
+        self.check_serving(&state).is_ok() && !state.tenants.contains_key(tenant)
+    }
+
     pub fn listed_guests(&self) -> Result<BTreeSet<TenantId>, IngesterError> {
         let state = self.lock();
         self.check_serving(&state)?;

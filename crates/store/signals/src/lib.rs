@@ -22,7 +22,9 @@ pub use derived::{DerivedInput, DerivedKind, DerivedProfile, DerivedSources};
 pub use erased::{DecodedBatch, FrozenHead, HeadView, MergedParts, RegisteredSignal, ShardHead};
 pub use error::SignalError;
 pub use head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
-pub use query::{EmitReply, HeadReply, QueryResources, ShardQuery, ValueEmitter, emit_labels, emit_tenants};
+pub use query::{
+    EmitReply, HeadReply, LocalReader, QueryResources, ShardQuery, ValueEmitter, emit_labels, emit_tenants,
+};
 pub use registry::SignalRegistry;
 pub use store::{SignalProfile, SignalStore};
 pub use stored_parts::{MergeRequest, PartContents, SamplingRule};

@@ -33,6 +33,17 @@ pub struct ShardQuery {
     pub times_only: bool,
 }
 
+/// A query of this process whose thread waits for a head, and may as well read it. It is an extension of the request,
+/// so it never reaches another process.
+#[derive(Clone)]
+pub struct LocalReader {
+    /// Those of the request, which need not be compiled again.
+    pub matchers: Vec<Matcher>,
+    /// Whether the query reads the answer to its end in any case.
+    pub reads_whole_answer: bool,
+    pub is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
+}
+
 /// Reserves one more thread if one is idle, until the returned value is dropped.
 type ReserveThread = dyn Fn() -> Option<Box<dyn Send>> + Send + Sync;
 

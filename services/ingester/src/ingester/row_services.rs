@@ -4,10 +4,9 @@ use super::{Ingester, IngesterShared};
 use crate::append;
 use crate::error::{IngesterError, bad_request};
 use crate::select::{self, SelectMessages};
-use model::{ByteSize, TenantId, TimeRange};
-use signals::ShardQuery;
+use model::{ByteSize, Matcher, TenantId, TimeRange};
+use signals::{LocalReader, ShardQuery};
 use std::sync::atomic::Ordering;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use transport::v1::StopPhase;
 use transport::{rows, status, v1};
@@ -32,18 +31,18 @@ impl Ingester {
         append::append_entry(&shard, request.entry, limits, control, compute, zstd_readers, guests).await
     }
 
-    async fn select(&self, request: v1::SelectRequest) -> Result<SelectMessages, Status> {
+    async fn select(&self, request: v1::SelectRequest, reader: Option<LocalReader>) -> Result<SelectMessages, Status> {
         let kind = request.kind();
         let parts = request.parts();
         let shard = rows::decode_shard(request.shard).map_err(bad_request)?;
-        let has_regex = request.matchers.iter().any(rows::is_regex);
-        let decoding = async move { rows::decode_matchers(request.matchers) };
-        let matchers =
-            if has_regex { self.inner.compute.poll_fairly(&request.tenant, decoding).await } else { decoding.await };
+        let matchers = match &reader {
+            Some(reader) => reader.matchers.clone(),
+            None => self.compile_matchers(&request.tenant, request.matchers).await?,
+        };
         let query = ShardQuery {
             tenant: TenantId::new(&request.tenant).map_err(bad_request)?,
             kind,
-            matchers: matchers.map_err(bad_request)?,
+            matchers,
             range: TimeRange::new(request.min_time, request.max_time),
             contains: request.contains,
             limit: usize::try_from(request.limit).ok().filter(|limit| *limit > 0),
@@ -60,8 +59,15 @@ impl Ingester {
         let shard = inner.shards.find(shard)?;
         inner.head_reads.fetch_add(1, Ordering::Relaxed);
         let messages =
-            select::select_from_head(&shard, query, &inner.read_permits, &inner.compute, &inner.guests).await;
+            select::select_from_head(&shard, query, reader, &inner.read_permits, &inner.compute, &inner.guests).await;
         messages.map_err(Status::from)
+    }
+
+    async fn compile_matchers(&self, tenant: &str, matchers: Vec<v1::Matcher>) -> Result<Vec<Matcher>, Status> {
+        let has_regex = matchers.iter().any(rows::is_regex);
+        let decoding = async move { rows::decode_matchers(matchers) };
+        let decoded = if has_regex { self.inner.compute.poll_fairly(tenant, decoding).await } else { decoding.await };
+        decoded.map_err(bad_request)
     }
 }
 
@@ -82,11 +88,11 @@ impl v1::ingest_server::Ingest for Ingester {
 
 #[tonic::async_trait]
 impl v1::read_server::Read for Ingester {
-    type SelectStream = ReceiverStream<Result<v1::SelectReply, Status>>;
+    type SelectStream = SelectMessages;
 
     async fn select(&self, request: Request<v1::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
-        let messages = Ingester::select(self, request.into_inner()).await?;
-        Ok(Response::new(ReceiverStream::new(messages)))
+        let (_, mut extensions, request) = request.into_parts();
+        Ingester::select(self, request, extensions.remove()).await.map(Response::new)
     }
 
     async fn read_part(&self, request: Request<v1::ReadPartRequest>) -> Result<Response<v1::ReadPartReply>, Status> {

@@ -93,6 +93,25 @@ async fn a_repeated_batch_is_stored_once_after_a_rebuild() {
 }
 
 #[tokio::test]
+async fn a_shard_lacks_a_tenant_only_while_it_serves_and_has_flushed_its_rows() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let (host, shard) = open_shard(dir.path(), &FlushSettings::default()).await;
+    let group = shard.group().expect("attached");
+    let batch = one_line_batch(1);
+    let tenant = batch.header.tenant.clone();
+    assert!(shard.lacks_rows_of(&tenant));
+
+    let through = group.propose(ShardLogEntry::encode_batches(&[batch])).await.expect("logged").index;
+    assert!(!shard.lacks_rows_of(&tenant));
+    shard.log_flushed(FlushPosition { through, version: 1 }, through).await.expect("logged");
+    assert!(shard.lacks_rows_of(&tenant));
+
+    shard.change_leadership(None);
+    assert!(!shard.lacks_rows_of(&tenant));
+    host.shutdown().await;
+}
+
+#[tokio::test]
 async fn listed_guests_follow_the_log_and_survive_in_snapshots() {
     let dir = tempfile::tempdir().expect("a folder");
     let (host, shard) = open_shard(dir.path(), &FlushSettings::default()).await;
