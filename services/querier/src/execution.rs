@@ -2,12 +2,14 @@
 
 pub mod answer_size;
 pub mod query_context;
+mod query_deadline;
 pub mod query_log;
 pub mod request_scope;
 
 use crate::backends::QueryBackends;
 use crate::error::QueryError;
 use crate::execution::query_context::{QueryContext, QueryWork};
+use crate::execution::query_deadline::QueryDeadline;
 use crate::execution::query_log::QueryLog;
 use crate::execution::request_scope::RequestKind;
 use crate::federation::FederatedRows;
@@ -23,7 +25,6 @@ use model::clock::unix_millis;
 use model::{Reason, lock};
 use node::{ComputePools, ReadPermit};
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use telemetry::child_span;
@@ -42,36 +43,6 @@ pub struct QueryOptions {
     pub timeout: Option<Duration>,
     /// Do not evaluate again without an unreadable object, because output was already sent.
     pub no_retry: bool,
-}
-
-/// Cancels the query after a timeout or when this is dropped. The timer is a separate task, because nobody polls the
-/// query while its client does not read the response.
-struct QueryDeadline {
-    ended: Arc<AtomicBool>,
-    timer: node::TaskHandle<()>,
-}
-
-impl QueryDeadline {
-    fn new(timeout: Duration) -> QueryDeadline {
-        let ended: Arc<AtomicBool> = Arc::default();
-        let expired = ended.clone();
-        let timer = node::spawn_task(async move {
-            tokio::time::sleep(timeout).await;
-            expired.store(true, Ordering::Relaxed);
-        });
-        QueryDeadline { ended, timer }
-    }
-
-    fn has_ended(&self) -> bool {
-        self.ended.load(Ordering::Relaxed)
-    }
-}
-
-impl Drop for QueryDeadline {
-    fn drop(&mut self) {
-        self.ended.store(true, Ordering::Relaxed);
-        self.timer.abort();
-    }
 }
 
 /// The maximum number of unreadable objects that one answer can leave out.
@@ -179,9 +150,7 @@ impl QueryExecutor {
         limits: Arc<TenantLimits>,
         deadline: &QueryDeadline,
     ) -> QueryContext {
-        let ended = deadline.ended.clone();
-        // This is called for each series, so it must not read a clock.
-        let cancelled: Arc<dyn Fn() -> bool + Send + Sync> = Arc::new(move || ended.load(Ordering::Relaxed));
+        let cancelled = deadline.cancellation();
         let memory = self.compute.memory().new_query();
         let budget = ReadBudget::with_shared_memory(
             Some(memory.clone()),
@@ -224,6 +193,7 @@ impl QueryExecutor {
             budget,
             partial,
             runtime: Handle::current(),
+            has_other_tenants: false,
         }
     }
 
@@ -279,25 +249,4 @@ fn permit_holder(admitted: &[TenantAccess<ReadAccess>]) -> String {
 fn collect_warnings(partials: &[Arc<PartialResponse>]) -> Vec<String> {
     let all: BTreeSet<String> = partials.iter().flat_map(|partial| partial.warnings()).collect();
     all.into_iter().collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_query_is_cancelled_by_its_timeout_or_when_its_deadline_is_dropped() {
-        let short = QueryDeadline::new(Duration::from_millis(1));
-        let long = QueryDeadline::new(Duration::from_secs(3600));
-        let over = async {
-            while !short.ended.load(Ordering::Relaxed) {
-                tokio::time::sleep(Duration::from_millis(1)).await;
-            }
-        };
-        tokio::time::timeout(Duration::from_secs(60), over).await.expect("its time is over");
-        let ended = long.ended.clone();
-        assert!(!ended.load(Ordering::Relaxed));
-        drop(long);
-        assert!(ended.load(Ordering::Relaxed));
-    }
 }

@@ -6,17 +6,21 @@
 
 pub mod combined_limits;
 mod log_source;
+pub mod series_plans;
 mod series_source;
+mod tenant_selection;
 
 use crate::error::QueryError;
-use crate::read_control::parallel_reads::{ItemSender, MAX_PARALLEL_SOURCES, ParallelReads, map_in_parallel};
+use crate::federation::tenant_selection::TenantSelection;
+use crate::read_control::parallel_reads::{ItemSender, ParallelReads};
 use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
 use crate::rows::signal_reader::SignalReader;
+use crate::rows::tenant_reads::map_tenants;
 use crate::rows::tenant_rows::TenantScope;
 use eval::source::SourceError;
 use eval::tenant_label::{ORIGINAL_TENANT_LABEL, SplitMatchers, TENANT_LABEL};
-use model::{Labels, Matcher, TenantId, TimeRange};
+use model::{Labels, Matcher, TimeRange};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -33,7 +37,8 @@ pub struct FederatedRows<R> {
 impl<R: SignalReader> FederatedRows<R> {
     /// Must be called within the Tokio runtime.
     pub fn new(scopes: &[TenantScope], budget: Arc<ReadBudget>, counters: Arc<ReadCounters>) -> FederatedRows<R> {
-        let tenants = scopes.iter().cloned().map(R::new).collect();
+        let has_other_tenants = scopes.len() > 1;
+        let tenants = scopes.iter().map(|scope| R::new(TenantScope { has_other_tenants, ..scope.clone() })).collect();
         FederatedRows { tenants, counters, runtime: Handle::current(), budget }
     }
 
@@ -63,23 +68,13 @@ impl<R: SignalReader> FederatedRows<R> {
         ParallelReads::new(runtime, tenants.into_iter().cloned(), read)
     }
 
-    /// Calls `read` for a few tenants at a time, and passes the results to `add` in their order.
-    fn query_tenants<T: Send>(
+    /// Calls `read` for each tenant, and returns the results in their order. See [`map_tenants`].
+    pub fn map_tenants<T: Send>(
         &self,
-        tenants: Vec<&R>,
+        range: TimeRange,
         read: impl Fn(&R) -> Result<T, QueryError> + Sync,
-        mut add: impl FnMut(&TenantId, T),
-    ) -> Result<(), QueryError> {
-        let read_in_runtime = |reader: &&R| {
-            let _within = self.runtime.enter();
-            Ok(read(reader))
-        };
-        for round in tenants.chunks(MAX_PARALLEL_SOURCES) {
-            for (reader, found) in round.iter().zip(map_in_parallel(round, |_| true, read_in_runtime)?) {
-                add(&reader.rows().tenant, found?);
-            }
-        }
-        Ok(())
+    ) -> Result<Vec<T>, QueryError> {
+        map_tenants(&Vec::from_iter(&self.tenants), R::rows, range, read)
     }
 
     /// Returns the label sets that match any of the selectors and have rows within the range. Without selectors, all
@@ -95,15 +90,16 @@ impl<R: SignalReader> FederatedRows<R> {
 
     /// Returns the label sets that have rows within the range.
     pub fn series(&self, matchers: &[Matcher], range: TimeRange) -> Result<HashSet<Labels>, QueryError> {
-        if let Some(only) = self.single_tenant() {
-            return only.series(matchers, range);
-        }
-        let split = SplitMatchers::new(matchers);
-        let read = |reader: &R| reader.series(&split.stored, range);
-        let mut all = HashSet::new();
-        self.query_tenants(self.matching_tenants(&split), read, |tenant, found| {
-            all.extend(found.iter().filter_map(|labels| split.label_if_matching(labels, tenant)));
+        let tenants = TenantSelection::new(&self.tenants, matchers);
+        let mut found = tenants.map(range, |reader| {
+            let stored = reader.series(tenants.stored_matchers(), range)?;
+            if !tenants.adds_label {
+                return Ok(stored);
+            }
+            Ok(stored.into_iter().filter_map(|labels| tenants.label_if_matching(labels, reader)).collect())
         })?;
+        let mut all = found.pop().unwrap_or_default();
+        all.extend(found.into_iter().flatten());
         Ok(all)
     }
 
@@ -120,26 +116,45 @@ impl<R: SignalReader> FederatedRows<R> {
         Ok(merge_values(all.collect::<Result<_, _>>()?))
     }
 
+    /// Returns the values in any order, and some several times.
     fn matching_values(&self, name: &str, matchers: &[Matcher], range: TimeRange) -> Result<Vec<Box<str>>, QueryError> {
-        if let Some(only) = self.single_tenant() {
-            return only.label_values(name, matchers, range);
-        }
-        let split = SplitMatchers::new(matchers);
-        if name.is_empty() {
+        let tenants = TenantSelection::new(&self.tenants, matchers);
+        if tenants.adds_label && (name == ORIGINAL_TENANT_LABEL || tenants.split.filters_rows()) {
+            // That label comes from either of two stored ones, so only whole label sets show it.
             let found = self.series(matchers, range)?;
-            let names: HashSet<&str> = found.iter().flat_map(Labels::iter).map(|(name, _)| name).collect();
-            return Ok(merge_values(vec![names.into_iter().map(Box::from).collect()]));
-        }
-        if name == TENANT_LABEL || name == ORIGINAL_TENANT_LABEL || split.filters_rows() {
-            let found = self.series(matchers, range)?;
-            return Ok(merge_values(vec![found.iter().filter_map(|labels| labels.get(name).map(Box::from)).collect()]));
+            let mut values = HashSet::new();
+            for labels in &found {
+                match name {
+                    "" => values.extend(labels.iter().map(|(name, _)| name)),
+                    name => values.extend(labels.get(name)),
+                }
+            }
+            return Ok(values.into_iter().map(Box::from).collect());
         }
 
-        let read = |reader: &R| reader.label_values(name, &split.stored, range);
-        let mut lists = Vec::new();
-        self.query_tenants(self.matching_tenants(&split), read, |_, values| lists.push(values))?;
-        Ok(merge_values(lists))
+        let read = |reader: &R| {
+            let stored_values = |name| reader.label_values(name, tenants.stored_matchers(), range);
+            match name {
+                "" if tenants.adds_label => Ok(add_tenant_name(stored_values("")?)),
+                TENANT_LABEL if tenants.adds_label => {
+                    let has_series = !stored_values("")?.is_empty();
+                    Ok(if has_series { vec![reader.rows().tenant.as_str().into()] } else { Vec::new() })
+                }
+                name => stored_values(name),
+            }
+        };
+        Ok(tenants.map(range, read)?.into_iter().flatten().collect())
     }
+}
+
+/// Returns the names that labels have once the tenant's label is added to their series.
+fn add_tenant_name(mut names: Vec<Box<str>>) -> Vec<Box<str>> {
+    if names.iter().any(|name| &**name == TENANT_LABEL) {
+        names.push(ORIGINAL_TENANT_LABEL.into());
+    } else if !names.is_empty() {
+        names.push(TENANT_LABEL.into());
+    }
+    names
 }
 
 /// Returns all values sorted, without duplicates.

@@ -4,4 +4,5 @@ pub mod head_replies;
 pub mod period_indexes;
 pub mod retention_filter;
 pub mod signal_reader;
+pub mod tenant_reads;
 pub mod tenant_rows;

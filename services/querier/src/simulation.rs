@@ -67,6 +67,7 @@ impl SimulatedQuerier {
             budget: ReadBudget::new(ByteSize(u64::MAX), ByteSize(u64::MAX), Arc::new(|| false)),
             partial: partial.clone(),
             runtime: tokio::runtime::Handle::current(),
+            has_other_tenants: false,
         }
     }
 

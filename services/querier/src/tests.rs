@@ -19,12 +19,14 @@ mod random_logs;
 mod random_metrics;
 mod received;
 mod rollups;
+mod series_of_tenants;
 mod shard;
 mod shared_queries;
 mod span_figures;
 mod span_head;
 mod span_series;
 mod stored_spans;
+mod unread_heads;
 mod world;
 
 use crate::log_rows::log_reader::LogReader;
@@ -32,7 +34,9 @@ use crate::rows::signal_reader::SignalReader;
 use crate::tail::{LogTail, TailBatch, TailRequest};
 use block::period_index::PERIOD_INDEX_KIND;
 use encoding::protobuf::{put_bytes, put_double, put_uint};
-use eval::source::{LogDirection, LogSelection, LogSource, PageIter, RowBatch, SeriesIter, SeriesSource, SourceError};
+use eval::source::{
+    LogDirection, LogSelection, LogSource, MemorySeries, PageIter, RowBatch, SeriesIter, SeriesSource, SourceError,
+};
 use eval::value::{QueryValue, SampleValue};
 use memory::Memory;
 use model::{BatchId, Labels, MatchOp, Matcher, SeriesSamples, Signal, TimeGrid, TimeRange};
@@ -112,6 +116,10 @@ fn batch_header(
 type SentSample<'s> = (&'s Labels, i64, f64);
 
 fn append_samples(world: &TestWorld, shard: u32, samples: &[SentSample<'_>]) {
+    append_tenant_samples(world, tenant(), shard, samples);
+}
+
+fn append_tenant_samples(world: &TestWorld, tenant: model::TenantId, shard: u32, samples: &[SentSample<'_>]) {
     let mut body = Vec::new();
     let mut times = TimeRange::EMPTY;
     for (labels, time, value) in samples {
@@ -129,7 +137,8 @@ fn append_samples(world: &TestWorld, shard: u32, samples: &[SentSample<'_>]) {
         put_bytes(&mut body, 1, &series);
         times.include(*time);
     }
-    world.append(shard, &batch_header(BodyFormat::PromV1, samples.len(), &body, times, Vec::new()), &body);
+    let header = batch_header(BodyFormat::PromV1, samples.len(), &body, times, Vec::new());
+    world.append(shard, &BatchHeader { tenant, ..header }, &body);
 }
 
 /// Sends all samples in random order. Some are sent twice, and some again with another value, which must be ignored.
@@ -166,7 +175,7 @@ fn spread_samples(world: &TestWorld, shards: u32, all: &[SeriesSamples], chance:
 /// All series in one place.
 struct SingleSource(Vec<SeriesSamples>);
 
-impl SeriesSource for SingleSource {
+impl MemorySeries for SingleSource {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         let matchers = matchers.to_vec();
         let chosen = self.0.iter().filter(move |series| Matcher::all_match(&matchers, &series.labels()));

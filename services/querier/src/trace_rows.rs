@@ -5,8 +5,9 @@
 mod inline_part;
 pub mod trace_reader;
 
-use crate::read_control::parallel_reads::map_in_parallel;
+use crate::error::QueryError;
 use crate::read_control::read_budget::ReadBudget;
+use crate::rows::tenant_reads::map_tenants;
 use crate::rows::tenant_rows::TenantScope;
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
@@ -56,7 +57,7 @@ impl TraceRows {
             return Ok(opened.parts);
         }
 
-        let selected = map_in_parallel(self.tenants(), |_| true, |tenant| tenant.select_parts(range, trace))?;
+        let selected = self.map_tenants(range, |tenant| tenant.select_parts(range, trace))?;
         let is_narrowed = selected.iter().any(|own| own.is_narrowed);
         let parts: Vec<_> = selected.into_iter().flat_map(|own| own.parts).collect();
         if !is_narrowed {
@@ -74,8 +75,13 @@ impl TraceRows {
         Ok(parts.iter().any(|part| part.is_sampled()))
     }
 
-    pub fn tenants(&self) -> &[TraceReader] {
-        &self.tenants
+    /// Calls `read` for each tenant, and returns the results in their order. See [`map_tenants`].
+    pub fn map_tenants<'r, T: Send>(
+        &'r self,
+        range: TimeRange,
+        read: impl Fn(&'r TraceReader) -> Result<T, QueryError> + Sync,
+    ) -> Result<Vec<T>, QueryError> {
+        map_tenants(&Vec::from_iter(&self.tenants), TraceReader::rows, range, read)
     }
 
     /// Returns the warnings about spans that the query has left out so far.

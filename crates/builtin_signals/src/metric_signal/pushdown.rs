@@ -2,7 +2,7 @@
 
 use crate::error::BuiltinSignalError;
 use eval::EvalError;
-use eval::source::{SelectHints, SeriesIter, SeriesSource, SourceError};
+use eval::source::{PushdownPlan, SampleSelection, SelectHints, SeriesIter, SeriesSource, SourceError};
 use metrics::{LabelFilter, SeriesProjection};
 use model::{Matcher, TenantId, TimeRange, lock};
 use promql::PromqlOptions;
@@ -21,7 +21,7 @@ pub fn series_projection(hints: &SelectHints) -> SeriesProjection {
     }
 }
 
-/// A tenant's series in a head. Records which of them were read.
+/// A tenant's series in a head. Records which of them were read. A task is not divided further.
 struct PushdownSeries<'v> {
     view: &'v metrics::MetricHeadView,
     tenant: &'v TenantId,
@@ -30,34 +30,25 @@ struct PushdownSeries<'v> {
     ids: Mutex<Vec<u64>>,
 }
 
-impl PushdownSeries<'_> {
-    fn select_and_record(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        hints: &SelectHints,
-    ) -> metrics::HeadSeriesIter<'_> {
-        let series =
-            self.view.select_projected(self.tenant, matchers, range.intersect(self.range), &series_projection(hints));
-        lock(&self.ids).extend(series.short_ids());
-        series
-    }
-}
-
 impl SeriesSource for PushdownSeries<'_> {
-    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
-        Ok(Box::new(self.select_and_record(matchers, range, &SelectHints::default()).map(Ok)))
+    fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        let range = selection.range.intersect(self.range);
+        let projection = series_projection(&selection.hints);
+        let series = self.view.select_projected(self.tenant, selection.matchers, range, &projection);
+        lock(&self.ids).extend(series.short_ids());
+        Ok(series.split(ways).into_iter().map(|run| Box::new(run.map(Ok)) as SeriesIter<'_>).collect())
     }
 
-    fn select_runs_with_hints(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-        hints: &SelectHints,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        let runs = self.select_and_record(matchers, range, hints).split(ways);
-        Ok(runs.into_iter().map(|run| Box::new(run.map(Ok)) as SeriesIter<'_>).collect())
+    fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(None)
+    }
+
+    fn pushdown_start(&self, _: &[Matcher], _: TimeRange) -> Option<i64> {
+        None
+    }
+
+    fn slice_end(&self, _: &[Matcher], _: TimeRange) -> Result<Option<i64>, SourceError> {
+        Ok(None)
     }
 }
 

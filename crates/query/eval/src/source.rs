@@ -32,56 +32,75 @@ impl From<ReadFailed> for SourceError {
     }
 }
 
-/// The metric samples of one tenant.
+/// Metric samples, and the ways to divide the work on them.
 pub trait SeriesSource {
-    /// Returns each series that matches all matchers and has samples within `range` (milliseconds). Each series comes
-    /// once, in any order, with its samples merged, sorted and unique in time.
-    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError>;
+    /// Returns each selected series that has samples. It comes once, in any order, with its samples merged, sorted and
+    /// unique in time.
+    ///
+    /// The series are divided into up to `ways` runs, to be read by as many threads. There is at least one run, and
+    /// fewer than `ways` if there is little to read.
+    fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError>;
 
-    /// Like `select`, but divided into up to `ways` runs, to be read by as many threads. The runs one after the other
-    /// are the result of `select`. There is at least one run, and fewer than `ways` if there is little to read.
-    fn select_runs(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        debug_assert!(ways > 0);
-        Ok(vec![self.select(matchers, range)?])
-    }
-
-    /// Like `select_runs`, but the source may omit what `hints` say that the query ignores.
-    fn select_runs_with_hints(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-        _hints: &SelectHints,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        self.select_runs(matchers, range, ways)
-    }
-
-    /// Starts a pushdown: other members evaluate `task`, which the engine has encoded, for the series that they hold.
-    /// Returns `None` if no other member should take part.
-    fn push_down(
-        &self,
-        _matchers: &[Matcher],
-        _range: TimeRange,
-        _task: &[u8],
-    ) -> Result<Option<PushdownPlan<'_>>, SourceError> {
-        Ok(None)
-    }
+    /// Starts a pushdown: other members evaluate `task`, which the engine has encoded, for the selected series that
+    /// they hold. Returns `None` if no other member can take part.
+    fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError>;
 
     /// Returns the time within `range` from which on other members may have all rows, if it pays to evaluate the steps
     /// after it separately with `push_down`.
-    fn pushdown_start(&self, _matchers: &[Matcher], _range: TimeRange) -> Option<i64> {
-        None
-    }
+    fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64>;
 
     /// Returns the time within `range` up to which one selection from its start takes little memory. Engines read the
     /// rest with further selections, if they can. Returns `None` if the range must not be divided.
-    fn slice_end(&self, _matchers: &[Matcher], _range: TimeRange) -> Result<Option<i64>, SourceError> {
+    fn slice_end(&self, matchers: &[Matcher], range: TimeRange) -> Result<Option<i64>, SourceError>;
+}
+
+/// Series that are at hand already, so that hints, threads, other members and slices would save nothing.
+pub trait MemorySeries {
+    /// Returns what [`select_series`] does.
+    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError>;
+}
+
+impl<M: MemorySeries> SeriesSource for M {
+    fn select_runs(&self, selection: &SampleSelection<'_>, _: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        Ok(vec![self.select(selection.matchers, selection.range)?])
+    }
+
+    fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
         Ok(None)
+    }
+
+    fn pushdown_start(&self, _: &[Matcher], _: TimeRange) -> Option<i64> {
+        None
+    }
+
+    fn slice_end(&self, _: &[Matcher], _: TimeRange) -> Result<Option<i64>, SourceError> {
+        Ok(None)
+    }
+}
+
+/// Returns the matching series with all their labels, and all their samples within `range`, in one run.
+pub fn select_series<'s>(
+    source: &'s dyn SeriesSource,
+    matchers: &[Matcher],
+    range: TimeRange,
+) -> Result<SeriesIter<'s>, SourceError> {
+    let runs = source.select_runs(&SampleSelection::new(matchers, range), 1)?;
+    Ok(Box::new(runs.into_iter().flatten()))
+}
+
+/// Which samples a query reads.
+#[derive(Debug, Clone)]
+pub struct SampleSelection<'m> {
+    pub matchers: &'m [Matcher],
+    /// Milliseconds.
+    pub range: TimeRange,
+    pub hints: SelectHints,
+}
+
+impl<'m> SampleSelection<'m> {
+    /// A selection without hints.
+    pub fn new(matchers: &'m [Matcher], range: TimeRange) -> SampleSelection<'m> {
+        SampleSelection { matchers, range, hints: SelectHints::default() }
     }
 }
 

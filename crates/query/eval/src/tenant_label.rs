@@ -1,6 +1,9 @@
 //! The label that tells the rows of several tenants apart.
 
-use model::{Labels, LabelsBuilder, Matcher, TenantId};
+use crate::aggregate::SeriesGrouping;
+use crate::label_pointer_cache::LabelPointerCache;
+use crate::source::{SampleSelection, SeriesIter};
+use model::{Labels, Matcher, TenantId};
 
 /// The label with a row's tenant.
 pub const TENANT_LABEL: &str = "__tenant_id__";
@@ -21,6 +24,11 @@ impl SplitMatchers {
         SplitMatchers { stored: owned(stored), added: owned(added) }
     }
 
+    /// For a query of one tenant, which adds no labels.
+    pub fn all_stored(matchers: &[Matcher]) -> SplitMatchers {
+        SplitMatchers { stored: matchers.to_vec(), added: Vec::new() }
+    }
+
     pub fn may_match_tenant(&self, tenant: &TenantId) -> bool {
         self.added.iter().filter(|m| m.name == TENANT_LABEL).all(|m| m.matches(tenant.as_str()))
     }
@@ -38,12 +46,66 @@ impl SplitMatchers {
 }
 
 fn add_tenant_label(labels: &Labels, tenant: &TenantId) -> Labels {
-    let mut builder = LabelsBuilder::from(labels);
-    if let Some(own) = labels.get(TENANT_LABEL) {
-        builder.set(ORIGINAL_TENANT_LABEL, own);
+    let original = labels.get(TENANT_LABEL).or_else(|| labels.get(ORIGINAL_TENANT_LABEL)).unwrap_or_default();
+    let before = labels.iter().take_while(|(name, _)| *name < TENANT_LABEL);
+    let between = labels.iter().filter(|(name, _)| TENANT_LABEL < *name && *name < ORIGINAL_TENANT_LABEL);
+    let after = labels.iter().skip_while(|(name, _)| *name <= ORIGINAL_TENANT_LABEL);
+
+    let with_tenant = before.chain([(TENANT_LABEL, tenant.as_str())]).chain(between);
+    let sorted = with_tenant.chain([(ORIGINAL_TENANT_LABEL, original)]).chain(after);
+    Labels::from_sorted(sorted).expect("the parts are in the order of names")
+}
+
+/// Whether the result of a selection can depend on the added labels. If not, stored series need not be changed.
+pub fn observes_tenant(selection: &SampleSelection<'_>) -> bool {
+    let is_used = |name: &str| {
+        let is_kept = selection.hints.grouping.as_ref().is_none_or(|grouping| grouping.keeps_label(name));
+        is_kept || selection.matchers.iter().any(|matcher| matcher.name == name)
+    };
+    is_used(TENANT_LABEL) || is_used(ORIGINAL_TENANT_LABEL)
+}
+
+/// Returns the selection of stored series from which [`label_series`] makes those of `selection`.
+pub fn stored_selection<'m>(selection: &SampleSelection<'_>, split: &'m SplitMatchers) -> SampleSelection<'m> {
+    let mut hints = selection.hints.clone();
+    if let Some(grouping) = &mut hints.grouping
+        && (split.filters_rows() || grouping.keeps_label(ORIGINAL_TENANT_LABEL))
+    {
+        // The original label comes from either of these.
+        keep_label(grouping, TENANT_LABEL);
+        keep_label(grouping, ORIGINAL_TENANT_LABEL);
     }
-    builder.set(TENANT_LABEL, tenant.as_str());
-    builder.build()
+    SampleSelection { matchers: &split.stored, range: selection.range, hints }
+}
+
+fn keep_label(grouping: &mut SeriesGrouping, name: &str) {
+    grouping.labels.retain(|label| label != name);
+    if !grouping.without {
+        grouping.labels.push(name.to_owned());
+    }
+}
+
+/// Adds the tenant's label to series, and leaves out those that do not match then. The tenant itself must match.
+pub fn label_series<'a>(series: SeriesIter<'a>, tenant: TenantId, split: &SplitMatchers) -> SeriesIter<'a> {
+    // Series that share their labels continue to, since the caches of engines compare addresses.
+    let mut recent = LabelPointerCache::<Labels>::default();
+    let labelled = series.map(move |series| {
+        let mut series = series?;
+        let stored = series.labels();
+        let labels = recent.get(&stored).unwrap_or_else(|| add_tenant_label(&stored, &tenant));
+        recent.insert(stored, labels.clone());
+        series.labels = Some(labels);
+        Ok(series)
+    });
+    if !split.filters_rows() {
+        return Box::new(labelled);
+    }
+
+    let added = split.added.clone();
+    Box::new(labelled.filter(move |series| match series {
+        Ok(series) => Matcher::all_match(&added, &series.labels()),
+        Err(_) => true,
+    }))
 }
 
 #[cfg(test)]
@@ -63,6 +125,10 @@ mod tests {
             assert_eq!(add_tenant_label(&Labels::from_pairs(pairs.iter().copied()), &tenant).to_string(), want);
         };
         check(&[("job", "x")], r#"{__tenant_id__="a", job="x"}"#);
+        check(
+            &[("A", "1"), ("job", "x"), ("pod", "y"), (TENANT_LABEL, "b")],
+            r#"{A="1", __tenant_id__="a", job="x", original___tenant_id__="b", pod="y"}"#,
+        );
         check(&[(TENANT_LABEL, "b")], r#"{__tenant_id__="a", original___tenant_id__="b"}"#);
         check(
             &[(TENANT_LABEL, "b"), (ORIGINAL_TENANT_LABEL, "c")],

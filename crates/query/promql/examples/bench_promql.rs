@@ -2,7 +2,7 @@
 //! --release -p ouro-promql --example bench_promql -- [series] [steps] [step s]`.
 #![allow(unsafe_code)] // A counting allocator needs it.
 
-use eval::source::{SeriesIter, SeriesSource, SourceError};
+use eval::source::{MemorySeries, SeriesIter, SourceError};
 use model::{Labels, Matcher, SeriesSamples, TimeRange, labels::METRIC_NAME};
 use ouro_promql::{PromqlOptions, parse, range};
 use std::{
@@ -67,7 +67,7 @@ impl GeneratedSeries {
     }
 }
 
-impl SeriesSource for GeneratedSeries {
+impl MemorySeries for GeneratedSeries {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         let matchers = matchers.to_vec();
         let chosen = self.series.iter().enumerate().filter(move |(_, labels)| Matcher::all_match(&matchers, *labels));

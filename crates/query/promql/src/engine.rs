@@ -37,7 +37,7 @@ mod subquery;
 mod window_layout;
 mod windows;
 
-pub use pushdown::evaluate_task;
+pub use pushdown::{evaluate_task, label_task};
 
 use crate::{
     ast::{DurationExpr, DurationKind, ExprKind, PromqlExpr, QueryPosition, RangeEdges, ValueType},

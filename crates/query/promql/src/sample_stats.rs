@@ -64,14 +64,14 @@ pub(crate) fn histogram_sample_count(histogram: &NativeHistogram) -> u64 {
 mod tests {
     use super::*;
     use crate::{PromqlOptions, parse, range};
-    use eval::source::{SeriesIter, SeriesSource, SourceError};
+    use eval::source::{MemorySeries, SeriesIter, SourceError};
     use model::{Labels, Matcher, SeriesSamples, TimeRange, labels::METRIC_NAME};
     use std::sync::Arc;
 
     /// Two series with a sample every ten seconds.
     struct TwoSeriesSource;
 
-    impl SeriesSource for TwoSeriesSource {
+    impl MemorySeries for TwoSeriesSource {
         fn select(&self, _: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
             Ok(Box::new(["a", "b"].into_iter().map(move |a| {
                 let mut series = SeriesSamples::new(Labels::from_pairs([(METRIC_NAME, "m"), ("a", a)]));

@@ -203,8 +203,10 @@ impl InsightRequest {
             complete_since: request.history_start,
             muted: MutedFailures::default(),
         };
-        for reader in context.logs.tenants() {
-            let (summaries, since) = summarize_logs(reader, request, &*context.spare_threads)?;
+        let range = request.minutes_since(request.history_start);
+        let found =
+            context.logs.map_tenants(range, |reader| summarize_logs(reader, request, &*context.spare_threads))?;
+        for (summaries, since) in found {
             logs.summaries.extend(summaries);
             logs.complete_since = logs.complete_since.max(since);
         }

@@ -1,18 +1,23 @@
 //! Queries the leaders of all shards that may have a tenant's rows, concurrently.
 
+mod head_messages;
 mod shard_selection;
 
 use crate::error::QueryError;
 use crate::object_cache::head_parts::ListedPart;
 use crate::read_control::partial_response::PartialResponse;
+use crate::read_control::read_budget::ReadBudget;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use head_messages::HeadMessages;
 use mesh::ShardDirectory;
 use model::{CompactCollect, LogPage, Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
 use quick_cache::sync::Cache;
 use shard_selection::ShardSelection;
+use signals::LocalReader;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 use std::vec;
 use tokio::time::Instant;
@@ -36,6 +41,8 @@ const BUSY_LEADER_DELAY: Duration = Duration::from_secs(1);
 /// How long that may take.
 const BUSY_LEADER_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_REMEMBERED_TENANTS: usize = 10_000;
+/// A search with a higher limit may find its lines elsewhere, and stop reading a head.
+const MAX_WHOLE_ANSWER_LINES: usize = 5_000;
 
 pub struct ShardHeads {
     directory: ShardDirectory,
@@ -68,6 +75,10 @@ pub struct HeadQuery<'a> {
     pub parts: PartUse,
     /// Whether the query does not use the text of lines.
     pub times_only: bool,
+    /// That of the running query, if there is one.
+    pub budget: Option<&'a Arc<ReadBudget>>,
+    /// Whether the query may leave the answer unread while it waits for the heads of other tenants.
+    pub has_other_tenants: bool,
 }
 
 impl<'a> HeadQuery<'a> {
@@ -88,7 +99,30 @@ impl<'a> HeadQuery<'a> {
             stored_until: None,
             parts: PartUse::Unspecified,
             times_only: false,
+            budget: None,
+            has_other_tenants: false,
         }
+    }
+
+    /// Offers this thread to a leader in the same process, if it may block.
+    fn local_reader(&self) -> Option<LocalReader> {
+        if !node::is_read_thread() {
+            return None;
+        }
+        let is_cancelled = self.budget?.cancellation();
+        Some(LocalReader {
+            matchers: self.matchers.to_vec(),
+            reads_whole_answer: self.reads_whole_answer(),
+            is_cancelled,
+        })
+    }
+
+    /// Lines can be many, and their reader may stop early. All other answers are collected.
+    fn reads_whole_answer(&self) -> bool {
+        let is_of_lines = self.signal == Signal::Logs && matches!(self.kind, SelectKind::Rows | SelectKind::NewRows);
+        let has_few_lines =
+            self.parts == PartUse::Encode || self.limit.is_some_and(|limit| limit <= MAX_WHOLE_ANSWER_LINES);
+        !is_of_lines || has_few_lines
     }
 }
 
@@ -106,11 +140,9 @@ pub struct HeadStream {
     /// See `HeadPosition`.
     shard_count: u32,
     tenant_shards: Vec<u32>,
-    messages: Streaming<SelectReply>,
+    messages: HeadMessages,
     /// Replies of the last message that have not been taken yet.
     buffered: vec::IntoIter<SelectReply>,
-    /// What `wait_for_reply` has received.
-    arrived: Option<tonic::Result<Option<SelectReply>>>,
 }
 
 impl HeadStream {
@@ -120,11 +152,7 @@ impl HeadStream {
             if let Some(reply) = self.ready() {
                 return Ok(Some(reply));
             }
-            let message = match self.arrived.take() {
-                Some(message) => message,
-                None => self.messages.message().await,
-            };
-            match message?.and_then(|message| message.reply) {
+            match self.messages.next_message().await?.and_then(|message| message.reply) {
                 Some(Reply::Batch(batch)) => self.buffered = batch.replies.into_iter(),
                 other => return Ok(other),
             }
@@ -133,8 +161,8 @@ impl HeadStream {
 
     /// Waits until the next message has arrived or the answer has ended. Can be cancelled without losing one.
     pub async fn wait_for_reply(&mut self) {
-        if self.buffered.len() == 0 && self.arrived.is_none() {
-            self.arrived = Some(self.messages.message().await);
+        if self.buffered.len() == 0 {
+            self.messages.wait_for_message().await;
         }
     }
 
@@ -179,6 +207,11 @@ impl ShardHeads {
         Ok(heads)
     }
 
+    /// Whether leaders are in other processes, so that each question takes a round trip.
+    pub fn are_remote(&self) -> bool {
+        self.directory.is_cluster()
+    }
+
     pub fn has_shards(&self, signal: Signal) -> bool {
         self.directory.table().readable().count(signal) > 0
     }
@@ -211,10 +244,7 @@ impl ShardHeads {
         };
         let key = (query.tenant.clone(), query.signal);
         let shard_count = self.directory.table().readable().count(query.signal);
-        let guess = match self.directory.is_cluster() {
-            true => self.recent_shards.get(&key).unwrap_or_default(),
-            false => (0..shard_count).collect(),
-        };
+        let guess = self.recent_shards.get(&key).unwrap_or_default();
         let mut selection = ShardSelection::new(query.tenant, query.signal, shard_count, guess);
         skipped.iter().for_each(|shard| selection.record_failure(*shard));
 
@@ -232,7 +262,7 @@ impl ShardHeads {
 
         let needed = selection.needed_indexes();
         answers.retain(|shard, _| needed.contains(&shard.index));
-        if needed.len() > 1 && self.directory.is_cluster() {
+        if needed.len() > 1 {
             self.recent_shards.insert(key, needed);
         } else {
             self.recent_shards.remove(&key);
@@ -285,9 +315,14 @@ impl ShardHeads {
             parts: query.parts.into(),
             times_only: query.times_only,
         };
+        let reader = if self.are_remote() { None } else { query.local_reader() };
+        let is_collected = reader.as_ref().is_some_and(|reader| reader.reads_whole_answer);
         let call = |link: ServiceLink| {
             let mut client = ReadClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
-            let request = request.clone();
+            let mut request = tonic::Request::new(request.clone());
+            if let Some(reader) = &reader {
+                request.extensions_mut().insert(reader.clone());
+            }
             async move {
                 let mut messages = client.select(request).await?.into_inner();
                 let first = tokio::time::timeout(BUSY_LEADER_DELAY, messages.message()).await.ok().transpose()?;
@@ -310,6 +345,12 @@ impl ShardHeads {
         };
         let HeadPosition { flushed, version: catalog_version, applied, parts, shard_count, tenant_shards } = position;
         let parts = parts.iter().map(|part| ListedPart::decode(shard, query.tenant, part)).collect::<Result<_, _>>()?;
+        let messages = match query.budget {
+            Some(budget) if query.has_other_tenants && !is_collected => {
+                HeadMessages::relayed(messages, budget.charge())
+            }
+            _ => HeadMessages::direct(messages),
+        };
         let buffered = Vec::new().into_iter();
         Ok(HeadStream {
             shard,
@@ -321,7 +362,6 @@ impl ShardHeads {
             tenant_shards,
             messages,
             buffered,
-            arrived: None,
         })
     }
 }

@@ -100,12 +100,17 @@ pub fn partition_bounds(
 }
 
 fn partition_count(found: &[MatchedObject], heads: &[IdentifiedSeries], ways: usize, splits: SplitThresholds) -> usize {
-    let samples: u64 = found.iter().map(|object| object.found.estimated_samples()).sum();
+    ways.min(worthwhile_partitions(found, heads, splits) as usize).max(1)
+}
+
+/// Returns the number of partitions for which there is enough work.
+pub fn worthwhile_partitions(found: &[MatchedObject], heads: &[IdentifiedSeries], splits: SplitThresholds) -> f64 {
+    let in_objects: u64 = found.iter().map(|object| object.found.estimated_samples()).sum();
     let in_heads: usize = heads.iter().map(|head| head.series.values.len() + head.series.histograms.len()).sum();
-    let series = largest_object(found).map_or(0, |object| object.found.len()).max(heads.len());
-    let worth =
-        ((samples + in_heads as u64) / splits.samples_per_partition).max((series / MIN_PARTITION_SERIES) as u64);
-    ways.min(series).min(worth.try_into().unwrap_or(ways)).max(1)
+    let series = largest_object(found).map_or(0, |object| object.found.len()).max(heads.len()) as f64;
+
+    let by_samples = (in_objects + in_heads as u64) as f64 / splits.samples_per_partition as f64;
+    by_samples.max(series / MIN_PARTITION_SERIES as f64).min(series)
 }
 
 /// Returns the object with the most series, unless none has any.

@@ -11,14 +11,13 @@ use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
 use crate::metric_rows::closed_range::ClosedRange;
 use crate::metric_rows::object_series::{find_matched_objects, milliseconds};
+use crate::metric_rows::open_series::OpenSeries;
 use crate::metric_rows::series_partitions;
-use crate::metric_rows::series_task::evaluate_series_task;
 use crate::pushdown::head_pushdown::collect_head_answers;
 use crate::pushdown::peer_tasks::{PeerTasks, task_client};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use bytes::Bytes;
-use eval::source::{PartialResult, PushdownPlan};
-use metrics::SeriesProjection;
+use eval::source::{PartialResult, SampleSelection};
 use model::{Labels, Matcher, TimeRange};
 use std::sync::atomic::Ordering::Relaxed;
 use transport::rows::encode_matchers;
@@ -28,6 +27,23 @@ use transport::v1::{SelectKind, SeriesTaskRequest};
 /// their samples would take more memory than this, or more than one part in this many of the query's limit.
 const MAX_FETCHED_BYTES: u64 = 32 << 20;
 const MEMORY_LIMIT_DIVISOR: u64 = 16;
+
+/// Who evaluates an aggregation for one tenant. Each series is in exactly one part.
+#[derive(Default)]
+pub struct SeriesPlan<'r> {
+    pub local: Option<OpenSeries>,
+    /// The results of shard leaders.
+    pub finished: Vec<PartialResult>,
+    /// The tasks that other queriers are evaluating.
+    pub remote: Option<PeerTasks<'r, SeriesTaskRequest>>,
+}
+
+/// The end of a range, in which only heads have samples of a tenant.
+pub struct HeadPeriod {
+    start: i64,
+    /// What the selected samples took in the same length of time before it.
+    expected_bytes: f64,
+}
 
 /// Returns the partial results of all leaders that have matching series, or `None` if the series must be read.
 pub async fn evaluate_in_heads(
@@ -49,34 +65,39 @@ pub async fn evaluate_in_heads(
     Ok(Some(all.into_iter().map(|answer| answer.partial).collect()))
 }
 
-/// Returns the time from which on only heads have samples, if it pays to evaluate these steps there.
-pub fn find_head_pushdown_start(rows: &TenantRows, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
-    let Some(newest) = rows.newest_known_time(range) else { return Some(range.min) };
-    (newest < range.max && !has_few_samples_after(rows, newest, matchers, range)).then(|| newest + 1)
-}
-
-/// Whether the samples after `newest`, the last time in objects, are expected to be few enough to be fetched. The
-/// expectation comes from the same length of time before it. Without samples there, nothing is known.
-fn has_few_samples_after(rows: &TenantRows, newest: i64, matchers: &[Matcher], range: TimeRange) -> bool {
+/// Returns `None` if objects have none of a range, or reach its end.
+pub fn find_head_period(rows: &TenantRows, matchers: &[Matcher], range: TimeRange) -> Option<HeadPeriod> {
+    let newest = rows.newest_known_time(range).filter(|newest| *newest < range.max)?;
     let length = range.max.saturating_sub(newest);
     let before = TimeRange::new(newest.saturating_sub(length), newest).intersect(range);
     let catalog = rows.backends.catalog.last_fetched();
     let objects = catalog.objects(rows.signal, &rows.tenant, before, &[]).unwrap_or_default();
+
     // The query reads these objects too, and reports their errors.
     let found = find_matched_objects(&rows.backends, &rows.tenant, &objects, matchers, &rows.budget);
     let samples: f64 = found.iter().flatten().map(|object| object.estimated_samples(before)).sum();
-    let bytes = samples * (length as f64 / milliseconds(before)) * metrics::RAW_SAMPLE_BYTES as f64;
-    samples > 0.0 && bytes <= MAX_FETCHED_BYTES.min(rows.budget.limit() / MEMORY_LIMIT_DIVISOR) as f64
+    let expected_bytes = samples * (length as f64 / milliseconds(before)) * metrics::RAW_SAMPLE_BYTES as f64;
+    Some(HeadPeriod { start: newest + 1, expected_bytes })
+}
+
+/// Returns the time that is in the periods of all tenants, unless their samples are expected to be few enough to be
+/// fetched. Without earlier samples, nothing is known.
+pub fn choose_pushdown_start(periods: &[HeadPeriod], memory_limit: u64) -> Option<i64> {
+    let bytes: f64 = periods.iter().map(|period| period.expected_bytes).sum();
+    if bytes > 0.0 && bytes <= MAX_FETCHED_BYTES.min(memory_limit / MEMORY_LIMIT_DIVISOR) as f64 {
+        return None;
+    }
+    periods.iter().map(|period| period.start).max()
 }
 
 /// Sends partitions to other queriers. Returns `None` if there are no others, or the query is too small.
 pub fn share_with_peers<'r>(
     rows: &'r TenantRows,
     closed: &ClosedRange,
-    matchers: &[Matcher],
-    range: TimeRange,
+    selection: &SampleSelection<'_>,
     task: &[u8],
-) -> Result<Option<PushdownPlan<'r>>, QueryError> {
+) -> Result<Option<SeriesPlan<'r>>, QueryError> {
+    let SampleSelection { matchers, range, .. } = *selection;
     let peers = rows.backends.peers.available();
     let hides = closed.hides_samples(rows, range);
     let Some(objects) = closed.objects(rows, range).filter(|_| !peers.is_empty() && !hides) else {
@@ -107,12 +128,6 @@ pub fn share_with_peers<'r>(
         tasks.spawn(name, request.clone(), async move { task_client(link).fold(request).await });
     }
 
-    let divide = move |ways| {
-        Ok(series_partitions::partition_series(own, Vec::new(), range, ways, splits, &SeriesProjection::default())?)
-    };
-    Ok(Some(PushdownPlan {
-        local: Some(Box::new(divide)),
-        finished: Vec::new(),
-        remote: Some(tasks.into_remote(evaluate_series_task)),
-    }))
+    let local = OpenSeries::of_objects(rows, own, range, &selection.hints);
+    Ok(Some(SeriesPlan { local: Some(local), finished: Vec::new(), remote: Some(tasks) }))
 }

@@ -6,15 +6,14 @@ use crate::error::{QueryError, in_object};
 use crate::metric_rows::closed_range::ClosedRange;
 use crate::metric_rows::head_series::read_head_series;
 use crate::metric_rows::object_series::find_matched_objects;
-use crate::metric_rows::series_partitions::partition_series;
-use crate::metric_rows::series_pushdown;
-use crate::metric_rows::time_slices::SlicePlanner;
+use crate::metric_rows::open_series::OpenSeries;
+use crate::metric_rows::series_pushdown::{self, HeadPeriod, SeriesPlan};
+use crate::metric_rows::time_slices::{SlicePlanner, SlicedTenant, find_slice_end};
 use crate::rows::signal_reader::{LabelValues, SignalReader};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
 use crate::span_series::{ChargedFamilies, PushedSpanMetrics, SpanCounterReader};
 use builtin_signals::series_projection;
-use delete_filter::HiddenRows;
-use eval::source::{PushdownPlan, SelectHints, SeriesIter, SeriesSource, SourceError};
+use eval::source::{SampleSelection, SelectHints, SeriesIter};
 use metrics::MetricPartReader;
 use model::clock::unix_millis;
 use model::{Exemplar, Labels, Matcher, MetricMetadata, Signal, TimeRange};
@@ -53,6 +52,73 @@ impl SeriesReader {
         SeriesReader { spans: None, ..self.clone() }
     }
 
+    /// Finds the selected series, and receives those of heads.
+    pub fn open_series(&self, selection: &SampleSelection<'_>) -> Result<OpenSeries, QueryError> {
+        let TenantRows { backends, tenant, retention, budget, .. } = &self.rows;
+        let of_spans = self.span_families(selection.matchers, selection.range)?;
+        let computed = match &self.spans {
+            Some(spans) if !of_spans.is_empty() => Some(spans.samples(of_spans)),
+            _ => None,
+        };
+
+        let range = retention.clip(selection.range);
+        let (snapshot, hints) = self.series_snapshot(selection.matchers, range, &selection.hints)?;
+        let objects = find_matched_objects(backends, tenant, &snapshot.objects, selection.matchers, budget)?;
+        let (heads, head_charge) = read_head_series(snapshot.heads, budget)?;
+        let projection = series_projection(&hints);
+        Ok(OpenSeries {
+            objects,
+            heads,
+            head_charge,
+            hidden: snapshot.hidden,
+            computed,
+            range,
+            projection,
+            splits: backends.splits,
+        })
+    }
+
+    /// Lets other members evaluate `task` for as many of the selected series as they can, and opens the rest.
+    pub fn plan_task(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<SeriesPlan<'_>, QueryError> {
+        match self.push_down(selection, task)? {
+            Some(plan) => Ok(plan),
+            None => Ok(SeriesPlan { local: Some(self.open_series(selection)?), ..SeriesPlan::default() }),
+        }
+    }
+
+    fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<SeriesPlan<'_>>, QueryError> {
+        if self.may_have_span_series(selection.matchers, selection.range)? {
+            return Ok(None);
+        }
+        let retained = SampleSelection { range: self.rows.retention.clip(selection.range), ..selection.clone() };
+        if let Some(closed) = &self.closed {
+            return series_pushdown::share_with_peers(&self.rows, closed, &retained, task);
+        }
+        let in_heads = series_pushdown::evaluate_in_heads(&self.rows, retained.matchers, retained.range, task);
+        let partials = self.rows.runtime.block_on(self.rows.budget.run_until_cancelled(in_heads))?;
+        Ok(partials.map(|finished| SeriesPlan { finished, ..SeriesPlan::default() }))
+    }
+
+    /// Returns the end of a range if leaders can evaluate that, but not the whole range.
+    pub fn head_period(&self, matchers: &[Matcher], range: TimeRange) -> Result<Option<HeadPeriod>, QueryError> {
+        // If the range is closed, peers can evaluate all of it.
+        if self.closed.is_some() || self.may_have_span_series(matchers, range)? {
+            return Ok(None);
+        }
+        Ok(series_pushdown::find_head_period(&self.rows, matchers, self.rows.retention.clip(range)))
+    }
+
+    /// See [`SlicePlanner::prepare`].
+    pub fn prepare_slices(&self, range: TimeRange) -> Result<Option<SlicedTenant<'_>>, QueryError> {
+        self.slices.prepare(&self.rows, range)
+    }
+
+    /// Returns the stored series with all their labels, and all their samples within a range.
+    fn stored_samples(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'static>, QueryError> {
+        let stored = self.without_span_series().open_series(&SampleSelection::new(matchers, range))?;
+        Ok(Box::new(stored.into_runs(1)?.into_iter().flatten()))
+    }
+
     /// Whether series that are computed from spans may match. They are in no object of metrics and no head of them.
     pub fn may_have_span_series(&self, matchers: &[Matcher], range: TimeRange) -> Result<bool, QueryError> {
         self.spans.as_ref().map_or(Ok(false), |spans| Ok(spans.selector(matchers, range)?.is_some()))
@@ -62,9 +128,9 @@ impl SeriesReader {
     fn span_families(&self, matchers: &[Matcher], range: TimeRange) -> Result<ChargedFamilies, QueryError> {
         let Some(spans) = &self.spans else { return Ok(ChargedFamilies::default()) };
         let Some(selector) = spans.selector(matchers, range)? else { return Ok(ChargedFamilies::default()) };
-        let stored = self.without_span_series();
+        let read_stored = |matchers: &[Matcher], range| self.stored_samples(matchers, range);
         let pushed =
-            PushedSpanMetrics::read(&stored, &selector.metric_names(), matchers, range, self.rows.budget.charge())?;
+            PushedSpanMetrics::read(read_stored, &selector.metric_names(), matchers, range, self.rows.budget.charge())?;
         Ok(spans.families(&selector, range)?.without_replaced(&pushed))
     }
 
@@ -231,11 +297,10 @@ impl SignalReader for SeriesReader {
         range: TimeRange,
         visit: &mut dyn FnMut(&Labels),
     ) -> Result<(), QueryError> {
-        let stored = self.without_span_series();
         let mut rest = range;
         loop {
-            let end = self.slices.slice_end(&self.rows, rest)?;
-            for series in stored.select(matchers, TimeRange::new(rest.min, end))? {
+            let end = find_slice_end(self.prepare_slices(rest)?.as_slice(), rest)?;
+            for series in self.stored_samples(matchers, TimeRange::new(rest.min, end))? {
                 visit(&series?.labels());
             }
             if end == rest.max {
@@ -265,94 +330,7 @@ impl SignalReader for SeriesReader {
     }
 }
 
-impl SeriesSource for SeriesReader {
-    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
-        let mut runs = self.select_runs(matchers, range, 1)?;
-        Ok(runs.pop().unwrap_or_else(|| Box::new(std::iter::empty())))
-    }
-
-    fn select_runs(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        self.select_runs_with_hints(matchers, range, ways, &SelectHints::default())
-    }
-
-    fn select_runs_with_hints(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-        hints: &SelectHints,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        let TenantRows { backends, tenant, retention, budget, .. } = &self.rows;
-        let of_spans = self.span_families(matchers, range)?;
-        let range = retention.clip(range);
-        let (snapshot, hints) = self.series_snapshot(matchers, range, hints)?;
-        let found = find_matched_objects(backends, tenant, &snapshot.objects, matchers, budget)?;
-        let (heads, charge) = read_head_series(snapshot.heads, budget)?;
-        let charge = Arc::new(charge);
-        let charged = |run| Box::new(charge.clone().hold_during(run)) as SeriesIter<'_>;
-        let runs = partition_series(found, heads, range, ways, backends.splits, &series_projection(&hints))?;
-        let mut runs: Vec<_> =
-            runs.into_iter().map(|run| filter_series(snapshot.hidden.clone(), charged(run))).collect();
-        if let Some(spans) = self.spans.as_ref().filter(|_| !of_spans.is_empty()) {
-            let last = runs.pop().into_iter().flatten();
-            runs.push(Box::new(last.chain(spans.samples(of_spans))));
-        }
-        Ok(runs)
-    }
-
-    fn push_down(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        task: &[u8],
-    ) -> Result<Option<PushdownPlan<'_>>, SourceError> {
-        if self.may_have_span_series(matchers, range)? {
-            return Ok(None);
-        }
-        let range = self.rows.retention.clip(range);
-        if let Some(closed) = &self.closed {
-            return Ok(series_pushdown::share_with_peers(&self.rows, closed, matchers, range, task)?);
-        }
-        let in_heads = series_pushdown::evaluate_in_heads(&self.rows, matchers, range, task);
-        let partials = self.rows.runtime.block_on(self.rows.budget.run_until_cancelled(in_heads))?;
-        Ok(partials.map(PushdownPlan::finished))
-    }
-
-    fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
-        // If the range is closed, peers can evaluate all of it.
-        if self.closed.is_some() || self.may_have_span_series(matchers, range).ok()? {
-            return None;
-        }
-        series_pushdown::find_head_pushdown_start(&self.rows, matchers, self.rows.retention.clip(range))
-    }
-
-    fn slice_end(&self, matchers: &[Matcher], range: TimeRange) -> Result<Option<i64>, SourceError> {
-        let end = self.slices.slice_end(&self.rows, range)?;
-        // Series of spans leave out repeated samples, which the folds of sliced windows would miss.
-        Ok((end == range.max || !self.may_have_span_series(matchers, range)?).then_some(end))
-    }
-}
-
 fn exemplar_bytes(all: &BTreeMap<Labels, Vec<Exemplar>>) -> usize {
     let exemplars = all.values().flatten().map(|exemplar| size_of_val(exemplar) + exemplar.labels.packed().len());
     all.keys().map(|labels| labels.packed().len()).chain(exemplars).sum()
-}
-
-/// Removes hidden samples from series.
-fn filter_series<'a>(hidden: Arc<HiddenRows>, all: SeriesIter<'a>) -> SeriesIter<'a> {
-    if hidden.is_empty() {
-        return all;
-    }
-    Box::new(all.filter_map(move |series| match series {
-        Ok(mut series) => {
-            hidden.remove_from_series(&mut series);
-            (!series.is_empty()).then_some(Ok(series))
-        }
-        Err(error) => Some(Err(error)),
-    }))
 }

@@ -8,7 +8,7 @@ use crate::metric_rows::series_partitions;
 use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_counters::ReadCounters;
 use builtin_signals::series_projection;
-use eval::source::{SelectHints, SeriesIter, SeriesSource, SourceError};
+use eval::source::{PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
 use model::{Matcher, TimeRange, lock};
 use std::sync::Mutex;
 use transport::rows;
@@ -35,7 +35,7 @@ pub fn evaluate_series_task(
     Ok(task.send_costs(&ReadCounters::default())?)
 }
 
-/// The partition that another querier wants to have evaluated. It can be read once.
+/// The partition that another querier wants to have evaluated. It can be read once, and is not passed on.
 struct PeerSeriesSource {
     found: Mutex<MatchedObjects>,
     range: TimeRange,
@@ -43,34 +43,22 @@ struct PeerSeriesSource {
 }
 
 impl SeriesSource for PeerSeriesSource {
-    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
-        Ok(self.select_runs(matchers, range, 1)?.pop().unwrap_or_else(|| Box::new(std::iter::empty())))
-    }
-
-    fn select_runs(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        self.select_runs_with_hints(matchers, range, ways, &SelectHints::default())
-    }
-
-    fn select_runs_with_hints(
-        &self,
-        _: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-        hints: &SelectHints,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+    fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
         let found = std::mem::take(&mut *lock(&self.found));
-        Ok(series_partitions::partition_series(
-            found,
-            Vec::new(),
-            range.intersect(self.range),
-            ways,
-            self.splits,
-            &series_projection(hints),
-        )?)
+        let range = selection.range.intersect(self.range);
+        let projection = series_projection(&selection.hints);
+        Ok(series_partitions::partition_series(found, Vec::new(), range, ways, self.splits, &projection)?)
+    }
+
+    fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(None)
+    }
+
+    fn pushdown_start(&self, _: &[Matcher], _: TimeRange) -> Option<i64> {
+        None
+    }
+
+    fn slice_end(&self, _: &[Matcher], _: TimeRange) -> Result<Option<i64>, SourceError> {
+        Ok(None)
     }
 }

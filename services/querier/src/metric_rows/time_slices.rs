@@ -36,35 +36,59 @@ pub struct SlicePlanner {
     has_asked_heads: Arc<AtomicBool>,
 }
 
-impl SlicePlanner {
-    /// Returns the last time of the slice that begins with `range`. Blocks.
-    pub fn slice_end(&self, rows: &TenantRows, range: TimeRange) -> Result<i64, QueryError> {
-        let range = rows.retention.clip(range);
-        if range.max.saturating_sub(range.min) <= MIN_DIVIDED_MS {
-            return Ok(range.max);
-        }
-        let catalog = self.recent_catalog(rows, range)?;
-        let objects = objects_by_start(rows, &catalog, range);
-        let [(slice_start, _), _, ..] = objects[..] else { return Ok(range.max) };
+/// A tenant whose objects count towards a slice.
+pub struct SlicedTenant<'r> {
+    rows: &'r TenantRows,
+    catalog: Arc<Catalog>,
+}
 
-        let max_bytes = rows.backends.splits.bytes_per_slice.min(rows.budget.limit() / MEMORY_LIMIT_DIVISOR);
-        let needs_io = |(_, name): &(i64, &str)| !rows.backends.object_readers.has_metrics(name, &rows.tenant);
-        let mut slice_bytes = 0;
-        // Ending before any of its objects does would only read the same objects again.
-        let mut earliest_end = i64::MAX;
-        for round in objects.chunks(MAX_PARALLEL_ITEMS) {
-            let sizes = map_in_parallel(round, needs_io, |(_, name)| estimate_held_bytes(rows, name))?;
-            for (&(start, name), bytes) in round.iter().zip(sizes) {
-                slice_bytes += bytes;
-                let is_long = start.saturating_sub(slice_start) >= LONG_SLICE_MS;
-                let is_full = slice_bytes > max_bytes || is_long && slice_bytes > LONG_SLICE_BYTES;
-                if is_full && earliest_end < start {
-                    return Ok(start - 1);
-                }
-                earliest_end = earliest_end.min(stored_times(&catalog, name, &rows.tenant).max);
+struct SlicedObject<'t> {
+    tenant: &'t SlicedTenant<'t>,
+    name: &'t str,
+    /// Its first time within the range.
+    start: i64,
+}
+
+pub fn is_short(range: TimeRange) -> bool {
+    range.max.saturating_sub(range.min) <= MIN_DIVIDED_MS
+}
+
+/// Returns the last time of the slice that begins with `range`. It holds the objects of all tenants. Blocks.
+pub fn find_slice_end(tenants: &[SlicedTenant<'_>], range: TimeRange) -> Result<i64, QueryError> {
+    let mut objects: Vec<_> = tenants.iter().flat_map(|tenant| list_objects(tenant, range)).collect();
+    objects.sort_unstable_by_key(|object| (object.start, object.name));
+    let [first, _, ..] = &objects[..] else { return Ok(range.max) };
+
+    let TenantRows { backends, budget, .. } = first.tenant.rows;
+    let max_bytes = backends.splits.bytes_per_slice.min(budget.limit() / MEMORY_LIMIT_DIVISOR);
+    let needs_io =
+        |object: &SlicedObject<'_>| !backends.object_readers.has_metrics(object.name, &object.tenant.rows.tenant);
+    let mut slice_bytes = 0;
+    // Ending before any of its objects does would only read the same objects again.
+    let mut earliest_end = i64::MAX;
+    for round in objects.chunks(MAX_PARALLEL_ITEMS) {
+        let sizes = map_in_parallel(round, needs_io, |object| estimate_held_bytes(object.tenant.rows, object.name))?;
+        for (&SlicedObject { tenant, name, start }, bytes) in round.iter().zip(sizes) {
+            slice_bytes += bytes;
+            let is_long = start.saturating_sub(first.start) >= LONG_SLICE_MS;
+            let is_full = slice_bytes > max_bytes || is_long && slice_bytes > LONG_SLICE_BYTES;
+            if is_full && earliest_end < start {
+                return Ok(start - 1);
             }
+            earliest_end = earliest_end.min(stored_times(&tenant.catalog, name, &tenant.rows.tenant).max);
         }
-        Ok(range.max)
+    }
+    Ok(range.max)
+}
+
+impl SlicePlanner {
+    /// Returns what [`find_slice_end`] needs of a tenant, or `None` if little of the range is retained. Blocks.
+    pub fn prepare<'r>(&self, rows: &'r TenantRows, range: TimeRange) -> Result<Option<SlicedTenant<'r>>, QueryError> {
+        let range = rows.retention.clip(range);
+        if is_short(range) {
+            return Ok(None);
+        }
+        Ok(Some(SlicedTenant { rows, catalog: self.recent_catalog(rows, range)? }))
     }
 
     /// A backfill can add years between two refreshes of the catalog, so for long ranges the heads name its version.
@@ -76,8 +100,10 @@ impl SlicePlanner {
     }
 }
 
-/// Returns the objects with samples in a range, each with its first time there, in the order of these times.
-fn objects_by_start<'c>(rows: &TenantRows, catalog: &'c Catalog, range: TimeRange) -> Vec<(i64, &'c str)> {
+/// Returns the objects with retained samples in a range.
+fn list_objects<'t>(tenant: &'t SlicedTenant<'t>, range: TimeRange) -> Vec<SlicedObject<'t>> {
+    let SlicedTenant { rows, catalog } = tenant;
+    let range = rows.retention.clip(range);
     let segments = catalog.segments().filter(|segment| segment.shard.signal == rows.signal).filter_map(|segment| {
         let entry = segment.tenant(&rows.tenant)?;
         Some((TimeRange::new(entry.min, entry.max), segment.name.as_str()))
@@ -86,9 +112,7 @@ fn objects_by_start<'c>(rows: &TenantRows, catalog: &'c Catalog, range: TimeRang
     let blocks = blocks.map(|block| (TimeRange::new(block.min, block.max), block.name.as_str()));
 
     let overlapping = segments.chain(blocks).filter(|(times, _)| times.overlaps(range));
-    let mut objects: Vec<_> = overlapping.map(|(times, name)| (times.min.max(range.min), name)).collect();
-    objects.sort_unstable();
-    objects
+    overlapping.map(|(times, name)| SlicedObject { tenant, name, start: times.min.max(range.min) }).collect()
 }
 
 /// Estimates what a query holds of an object if all its series match.

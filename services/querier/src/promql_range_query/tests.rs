@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::settings::QuerierSettings;
-use eval::source::{SeriesIter, SourceError};
+use eval::source::{MemorySeries, SeriesIter, SourceError};
 use model::{ByteSize, Matcher, SeriesSamples, labels::METRIC_NAME};
 use proptest::prelude::*;
 use std::cell::Cell;
@@ -75,7 +75,7 @@ fn select_series<'a>(
     Box::new(chosen.into_iter())
 }
 
-impl SeriesSource for FakeStore {
+impl MemorySeries for FakeStore {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         self.reads.set(self.reads.get() + 1);
         Ok(select_series(self.head.iter().chain(self.objects.iter().flat_map(|(_, samples)| samples)), matchers, range))
@@ -92,7 +92,7 @@ impl<'s> FakeClosedRange<'s> {
     }
 }
 
-impl SeriesSource for FakeClosedRange<'_> {
+impl MemorySeries for FakeClosedRange<'_> {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         self.0.reads.set(self.0.reads.get() + 1);
         assert!(self.1.contains(range.min) && self.1.contains(range.max), "{range:?} is not closed: {:?}", self.1);

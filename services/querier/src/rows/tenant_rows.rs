@@ -46,6 +46,8 @@ pub struct TenantScope {
     pub budget: Arc<ReadBudget>,
     pub partial: Arc<PartialResponse>,
     pub runtime: Handle,
+    /// Whether the query also reads other tenants.
+    pub has_other_tenants: bool,
 }
 
 /// Finds the rows of one tenant and signal. Cheap to clone.
@@ -59,6 +61,7 @@ pub struct TenantRows {
     pub budget: Arc<ReadBudget>,
     pub partial: Arc<PartialResponse>,
     pub runtime: Handle,
+    has_other_tenants: bool,
 }
 
 /// Rows of heads, and the names of the objects and head parts that have the remaining rows, oldest first.
@@ -103,9 +106,9 @@ pub fn stored_times(catalog: &Catalog, name: &str, tenant: &TenantId) -> TimeRan
 
 impl TenantRows {
     pub fn new(scope: TenantScope, signal: Signal) -> TenantRows {
-        let TenantScope { backends, tenant, limits, now_ms, budget, partial, runtime } = scope;
+        let TenantScope { backends, tenant, limits, now_ms, budget, partial, runtime, has_other_tenants } = scope;
         let retention = RetentionFilter::new(&limits.retention, signal, now_ms);
-        TenantRows { backends, tenant, signal, limits, retention, budget, partial, runtime }
+        TenantRows { backends, tenant, signal, limits, retention, budget, partial, runtime, has_other_tenants }
     }
 
     pub fn opener(&self) -> ObjectOpener<'_> {
@@ -114,7 +117,14 @@ impl TenantRows {
 
     /// Returns a query to the heads without conditions on lines.
     pub fn head_query<'a>(&'a self, kind: SelectKind, matchers: &'a [Matcher], range: TimeRange) -> HeadQuery<'a> {
-        HeadQuery { matchers, range, max_bytes: self.budget.limit(), ..HeadQuery::new(&self.tenant, self.signal, kind) }
+        HeadQuery {
+            matchers,
+            range,
+            max_bytes: self.budget.limit(),
+            budget: Some(&self.budget),
+            has_other_tenants: self.has_other_tenants,
+            ..HeadQuery::new(&self.tenant, self.signal, kind)
+        }
     }
 
     /// Asks the heads until their answers fit the catalog. Blocks.
@@ -136,6 +146,8 @@ impl TenantRows {
     /// Asks the heads once.
     pub async fn try_snapshot(&self, query: &HeadQuery<'_>) -> Result<Result<RowSnapshot, StaleHead>, QueryError> {
         let heads = self.backends.heads.query_all(query, &self.partial).await?;
+        // A head that was skipped because the query is cancelled must not pass for a partial answer.
+        self.budget.check()?;
         let version = heads.iter().map(|head| head.catalog_version).max().unwrap_or(0);
         let catalog = self.backends.catalog.at_least(version).await?;
         let flushed: Vec<_> = heads.iter().map(|head| (head.shard, head.flushed)).collect();

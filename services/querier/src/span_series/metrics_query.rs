@@ -45,42 +45,43 @@ impl AggregationReader<'_> {
             return visit_whole_matches(self.rows, Some(&aggregation.pipeline), starts, new_partial, visitor);
         }
 
+        let open = |tenant| Ok((tenant, drop_repeats(&TraceReader::open_parts(tenant, starts)?)?));
+        let mut counted = CountedAggregation::new(self.evaluator);
         let mut partials = Vec::new();
-        let tenants = self.rows.tenants();
-        let is_covered = |counted: &CountedAggregation<'_>| {
-            tenants.iter().all(|tenant| counted.is_covered_by(&tenant.rows().limits.traces.dimensions))
-        };
-        let Some(mut counted) = CountedAggregation::new(self.evaluator).filter(is_covered) else {
-            for tenant in tenants {
-                let parts = drop_repeats(&tenant.open_parts(starts)?)?;
-                partials.extend(self.read_rows(&parts, starts, self.rows.check_sampling(&parts, starts)?)?);
-            }
-            partials.extend(self.read_entries(|_| true)?);
-            return Ok(partials);
-        };
-
         let mut loaded = Vec::new();
-        for tenant in tenants {
-            loaded.push(self.read_counted(tenant, &mut counted, &mut partials)?);
+        let mut has_uncounted_parts = false;
+        for (tenant, parts) in self.rows.map_tenants(starts, open)? {
+            match &mut counted {
+                Some(counted) if counted.is_covered_by(&tenant.rows().limits.traces.dimensions) => {
+                    loaded.push(self.read_counted(tenant, &parts, counted, &mut partials)?);
+                }
+                _ => {
+                    has_uncounted_parts |= !parts.is_empty();
+                    partials.extend(self.read_rows(&parts, starts, self.rows.check_sampling(&parts, starts)?)?);
+                }
+            }
         }
+
         let all_counts = || loaded.iter().flat_map(|own| &own.counts);
-        partials.extend(self.read_entries(|starts| all_counts().any(|counts| counts.may_have_orphans(starts)))?);
+        let may_have_orphans =
+            |starts| has_uncounted_parts || all_counts().any(|counts| counts.may_have_orphans(starts));
+        partials.extend(self.read_entries(may_have_orphans)?);
         Ok(partials)
     }
 
     fn read_counted(
         &self,
         tenant: &TraceReader,
+        parts: &[Arc<TracePart>],
         counted: &mut CountedAggregation<'_>,
         partials: &mut Vec<PartialAggregate>,
     ) -> Result<LoadedSpanCounts, SourceError> {
         let starts = tenant.rows().retention.clip(self.evaluator.steps().starts());
-        let parts = drop_repeats(&tenant.open_parts(starts)?)?;
-        let loaded = load_span_counts(tenant.rows(), &parts)?;
+        let loaded = load_span_counts(tenant.rows(), parts)?;
 
         // Either counts or weights make up for dropped spans. A merge can put the two into different parts.
         let has_dropped = |counts: &Arc<SpanCounts>| counted.can_add_sampled_out(counts, starts);
-        let uses_weights = !loaded.counts.iter().all(has_dropped) && self.rows.check_sampling(&parts, starts)?;
+        let uses_weights = !loaded.counts.iter().all(has_dropped) && self.rows.check_sampling(parts, starts)?;
 
         let exact = counted.exact_range(starts);
         let mut partial = self.evaluator.new_partial();

@@ -3,7 +3,7 @@
 
 use crate::error::QueryError;
 use crate::read_control::read_budget::MemoryCharge;
-use eval::source::SeriesSource;
+use eval::source::SeriesIter;
 use model::labels::METRIC_NAME;
 use model::{Labels, MatchOp, Matcher, Reason, TimeRange};
 use span_metrics::CounterFamily;
@@ -25,7 +25,7 @@ pub struct PushedSpanMetrics {
 impl PushedSpanMetrics {
     /// Reads what can replace the computed series of a selector, which has the metrics `names`.
     pub fn read(
-        stored: &dyn SeriesSource,
+        read_stored: impl FnOnce(&[Matcher], TimeRange) -> Result<SeriesIter<'static>, QueryError>,
         names: &[&str],
         matchers: &[Matcher],
         range: TimeRange,
@@ -37,7 +37,7 @@ impl PushedSpanMetrics {
         matchers.push(names.map_err(|error| QueryError::new(Reason::Internal, error.to_string()))?);
 
         let mut pushed = PushedSpanMetrics { covered: HashMap::new(), families: HashSet::new(), charge };
-        for series in stored.select(&matchers, with_margin(range))? {
+        for series in read_stored(&matchers, with_margin(range))? {
             let series = series?;
             pushed.add(&series.labels(), &series.times)?;
         }

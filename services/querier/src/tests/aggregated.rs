@@ -2,25 +2,56 @@
 //! ranges, and the querier itself for the rest.
 
 use super::{PointMap, RUNTIME, TestWorld, append_samples, collect_points};
+use crate::federation::series_plans;
 use crate::metric_rows::series_reader::SeriesReader;
 use crate::rows::signal_reader::SignalReader;
-use eval::source::{PushdownPlan, SeriesIter, SeriesSource, SourceError};
+use eval::source::{PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
 use model::{ByteSize, Labels, Matcher, Signal, TimeRange};
 use std::cell::Cell;
+use std::slice::from_ref;
 use std::time::Duration;
 use tenancy::{RetentionSettings, ShorterRetention};
+
+/// Tests of one tenant read it as a list of one.
+impl SeriesSource for SeriesReader {
+    fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        Ok(series_plans::select_runs(from_ref(self), selection, ways)?)
+    }
+
+    fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(Some(series_plans::push_down(from_ref(self), selection, task)?))
+    }
+
+    fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
+        series_plans::pushdown_start(from_ref(self), matchers, range)
+    }
+
+    fn slice_end(&self, matchers: &[Matcher], range: TimeRange) -> Result<Option<i64>, SourceError> {
+        Ok(series_plans::slice_end(from_ref(self), matchers, range)?)
+    }
+}
 
 /// Counts how often series are read.
 struct ReadCounter(SeriesReader, Cell<usize>);
 
 impl SeriesSource for ReadCounter {
-    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
+    fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
         self.1.set(self.1.get() + 1);
-        SeriesSource::select(&self.0, matchers, range)
+        self.0.select_runs(selection, ways)
     }
 
-    fn push_down(&self, m: &[Matcher], range: TimeRange, work: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
-        SeriesSource::push_down(&self.0, m, range, work)
+    fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        let plan = series_plans::push_down(from_ref(&self.0), selection, task)?;
+        self.1.set(self.1.get() + usize::from(plan.local.is_some()));
+        Ok(Some(plan))
+    }
+
+    fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
+        self.0.pushdown_start(matchers, range)
+    }
+
+    fn slice_end(&self, matchers: &[Matcher], range: TimeRange) -> Result<Option<i64>, SourceError> {
+        self.0.slice_end(matchers, range)
     }
 }
 

@@ -49,7 +49,7 @@ proptest! {
         }
         check_label_values(&everywhere, &["", "__name__", "a", "le"])?;
         // Reading everything returns each series once, in order.
-        let all = SeriesSource::select(&everywhere, &[], TimeRange::ALL).expect("selects");
+        let all = eval::source::select_series(&everywhere, &[], TimeRange::ALL).expect("selects");
         let all: Vec<Labels> = all.map(|series| series.expect("reads").labels()).collect();
         prop_assert!(all.windows(2).all(|pair| metrics::compare_labels(&pair[0], &pair[1]).is_lt()), "{:?}", all);
     }

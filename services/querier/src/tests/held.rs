@@ -7,7 +7,7 @@ use crate::metric_rows::series_reader::SeriesReader;
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::signal_reader::SignalReader;
 use crate::rows::tenant_rows::TenantScope;
-use eval::source::{SeriesSource, SourceError};
+use eval::source::{SourceError, select_series};
 use logql::LogqlOptions;
 use model::{ByteSize, Labels, Matcher, Reason, Signal, TimeRange};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ fn world_with_one_object() -> TestWorld {
 fn read_all_series(reader: &SeriesReader, matchers: &[Matcher]) -> Result<(usize, u64), SourceError> {
     let mut count = 0;
     let mut most = 0;
-    for series in SeriesSource::select(reader, matchers, TimeRange::ALL)? {
+    for series in select_series(reader, matchers, TimeRange::ALL)? {
         series?;
         count += 1;
         most = most.max(reader.rows().budget.used());
@@ -80,7 +80,7 @@ fn a_metric_query_respects_the_read_limit() {
     let world = world_with_one_object();
     let ask = |most: u64| -> Result<usize, SourceError> {
         let rows = rows_with_read_limit::<SeriesReader>(&world, most);
-        let series = SeriesSource::select(&rows, &[], TimeRange::ALL)?;
+        let series = select_series(&rows, &[], TimeRange::ALL)?;
         series.map(|series| series.map(|_| 1)).sum()
     };
     assert_eq!(ask(u64::MAX), Ok(SERIES_COUNT as usize));

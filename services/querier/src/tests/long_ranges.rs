@@ -3,7 +3,7 @@
 use super::{RUNTIME, TestWorld, append_samples, collect_points};
 use crate::metric_rows::series_reader::SeriesReader;
 use crate::rows::signal_reader::SignalReader;
-use eval::source::{SeriesSource, SourceError};
+use eval::source::{SourceError, select_series};
 use model::{ByteSize, Labels, Matcher, Signal, TimeRange};
 
 const DAY_MS: i64 = 86_400_000;
@@ -32,7 +32,7 @@ fn limited_reader(world: &TestWorld) -> SeriesReader {
 
 fn assert_too_large_at_once(world: &TestWorld, matchers: &[Matcher]) {
     let reader = limited_reader(world);
-    let all: Result<Vec<_>, SourceError> = reader.select(matchers, TimeRange::ALL).and_then(Iterator::collect);
+    let all: Result<Vec<_>, SourceError> = select_series(&reader, matchers, TimeRange::ALL).and_then(Iterator::collect);
     let error = all.map(drop).expect_err("too much");
     assert!(error.text.contains("limits.query_memory"), "{error}");
 }

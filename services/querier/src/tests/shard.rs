@@ -43,10 +43,10 @@ impl TestShard {
 
     /// Answers like an ingester.
     pub fn select(&self, request: v1::SelectRequest, changed: u64) -> (Vec<Rows>, Result<(), Status>) {
-        let tenant = tenant();
+        let tenant = model::TenantId::new(&request.tenant).expect("a name");
         let range = TimeRange::new(request.min_time, request.max_time);
         let matchers = rows::decode_matchers(request.matchers.clone()).expect("matchers");
-        let wants_spans = request.tenant == tenant.as_str() && request.parts() == v1::PartUse::Encode;
+        let wants_spans = tenant == self::tenant() && request.parts() == v1::PartUse::Encode;
         let (parts, lines) = match &self.head {
             TestHead::Logs(head) if request.parts() != v1::PartUse::Unspecified && self.id.index != OUTDATED_SHARD => {
                 let (parts, rest) = head.view().split_parts(&tenant);
@@ -143,6 +143,9 @@ impl TestShard {
                 replies.push(Rows::OldestTime(v1::OldestTime { time }));
             }
             TestHead::Metrics(head) if request.kind() == v1::SelectKind::Pushdown => {
+                if self.id.index == OUTDATED_SHARD && request.argument.starts_with(&[0]) {
+                    return (replies, Err(status::grpc_status(model::Reason::Internal, "the query is empty")));
+                }
                 let series: Vec<SeriesSamples> = head.view().select(&tenant, &matchers, range).collect();
                 let ids = series.iter().map(|series| series.labels().id().0 as u64).collect();
                 let options = promql::PromqlOptions::default();

@@ -120,10 +120,10 @@ impl FigureTest {
         let all_days = TimeRange::new(FIRST_SECOND - 24 * HOUR, FIRST_SECOND + 24 * HOUR * (DAYS as i64 + 2));
 
         let figures = all_figures(&self.spans);
-        for seconds in [some_hours, all_days] {
+        for (seconds, tenants) in [(some_hours, "acme|empty"), (all_days, "acme")] {
             let mut answers = BTreeMap::new();
             for figure in &figures {
-                let answer = answers.entry(figure.source.url(seconds)).or_insert_with_key(|url| self.get(url));
+                let answer = answers.entry(figure.source.url(seconds)).or_insert_with_key(|url| self.get(url, tenants));
                 self.compare(figure, figure.source.values(answer), seconds, stage);
             }
         }
@@ -155,8 +155,8 @@ impl FigureTest {
         }
     }
 
-    fn get(&self, url: &str) -> Value {
-        let request = http::Request::get(url).extension(RequestCaller::trusted_for("acme")).body(Body::empty());
+    fn get(&self, url: &str, tenants: &str) -> Value {
+        let request = http::Request::get(url).extension(RequestCaller::trusted_for(tenants)).body(Body::empty());
         let response = RUNTIME.block_on(self.routes.clone().oneshot(request.expect("a request"))).expect("answers");
         let status = response.status();
         let body = RUNTIME.block_on(to_bytes(response.into_body(), usize::MAX)).expect("a body");

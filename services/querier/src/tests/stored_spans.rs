@@ -89,6 +89,7 @@ fn a_query_of_two_tenants_runs_again_if_a_part_is_gone() {
     let admitted = tenancy::admit_reads(&limits, &tenancy::RequestCaller::trusted_for("acme|other")).expect("admitted");
     let _within = RUNTIME.enter();
     let querier = world.querier(limits);
+    let backends = querier.executor().backends.clone();
     let is_second = Arc::new(AtomicBool::new(false));
     let search = move |context: &QueryContext| {
         let was_second = is_second.swap(true, Relaxed);
@@ -97,7 +98,7 @@ fn a_query_of_two_tenants_runs_again_if_a_part_is_gone() {
             world.write_segment(1);
             world.drop_flushed(1);
             world.expire_leases();
-            context.traces.tenants()[0].rows().backends.object_readers.retain_objects(&|_| false);
+            backends.object_readers.retain_objects(&|_| false);
             parts.iter().try_for_each(|part| part.row_group(0).map(drop))?;
         }
         Ok((search_names(&context.traces, "{}")?, was_second))

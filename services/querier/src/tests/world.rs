@@ -243,6 +243,7 @@ impl TestWorld {
             budget: ReadBudget::new(limit, ByteSize(u64::MAX), Arc::new(|| false)),
             partial: Arc::new(PartialResponse::new(true)),
             runtime: RUNTIME.handle().clone(),
+            has_other_tenants: false,
         }
     }
 

@@ -47,13 +47,11 @@ impl TraceReader {
 
     /// Like [`Self::open_parts`], without those in which period indexes rule out a trace.
     pub fn select_parts(&self, range: TimeRange, trace: Option<TraceId>) -> Result<SelectedParts, QueryError> {
-        let TenantRows { backends, tenant, retention, budget, runtime, .. } = &self.rows;
+        let TenantRows { backends, tenant, retention, budget, .. } = &self.rows;
         let range = retention.clip(range);
         if range.is_empty() || backends.heads.lacks_signal(Signal::Traces) {
             return Ok(SelectedParts::default());
         }
-        // The tenants of one query are read on threads outside of the runtime.
-        let _within = runtime.enter();
         let starts = retention.clip(TimeRange::new(i64::MIN, range.max));
         let query = HeadQuery { parts: PartUse::Encode, ..self.rows.head_query(SelectKind::Rows, &[], starts) };
         let mut snapshot = self.rows.snapshot(&query)?;

@@ -4,7 +4,7 @@ use super::line_query::{FoundLine, LineQuery};
 use crate::error::RulerError;
 use crate::record::{LabeledSample, RecordedValue};
 use alerting::templates::label_map;
-use eval::source::{LogSelection, LogSource, PageIter, SeriesIter, SeriesSource, SourceError};
+use eval::source::{LogSelection, LogSource, MemorySeries, PageIter, SeriesIter, SourceError};
 use eval::value::{QueryValue, SampleValue};
 use logql::LogqlExpr;
 use model::rows::HistogramSample;
@@ -74,7 +74,7 @@ impl MemoryRows {
     }
 }
 
-impl SeriesSource for MemoryRows {
+impl MemorySeries for MemoryRows {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         let mut found = Vec::new();
         for (labels, samples) in self.series.iter().filter(|(labels, _)| Matcher::all_match(matchers, *labels)) {

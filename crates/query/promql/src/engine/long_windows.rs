@@ -10,6 +10,7 @@ use eval::{
     EvalError,
     budget::EvalBudget,
     column::{SeriesColumn, StepGrid},
+    source::SampleSelection,
 };
 use model::{Labels, Matcher, TimeRange, lock};
 use std::collections::HashMap;
@@ -144,7 +145,7 @@ impl PromqlEngine<'_> {
                     folds.add((series.labels(), false), &WindowedSamples::from_series(series), engine.budget)
                 })
             };
-            self.evaluate_runs(|ways| self.source.select_runs(matchers, slice, ways), fold_run)?;
+            self.evaluate_runs(|ways| self.source.select_runs(&SampleSelection::new(matchers, slice), ways), fold_run)?;
 
             if end == rest.max {
                 break;

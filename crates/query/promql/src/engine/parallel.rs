@@ -13,7 +13,7 @@ use eval::{
     aggregate::{AggregateOperator, SeriesGrouping},
     budget::EvalBudget,
     column::StepGrid,
-    source::{SelectHints, SeriesIter, SeriesSource, SourceError},
+    source::{MemorySeries, SampleSelection, SelectHints, SeriesIter, SourceError},
     threads::run_parallel,
     value::QueryAnnotations,
 };
@@ -24,7 +24,7 @@ use std::cell::Cell;
 /// expression.
 struct SeriesRun<'s>(Cell<Option<SeriesIter<'s>>>);
 
-impl SeriesSource for SeriesRun<'_> {
+impl MemorySeries for SeriesRun<'_> {
     fn select(&self, _: &[Matcher], _: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         Ok(self.0.take().unwrap_or_else(|| Box::new(std::iter::empty())))
     }
@@ -99,22 +99,26 @@ impl PromqlEngine<'_> {
         evaluate: impl Fn(&PromqlEngine<'_>) -> Result<T, EvalError> + Sync,
     ) -> Result<Vec<T>, EvalError> {
         let Some((matchers, range)) = self.single_selection(expr, grid)? else { return Ok(vec![evaluate(self)?]) };
-        let is_instant = |(selector, range): (&SeriesSelector, Option<&DurationExpr>)| {
-            range.is_none() && selector.range_edges == RangeEdges::Plain
-        };
-        // A reset hint comes from the sample before.
-        let newest_only =
-            grid.steps == 1 && !self.reads_reset_hints(expr) && only_selector(expr).is_some_and(is_instant);
-        let hints =
-            SelectHints { newest_only, totals_only: self.reads_reset_hints(expr) && self.totals_suffice(), ..hints };
+        let selection = SampleSelection { matchers, range, hints: self.add_sample_hints(expr, grid, hints) };
         let split = |ways| {
-            let runs = self.source.select_runs_with_hints(matchers, range, ways, &hints)?;
+            let runs = self.source.select_runs(&selection, ways)?;
             if keeps == RetainedData::Series && self.keeps_every_series(expr, grid) {
                 self.check_answer_fits(&runs, grid)?;
             }
             Ok(runs)
         };
         self.evaluate_runs(split, evaluate)
+    }
+
+    /// Adds to `hints` which samples the only selector of an expression uses.
+    pub(super) fn add_sample_hints(&self, expr: &PromqlExpr, grid: StepGrid, hints: SelectHints) -> SelectHints {
+        let is_instant = |(selector, range): (&SeriesSelector, Option<&DurationExpr>)| {
+            range.is_none() && selector.range_edges == RangeEdges::Plain
+        };
+        // A reset hint comes from the sample before.
+        let newest_only =
+            grid.steps == 1 && !self.reads_reset_hints(expr) && only_selector(expr).is_some_and(is_instant);
+        SelectHints { newest_only, totals_only: self.reads_reset_hints(expr) && self.totals_suffice(), ..hints }
     }
 
     /// Fails early if the result certainly does not fit into the budget.

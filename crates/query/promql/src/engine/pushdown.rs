@@ -1,11 +1,15 @@
 //! Pushdown of aggregations to the members that hold the series.
 //!
 //! The querier sends an [`AggregateTask`]. The other member replies with messages: parts of the aggregation, and
-//! annotations.
+//! annotations. If the query has several tenants and can tell them apart, the task names the tenant ([`label_task`]).
+
+mod labelled_task;
+
+pub use labelled_task::label_task;
 
 use crate::{
     ast::{ExprKind, PromqlExpr},
-    engine::{MAX_TIME_MS, PromqlEngine, QueryTimes, shared_exprs::SharedExprs},
+    engine::{MAX_TIME_MS, PromqlEngine, QueryTimes, parallel::select_hints, shared_exprs::SharedExprs},
     options::PromqlOptions,
     parse,
 };
@@ -13,9 +17,10 @@ use eval::{
     EvalError,
     aggregate::SeriesAggregator,
     column::StepGrid,
-    source::{PushdownPlan, SeriesSource, SourceError},
+    source::{PushdownPlan, SampleSelection, SeriesSource, SourceError},
     value::QueryAnnotations,
 };
+use labelled_task::{LabelledSeries, split_tenant};
 use model::{Matcher, Reason, TimeRange};
 use serde::{Deserialize, Serialize};
 use std::{cell::Cell, time::Duration};
@@ -87,6 +92,10 @@ impl PromqlEngine<'_> {
     /// Starts the pushdown of an aggregation, if its series can be divided and another member holds rows.
     pub(super) fn push_down(&self, expr: &PromqlExpr, grid: StepGrid) -> Result<Option<PushdownPlan<'_>>, EvalError> {
         let Some((matchers, range)) = self.pushdown_selection(expr, grid)? else { return Ok(None) };
+        let ExprKind::Aggregate { op, grouping, arg, .. } = &expr.kind else { return Ok(None) };
+        let used = self.add_sample_hints(arg, grid, select_hints(*op, grouping, arg));
+        let selection = SampleSelection { matchers, range, hints: used };
+
         let Some(query) = self.options.query_text.as_deref() else { return Ok(None) };
         let Some(place) = expr_index(self.root, expr) else { return Ok(None) };
         let PromqlOptions { default_step, experimental, delayed_name_removal, start_timestamps, .. } = *self.options;
@@ -108,7 +117,7 @@ impl PromqlEngine<'_> {
             hints,
         };
         let task = postcard::to_stdvec(&task).map_err(invalid_task)?;
-        Ok(self.source.push_down(matchers, range, &task)?)
+        Ok(self.source.push_down(&selection, &task)?)
     }
 
     /// Evaluates the local part of a plan while the other members evaluate theirs. Returns the local states and the
@@ -154,6 +163,20 @@ impl PromqlEngine<'_> {
 /// limits in `options` are used, since the task contains the other options. `emit` receives the messages for the sender
 /// of the task.
 pub fn evaluate_task(
+    source: &dyn SeriesSource,
+    task: &[u8],
+    options: &PromqlOptions,
+    emit: &mut dyn FnMut(Vec<u8>) -> Result<(), EvalError>,
+) -> Result<(), EvalError> {
+    match split_tenant(task)? {
+        Some((tenant, task)) => {
+            evaluate_aggregate_task(&LabelledSeries { stored: source, tenant }, task, options, emit)
+        }
+        None => evaluate_aggregate_task(source, task, options, emit),
+    }
+}
+
+fn evaluate_aggregate_task(
     source: &dyn SeriesSource,
     task: &[u8],
     options: &PromqlOptions,

@@ -9,7 +9,7 @@ use eval::{
     EvalError,
     column::{SeriesColumn, StepGrid, is_absent},
     histogram::NativeHistogram,
-    source::SelectHints,
+    source::{SampleSelection, SelectHints},
 };
 use model::{Histogram, Matcher, SeriesSamples, TimeRange, rows::DELTA_START};
 use std::sync::Arc;
@@ -86,11 +86,7 @@ impl PromqlEngine<'_> {
         // A reset hint comes from the sample before.
         let used =
             SelectHints { newest_only: newest_only && !hints, totals_only: skips_buckets, ..SelectHints::default() };
-        let runs = if used == SelectHints::default() {
-            vec![self.source.select(matchers, range)?]
-        } else {
-            self.source.select_runs_with_hints(matchers, range, 1, &used)?
-        };
+        let runs = self.source.select_runs(&SampleSelection { matchers, range, hints: used }, 1)?;
 
         for series in runs.into_iter().flatten() {
             self.budget.check_cancelled()?;

@@ -4,7 +4,7 @@ use super::shared_read::SharedRead;
 use super::{MAX_SHARED_BYTES, RecordingTarget};
 use crate::ast::PromqlExpr;
 use crate::options::PromqlOptions;
-use eval::source::{PushdownPlan, SelectHints, SeriesIter, SeriesSource, SourceError};
+use eval::source::{PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError, select_series};
 use eval::value::{QueryValue, SampleValue};
 use model::histogram::ResetHint;
 use model::rows::HistogramSample;
@@ -84,13 +84,12 @@ impl<'a> BatchSeries<'a> {
         let is_recorded = || self.recorded.keys().any(|labels| Matcher::all_match(matchers, labels));
         Ok(self.find_shared_read(matchers, range)?.is_none() && !is_recorded())
     }
-}
 
-impl SeriesSource for BatchSeries<'_> {
-    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
+    /// Returns stored series, from a shared read if there is one, together with the recorded samples.
+    fn select_merged(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         let mut stored: SeriesIter<'_> = match self.find_shared_read(matchers, range)? {
             Some(read) => Box::new(read.select(matchers, range).into_iter().map(Ok)),
-            None => self.stored.select(matchers, range)?,
+            None => select_series(self.stored, matchers, range)?,
         };
         let mut recorded = self.select_recorded(matchers, range);
         if recorded.is_empty() {
@@ -108,27 +107,22 @@ impl SeriesSource for BatchSeries<'_> {
             None => recorded.pop_first().map(|(_, series)| Ok(series)),
         })))
     }
+}
 
-    fn select_runs_with_hints(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-        hints: &SelectHints,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        if self.is_passed_on(matchers, range)? {
-            return self.stored.select_runs_with_hints(matchers, range, ways, hints);
+impl SeriesSource for BatchSeries<'_> {
+    fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        if self.is_passed_on(selection.matchers, selection.range)? {
+            return self.stored.select_runs(selection, ways);
         }
-        self.select_runs(matchers, range, ways)
+        Ok(vec![self.select_merged(selection.matchers, selection.range)?])
     }
 
-    fn push_down(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        task: &[u8],
-    ) -> Result<Option<PushdownPlan<'_>>, SourceError> {
-        if self.is_passed_on(matchers, range)? { self.stored.push_down(matchers, range, task) } else { Ok(None) }
+    fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        if self.is_passed_on(selection.matchers, selection.range)? {
+            self.stored.push_down(selection, task)
+        } else {
+            Ok(None)
+        }
     }
 
     fn pushdown_start(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {

@@ -3,7 +3,7 @@
 use crate::ast::PromqlExpr;
 use crate::options::PromqlOptions;
 use crate::sample_range::selector_ranges;
-use eval::source::{SeriesSource, SourceError};
+use eval::source::{SeriesSource, SourceError, select_series};
 use model::labels::METRIC_NAME;
 use model::{CompactCollect, MatchOp, Matcher, Reason, SeriesSamples, TimeRange};
 use std::cell::{Cell, OnceCell};
@@ -63,7 +63,7 @@ impl<'a> SharedRead<'a> {
     fn read(&self, source: &dyn SeriesSource, bytes_left: &Cell<usize>) -> Result<Option<SeriesByName>, SourceError> {
         let Some(matchers) = covering_matchers(&self.selectors) else { return Ok(None) };
         let mut by_name = SeriesByName::new();
-        for series in source.select(&matchers, self.range)? {
+        for series in select_series(source, &matchers, self.range)? {
             let series = series?;
             let Some(left) = bytes_left.get().checked_sub(series.memory_bytes()) else { return Ok(None) };
             bytes_left.set(left);

@@ -3,7 +3,7 @@
 use super::shared_read::covering_matchers;
 use super::*;
 use crate::{PromqlOptions, evaluate_instant, parse, parse_selector};
-use eval::source::{SeriesIter, SeriesSource, SourceError};
+use eval::source::{MemorySeries, SeriesIter, SourceError};
 use eval::value::{QueryValue, SampleValue};
 use model::{Labels, Matcher, SeriesSamples, TimeRange};
 use proptest::prelude::*;
@@ -34,7 +34,7 @@ impl CountingStore {
     }
 }
 
-impl SeriesSource for CountingStore {
+impl MemorySeries for CountingStore {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         self.reads.set(self.reads.get() + 1);
         let mut found = Vec::new();

@@ -7,7 +7,7 @@ mod random;
 
 use eval::{
     aggregate::{SeriesGrouping, is_reserved},
-    source::{SelectHints, SeriesIter, SeriesSource, SourceError},
+    source::{MemorySeries, PushdownPlan, SampleSelection, SelectHints, SeriesIter, SeriesSource, SourceError},
     threads::SpareThreads,
     value::{QueryValue, SampleValue},
 };
@@ -27,7 +27,7 @@ use std::{
 #[derive(Debug)]
 struct MemorySource(Vec<SeriesSamples>);
 
-impl SeriesSource for MemorySource {
+impl MemorySource {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         let matchers = matchers.to_vec();
         let chosen = self.0.iter().filter(move |series| Matcher::all_match(&matchers, &series.labels()));
@@ -41,15 +41,13 @@ impl SeriesSource for MemorySource {
             (!cut.is_empty()).then_some(Ok(cut))
         })))
     }
+}
 
-    /// One series per run; the last run has the remaining ones.
-    fn select_runs(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        let mut series: Vec<_> = self.select(matchers, range)?.collect();
+impl SeriesSource for MemorySource {
+    /// One series per run; the last run has the remaining ones. Omits everything that the hints allow.
+    fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        let selected = self.select(selection.matchers, selection.range)?;
+        let mut series: Vec<_> = selected.map(|series| Ok(apply_hints(series?, &selection.hints))).collect();
         let mut runs: Vec<SeriesIter<'_>> = Vec::new();
         while runs.len() + 1 < ways && series.len() > 1 {
             runs.push(Box::new(std::iter::once(series.remove(0))));
@@ -58,20 +56,16 @@ impl SeriesSource for MemorySource {
         Ok(runs)
     }
 
-    /// Omits everything that the hints allow.
-    fn select_runs_with_hints(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        ways: usize,
-        hints: &SelectHints,
-    ) -> Result<Vec<SeriesIter<'_>>, SourceError> {
-        let looked_at = |run| {
-            let hints = hints.clone();
-            Box::new(Iterator::map(run, move |series: Result<_, _>| series.map(|series| apply_hints(series, &hints))))
-                as SeriesIter<'_>
-        };
-        Ok(self.select_runs(matchers, range, ways)?.into_iter().map(looked_at).collect())
+    fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(None)
+    }
+
+    fn pushdown_start(&self, _: &[Matcher], _: TimeRange) -> Option<i64> {
+        None
+    }
+
+    fn slice_end(&self, _: &[Matcher], _: TimeRange) -> Result<Option<i64>, SourceError> {
+        Ok(None)
     }
 }
 
@@ -95,7 +89,7 @@ fn apply_hints(mut series: SeriesSamples, hints: &SelectHints) -> SeriesSamples 
 /// Counts calls of `select`.
 struct CountingSource(MemorySource, Cell<usize>);
 
-impl SeriesSource for CountingSource {
+impl MemorySeries for CountingSource {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         self.1.set(self.1.get() + 1);
         self.0.select(matchers, range)
@@ -105,7 +99,7 @@ impl SeriesSource for CountingSource {
 /// Records the time range of all calls of `select`.
 struct RangeRecorder(MemorySource, Cell<TimeRange>);
 
-impl SeriesSource for RangeRecorder {
+impl MemorySeries for RangeRecorder {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         self.1.set(self.1.get().union(range));
         self.0.select(matchers, range)

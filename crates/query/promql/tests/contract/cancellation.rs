@@ -1,7 +1,7 @@
 //! Checks that each kind of loop ends soon after the query is cancelled. The tests count the checks for cancellation
 //! and do not measure time.
 
-use eval::source::{PushdownPlan, SeriesIter, SeriesSource, SourceError};
+use eval::source::{MemorySeries, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
 use model::{Labels, Matcher, Reason, SeriesSamples, TimeRange};
 use ouro_promql::{PromqlOptions, evaluate_task, parse, range};
 use std::cell::RefCell;
@@ -25,7 +25,7 @@ static LABEL_SETS: LazyLock<Vec<Labels>> = LazyLock::new(|| {
 /// The metrics `m` and `n`, and the buckets `b`, with a sample per minute for an hour.
 struct MinuteSource;
 
-impl SeriesSource for MinuteSource {
+impl MemorySeries for MinuteSource {
     fn select(&self, matchers: &[Matcher], _: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         let found: Vec<Labels> =
             LABEL_SETS.iter().filter(|labels| Matcher::all_match(matchers, *labels)).cloned().collect();
@@ -122,12 +122,20 @@ fn series() {
 struct PushdownRecorder(RefCell<Vec<u8>>);
 
 impl SeriesSource for PushdownRecorder {
-    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
-        MinuteSource.select(matchers, range)
+    fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        MinuteSource.select_runs(selection, ways)
     }
 
-    fn push_down(&self, _: &[Matcher], _: TimeRange, work: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+    fn push_down(&self, _: &SampleSelection<'_>, work: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
         self.0.replace(work.to_vec());
+        Ok(None)
+    }
+
+    fn pushdown_start(&self, _: &[Matcher], _: TimeRange) -> Option<i64> {
+        None
+    }
+
+    fn slice_end(&self, _: &[Matcher], _: TimeRange) -> Result<Option<i64>, SourceError> {
         Ok(None)
     }
 }

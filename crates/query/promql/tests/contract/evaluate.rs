@@ -7,7 +7,7 @@ use crate::notation::{format_answer, parse_series, text};
 use elsewhere::PushdownSource;
 use eval::{
     EvalError,
-    source::{PushdownPlan, SeriesIter, SeriesSource, SourceError},
+    source::{MemorySeries, PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError},
     value::QueryValue,
 };
 use model::{Matcher, Reason, TimeRange};
@@ -404,12 +404,20 @@ fn a_rate_needs_two_samples() {
 struct TaskKeeper<'s>(&'s dyn SeriesSource, RefCell<Vec<u8>>);
 
 impl SeriesSource for TaskKeeper<'_> {
-    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
-        self.0.select(matchers, range)
+    fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        self.0.select_runs(selection, ways)
     }
 
-    fn push_down(&self, _: &[Matcher], _: TimeRange, work: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+    fn push_down(&self, _: &SampleSelection<'_>, work: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
         *self.1.borrow_mut() = work.to_vec();
+        Ok(None)
+    }
+
+    fn pushdown_start(&self, _: &[Matcher], _: TimeRange) -> Option<i64> {
+        None
+    }
+
+    fn slice_end(&self, _: &[Matcher], _: TimeRange) -> Result<Option<i64>, SourceError> {
         Ok(None)
     }
 }

@@ -1,7 +1,7 @@
 //! A short notation for series and results: `m{l="a"} 0+10x5`, `m{l="a"} 50`.
 
 use eval::{
-    source::{SeriesIter, SeriesSource, SourceError},
+    source::{MemorySeries, SeriesIter, SourceError},
     value::{QueryValue, SampleValue},
 };
 use model::{
@@ -190,7 +190,7 @@ fn histogram(kind: &str) -> Histogram {
     }
 }
 
-impl SeriesSource for TestSeries {
+impl MemorySeries for TestSeries {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         let matchers = matchers.to_vec();
         let chosen = self.series.iter().filter(move |s| Matcher::all_match(&matchers, &s.labels()));

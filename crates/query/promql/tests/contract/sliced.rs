@@ -1,6 +1,6 @@
 //! A source that wants its series to be read in short slices of time.
 
-use eval::source::{SeriesIter, SeriesSource, SourceError};
+use eval::source::{PushdownPlan, SampleSelection, SeriesIter, SeriesSource, SourceError};
 use model::{Matcher, TimeRange};
 
 /// A slice has at least one part in this many of the range, so that long ranges have few.
@@ -12,8 +12,16 @@ pub struct SlicedSource<'s> {
 }
 
 impl SeriesSource for SlicedSource<'_> {
-    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
-        self.series.select(matchers, range)
+    fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        self.series.select_runs(selection, ways)
+    }
+
+    fn push_down(&self, _: &SampleSelection<'_>, _: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+        Ok(None)
+    }
+
+    fn pushdown_start(&self, _: &[Matcher], _: TimeRange) -> Option<i64> {
+        None
     }
 
     fn slice_end(&self, _: &[Matcher], range: TimeRange) -> Result<Option<i64>, SourceError> {

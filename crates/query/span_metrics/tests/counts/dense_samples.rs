@@ -1,7 +1,7 @@
 //! PromQL answers from counts what it would from a sample every 15 seconds, and increases are those of the spans.
 
 use crate::queries::{CountedParts, MIDNIGHT, counts_of, span};
-use eval::source::{SeriesIter, SeriesSource, SourceError};
+use eval::source::{MemorySeries, SeriesIter, SeriesSource, SourceError};
 use eval::value::QueryValue;
 use model::{Matcher, SeriesSamples, TimeRange};
 use proptest::prelude::*;
@@ -47,7 +47,7 @@ impl DenseCounter {
     }
 }
 
-impl SeriesSource for DenseCounter {
+impl MemorySeries for DenseCounter {
     fn select(&self, _: &[Matcher], _: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         Ok(Box::new(std::iter::once(Ok(self.0.clone()))))
     }

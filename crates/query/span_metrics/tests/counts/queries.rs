@@ -1,7 +1,7 @@
 //! Counts spans, and queries the counts.
 
 use eval::budget::EvalBudget;
-use eval::source::{SeriesIter, SeriesSource, SourceError};
+use eval::source::{MemorySeries, SeriesIter, SourceError};
 use eval::value::{QueryValue, SampleValue};
 use model::{Matcher, SeriesSamples, TimeRange};
 use ouro_span_metrics::{CountedAggregation, CounterFamily, SpanCounterSelector, SpanCounts, SpanCountsBuilder};
@@ -46,7 +46,7 @@ pub fn merge(parts: &[Arc<SpanCounts>]) -> Arc<SpanCounts> {
 
 pub struct CountedParts(pub Vec<Arc<SpanCounts>>);
 
-impl SeriesSource for CountedParts {
+impl MemorySeries for CountedParts {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         Ok(Box::new(self.families(matchers, range).into_iter().flat_map(|family| family.series()).map(Ok)))
     }

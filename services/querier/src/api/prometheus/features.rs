@@ -119,7 +119,7 @@ mod tests {
 
     struct EmptySource;
 
-    impl eval::source::SeriesSource for EmptySource {
+    impl eval::source::MemorySeries for EmptySource {
         fn select(
             &self,
             _: &[model::Matcher],

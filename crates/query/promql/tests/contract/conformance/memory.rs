@@ -1,6 +1,6 @@
 //! Series in memory that are loaded from JSON.
 
-use eval::source::{SeriesIter, SeriesSource, SourceError};
+use eval::source::{MemorySeries, SeriesIter, SourceError};
 use model::{
     Histogram, Labels, Matcher, SeriesSamples, TimeRange,
     histogram::{BucketSpan, ResetHint},
@@ -83,7 +83,7 @@ impl JsonSource {
     }
 }
 
-impl SeriesSource for JsonSource {
+impl MemorySeries for JsonSource {
     fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         let matchers = matchers.to_vec();
         let chosen = self.series.iter().filter(move |(labels, _)| Matcher::all_match(&matchers, labels.as_packed()));

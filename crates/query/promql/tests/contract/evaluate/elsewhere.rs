@@ -1,6 +1,9 @@
 //! A source whose series are partly held by two other members, which evaluate pushdown tasks.
 
-use eval::source::{LocalRows, PartialResult, PushdownPlan, RemoteTasks, SeriesIter, SeriesSource, SourceError};
+use eval::source::{
+    LocalRows, MemorySeries, PartialResult, PushdownPlan, RemoteTasks, SampleSelection, SeriesIter, SeriesSource,
+    SourceError, select_series,
+};
 use model::{Matcher, SeriesSamples, TimeRange};
 use ouro_promql::{EvalError, PromqlOptions, evaluate_task};
 
@@ -10,7 +13,7 @@ pub struct PushdownSource<'s>(pub &'s dyn SeriesSource);
 /// The series of one member.
 struct PeerSeries(Vec<SeriesSamples>);
 
-impl SeriesSource for PeerSeries {
+impl MemorySeries for PeerSeries {
     fn select(&self, _: &[Matcher], _: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
         Ok(Box::new(self.0.iter().cloned().map(Ok)))
     }
@@ -32,18 +35,13 @@ pub fn run_peer_task(series: Vec<SeriesSamples>, task: &[u8]) -> Result<Vec<Vec<
 }
 
 impl SeriesSource for PushdownSource<'_> {
-    fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<SeriesIter<'_>, SourceError> {
-        self.0.select(matchers, range)
+    fn select_runs(&self, selection: &SampleSelection<'_>, ways: usize) -> Result<Vec<SeriesIter<'_>>, SourceError> {
+        self.0.select_runs(selection, ways)
     }
 
-    fn push_down(
-        &self,
-        matchers: &[Matcher],
-        range: TimeRange,
-        task: &[u8],
-    ) -> Result<Option<PushdownPlan<'_>>, SourceError> {
+    fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<PushdownPlan<'_>>, SourceError> {
         let mut parts = [Vec::new(), Vec::new(), Vec::new()];
-        for (at, series) in self.0.select(matchers, range)?.enumerate() {
+        for (at, series) in select_series(self.0, selection.matchers, selection.range)?.enumerate() {
             parts[at % 3].push(series?);
         }
         let [first, second, own] = parts;
@@ -56,5 +54,13 @@ impl SeriesSource for PushdownSource<'_> {
         let results = vec![run(second)?];
         let remote: RemoteTasks<'_> = Box::new(|_| Ok(results));
         Ok(Some(PushdownPlan { local: Some(local), finished: vec![run(first)?], remote: Some(remote) }))
+    }
+
+    fn pushdown_start(&self, _: &[Matcher], _: TimeRange) -> Option<i64> {
+        None
+    }
+
+    fn slice_end(&self, _: &[Matcher], _: TimeRange) -> Result<Option<i64>, SourceError> {
+        Ok(None)
     }
 }

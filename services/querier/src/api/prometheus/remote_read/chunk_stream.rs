@@ -11,7 +11,7 @@ use crate::querier::Querier;
 use axum::body::{Body, Bytes};
 use encoding::protobuf::{put_bytes, put_uint};
 use encoding::varint::put_varint;
-use eval::source::SeriesSource;
+use eval::source::select_series;
 use futures::{FutureExt, StreamExt, stream};
 use model::labels::METRIC_NAME;
 use model::{Labels, Reason};
@@ -89,7 +89,7 @@ fn answer_query(
     let mut waiting = PendingSeries { series: BTreeMap::new(), size: 0, last_sent: None, query_number };
     let mut metric = String::new();
     let stored = context.metrics.without_span_series();
-    for series in SeriesSource::select(&stored, &query.matchers, query.range)? {
+    for series in select_series(&stored, &query.matchers, query.range)? {
         if (context.cancelled)() {
             return Err(QueryError::new(Reason::Timeout, "the query was cancelled"));
         }

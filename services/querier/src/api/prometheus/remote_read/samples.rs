@@ -5,7 +5,7 @@ use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use encoding::protobuf::put_bytes;
 use encoding::snappy;
-use eval::source::SeriesSource;
+use eval::source::select_series;
 use model::{Reason, SeriesSamples, TimeRange};
 use wire::prometheus::write::{put_histogram, put_labels, put_sample};
 
@@ -22,7 +22,7 @@ fn encode_result(context: &QueryContext, query: &RemoteReadQuery) -> Result<Vec<
     let mut series = Vec::new();
     let mut size = 0;
     let stored = context.metrics.without_span_series();
-    for one in SeriesSource::select(&stored, &query.matchers, query.range)? {
+    for one in select_series(&stored, &query.matchers, query.range)? {
         if (context.cancelled)() {
             return Err(QueryError::new(Reason::Timeout, "the query was cancelled"));
         }

@@ -1,0 +1,81 @@
+//! One tenant's selected series, found in heads and objects but not yet read.
+
+use crate::backends::split_thresholds::SplitThresholds;
+use crate::error::QueryError;
+use crate::metric_rows::object_series::MatchedObjects;
+use crate::metric_rows::series_partitions::{partition_series, worthwhile_partitions};
+use crate::read_control::read_budget::MemoryCharge;
+use crate::rows::tenant_rows::TenantRows;
+use builtin_signals::series_projection;
+use delete_filter::HiddenRows;
+use eval::source::{SelectHints, SeriesIter};
+use metrics::{IdentifiedSeries, SeriesProjection};
+use model::TimeRange;
+use std::sync::Arc;
+
+pub struct OpenSeries {
+    pub(super) objects: MatchedObjects,
+    pub(super) heads: Vec<IdentifiedSeries>,
+    pub(super) head_charge: MemoryCharge,
+    pub(super) hidden: Arc<HiddenRows>,
+    /// The series that are computed from spans.
+    pub(super) computed: Option<SeriesIter<'static>>,
+    pub(super) range: TimeRange,
+    pub(super) projection: SeriesProjection,
+    pub(super) splits: SplitThresholds,
+}
+
+impl OpenSeries {
+    /// Returns the series of some objects, in which no rows are hidden.
+    pub(super) fn of_objects(
+        rows: &TenantRows,
+        objects: MatchedObjects,
+        range: TimeRange,
+        hints: &SelectHints,
+    ) -> OpenSeries {
+        OpenSeries {
+            objects,
+            heads: Vec::new(),
+            head_charge: rows.budget.charge(),
+            hidden: Arc::default(),
+            computed: None,
+            range,
+            projection: series_projection(hints),
+            splits: rows.backends.splits,
+        }
+    }
+
+    /// Estimates the work of reading them, as the number of threads for which it is enough.
+    pub fn worthwhile_threads(&self) -> f64 {
+        worthwhile_partitions(&self.objects, &self.heads, self.splits)
+    }
+
+    /// Returns between one and `ways` runs of about equal work.
+    pub fn into_runs(self, ways: usize) -> Result<Vec<SeriesIter<'static>>, QueryError> {
+        let OpenSeries { objects, heads, head_charge, hidden, computed, range, projection, splits } = self;
+        let head_charge = Arc::new(head_charge);
+        let mut runs = Vec::new();
+        for partition in partition_series(objects, heads, range, ways, splits, &projection)? {
+            runs.push(remove_hidden(hidden.clone(), Box::new(head_charge.clone().hold_during(partition))));
+        }
+
+        if let Some(computed) = computed {
+            let last = runs.pop().into_iter().flatten();
+            runs.push(Box::new(last.chain(computed)));
+        }
+        Ok(runs)
+    }
+}
+
+fn remove_hidden(hidden: Arc<HiddenRows>, all: SeriesIter<'static>) -> SeriesIter<'static> {
+    if hidden.is_empty() {
+        return all;
+    }
+    Box::new(all.filter_map(move |series| match series {
+        Ok(mut series) => {
+            hidden.remove_from_series(&mut series);
+            if series.is_empty() { None } else { Some(Ok(series)) }
+        }
+        Err(error) => Some(Err(error)),
+    }))
+}
