@@ -248,7 +248,23 @@ components:
           description: One for each stream selector.
           type: array
           items: {$ref: "#/components/schemas/LokiSelectorPlan"}
+        reads:
+          description: What the query read, added up over its selectors. Older queriers do not send it.
+          type: array
+          items: {$ref: "#/components/schemas/LokiRead"}
         counts: {$ref: "#/components/schemas/LokiScanCounts"}
+    LokiRead:
+      type: object
+      required: [tenant, source, count, runs_on, hides_rows, added_labels]
+      properties:
+        tenant: {type: string}
+        source: {enum: [heads, objects, row_groups, cached_row_groups, summed_objects]}
+        count: {type: integer, description: "How many heads, objects or row groups."}
+        runs_on:
+          description: "`hedge` is this querier, in place of a peer that failed or was late."
+          enum: [querier, leader, peer, hedge]
+        hides_rows: {type: boolean, description: Whether a delete request or a shorter retention may select rows.}
+        added_labels: {$ref: "#/components/schemas/Strings"}
     LokiScanCounts:
       description: Leaves out recent lines that are not yet stored in columns.
       type: object

@@ -4,12 +4,15 @@
 
 use block::MemorySections;
 use bytes::Bytes;
-use eval::source::{LogDirection, LogSelection, LogSource, PageIter, RowProducer, RowSink, SourceError};
+use eval::source::{
+    LogDirection, LogRead, LogSource, PageScans, PlannedScan, RowProducer, RowSink, ScanOptions, SearchOptions,
+    SourceError, scan_locally, single_scan,
+};
 use logql::{LogqlOptions, evaluate_range, parse, select_entries};
 use logs::{LogHead, LogPartReader, LogStoreSettings};
 use model::{BatchId, TenantId};
 use std::sync::Arc;
-use stored_logs::row_batches::{line_selection, produce_rows};
+use stored_logs::row_batches::produce_rows;
 use wire::batch::BatchHeader;
 
 const SECOND_NS: i64 = 1_000_000_000;
@@ -64,22 +67,22 @@ fn source_error(error: logs::LogStoreError) -> SourceError {
 }
 
 impl LogSource for SegmentSource {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        let wanted = line_selection(selection);
-        let pages = |reader: &LogPartReader| match (selection.limit, selection.direction, &selection.cutoff) {
-            (None, _, None) => reader.pages(&wanted),
-            (None, _, Some(horizon)) => reader.pages_within(&wanted, horizon),
-            (Some(limit), LogDirection::Forward, _) => reader.oldest_pages(&wanted, limit),
-            (Some(limit), LogDirection::Backward, _) => reader.newest_pages(&wanted, limit),
+    fn search_lines(&self, read: &LogRead, search: &SearchOptions) -> Result<PageScans<'_>, SourceError> {
+        let wanted = &read.selection;
+        let pages = |reader: &LogPartReader| match (search.limit, search.direction, &search.cutoff) {
+            (None, _, None) => reader.pages(wanted),
+            (None, _, Some(horizon)) => reader.pages_within(wanted, horizon),
+            (Some(limit), LogDirection::Forward, _) => reader.oldest_pages(wanted, limit),
+            (Some(limit), LogDirection::Backward, _) => reader.newest_pages(wanted, limit),
         };
         let pages: Vec<_> = self.0.iter().map(pages).collect();
-        Ok(Box::new(pages.into_iter().flatten().map(|page| page.map_err(source_error))))
+        Ok(single_scan(Box::new(pages.into_iter().flatten().map(|page| page.map_err(source_error)))))
     }
 
-    fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
-        let runs = self.0.chunks(self.0.len().div_ceil(ways).max(1));
-        let visit = |readers: &[LogPartReader]| {
-            let parts: Vec<_> = readers.iter().map(|reader| reader.pages(&line_selection(selection))).collect();
+    fn scan_rows(&self, read: &LogRead, _: &ScanOptions) -> Result<PlannedScan<'_>, SourceError> {
+        let selection = read.selection.clone();
+        let visit = move |readers: &[LogPartReader]| {
+            let parts: Vec<_> = readers.iter().map(|reader| reader.pages(&selection)).collect();
             Box::new(move |take: RowSink<'_>| {
                 for pages in parts {
                     if produce_rows(pages, take).map_err(source_error)?.is_break() {
@@ -89,7 +92,7 @@ impl LogSource for SegmentSource {
                 Ok(())
             }) as RowProducer<'_>
         };
-        Ok(runs.map(visit).collect())
+        Ok(scan_locally(move |ways| self.0.chunks(self.0.len().div_ceil(ways).max(1)).map(visit).collect()))
     }
 }
 

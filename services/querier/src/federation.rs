@@ -5,21 +5,20 @@
 //! queried, and only if the matchers allow them.
 
 pub mod combined_limits;
-mod log_source;
 pub mod series_plans;
 mod series_source;
 mod tenant_selection;
 
 use crate::error::QueryError;
 use crate::federation::tenant_selection::TenantSelection;
-use crate::read_control::parallel_reads::{ItemSender, ParallelReads};
+use crate::log_execution::read_observers::ReadObservers;
+use crate::log_reader::{LogReader, PlannedLogs};
 use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
 use crate::rows::signal_reader::SignalReader;
 use crate::rows::tenant_reads::map_tenants;
 use crate::rows::tenant_rows::TenantScope;
-use eval::source::SourceError;
-use eval::tenant_label::{ORIGINAL_TENANT_LABEL, SplitMatchers, TENANT_LABEL};
+use eval::tenant_label::{ORIGINAL_TENANT_LABEL, TENANT_LABEL};
 use model::{Labels, Matcher, TimeRange};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -44,28 +43,6 @@ impl<R: SignalReader> FederatedRows<R> {
 
     pub fn tenants(&self) -> impl Iterator<Item = &R> {
         self.tenants.iter()
-    }
-
-    /// Returns the tenant if there is only one: its rows need no label.
-    fn single_tenant(&self) -> Option<&R> {
-        match &*self.tenants {
-            [only] => Some(only),
-            _ => None,
-        }
-    }
-
-    fn matching_tenants(&self, split: &SplitMatchers) -> Vec<&R> {
-        self.tenants.iter().filter(|reader| split.may_match_tenant(&reader.rows().tenant)).collect()
-    }
-
-    /// Reads several tenants concurrently with `read`.
-    fn read_tenants<T: Send + 'static>(
-        &self,
-        tenants: Vec<&R>,
-        read: impl Fn(&R, &ItemSender<T>) + Send + Sync + 'static,
-    ) -> ParallelReads<R, T> {
-        let runtime = self.runtime.clone();
-        ParallelReads::new(runtime, tenants.into_iter().cloned(), read)
     }
 
     /// Calls `read` for each tenant, and returns the results in their order. See [`map_tenants`].
@@ -147,6 +124,17 @@ impl<R: SignalReader> FederatedRows<R> {
     }
 }
 
+impl FederatedRows<LogReader> {
+    /// Returns the lines of all tenants, for the LogQL engine.
+    pub fn lines(&self) -> PlannedLogs {
+        let tenants = self.tenants.iter().map(|reader| reader.rows().clone()).collect();
+        PlannedLogs {
+            tenants,
+            observers: ReadObservers { counters: self.counters.clone(), ..ReadObservers::default() },
+        }
+    }
+}
+
 /// Returns the names that labels have once the tenant's label is added to their series.
 fn add_tenant_name(mut names: Vec<Box<str>>) -> Vec<Box<str>> {
     if names.iter().any(|name| &**name == TENANT_LABEL) {
@@ -164,12 +152,4 @@ fn merge_values(mut lists: Vec<Vec<Box<str>>>) -> Vec<Box<str>> {
     all.sort_unstable();
     all.dedup();
     all
-}
-
-/// Sends one tenant's rows until the receiver is dropped.
-fn send_rows<T>(rows: Result<impl Iterator<Item = Result<T, SourceError>>, SourceError>, sender: &ItemSender<T>) {
-    match rows {
-        Err(error) => sender.send(Err(error.into())),
-        Ok(mut rows) => rows.all(|row| sender.send(row.map_err(QueryError::from))),
-    };
 }

@@ -10,7 +10,10 @@
 //! - `execution` runs a query on the read pool, within its memory budget and deadline, and logs what it cost.
 //! - `federation` combines the rows of several tenants.
 //! - `promql_range_query` evaluates range queries day by day, and reuses the results of past days.
-//! - `log_rows` reads one tenant's lines for the LogQL engine.
+//! - `log_reader` is the source of the LogQL engine.
+//! - `log_execution` runs the plan of a read, on threads and on other queriers.
+//! - `log_plan` decides what that read reads.
+//! - `log_rows` reads the lines of heads and objects.
 //! - `metric_rows` reads one tenant's series for the PromQL engine.
 //! - `span_series` computes series from spans, for PromQL and TraceQL.
 //! - `trace_rows` opens the parts from which traces are searched.
@@ -29,6 +32,9 @@ mod cache_sweeper;
 mod error;
 mod execution;
 mod federation;
+mod log_execution;
+mod log_plan;
+mod log_reader;
 mod log_rows;
 mod metric_rows;
 mod object_cache;

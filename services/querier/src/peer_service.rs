@@ -2,8 +2,9 @@
 
 use crate::backends::QueryBackends;
 use crate::error::QueryError;
-use crate::log_rows::log_task::{evaluate_log_task, evaluate_slice_task};
-use crate::log_rows::search_task::evaluate_search_task;
+use crate::log_execution::peer_request::PeerRequest;
+use crate::log_execution::read_observers::ReadObservers;
+use crate::log_execution::served_request::evaluate_request;
 use crate::metric_rows::series_task::evaluate_series_task;
 use crate::pushdown::served_task::ServedTask;
 use crate::read_control::read_budget::ReadBudget;
@@ -13,6 +14,7 @@ use model::{ByteSize, Reason, TenantId};
 use node::ComputePools;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
@@ -25,7 +27,7 @@ const MAX_PENDING_REPLIES: usize = 8;
 
 type TaskReplies = ReceiverStream<Result<PeerTaskReply, Status>>;
 
-type TaskEvaluation = Box<dyn FnOnce(&QueryBackends, &ServedTask<'_>) -> Result<(), QueryError> + Send>;
+type TaskEvaluation = Box<dyn FnOnce(&ServedTask<'_>) -> Result<(), QueryError> + Send>;
 
 #[derive(Clone)]
 pub struct PeerTaskService {
@@ -55,16 +57,18 @@ impl PeerTaskService {
         let is_cancelled = Arc::new(move || channel.is_closed());
         let budget =
             ReadBudget::with_shared_memory(Some(compute.memory().new_query()), max_held, max_read, is_cancelled);
+        let runtime = Handle::current();
         node::spawn_blocking(move || {
             let _permit = permit;
             let send_reply = |reply| sender.blocking_send(Ok(reply)).map_err(|_| EvalError::Cancelled);
-            let task = ServedTask { tenant, budget, spare_threads: compute.spare_core_fn(), send_reply: &send_reply };
-            if let Err(error) = evaluate(&backends, &task) {
+            let spare_threads = compute.spare_core_fn();
+            let task = ServedTask { backends, runtime, tenant, budget, spare_threads, send_reply: &send_reply };
+            if let Err(error) = evaluate(&task) {
                 // Sending fails if the caller has disconnected.
                 let _ = sender.blocking_send(Err(status::grpc_status(error.reason, error.text)));
                 return;
             }
-            backends.pushdown_counters.answered.fetch_add(1, Relaxed);
+            task.backends.pushdown_counters.answered.fetch_add(1, Relaxed);
         });
         Ok(Response::new(ReceiverStream::new(receiver)))
     }
@@ -91,7 +95,7 @@ impl Slices for PeerTaskService {
             request.tenant.clone(),
             ByteSize(request.max_bytes),
             ByteSize(request.max_read),
-            Box::new(move |backends, task| evaluate_series_task(backends, task, &request)),
+            Box::new(move |task| evaluate_series_task(task, &request)),
         )
     }
 
@@ -102,7 +106,7 @@ impl Slices for PeerTaskService {
             request.tenant.clone(),
             ByteSize(request.max_bytes),
             ByteSize(request.max_read),
-            Box::new(move |backends, task| evaluate_log_task(backends, task, &request)),
+            Box::new(|task| evaluate_request(task, &PeerRequest::RowGroups(request), ReadObservers::default())),
         )
     }
 
@@ -113,10 +117,7 @@ impl Slices for PeerTaskService {
             request.tenant.clone(),
             ByteSize(request.max_bytes),
             ByteSize(request.max_read),
-            Box::new(move |backends, task| match logql::is_metric_task(&request.task) {
-                true => evaluate_slice_task(backends, task, &request),
-                false => evaluate_search_task(backends, task, &request),
-            }),
+            Box::new(|task| evaluate_request(task, &PeerRequest::Objects(request), ReadObservers::default())),
         )
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! - Answers of PromQL range queries for past periods, with the names of the objects that they were computed from. The
 //!   caller ([`crate::promql_range_query`]) uses an entry only if these are still the current objects.
-//! - Partial results of LogQL metric queries for row groups, which never change (`log_rows::partial_cache`).
+//! - Partial results of LogQL metric queries for row groups, which never change (`log_plan::partial_cache`).
 
 use crate::settings::QuerierSettings;
 use eval::value::{QueryAnnotations, SeriesPoints};
@@ -12,6 +12,7 @@ use quick_cache::sync::Cache;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use stored_logs::added_labels::AddedLabels;
 use telemetry::Exposition;
 
 /// For each tenant, the names of the objects that have all rows of a range, oldest first, followed by the delete
@@ -78,8 +79,7 @@ pub struct PartialQueryKey {
     pub tenant: TenantId,
     /// See [`eval::source::PartialSpec::key`].
     pub aggregation: Arc<[u8]>,
-    /// The fields from which levels are detected, if the query adds levels to lines.
-    pub level_fields: Option<Vec<String>>,
+    pub added_labels: AddedLabels,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -93,7 +93,7 @@ pub struct PartialKey {
 pub struct CachedPartial {
     /// It has all their selected rows within this range.
     pub covered: TimeRange,
-    pub encoded: Box<[u8]>,
+    pub encoded: Arc<[u8]>,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -266,7 +266,7 @@ mod tests {
         let cache = ResultCache::new(&settings).expect("not off");
         let key = |tenant: &str, group: usize| {
             let tenant = TenantId::new(tenant).expect("a name");
-            let query = PartialQueryKey { tenant, aggregation: [1].into(), level_fields: None };
+            let query = PartialQueryKey { tenant, aggregation: [1].into(), added_labels: AddedLabels::default() };
             PartialKey { query: Arc::new(query), object: "shared".into(), groups: group..group + 1 }
         };
         let partial = |bytes: usize| CachedPartial { covered: TimeRange::new(10, 20), encoded: vec![0; bytes].into() };

@@ -14,8 +14,7 @@ use crate::backends::shard_heads::{HeadQuery, HeadStream, decode_head_page};
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use crate::execution::{QueryExecutor, QueryOptions, answer_size};
-use crate::log_rows::detected_levels;
-use crate::log_rows::log_reader::LogReader;
+use crate::log_reader::LogReader;
 use crate::log_rows::seen_rows::SeenRows;
 use crate::log_rows::tail_start::TailStart;
 use crate::read_control::partial_response::PartialResponse;
@@ -24,7 +23,7 @@ use crate::rows::signal_reader::SignalReader;
 use crate::rows::tenant_rows::TenantRows;
 use crate::tail::flushed_gap::FlushedGap;
 use crate::tail::open_tails::{OpenTails, TailPermit};
-use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
+use eval::source::{LineSelection, LogDirection, PageIter, PageSource, SourceError};
 use logql::{LogEntry, LogqlExpr, LogqlOptions, StreamEntries};
 use model::clock::unix_nanos;
 use model::{Labels, LogPage, Matcher, QueryMemory, ShardId, TimeRange};
@@ -88,8 +87,8 @@ impl Drop for LogTail {
 /// Lines in memory.
 struct MemoryPages(Vec<LogPage>);
 
-impl LogSource for MemoryPages {
-    fn select(&self, _: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+impl PageSource for MemoryPages {
+    fn pages(&self, _: &LineSelection) -> Result<PageIter<'_>, SourceError> {
         Ok(Box::new(self.0.iter().cloned().map(Ok)))
     }
 }
@@ -110,7 +109,7 @@ impl LogTail {
         let matchers = log.matchers.clone();
         let contains = logql::entries::required_texts(&expr)?;
         let permit = open_tails.acquire(admitted.tenant(), admitted.limits().max_tails)?;
-        let add_levels = (levels || detected_levels::query_uses_levels(&expr)) && admitted.limits().discover.levels;
+        let add_levels = (levels || expr.names_level()) && admitted.limits().discover.levels;
         let expr = Arc::new(expr);
         let tail_start = Arc::new(TailStart::default());
         let query = expr.clone();
@@ -118,13 +117,14 @@ impl LogTail {
         let work = move |context: &QueryContext| {
             let mut found = Vec::new();
             for reader in context.logs.tenants() {
-                let reader = reader.clone().with_tail_start(recorder.clone());
-                let reader = if add_levels { reader.with_levels() } else { reader };
-                let options = query_options(
+                let mut reader = reader.lines();
+                reader.observers.tail_start = Some(recorder.clone());
+                let mut options = query_options(
                     context.limits.query_memory.as_usize(),
                     context.memory.clone(),
                     context.cancelled.clone(),
                 );
+                options.needs_levels = add_levels;
                 found.extend(logql::select_entries(
                     &reader,
                     &query,

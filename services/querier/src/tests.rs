@@ -29,14 +29,12 @@ mod stored_spans;
 mod unread_heads;
 mod world;
 
-use crate::log_rows::log_reader::LogReader;
+use crate::log_reader::LogReader;
 use crate::rows::signal_reader::SignalReader;
 use crate::tail::{LogTail, TailBatch, TailRequest};
 use block::period_index::PERIOD_INDEX_KIND;
 use encoding::protobuf::{put_bytes, put_double, put_uint};
-use eval::source::{
-    LogDirection, LogSelection, LogSource, MemorySeries, PageIter, RowBatch, SeriesIter, SeriesSource, SourceError,
-};
+use eval::source::{LogDirection, LogSource, MemorySeries, RowBatch, SeriesIter, SeriesSource, SourceError};
 use eval::value::{QueryValue, SampleValue};
 use memory::Memory;
 use model::{BatchId, Labels, MatchOp, Matcher, SeriesSamples, Signal, TimeGrid, TimeRange};
@@ -44,7 +42,7 @@ use proptest::prelude::*;
 use random_logs::{Row, SECOND, STREAMS};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
 use world::{RUNTIME, TestWorld, tenant};
 
@@ -225,6 +223,10 @@ fn find_difference<E>(got: Result<PointMap, E>, want: Result<PointMap, E>, toler
 }
 
 fn append_lines(world: &TestWorld, shard: u32, rows: &[&Row]) {
+    append_tenant_lines(world, tenant(), shard, rows);
+}
+
+fn append_tenant_lines(world: &TestWorld, tenant: model::TenantId, shard: u32, rows: &[&Row]) {
     let mut builder = wire::loki::LokiPushBuilder::new();
     let mut times = TimeRange::EMPTY;
     let mut streams = Vec::new();
@@ -237,7 +239,8 @@ fn append_lines(world: &TestWorld, shard: u32, rows: &[&Row]) {
         streams.push(StreamHeader { key: wire::loki::stream_key(&labels), rows: 1, times: own });
     }
     let body = builder.finish();
-    world.append(shard, &batch_header(BodyFormat::LokiPush, rows.len(), &body, times, streams), &body);
+    let header = batch_header(BodyFormat::LokiPush, rows.len(), &body, times, streams);
+    world.append(shard, &BatchHeader { tenant, ..header }, &body);
 }
 
 /// Sends all rows in random batches. Some are sent again in the same or a later one. Returns them in the order

@@ -2,10 +2,13 @@
 
 use crate::error::BuiltinSignalError;
 use eval::EvalError;
-use eval::source::{LogSelection, LogSource, PageIter, SourceError};
+use eval::source::{PageIter, PageSource, SourceError};
+use logs::LineSelection;
 use model::{LogPage, TenantId, TimeRange};
 use signals::{EmitReply, HeadReply, QueryResources, ShardQuery};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use stored_logs::added_labels::{AddedLabels, RowLabeler};
+use stored_logs::task_envelope::TaskEnvelope;
 use transport::rows;
 use transport::v1::PushdownEnd;
 
@@ -13,6 +16,7 @@ use transport::v1::PushdownEnd;
 struct PushdownLines<'v> {
     view: &'v logs::LogHeadView,
     tenant: &'v TenantId,
+    added: AddedLabels,
     /// Limited to the tenant's retention.
     range: TimeRange,
     /// Pages, lines and bytes.
@@ -29,15 +33,15 @@ impl PushdownLines<'_> {
     }
 }
 
-impl LogSource for PushdownLines<'_> {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        let selection = logs::LineSelection {
-            range: selection.range.intersect(self.range),
-            ..stored_logs::row_batches::line_selection(selection)
-        };
-        let pages = self.view.pages(self.tenant, &selection);
+impl PageSource for PushdownLines<'_> {
+    fn pages(&self, selection: &LineSelection) -> Result<PageIter<'_>, SourceError> {
+        let (labeler, mut stored) = RowLabeler::new(self.tenant.clone(), self.added.clone(), selection);
+        stored.range = stored.range.intersect(self.range);
+
+        let pages = self.view.pages(self.tenant, &stored);
         let failed = |error: logs::LogStoreError| SourceError::new(error.reason(), error.to_string());
-        Ok(Box::new(pages.map(move |page| page.inspect(|page| self.count_page(page)).map_err(failed))))
+        let counted = pages.map(move |page| page.inspect(|page| self.count_page(page)).map_err(failed));
+        Ok(Box::new(counted.filter_map(move |page| page.map(|page| labeler.label_page(page)).transpose())))
     }
 }
 
@@ -54,7 +58,7 @@ pub fn evaluate_logs(
     if let Some(after) = *stored_until {
         let matchers = matchers.clone();
         let stored = TimeRange::new(range.min, range.max.min(after));
-        for page in view.pages(tenant, &logs::LineSelection { matchers, range: stored, ..logs::LineSelection::all() }) {
+        for page in view.pages(tenant, &LineSelection { matchers, range: stored, ..LineSelection::all() }) {
             let page = page?;
             let size = page.memory_bytes();
             if !emit(HeadReply::Logs(rows::encode_log_page(page)), size) {
@@ -63,12 +67,15 @@ pub fn evaluate_logs(
         }
         range.min = range.min.max(after.saturating_add(1));
     }
-    let source = PushdownLines { view, tenant, range, counts: Default::default() };
+
+    // Queriers hide rows themselves: `stored_until` includes all that a request may select.
+    let (TaskEnvelope { added, .. }, task) = TaskEnvelope::open(&query.argument).map_err(logql::LogqlError::from)?;
+    let source = PushdownLines { view, tenant, added, range, counts: Default::default() };
     let max_memory = usize::try_from(query.max_bytes).unwrap_or(usize::MAX);
     let is_cancelled = resources.is_cancelled.clone();
     let shared_memory = Some(resources.memory.clone());
     let options = logql::LogqlOptions { max_memory, shared_memory, is_cancelled, ..logql::LogqlOptions::default() };
-    logql::evaluate_task(&source, &query.argument, &options, &mut |message| {
+    logql::evaluate_task(&source, task, &options, &mut |message| {
         let size = message.len();
         if emit(HeadReply::Encoded(message.into()), size) { Ok(()) } else { Err(EvalError::Cancelled) }
     })?;

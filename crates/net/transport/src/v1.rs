@@ -1349,7 +1349,7 @@ pub struct LogTaskRequest {
     pub min_time: i64,
     #[prost(sint64, tag = "4")]
     pub max_time: i64,
-    /// Encoded by the logql crate.
+    /// Encoded by the logql crate, perhaps within an envelope (stored_logs::task_envelope).
     #[prost(bytes = "bytes", tag = "5")]
     pub task: ::prost::bytes::Bytes,
     /// Limits the memory of the task and the size of its result.
@@ -1381,7 +1381,7 @@ pub struct SearchTaskRequest {
     pub min_time: i64,
     #[prost(sint64, tag = "4")]
     pub max_time: i64,
-    /// Encoded by the logql crate.
+    /// Encoded by the logql crate, perhaps within an envelope (stored_logs::task_envelope).
     #[prost(bytes = "bytes", tag = "5")]
     pub task: ::prost::bytes::Bytes,
     /// Limits the memory of the task and the size of its result.
@@ -1445,6 +1445,29 @@ pub struct PeerTaskReply {
     pub fetched: u64,
     #[prost(uint64, tag = "8")]
     pub cached: u64,
+    /// Absent from older members.
+    #[prost(message, optional, tag = "9")]
+    pub scan_counts: ::core::option::Option<LogScanCounts>,
+}
+/// What scans of stored lines skipped and read.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogScanCounts {
+    #[prost(uint64, tag = "1")]
+    pub objects_skipped: u64,
+    #[prost(uint64, tag = "2")]
+    pub groups_skipped: u64,
+    #[prost(uint64, tag = "3")]
+    pub groups_read: u64,
+    #[prost(uint64, tag = "4")]
+    pub rows_skipped: u64,
+    #[prost(uint64, tag = "5")]
+    pub rows_counted: u64,
+    #[prost(uint64, tag = "6")]
+    pub rows_read: u64,
+    #[prost(uint64, tag = "7")]
+    pub lines_built: u64,
+    #[prost(uint64, tag = "8")]
+    pub bytes_decoded: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RangeRequest {

@@ -3,13 +3,45 @@
 use crate::error::SelectorError;
 use crate::selector::DeleteSelector;
 use control::deletes::DeleteRequest;
+use log_columns::{ReadFailed, StoredRows};
+use logql::StoredRowFilter;
 use model::rows::retain_flagged;
 use model::{Exemplar, Labels, LogPage, MatchOp, Matcher, SeriesSamples, TimeRange};
+use std::sync::Arc;
 
 /// Rows that must not be returned by queries or written by merges.
 #[derive(Default)]
 pub struct HiddenRows {
+    requests: Vec<DeleteRequest>,
+    /// One for each request.
     selections: Vec<(DeleteSelector, TimeRange)>,
+}
+
+/// Finds hidden rows in the batches of stored rows that one thread reads.
+pub struct HiddenRowFinder {
+    hidden: Arc<HiddenRows>,
+    /// One for each request.
+    filters: Vec<StoredRowFilter>,
+}
+
+impl HiddenRowFinder {
+    pub fn new(hidden: Arc<HiddenRows>) -> HiddenRowFinder {
+        let filters = hidden.selections.iter().map(|(selector, _)| selector.pipeline.for_stored_rows()).collect();
+        HiddenRowFinder { hidden, filters }
+    }
+
+    /// Returns the positions of the hidden rows, in any order. The times of the batch must be exact.
+    pub fn find_rows(&mut self, batch: &mut dyn StoredRows) -> Result<Vec<u32>, ReadFailed> {
+        let mut found = Vec::new();
+        for ((selector, range), filter) in self.hidden.selections.iter().zip(&mut self.filters) {
+            if selector.matches_labels(batch.labels()) {
+                let start = batch.times().partition_point(|time| *time < range.min);
+                let end = batch.times().partition_point(|time| *time <= range.max);
+                found.extend(filter.select_rows(batch, start as u32..end as u32)?);
+            }
+        }
+        Ok(found)
+    }
 }
 
 impl HiddenRows {
@@ -17,10 +49,16 @@ impl HiddenRows {
     pub fn from_requests<'a>(
         requests: impl IntoIterator<Item = &'a DeleteRequest>,
     ) -> Result<HiddenRows, SelectorError> {
-        let read = |request: &DeleteRequest| {
-            DeleteSelector::parse(request.signal, &request.query).map(|own| (own, request.range()))
-        };
-        Ok(HiddenRows { selections: requests.into_iter().map(read).collect::<Result<_, _>>()? })
+        let mut hidden = HiddenRows::default();
+        for request in requests {
+            hidden.selections.push((DeleteSelector::parse(request.signal, &request.query)?, request.range()));
+            hidden.requests.push(request.clone());
+        }
+        Ok(hidden)
+    }
+
+    pub fn requests(&self) -> &[DeleteRequest] {
+        &self.requests
     }
 
     pub fn is_empty(&self) -> bool {
@@ -37,16 +75,16 @@ impl HiddenRows {
         self.selections.iter().any(|(selector, own)| own.overlaps(range) && selector.matches_labels(labels))
     }
 
-    /// Whether rows that match some matchers may be hidden. They cannot be if the selectors require different values of
-    /// a label.
+    /// Whether rows that match some matchers may be hidden.
     pub fn may_hide_selection(&self, matchers: &[Matcher]) -> bool {
-        let differ = |one: &Matcher, other: &Matcher| {
-            one.name == other.name && one.op == MatchOp::Equal && !other.matches(&one.value)
-        };
-        self.selections.iter().any(|(selector, _)| {
-            let mut pairs = selector.matchers.iter().flat_map(|own| matchers.iter().map(move |other| (own, other)));
-            !pairs.any(|(own, other)| differ(own, other) || differ(other, own))
-        })
+        self.overlapping_selections(matchers).next().is_some()
+    }
+
+    /// Returns the matchers and the times of each request that may hide rows which match `matchers`. One cannot if the
+    /// selectors require different values of a label.
+    pub fn overlapping_selections(&self, matchers: &[Matcher]) -> impl Iterator<Item = (&[Matcher], TimeRange)> {
+        let all = self.selections.iter().map(|(selector, range)| (&selector.matchers[..], *range));
+        all.filter(move |(own, _)| !own.iter().any(|own| matchers.iter().any(|other| exclude_each_other(own, other))))
     }
 
     fn selections_for(&self, labels: &Labels) -> Vec<&(DeleteSelector, TimeRange)> {
@@ -88,6 +126,11 @@ impl HiddenRows {
         let own = self.selections_for(labels);
         exemplars.retain(|exemplar| !own.iter().any(|(_, range)| range.contains(exemplar.time)));
     }
+}
+
+fn exclude_each_other(one: &Matcher, other: &Matcher) -> bool {
+    let rejects = |equal: &Matcher, test: &Matcher| equal.op == MatchOp::Equal && !test.matches(&equal.value);
+    one.name == other.name && (rejects(one, other) || rejects(other, one))
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ mod retention;
 mod selector;
 
 pub use error::SelectorError;
-pub use hidden_rows::HiddenRows;
+pub use hidden_rows::{HiddenRowFinder, HiddenRows};
 pub use hidden_spans::{HiddenSpans, check_span_selector};
 pub use retention::expired_requests;
 pub use selector::{DeleteSelector, check_new_selector, parse_matchers};

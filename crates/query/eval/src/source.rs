@@ -1,12 +1,21 @@
 //! The interfaces from which engines read series and log lines. The querier implements them over heads and stored
 //! objects, and tests implement them in memory.
 
+mod log_source;
+
+pub use log_columns::LineSelection;
+
+pub use log_source::{
+    LogDirection, LogRead, LogSource, PageIter, PageScans, PageSource, PartialSpec, PlannedScan, RowBatch, RowProducer,
+    RowRun, RowSink, RowSum, RunStep, ScanOptions, SearchOptions, SummedRows, TaskEncoder, consume_rows, produce_pages,
+    read_page, scan_locally, single_scan, visit_rows,
+};
+
 use crate::aggregate::{SeriesGrouping, is_reserved};
 use crate::threads::SpareThreads;
-use log_columns::{ReadFailed, ScanHints, StoredRows};
-use model::{Labels, LogPage, Matcher, Reason, SeriesSamples, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
+use log_columns::{ReadFailed, ScanCounts};
+use model::{Matcher, Reason, SeriesSamples, TimeRange};
 use serde::{Deserialize, Serialize};
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 /// An error of a source. The text is shown to the user.
@@ -175,168 +184,10 @@ pub struct PartialResult {
     pub pages: u64,
     pub lines: u64,
     pub bytes: u64,
+    pub scan_counts: ScanCounts,
 }
 
 pub type SeriesIter<'a> = Box<dyn Iterator<Item = Result<SeriesSamples, SourceError>> + Send + 'a>;
-
-/// The log lines of one tenant.
-pub trait LogSource {
-    /// Returns the selected lines in pages. Each page has lines of one stream, in any order. A stream can have many
-    /// pages.
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError>;
-
-    /// Like `select`, but divided into scans that different threads can read. Scans with the lines that the query wants
-    /// first should come first.
-    fn select_scans(&self, selection: &LogSelection) -> Result<PageScans<'_>, SourceError> {
-        Ok(Box::new(std::iter::once(self.select(selection))))
-    }
-
-    /// Like `select`, but rows are passed to a callback, in the form in which they are stored.
-    ///
-    /// Returns between one and `ways` producers, for as many threads. Together they have all rows, whatever the limit
-    /// and the horizon of the selection are.
-    fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
-        debug_assert!(ways > 0);
-        Ok(vec![produce_pages(self.select(selection)?)])
-    }
-
-    /// Like `select_rows`, but other members evaluate `task` for the rows that they hold. Returns `None` if no other
-    /// member should take part.
-    fn push_down(
-        &self,
-        _selection: &LogSelection,
-        _task: &[u8],
-    ) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
-        Ok(None)
-    }
-}
-
-/// Passes rows to a callback until it breaks.
-pub type RowProducer<'a> = Box<dyn FnOnce(RowSink<'_>) -> Result<(), SourceError> + Send + 'a>;
-
-/// Returns a producer of whole pages.
-pub fn produce_pages(pages: PageIter<'_>) -> RowProducer<'_> {
-    Box::new(move |take| {
-        for page in pages {
-            if take(RowBatch::Lines(page?)).is_break() {
-                break;
-            }
-        }
-        Ok(())
-    })
-}
-
-/// Runs producers one after the other, until the callback breaks.
-pub fn chain_producers(runs: Vec<RowProducer<'_>>) -> RowProducer<'_> {
-    Box::new(move |take| {
-        let mut flow = ControlFlow::Continue(());
-        for run in runs {
-            run(&mut |rows| {
-                flow = take(rows);
-                flow
-            })?;
-            if flow.is_break() {
-                break;
-            }
-        }
-        Ok(())
-    })
-}
-
-pub type RowSink<'t> = &'t mut dyn FnMut(RowBatch<'_>) -> ControlFlow<()>;
-
-/// Some rows of one stream.
-pub enum RowBatch<'r> {
-    Lines(LogPage),
-    Stored(&'r mut dyn StoredRows),
-    /// Rows that are only counted. Passed only if the selection allows it.
-    Counted(StreamRowCounts),
-    /// Passed only if the selection has [`ScanHints::summed_labels`].
-    Summed(SummedRows),
-    /// Passed only if the selection has [`LogSelection::partials`].
-    Partial(PartialEvent<'r>),
-}
-
-/// Rows of a stream that are equal in all labels that the query uses.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SummedRows {
-    pub stream: Labels,
-    /// A part of their structured metadata.
-    pub metadata: Labels,
-    /// The labels that were derived from them when they were stored.
-    pub class: Labels,
-    pub sums: Vec<RowSum>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RowSum {
-    /// Nanoseconds. No tick of [`LogSelection::time_grid`] separates it from the times of the rows.
-    pub time: i64,
-    pub rows: u64,
-    /// The length of all their lines.
-    pub bytes: u64,
-}
-
-impl SummedRows {
-    pub fn row_count(&self) -> u64 {
-        self.sums.iter().map(|sum| sum.rows).sum()
-    }
-}
-
-/// Lets a source cache the partial results that the engine computes from rows that never change.
-#[derive(Debug, Clone, PartialEq)]
-pub struct PartialSpec {
-    /// Equal for queries that compute equal partial results from equal rows, whatever their time ranges are.
-    pub key: Arc<[u8]>,
-    /// A partial result has the rows of each interval between two ticks separately. An interval includes its end.
-    pub intervals: TimeGrid,
-    /// Replaces [`LogSelection::time_grid`] for the rows of a partial result.
-    pub time_grid: TimeGrid,
-}
-
-pub enum PartialEvent<'r> {
-    /// The rows up to `End` form a partial result. They must be within the range of the selection.
-    Begin,
-    /// The engine sets the encoded partial result, unless it is too large.
-    End(&'r mut Option<Vec<u8>>),
-    /// Stands for the rows of a partial result whose intervals end `within` a range. They must be within the range of
-    /// the selection.
-    Reuse { partial: &'r [u8], within: TimeRange },
-}
-
-pub type PageIter<'a> = Box<dyn Iterator<Item = Result<LogPage, SourceError>> + Send + 'a>;
-
-pub type PageScans<'a> = Box<dyn Iterator<Item = Result<PageIter<'a>, SourceError>> + Send + 'a>;
-
-/// Which lines a query reads.
-#[derive(Debug, Clone)]
-pub struct LogSelection {
-    pub matchers: Vec<Matcher>,
-    /// Nanoseconds.
-    pub range: TimeRange,
-    /// All lines that the query can use contain each of these texts. The engine filters again, so a source may ignore
-    /// this.
-    pub contains: Vec<String>,
-    pub hints: ScanHints,
-    /// Whether the query uses the text of lines. Otherwise a source may return empty lines.
-    pub needs_lines: bool,
-    pub direction: LogDirection,
-    /// The number of lines that the query needs, in the given direction. A source may return more.
-    pub limit: Option<usize>,
-    /// A bound in time that moves closer while the query receives rows. A source may omit rows beyond it.
-    pub cutoff: Option<TimeCutoff>,
-    /// The times to which the query rounds up the time of each row. A source may round already, or return
-    /// [`RowBatch::Counted`] if the query does not use the text of lines.
-    pub time_grid: TimeGrid,
-    /// Set if partial results may be cached.
-    pub partials: Option<PartialSpec>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LogDirection {
-    Forward,
-    Backward,
-}
 
 #[cfg(test)]
 mod tests {
@@ -352,27 +203,5 @@ mod tests {
             bytes[0] += 1;
             assert_eq!(SelectHints::decode(&bytes), None);
         }
-    }
-
-    #[test]
-    fn chained_producers_stop_at_the_first_break() {
-        let page = |name: &str| {
-            let mut page = LogPage::new(Labels::from_pairs([("run", name)]));
-            page.push(1, "a line", Labels::empty());
-            Ok(page)
-        };
-        let runs = || ["a", "b", "c"].map(|name| produce_pages(Box::new([page(name), page(name)].into_iter())));
-        for most in 1..8 {
-            let mut taken = 0;
-            let mut take = |_: RowBatch<'_>| {
-                taken += 1;
-                if taken < most { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-            };
-            chain_producers(runs().into())(&mut take).expect("rows");
-            assert_eq!(taken, most.min(6));
-        }
-        let failing = produce_pages(Box::new([Err(SourceError::new(Reason::Internal, "no"))].into_iter()));
-        let [first, ..] = runs();
-        assert!(chain_producers(vec![first, failing])(&mut |_| ControlFlow::Continue(())).is_err());
     }
 }

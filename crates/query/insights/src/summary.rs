@@ -150,7 +150,7 @@ impl SummaryBuilder {
                 let all: Vec<u32> = (0..rows.times().len() as u32).collect();
                 self.add_page(&rows.read_rows(&all)?, resolution_seconds);
             }
-            RowBatch::Counted(_) | RowBatch::Summed(_) | RowBatch::Partial(_) => {} // only for metric queries
+            RowBatch::Counted(_) | RowBatch::Summed(_) => {} // only for metric queries
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Measures how many lines per second typical queries process: `cargo run --release -p ouro-logql --example
 //! bench_queries`.
 
-use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
+use eval::source::{LineSelection, LogDirection, PageIter, PageSource, SourceError};
 use model::{Labels, LogPage};
 use ouro_logql::{LogqlOptions, evaluate_instant, parse, select_entries};
 use std::time::Instant;
@@ -12,8 +12,8 @@ const ROWS_PER_PAGE: usize = 4_000;
 /// Access log lines, half of them as JSON and half as logfmt.
 struct BenchPages(Vec<LogPage>);
 
-impl LogSource for BenchPages {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+impl PageSource for BenchPages {
+    fn pages(&self, selection: &LineSelection) -> Result<PageIter<'_>, SourceError> {
         let matchers = selection.matchers.clone();
         let pages = self.0.iter().filter(move |page| model::Matcher::all_match(&matchers, &page.labels));
         // Other sources return owned pages, so the copy is part of the measurement.

@@ -4,7 +4,8 @@ mod line_search;
 pub(crate) mod search_task;
 mod top_lines;
 
-use line_search::{find_top_lines, plan_search};
+use line_search::find_top_lines;
+use search_task::task_encoder;
 use top_lines::{TopLines, group_by_labels};
 
 use crate::ast::LogqlExpr;
@@ -12,7 +13,7 @@ use crate::error::LogqlError;
 use crate::log_entry::StreamEntries;
 use crate::options::LogqlOptions;
 use crate::plan::{LogPlan, PlanOutput};
-use eval::source::{LogDirection, LogSource};
+use eval::source::{LogDirection, LogSource, SearchOptions};
 use log_columns::TextCondition;
 use model::TimeRange;
 use std::sync::Arc;
@@ -41,16 +42,21 @@ pub fn select_entries(
         return Ok(Vec::new());
     }
 
-    let (plan, mut selection) = plan_search(log, TimeRange::new(start_ns, end_ns - 1), direction, options)?;
+    let options = &options.for_query(expr);
+    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, options.now)?;
+    let read = plan.read(log, TimeRange::new(start_ns, end_ns - 1), options);
+    let encode_task = Some(task_encoder(expr.clone(), limit, direction, options.now));
     // Filters may drop lines, so the source must not stop at `limit`.
-    selection.limit = plan.pipeline.is_empty().then_some(limit);
+    let source_limit = if plan.pipeline.is_empty() { Some(limit) } else { None };
+    let mut search = SearchOptions { direction, limit: source_limit, cutoff: None, encode_task };
+
     loop {
         let budget = options.new_budget();
-        let best =
-            find_top_lines(source, &selection, &plan.pipeline, TopLines::new(limit, direction, &budget), options)?;
+        let best = TopLines::new(limit, direction, &budget);
+        let best = find_top_lines(source, &read, &search, &plan.pipeline, best, options)?;
         // The source may have counted duplicates towards the limit, so lines may be missing. Read again without the
         // limit.
-        if !best.has_repeats() || selection.limit.take().is_none() {
+        if !best.has_repeats() || search.limit.take().is_none() {
             let streams = group_by_labels(best.into_lines(), direction);
             budget.hold_answer(streams.iter().map(StreamEntries::charged_bytes).sum())?;
             return Ok(streams);

@@ -1,9 +1,9 @@
 //! Parses and evaluates LogQL.
 //!
-//! The crate does no I/O: it reads log pages from a [`PageSource`](eval::source::PageSource). In reading order:
+//! The crate does no I/O: it reads log pages from a [`LogSource`](eval::source::LogSource). In reading order:
 //!
 //! - [`parse`] parses a query into the tree of [`ast`]. `display` and `pretty` format it as text again.
-//!   [`completion`] asks the parser what can follow the start of a query.
+//!   [`completion`] asks the parser what can follow the start of a query. `label_names` finds the labels it names.
 //! - `plan` decides which stages run, in which order, and what the index looks up. [`explain`] shows that.
 //! - `pipeline` runs the stages row by row, and so defines what they mean. `classify`, `term_search` and
 //!   `field_filter` are those that Loki does not have.
@@ -31,6 +31,7 @@ mod display;
 mod field_filter;
 mod ip;
 mod label_filter;
+mod label_names;
 mod lexer;
 mod line_filter;
 mod line_parsers;
@@ -47,7 +48,7 @@ mod term_search;
 mod text_template;
 
 pub use ast::LogqlExpr;
-pub use entries::search_task::{decode_found_lines, encode_search_task, evaluate_search_task};
+pub use entries::search_task::{decode_found_lines, evaluate_search_task};
 pub use entries::select_entries;
 pub use error::{LogqlError, LogqlParseError};
 pub use line_filter::CompiledLineFilter;
@@ -57,6 +58,6 @@ pub use metric::{evaluate_instant, evaluate_range, evaluate_task, is_metric_task
 pub use options::{LinePreview, LogqlOptions, PARALLEL_SEARCH_AFTER};
 pub use parse::{parse, parse_with_budget};
 pub use patterns::mine_patterns;
-pub use pipeline_filter::PipelineFilter;
+pub use pipeline_filter::{PipelineFilter, StoredRowFilter};
 pub use plan::{PlanDescription, explain};
 pub use text_template::{TemplateScope, TextTemplate};

@@ -97,6 +97,7 @@ fn evaluate_metric(
     let LogqlExpr::Metric(metric) = expr else {
         return Err(LogqlError::WrongQueryType("expected a metric query, got a log query"));
     };
+    let options = &options.for_query(expr);
     let budget = options.new_budget();
     let output = MetricEvaluation { source, grid, options, budget: &budget }.eval(metric)?;
     // The points of the result need twice the memory of the columns.

@@ -1,5 +1,6 @@
 //! Limits and cancellation of a query.
 
+use crate::ast::LogqlExpr;
 use crate::log_entry::StreamEntries;
 use eval::budget::EvalBudget;
 use eval::threads::SpareThreads;
@@ -47,6 +48,8 @@ pub struct LogqlOptions {
     pub preview: Option<LinePreview>,
     /// Whether the source may cache and reuse partial results of metric queries.
     pub caches_partials: bool,
+    /// Gives rows a `detected_level` even if the query does not name that label.
+    pub needs_levels: bool,
     /// The value of `now` in templates, in Unix nanoseconds.
     pub now: i64,
     /// Counts what the scans of this process read and skip.
@@ -54,6 +57,11 @@ pub struct LogqlOptions {
 }
 
 impl LogqlOptions {
+    /// Returns the options with which a query runs.
+    pub(crate) fn for_query(&self, expr: &LogqlExpr) -> LogqlOptions {
+        LogqlOptions { needs_levels: self.needs_levels || expr.names_level(), ..self.clone() }
+    }
+
     pub(crate) fn new_budget(&self) -> EvalBudget<'_> {
         EvalBudget::new(self.max_memory, &*self.is_cancelled).with_shared_memory(self.shared_memory.as_deref())
     }
@@ -71,6 +79,7 @@ impl Default for LogqlOptions {
             parallel_after: PARALLEL_SEARCH_AFTER,
             preview: None,
             caches_partials: false,
+            needs_levels: false,
             now: 0,
             scan_stats: Arc::default(),
         }

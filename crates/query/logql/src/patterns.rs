@@ -12,12 +12,11 @@ use crate::pipeline::LogPipeline;
 use crate::plan::{LogPlan, PlanOutput};
 use crate::row::PipelineRow;
 use eval::budget::EvalBudget;
-use eval::source::{LogDirection, LogSelection, LogSource, RowBatch, chain_producers, produce_pages};
+use eval::source::{LogRead, LogSource, RowBatch, read_page, visit_rows};
 use log_columns::StoredRows;
-use model::{Labels, LogPage, TimeRange};
+use model::{Labels, LogPage, TimeGrid, TimeRange};
 use std::borrow::Cow;
 use std::collections::HashMap;
-use std::ops::ControlFlow;
 
 /// Number of lines of one template or page that are passed to the miner.
 const SAMPLED_LINES: usize = 16;
@@ -50,18 +49,7 @@ pub fn mine_patterns(
     let pipeline = plan.pipeline.clone();
     let budget = options.new_budget();
     let range = TimeRange::new(start_ns, end_ns - 1);
-    let selection = LogSelection {
-        matchers: log.matchers.clone(),
-        range,
-        contains: plan.contains(),
-        hints: plan.scan_hints(options),
-        needs_lines: true,
-        direction: LogDirection::Backward,
-        limit: None,
-        cutoff: None,
-        time_grid: model::TimeGrid::ALL,
-        partials: None,
-    };
+    let read = LogRead { needs_levels: expr.names_level(), ..plan.read(log, range, options) };
     let mut mining = PatternSampler {
         range,
         step: step_ns,
@@ -69,23 +57,17 @@ pub fn mine_patterns(
         miner: PatternMiner::default(),
         current_group: GroupTemplates::new(None, Labels::empty()),
     };
-    let mut result = Ok(());
-    let produce = match pipeline.is_empty() {
-        true => chain_producers(source.select_rows(&selection, 1)?),
-        false => produce_pages(source.select(&selection)?),
-    };
-    produce(&mut |rows| {
-        result = budget.check_cancelled().map_err(LogqlError::from).and_then(|()| match rows {
-            RowBatch::Lines(page) => {
-                mining.add_page(&page, &pipeline, &budget);
-                Ok(())
-            }
-            RowBatch::Stored(part) => mining.add_stored_rows(part),
-            RowBatch::Counted(_) | RowBatch::Summed(_) | RowBatch::Partial(_) => Ok(()), // not requested by this selection
-        });
-        if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    let mut filter = read.selection.hints.filter.as_ref().map(|new_filter| new_filter());
+    visit_rows(source, &read, TimeGrid::ALL, |rows| {
+        budget.check_cancelled()?;
+        match rows {
+            RowBatch::Lines(page) => mining.add_page(&page, &pipeline, &budget),
+            RowBatch::Stored(part) if pipeline.is_empty() => mining.add_stored_rows(part)?,
+            RowBatch::Stored(part) => mining.add_page(&read_page(part, filter.as_mut())?, &pipeline, &budget),
+            RowBatch::Counted(_) | RowBatch::Summed(_) => {} // not requested by this selection
+        }
+        Ok::<(), LogqlError>(())
     })?;
-    result?;
     budget.check_cancelled()?;
     Ok(mining.miner.finish())
 }

@@ -6,7 +6,7 @@ mod index_condition;
 
 pub use explain::{PlanDescription, explain};
 
-use crate::ast::{LabelSelector, LineMatch, LineOp, PipelineStage};
+use crate::ast::{LabelSelector, LineMatch, LineOp, LogExpr, PipelineStage};
 use crate::classify::is_classified_label;
 use crate::columns::{ColumnProgram, ColumnRunner};
 use crate::error::LogqlParseError;
@@ -14,13 +14,12 @@ use crate::line_filter::required_text;
 use crate::options::LogqlOptions;
 use crate::pipeline::{LabelFormatter, LogPipeline, PipelineStep};
 use crate::row::is_error;
+use eval::source::LogRead;
+use eval::tenant_label::TENANT_LABEL;
 use line_reading::{CLASSIFIED_LABELS, STORED_LABELS};
-use log_columns::{RowFilterFactory, ScanHints, TextCondition};
-use model::{CompactSort, RegexBudget};
+use log_columns::{LineSelection, RowFilterFactory, ScanHints, TextCondition};
+use model::{CompactSort, RegexBudget, TimeRange};
 use std::sync::Arc;
-
-/// Queries of several tenants add this label to rows after they are read.
-const TENANT_LABEL: &str = "__tenant_id__";
 
 /// What a query uses of the rows that pass all stages.
 pub(crate) struct PlanOutput {
@@ -103,14 +102,24 @@ impl LogPlan {
         })
     }
 
+    /// Returns how many of the first stages certainly do not read the label with the tenant. Rows get that label after
+    /// the store has read them.
+    fn stages_before_tenant_label(&self) -> usize {
+        let ignores_tenant = |(stage, step): &(&PipelineStage, &PipelineStep)| {
+            let mut labels = Vec::new();
+            step.collect_labels(&mut labels)
+                && !labels.iter().any(|name| name.contains(TENANT_LABEL))
+                && !may_compare_tenant(stage)
+        };
+        self.stages.iter().zip(self.pipeline.steps()).take_while(ignores_tenant).count()
+    }
+
     /// Returns the stages up to the last filter, with the labels that these read. `None` if there is no filter.
-    fn filter_program(&self) -> Option<ColumnProgram> {
+    pub(crate) fn filter_program(&self) -> Option<ColumnProgram> {
         let mut labels = Vec::new();
         let mut last_filter = None;
-        for (at, step) in self.pipeline.steps().iter().enumerate() {
-            if !step.collect_labels(&mut labels) || labels.iter().any(|name| name.contains(TENANT_LABEL)) {
-                break;
-            }
+        for (at, step) in self.pipeline.steps()[..self.stages_before_tenant_label()].iter().enumerate() {
+            step.collect_labels(&mut labels);
             if step.filters_lines() || matches!(step, PipelineStep::Label(_)) {
                 last_filter = Some((at, labels.len()));
             }
@@ -127,7 +136,21 @@ impl LogPlan {
         ColumnProgram::new(self.pipeline.clone(), self.stages.len(), self.pipeline.wanted_labels().map(<[_]>::to_vec))
     }
 
-    pub(crate) fn scan_hints(&self, options: &LogqlOptions) -> ScanHints {
+    /// Returns what the selector and the stages need of the rows within `range`.
+    pub(crate) fn read(&self, log: &LogExpr, range: TimeRange, options: &LogqlOptions) -> LogRead {
+        let selection = LineSelection {
+            matchers: log.matchers.clone(),
+            range,
+            contains: self.contains(),
+            hints: self.scan_hints(options),
+            ..LineSelection::all()
+        };
+        let depends_on_tenant_label = log.matchers.iter().any(|matcher| matcher.name.contains(TENANT_LABEL))
+            || self.stages_before_tenant_label() < self.stages.len();
+        LogRead { selection, needs_levels: options.needs_levels, depends_on_tenant_label }
+    }
+
+    fn scan_hints(&self, options: &LogqlOptions) -> ScanHints {
         let filter = self.filter_program().map(|program| -> RowFilterFactory {
             let is_cancelled = options.is_cancelled.clone();
             Arc::new(move || {
@@ -206,6 +229,11 @@ fn passes_every_line(stage: &PipelineStage) -> bool {
         (LineOp::Matches, LineMatch::Text(text)) => crate::regex_analysis::matches_everything(text),
         _ => false,
     })
+}
+
+/// Whether the stage is a `where` whose field may be the label with the tenant.
+fn may_compare_tenant(stage: &PipelineStage) -> bool {
+    matches!(stage, PipelineStage::Where(filter) if filter.alternatives.iter().any(|text| text.contains(TENANT_LABEL)))
 }
 
 fn changes_line(stage: &PipelineStage) -> bool {

@@ -1,6 +1,7 @@
 //! Counts what scans of stored rows read and skip.
 
 use model::lock;
+use std::ops::AddAssign;
 use std::sync::Mutex;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -20,6 +21,19 @@ pub struct ScanCounts {
     pub lines_built: u64,
     /// Stored bytes of the pages of columns that were decoded.
     pub bytes_decoded: u64,
+}
+
+impl AddAssign for ScanCounts {
+    fn add_assign(&mut self, other: ScanCounts) {
+        self.objects_skipped += other.objects_skipped;
+        self.groups_skipped += other.groups_skipped;
+        self.groups_read += other.groups_read;
+        self.rows_skipped += other.rows_skipped;
+        self.rows_counted += other.rows_counted;
+        self.rows_read += other.rows_read;
+        self.lines_built += other.lines_built;
+        self.bytes_decoded += other.bytes_decoded;
+    }
 }
 
 /// The counts of one query, which its threads share.

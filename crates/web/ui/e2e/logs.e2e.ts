@@ -65,6 +65,7 @@ test("asks for the query's plan only when it is opened", async () => {
 
   await click(page.getByText("Query plan"));
   await pollTexts(page.locator(".log-plan dd").first()).toEqual(['{service_name="shop"}']);
+  expect(await page.locator(".log-plan").innerText()).toMatch(/: heads \(\d+\) on querier/);
   expect(explained).toHaveLength(1);
   await checkAccessibility(page);
 });

@@ -15,6 +15,7 @@ use crate::execution::{QueryOptions, request_scope};
 use crate::log_rows::summaries::summarize_logs;
 use crate::log_rows::summary_request::{SummaryRequest, judged_second};
 use crate::querier::Querier;
+use crate::rows::signal_reader::SignalReader;
 use axum::{Extension, Router};
 use eval::source::LogDirection;
 use http_server::{GET, RouteTable, wrap_routes};
@@ -204,8 +205,9 @@ impl InsightRequest {
             muted: MutedFailures::default(),
         };
         let range = request.minutes_since(request.history_start);
-        let found =
-            context.logs.map_tenants(range, |reader| summarize_logs(reader, request, &*context.spare_threads))?;
+        let found = context
+            .logs
+            .map_tenants(range, |reader| summarize_logs(reader.rows(), request, &*context.spare_threads))?;
         for (summaries, since) in found {
             logs.summaries.extend(summaries);
             logs.complete_since = logs.complete_since.max(since);
@@ -303,7 +305,7 @@ fn read_event(
     let expr = LogqlExpr::Log(LogExpr { matchers, stages: Vec::new() });
     let options = query_options(context);
     let read = |start, end, direction| {
-        logql::select_entries(&context.logs, &expr, start, end, MAX_EVENT_LINES, direction, &options)
+        logql::select_entries(&context.logs.lines(), &expr, start, end, MAX_EVENT_LINES, direction, &options)
     };
     let before = read(time_ns.saturating_sub(EVENT_SPAN_NS), time_ns, LogDirection::Backward)?;
     let after = read(time_ns, time_ns.saturating_add(EVENT_SPAN_NS), LogDirection::Forward)?;

@@ -1,6 +1,7 @@
 //! Loki's query API, under `/loki/api/v1`.
 
 mod detected_fields;
+mod entry_levels;
 mod explain;
 mod index_stats;
 mod interval;
@@ -11,12 +12,12 @@ pub mod request;
 mod status;
 mod tail;
 
-use self::explain::{RowsWithoutPushdown, add_explanation};
+use self::explain::{add_explanation, observed_lines};
 use self::line_query::prepare_lines;
 use self::progress::{SearchProgress, respond_with_progress};
 use self::request::{
     DataWithWarnings, LokiRequest, check_query_range, failure, parse_logql, parse_selector, query_options, respond,
-    respond_bare, rows_for,
+    respond_bare,
 };
 use crate::api::api_request::{ApiEndpoint, GET_OR_POST, endpoint};
 use crate::api::loki_json::{self, LokiStats};
@@ -98,20 +99,16 @@ where
 {
     let begun = Instant::now();
     let is_explained = request.wants_explanation()?;
-    // Cached results would be missing from the counts of an explanation.
-    let caches_partials = !is_explained && !request.forbids_cached_results();
+    let caches_partials = !request.forbids_cached_results();
 
     Ok(Arc::new(move |context| {
         let options = LogqlOptions { caches_partials, ..query_options(context) };
-        let rows = rows_for(context, &expr);
-        let answer = match is_explained {
-            true => evaluate(context, &RowsWithoutPushdown(rows), &expr, &options)?,
-            false => evaluate(context, &rows, &expr, &options)?,
-        };
+        let lines = observed_lines(context, is_explained);
+        let answer = evaluate(context, &lines, &expr, &options)?;
 
         context.reserve_answer(answer_size::value_bytes(&answer))?;
         let data = loki_json::metric_data(&answer, LokiStats::new(context, begun, 0));
-        if is_explained { add_explanation(data, context, &expr) } else { Ok(data) }
+        add_explanation(data, context, &expr, &lines)
     }))
 }
 

@@ -2,7 +2,7 @@
 
 use crate::error::QueryError;
 use crate::federation::FederatedRows;
-use crate::log_rows::log_reader::LogReader;
+use crate::log_reader::LogReader;
 use crate::metric_rows::series_reader::SeriesReader;
 use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;

@@ -7,12 +7,13 @@ use crate::error::QueryError;
 use crate::federation::tenant_selection::TenantSelection;
 use crate::metric_rows::open_series::OpenSeries;
 use crate::metric_rows::series_partitions::MinSizeIter;
-use crate::metric_rows::series_pushdown::choose_pushdown_start;
+use crate::metric_rows::series_pushdown::{PeerPartition, choose_pushdown_start};
 use crate::metric_rows::series_reader::SeriesReader;
 use crate::metric_rows::series_task::evaluate_series_task;
 use crate::metric_rows::time_slices::{find_slice_end, is_short};
+use crate::pushdown::peer_tasks::{PeerTasks, task_client};
 use crate::rows::signal_reader::SignalReader;
-use eval::source::{LocalRows, PushdownPlan, RemoteTasks, SampleSelection, SeriesIter};
+use eval::source::{LocalRows, PushdownPlan, SampleSelection, SeriesIter};
 use eval::tenant_label::{SplitMatchers, label_series, observes_tenant, stored_selection};
 use model::{Matcher, TenantId, TimeRange};
 
@@ -51,16 +52,20 @@ pub fn push_down<'r>(
             Some(tenant) => reader.plan_task(&stored, &promql::label_task(task, tenant)?)?,
             None => reader.plan_task(&stored, task)?,
         };
-        Ok((plan, label))
+        Ok((reader.rows(), plan, label))
     })?;
 
     let mut whole = PushdownPlan::finished(Vec::new());
     let mut opened = Vec::new();
-    let mut remote = Vec::new();
-    for (plan, label) in plans {
+    let mut tasks = None;
+    for (rows, plan, label) in plans {
         whole.finished.extend(plan.finished);
         opened.extend(plan.local.map(|series| TenantSeries { series, label }));
-        remote.extend(plan.remote.map(|tasks| tasks.into_remote(evaluate_series_task)));
+        for PeerPartition { peer, link, request } in plan.remote {
+            let part = request.clone();
+            let call = async move { task_client(link).fold(request).await };
+            tasks.get_or_insert_with(|| PeerTasks::new(rows)).spawn(peer, rows.tenant.clone(), part, call);
+        }
     }
 
     if !opened.is_empty() {
@@ -68,8 +73,8 @@ pub fn push_down<'r>(
         let divide: LocalRows<'r, SeriesIter<'r>> = Box::new(move |ways| Ok(divide_into_runs(opened, &split, ways)?));
         whole.local = Some(divide);
     }
-    if !remote.is_empty() {
-        whole.remote = Some(join_remote(remote));
+    if let Some(tasks) = tasks {
+        whole.remote = Some(Box::new(move |threads| Ok(tasks.join_all(&evaluate_series_task, &threads)?)));
     }
     Ok(whole)
 }
@@ -165,15 +170,4 @@ impl<'a> SharedRun<'a> {
         let min_size = self.partitions.iter().map(|partition| partition.size_hint().0).sum();
         Box::new(MinSizeIter::new(min_size, self.partitions.into_iter().flatten()))
     }
-}
-
-/// The tasks of all tenants are running already, so waiting for them in turn takes no longer.
-fn join_remote(all: Vec<RemoteTasks<'_>>) -> RemoteTasks<'_> {
-    Box::new(move |threads| {
-        let mut results = Vec::new();
-        for wait in all {
-            results.extend(wait(threads.clone())?);
-        }
-        Ok(results)
-    })
 }

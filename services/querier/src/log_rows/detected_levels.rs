@@ -1,16 +1,9 @@
-//! Detects the log levels of lines without one when a query uses them, so that pushes need not be decoded for that.
+//! Detects the levels of the lines that a log query returns, which are fewer than those that it reads.
 
-use eval::source::PageIter;
 use logql::StreamEntries;
 use logql::ast::{LogqlExpr, PipelineStage};
-use std::sync::Arc;
-use tenancy::{DiscoverySettings, TenantLimits};
+use tenancy::DiscoverySettings;
 use wire::discover::{DETECTED_LEVEL, LevelDetector};
-
-/// Whether a query may use levels, judged by its text.
-pub fn query_uses_levels(expr: &LogqlExpr) -> bool {
-    expr.to_string().contains(DETECTED_LEVEL)
-}
 
 /// Whether a query returns lines and labels unchanged, so that levels can be detected in its result.
 pub fn can_add_after_query(expr: &LogqlExpr) -> bool {
@@ -29,40 +22,24 @@ pub fn can_add_after_query(expr: &LogqlExpr) -> bool {
                 PipelineStage::Line(_) | PipelineStage::Label(_) | PipelineStage::Search(_) | PipelineStage::Where(_)
             )
     };
-    matches!(expr, LogqlExpr::Log(log) if log.stages.iter().all(leaves_all)) && !query_uses_levels(expr)
-}
-
-/// Adds a level to each row, if the tenant's limits enable that.
-pub fn add_to_pages<'a>(pages: PageIter<'a>, limits: Arc<TenantLimits>) -> PageIter<'a> {
-    if !limits.discover.levels {
-        return pages;
-    }
-    Box::new(pages.map(move |page| {
-        page.map(|mut page| {
-            logs::add_detected_levels(&mut page, &limits.discover.level_fields);
-            page
-        })
-    }))
+    matches!(expr, LogqlExpr::Log(log) if log.stages.iter().all(leaves_all)) && !expr.names_level()
 }
 
 /// Adds levels to the structured metadata of entries whose lines are unchanged ([`can_add_after_query`]).
-pub fn add_to_entries(found: &mut [StreamEntries], discover: &DiscoverySettings) {
+pub fn add_to_entries(stream: &mut StreamEntries, discover: &DiscoverySettings) {
     if !discover.levels {
         return;
     }
-    for stream in found {
-        let labels = stream.labels.clone();
-        for entry in &mut stream.entries {
-            let mut level = LevelDetector::new(&discover.level_fields);
-            // The parsed labels are among those of the stream, in the same order.
-            let mut parsed = entry.parsed.iter().peekable();
-            let own = labels.iter().filter(|(name, _)| parsed.next_if(|(other, _)| other == name).is_none());
-            own.for_each(|(name, value)| level.add_field(name, value));
-            if entry.parsed.get(DETECTED_LEVEL).is_none()
-                && let Some(level) = level.detect(&entry.line)
-            {
-                entry.structured_metadata = entry.structured_metadata.with(DETECTED_LEVEL, level);
-            }
+    for entry in &mut stream.entries {
+        let mut level = LevelDetector::new(&discover.level_fields);
+        // The parsed labels are among those of the stream, in the same order.
+        let mut parsed = entry.parsed.iter().peekable();
+        let own = stream.labels.iter().filter(|(name, _)| parsed.next_if(|(other, _)| other == name).is_none());
+        own.for_each(|(name, value)| level.add_field(name, value));
+        if entry.parsed.get(DETECTED_LEVEL).is_none()
+            && let Some(level) = level.detect(&entry.line)
+        {
+            entry.structured_metadata = entry.structured_metadata.with(DETECTED_LEVEL, level);
         }
     }
 }
@@ -70,7 +47,7 @@ pub fn add_to_entries(found: &mut [StreamEntries], discover: &DiscoverySettings)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use eval::source::LogDirection;
+    use eval::source::{LogDirection, PageIter, PageSource, SourceError};
     use model::{Labels, LogPage};
 
     fn test_page() -> LogPage {
@@ -85,8 +62,8 @@ mod tests {
     /// Returns one page for every selection.
     struct SinglePage(LogPage);
 
-    impl eval::source::LogSource for SinglePage {
-        fn select(&self, _: &eval::source::LogSelection) -> Result<PageIter<'_>, eval::source::SourceError> {
+    impl PageSource for SinglePage {
+        fn pages(&self, _: &logs::LineSelection) -> Result<PageIter<'_>, SourceError> {
             Ok(Box::new(std::iter::once(Ok(self.0.clone()))))
         }
     }
@@ -125,7 +102,9 @@ mod tests {
             logs::add_detected_levels(&mut levelled, &DiscoverySettings::default().level_fields);
             let mut after = ask(test_page());
             let before = ask(levelled);
-            add_to_entries(&mut after, &DiscoverySettings::default());
+            for stream in &mut after {
+                add_to_entries(stream, &DiscoverySettings::default());
+            }
             let levels = |found: &[StreamEntries]| {
                 let entries = found.iter().flat_map(|stream| &stream.entries);
                 let level = |entry: &logql::LogEntry| entry.structured_metadata.get(DETECTED_LEVEL).map(str::to_owned);

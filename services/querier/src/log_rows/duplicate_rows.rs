@@ -7,13 +7,13 @@
 //! whole objects show; only the others are indexed by row group.
 
 use crate::error::{QueryError, in_object};
-use crate::log_rows::ordered_pages::PendingObject;
+use crate::log_rows::pending_object::PendingObject;
 use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
 use crate::log_rows::stream_index::StreamIndex;
-use crate::object_cache::object_readers::ObjectOpener;
 use crate::read_control::read_budget::MemoryCharge;
-use eval::source::{PageIter, SourceError};
+use crate::rows::tenant_rows::TenantRows;
 use hashbrown::HashMap;
+use log_columns::{ReadFailed, StoredRows};
 use logs::{GroupTimes, LineSelection, StreamRun};
 use model::{LogPage, Matcher, TimeRange};
 use std::collections::{BTreeMap, HashSet};
@@ -22,25 +22,61 @@ use std::sync::Arc;
 
 /// The maximum number of ranges that cover a list of times.
 const MAX_TIME_RANGES: i64 = 8;
-/// Readers of this size fit into their cache, so only the rest counts as memory of the query.
-const UNCHARGED_READER_BYTES: usize = 32 << 20;
-const OBJECTS_PER_CHARGE: usize = 128;
 
 /// The time, and a hash of stream, line and metadata.
 type RowFingerprint = (i64, u128);
 
-/// A range of one row group, with those of its rows that another row group has too.
-pub struct RangeWithDuplicates {
-    pub row_groups: RowGroupRange,
-    pub duplicates: Arc<HashSet<RowFingerprint>>,
+/// The rows of a row group that an earlier one has too.
+#[derive(Default)]
+pub struct DuplicateRows {
+    rows: HashSet<RowFingerprint>,
+    /// Their times, by the key of their stream.
+    times: HashMap<u64, hashbrown::HashSet<i64>>,
+}
+
+impl DuplicateRows {
+    fn add(&mut self, stream_key: u64, rows: HashSet<RowFingerprint>) {
+        self.times.entry(stream_key).or_default().extend(rows.iter().map(|(time, _)| *time));
+        self.rows.extend(rows);
+    }
+
+    /// Returns their positions in a batch with exact times. It builds only lines that have the time of a duplicate.
+    pub fn find_rows(&self, batch: &mut dyn StoredRows) -> Result<Vec<u32>, ReadFailed> {
+        let Some(times) = self.times.get(&logs::stream_key(batch.labels().as_packed())) else { return Ok(Vec::new()) };
+        let all = 0..batch.times().len() as u32;
+        let candidates: Vec<u32> = all.filter(|row| times.contains(&batch.times()[*row as usize])).collect();
+        if candidates.is_empty() {
+            return Ok(candidates);
+        }
+
+        // Fingerprints are of rows as they are stored. `read_rows` would add their levels.
+        let lines = batch.read_lines(&candidates)?;
+        let metadata = batch.read_metadata(&candidates)?;
+        let mut page = LogPage::new(batch.labels().clone());
+        for ((row, code), metadata) in candidates.iter().zip(&lines.codes).zip(metadata) {
+            page.push(batch.times()[*row as usize], lines.get(*code), metadata);
+        }
+
+        let stream = page.labels.id().0;
+        let found = (0..page.len()).filter(|row| self.rows.contains(&row_fingerprint(stream, &page, *row)));
+        Ok(found.map(|row| candidates[row]).collect())
+    }
 }
 
 /// The names and times of objects whose rows a query takes from a rollup.
 pub type SummedObjects = Arc<[(String, TimeRange)]>;
 
+/// Objects that are not compared with others, but may have lines that a head has too. They are opened only for those.
+#[derive(Default)]
+pub struct UnopenedObjects {
+    pub summed: StreamIndex<SummedObjects>,
+    /// The objects with the rows before those of the open ones.
+    pub older: Vec<PendingObject>,
+}
+
 /// An index of the objects in which streams have rows.
-pub struct StoredStreams<'s> {
-    opener: ObjectOpener<'s>,
+pub struct StoredStreams {
+    rows: TenantRows,
     row_groups: Vec<RowGroupRange>,
     range: TimeRange,
     spans: StreamIndex<StoredStream>,
@@ -49,9 +85,7 @@ pub struct StoredStreams<'s> {
     /// The newest time of all runs.
     newest: i64,
     group_times: GroupTimesCache,
-    /// These, and the objects with the rows before `range`, are opened only for late rows of heads.
-    summed: StreamIndex<SummedObjects>,
-    older: Vec<PendingObject>,
+    unopened: UnopenedObjects,
     charge: MemoryCharge,
 }
 
@@ -75,17 +109,17 @@ fn row_fingerprint(stream: u128, page: &LogPage, row: usize) -> RowFingerprint {
     (page.times[row], stream ^ page.line_hash(row))
 }
 
-impl<'s> StoredStreams<'s> {
-    /// Indexes all rows of `group_ranges` within a range.
-    fn new(
-        opener: ObjectOpener<'s>,
+impl StoredStreams {
+    /// Indexes all rows of `row_groups` within a range.
+    pub fn new(
+        rows: &TenantRows,
         row_groups: Vec<RowGroupRange>,
         range: TimeRange,
-    ) -> Result<StoredStreams<'s>, QueryError> {
-        let mut spans = StreamIndex::new();
+    ) -> Result<StoredStreams, QueryError> {
+        let mut spans = StreamIndex::default();
         let mut unordered: BTreeMap<usize, HashMap<u32, u64>> = BTreeMap::new();
         let mut newest = i64::MIN;
-        let mut charge = opener.budget.charge();
+        let mut charge = rows.budget.charge();
         for (range_index, group_range) in row_groups.iter().enumerate() {
             for (stream, span) in
                 group_range.reader.stream_spans(&group_range.selected_streams, range, group_range.groups())
@@ -102,72 +136,31 @@ impl<'s> StoredStreams<'s> {
                 newest = newest.max(span.times.max);
             }
             charge.resize(spans.memory_bytes())?;
-            opener.budget.check()?;
+            rows.budget.check()?;
         }
         Ok(StoredStreams {
-            opener,
+            rows: rows.clone(),
             row_groups,
             range,
             spans,
             unordered,
             newest,
             group_times: GroupTimesCache::default(),
-            summed: StreamIndex::new(),
-            older: Vec::new(),
+            unopened: UnopenedObjects::default(),
             charge,
         })
     }
 
-    /// Opens objects, and indexes their selected rows. Blocks.
-    pub fn open(
-        opener: ObjectOpener<'s>,
-        objects: &[String],
-        selection: &LineSelection,
-    ) -> Result<StoredStreams<'s>, QueryError> {
-        let row_groups = select_row_groups(opener, objects, selection)?;
-        StoredStreams::new(opener, row_groups, selection.range)
-    }
-
-    /// Like [`Self::open`], for the row groups that period indexes have left. Charges the memory of the readers.
-    pub fn open_groups(
-        opener: ObjectOpener<'s>,
-        objects: &[PendingObject],
-        selection: &LineSelection,
-    ) -> Result<StoredStreams<'s>, QueryError> {
-        let mut row_groups = Vec::new();
-        let mut reader_bytes = 0usize;
-        let mut charge = opener.budget.charge();
-        for some in objects.chunks(OBJECTS_PER_CHARGE) {
-            let names: Vec<String> = some.iter().map(|object| object.name.clone()).collect();
-            for opened in select_row_groups(opener, &names, selection)? {
-                reader_bytes += opened.reader.memory_bytes();
-                let object = some.iter().find(|object| *object.name == *opened.name);
-                row_groups.extend(opened.keep_groups(object.and_then(|object| object.groups.as_deref())));
-            }
-            charge.resize(reader_bytes.saturating_sub(UNCHARGED_READER_BYTES))?;
-        }
-
-        let mut stored = StoredStreams::new(opener, row_groups, selection.range)?;
-        charge.release();
-        stored.charge.add(reader_bytes.saturating_sub(UNCHARGED_READER_BYTES))?;
-        Ok(stored)
-    }
-
-    /// Adds objects that may share rows only with heads.
-    pub fn with_unopened(
-        mut self,
-        summed: StreamIndex<SummedObjects>,
-        older: Vec<PendingObject>,
-    ) -> Result<Self, QueryError> {
-        self.charge.add(summed.memory_bytes())?;
-        Ok(StoredStreams { summed, older, ..self })
+    pub fn with_unopened(mut self, unopened: UnopenedObjects) -> Result<StoredStreams, QueryError> {
+        self.charge.add(unopened.summed.memory_bytes())?;
+        Ok(StoredStreams { unopened, ..self })
     }
 
     /// Returns the rows that an earlier row group has too, by range and row group.
-    fn find_duplicates(&mut self) -> Result<BTreeMap<(usize, usize), HashSet<RowFingerprint>>, QueryError> {
-        let mut repeats: BTreeMap<(usize, usize), HashSet<RowFingerprint>> = BTreeMap::new();
-        let mut runs = StreamIndex::new();
-        let mut charge = self.opener.budget.charge();
+    fn find_duplicates(&mut self) -> Result<BTreeMap<(usize, usize), DuplicateRows>, QueryError> {
+        let mut repeats: BTreeMap<(usize, usize), DuplicateRows> = BTreeMap::new();
+        let mut runs = StreamIndex::default();
+        let mut charge = self.rows.budget.charge();
         for (range_index, keys) in std::mem::take(&mut self.unordered) {
             let group_range = self.row_groups[range_index].clone();
             let mut wanted = vec![false; group_range.selected_streams.len()];
@@ -176,10 +169,10 @@ impl<'s> StoredStreams<'s> {
                 let key = keys[&run.stream];
                 let own = StoredRun { range_index, run };
                 for other in runs.overlapping(key, own.run.times) {
-                    self.opener.budget.check()?;
+                    self.rows.budget.check()?;
                     let found = self.common_rows(&own, other)?;
                     if !found.is_empty() {
-                        repeats.entry((range_index, own.run.group)).or_default().extend(found);
+                        repeats.entry((range_index, own.run.group)).or_default().add(key, found);
                     }
                 }
                 runs.add(key, own.run.times, own);
@@ -189,35 +182,29 @@ impl<'s> StoredStreams<'s> {
         Ok(repeats)
     }
 
-    /// Separates row groups that have duplicates of rows in other row groups from those that have none. Call it once.
-    pub fn split_duplicates(&mut self) -> Result<(Vec<RowGroupRange>, Vec<RangeWithDuplicates>), QueryError> {
-        let repeats = self.find_duplicates()?;
-        let mut clean = Vec::with_capacity(self.row_groups.len());
-        let mut others = Vec::new();
-        for (number, group_range) in self.row_groups.iter().enumerate() {
-            let mut from = group_range.groups().start;
-            for ((_, group), rows) in repeats.range((number, 0)..(number + 1, 0)) {
-                clean.extend(group_range.intersect_groups(from..*group));
-                let own = group_range.intersect_groups(*group..group + 1);
-                others.extend(
-                    own.map(|row_groups| RangeWithDuplicates { row_groups, duplicates: Arc::new(rows.clone()) }),
-                );
-                from = group + 1;
+    /// Returns all row groups in order. One that repeats rows of an earlier one is a range of its own. Call it once.
+    pub fn split_duplicates(&mut self) -> Result<Vec<(RowGroupRange, Option<DuplicateRows>)>, QueryError> {
+        let mut repeats = self.find_duplicates()?;
+        let mut all = Vec::with_capacity(self.row_groups.len());
+        for (number, range) in self.row_groups.iter().enumerate() {
+            let key = |group: usize| Some((number, group)).filter(|key| repeats.contains_key(key));
+            let keys: Vec<_> = range.groups().map(key).collect();
+            for (key, part) in range.split_by(&keys) {
+                all.push((part, key.and_then(|key| repeats.remove(&key))));
             }
-            clean.extend(group_range.intersect_groups(from..group_range.groups().end));
         }
-        Ok((clean, others))
+        Ok(all)
     }
 
     /// Returns the rows that two runs of a stream have in common.
     fn common_rows(&mut self, one: &StoredRun, other: &StoredRun) -> Result<HashSet<RowFingerprint>, QueryError> {
         let mut key = DefaultHasher::new();
-        self.opener.tenant.hash(&mut key);
+        self.rows.tenant.hash(&mut key);
         for StoredRun { range_index, run } in [one, other] {
             (&self.row_groups[*range_index].name, run.group, run.stream).hash(&mut key);
         }
         let key = key.finish();
-        if self.opener.readers.disjoint_runs.get(&key).is_some() {
+        if self.rows.backends.object_readers.disjoint_runs.get(&key).is_some() {
             return Ok(HashSet::new());
         }
         let shared = one.run.times.intersect(other.run.times);
@@ -229,7 +216,7 @@ impl<'s> StoredStreams<'s> {
             found.retain(|row| own.contains(row));
         }
         if found.is_empty() {
-            self.opener.readers.disjoint_runs.insert(key, ());
+            self.rows.backends.object_readers.disjoint_runs.insert(key, ());
         }
         Ok(found)
     }
@@ -300,8 +287,8 @@ impl<'s> StoredStreams<'s> {
     }
 
     fn remove_unopened(&self, page: LogPage, key: u64, range: TimeRange) -> Result<LogPage, QueryError> {
-        let summed = self.summed.overlapping(key, range).flat_map(|objects| objects.iter());
-        let older: &[PendingObject] = if range.min < self.range.min { &self.older } else { &[] };
+        let summed = self.unopened.summed.overlapping(key, range).flat_map(|objects| objects.iter());
+        let older: &[PendingObject] = if range.min < self.range.min { &self.unopened.older } else { &[] };
         let older = older.iter().filter(|own| own.times.overlaps(range)).map(|own| (&own.name, own.times));
         let objects = summed.map(|(name, times)| (name, *times)).chain(older);
         let objects = objects.filter(|(_, times)| page.times.iter().any(|time| times.contains(*time)));
@@ -312,7 +299,8 @@ impl<'s> StoredStreams<'s> {
 
         let matchers = page.labels.iter().map(|(name, value)| Matcher::equal(name, value)).collect();
         let selection = LineSelection { matchers, range, ..LineSelection::all() };
-        StoredStreams::open(self.opener, &objects, &selection)?.remove_stored(page)
+        let row_groups = select_row_groups(self.rows.opener(), &objects, &selection)?;
+        StoredStreams::new(&self.rows, row_groups, range)?.remove_stored(page)
     }
 }
 
@@ -346,15 +334,6 @@ fn remove_rows(page: LogPage, repeats: &HashSet<RowFingerprint>) -> LogPage {
     let left: Vec<usize> =
         (0..page.len()).filter(|row| !repeats.contains(&row_fingerprint(stream, &page, *row))).collect();
     if left.len() == page.len() { page } else { page.select_rows(left) }
-}
-
-pub fn remove_rows_from_pages<'a>(repeats: Arc<HashSet<RowFingerprint>>, pages: PageIter<'a>) -> PageIter<'a> {
-    Box::new(pages.map(move |page| page.map(|page| remove_rows(page, &repeats))))
-}
-
-/// Removes rows from pages of heads that objects have too.
-pub fn remove_stored_from_pages<'a>(mut stored: StoredStreams<'a>, heads: PageIter<'a>) -> PageIter<'a> {
-    Box::new(heads.map(move |page| stored.remove_stored(page?).map_err(SourceError::from)))
 }
 
 #[cfg(test)]

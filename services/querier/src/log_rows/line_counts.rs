@@ -1,9 +1,8 @@
 //! Counts the visible lines of streams, from rollups and stored counts where these are exact.
 
-use eval::source::{LogDirection, LogSelection, LogSource, RowBatch, SourceError};
-use log_columns::{CountedLabels, ScanHints};
+use eval::source::{LogRead, LogSource, RowBatch, SourceError, visit_rows};
+use log_columns::{CountedLabels, LineSelection, ScanHints};
 use model::{Labels, Matcher, TimeGrid, TimeRange};
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 /// Beyond this, the arithmetic of ticks could overflow.
@@ -19,39 +18,30 @@ pub fn count_lines(
     mut visit: impl FnMut(&Labels, &[(i64, u64)]),
 ) -> Result<(), SourceError> {
     let no_labels = Some(CountedLabels(Some(Arc::default())));
-    let selection = LogSelection {
+    let selection = LineSelection {
         matchers: matchers.to_vec(),
         range,
-        contains: Vec::new(),
         hints: ScanHints { counted_labels: no_labels.clone(), summed_labels: no_labels, ..ScanHints::default() },
         needs_lines: false,
-        direction: LogDirection::Forward,
-        limit: None,
-        cutoff: None,
-        time_grid: ends_of_steps(range, step),
-        partials: None,
+        ..LineSelection::all()
     };
 
-    for produce in source.select_rows(&selection, 1)? {
-        produce(&mut |batch| {
-            let single = |times: &[i64]| times.iter().map(|time| (*time, 1)).collect();
-            let (labels, mut counts): (&Labels, Vec<(i64, u64)>) = match &batch {
-                RowBatch::Lines(page) => (&page.labels, single(&page.times)),
-                RowBatch::Stored(rows) => (rows.labels(), single(rows.times())),
-                RowBatch::Counted(rows) => {
-                    (&rows.labels, rows.counts.iter().map(|&(time, rows)| (time, rows.into())).collect())
-                }
-                RowBatch::Summed(rows) => (&rows.stream, rows.sums.iter().map(|sum| (sum.time, sum.rows)).collect()),
-                RowBatch::Partial(_) => return ControlFlow::Continue(()),
-            };
-            counts.retain(|(time, _)| range.contains(*time));
-            if !counts.is_empty() {
-                visit(labels, &counts);
+    visit_rows(source, &LogRead::new(selection), ends_of_steps(range, step), |batch| {
+        let single = |times: &[i64]| times.iter().map(|time| (*time, 1)).collect();
+        let (labels, mut counts): (&Labels, Vec<(i64, u64)>) = match &batch {
+            RowBatch::Lines(page) => (&page.labels, single(&page.times)),
+            RowBatch::Stored(rows) => (rows.labels(), single(rows.times())),
+            RowBatch::Counted(rows) => {
+                (&rows.labels, rows.counts.iter().map(|&(time, rows)| (time, rows.into())).collect())
             }
-            ControlFlow::Continue(())
-        })?;
-    }
-    Ok(())
+            RowBatch::Summed(rows) => (&rows.stream, rows.sums.iter().map(|sum| (sum.time, sum.rows)).collect()),
+        };
+        counts.retain(|(time, _)| range.contains(*time));
+        if !counts.is_empty() {
+            visit(labels, &counts);
+        }
+        Ok(())
+    })
 }
 
 fn ends_of_steps(range: TimeRange, step: Option<i64>) -> TimeGrid {

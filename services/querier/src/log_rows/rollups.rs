@@ -3,11 +3,9 @@
 //! Each use removes from a query's objects those for which a rollup has the exact answer. The rest is read as usual,
 //! and so are the sources of whatever cannot be read.
 
-mod source_runs;
+pub mod source_runs;
 mod streams;
-mod sum_plan;
 mod summaries;
 
 pub use streams::visit_streams;
-pub use sum_plan::SumPlan;
 pub use summaries::{FoldedSummary, take_summaries};

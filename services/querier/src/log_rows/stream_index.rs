@@ -20,11 +20,13 @@ struct IndexEntry<T> {
     newest: i64,
 }
 
-impl<T> StreamIndex<T> {
-    pub fn new() -> StreamIndex<T> {
+impl<T> Default for StreamIndex<T> {
+    fn default() -> StreamIndex<T> {
         StreamIndex { entries: Vec::new(), last_entries: HashMap::new() }
     }
+}
 
+impl<T> StreamIndex<T> {
     pub fn add(&mut self, stream: u64, times: TimeRange, item: T) {
         let previous = self.last_entries.insert(stream, self.entries.len());
         let newest = previous.map_or(times.max, |previous| self.entries[previous].newest.max(times.max));
@@ -50,7 +52,7 @@ mod tests {
 
     #[test]
     fn overlapping_items_are_found_behind_late_ones() {
-        let mut index = StreamIndex::new();
+        let mut index = StreamIndex::default();
         for (item, (stream, min, max)) in
             [(1, 0, 10), (2, 0, 99), (1, 50, 60), (1, 5, 20), (1, 61, 70)].into_iter().enumerate()
         {

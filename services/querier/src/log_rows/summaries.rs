@@ -9,21 +9,17 @@ use crate::backends::shard_heads::HeadQuery;
 use crate::backends::summary_cache::{SummaryKey, SummaryPlace};
 use crate::error::QueryError;
 use crate::log_rows::head_pages::head_pages;
-use crate::log_rows::log_reader::LogReader;
-use crate::log_rows::row_group_ranges::RowGroupRange;
-use crate::log_rows::row_group_view::RowGroupView;
+use crate::log_rows::row_mask::RowMask;
 use crate::log_rows::summary_history::{SummarizedGroup, SummaryInputs, find_inputs};
 use crate::log_rows::summary_request::SummaryRequest;
-use crate::log_rows::visible_rows::filter_pages;
 use crate::read_control::read_budget::ReadBudget;
-use crate::rows::signal_reader::SignalReader;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
-use eval::source::{RowProducer, produce_pages};
+use delete_filter::HiddenRows;
+use eval::source::{RowProducer, consume_rows, produce_pages};
 use eval::threads::{SpareThreads, run_parallel};
 use insights::{COARSE_RESOLUTION_SECONDS, LogSummary, SummaryBuilder};
 use logs::{LineSelection, LogPartReader, LogStoreError};
 use model::{TimeGrid, TimeRange};
-use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -32,11 +28,10 @@ use transport::v1::{PartUse, SelectKind};
 
 /// Returns summaries, and the second since which they have all selected lines. They may have other lines too.
 pub fn summarize_logs(
-    reader: &LogReader,
+    tenant_rows: &TenantRows,
     request: &SummaryRequest,
     threads: &SpareThreads,
 ) -> Result<(Vec<Arc<LogSummary>>, i64), QueryError> {
-    let tenant_rows = reader.rows();
     let range = tenant_rows.retention.clip(request.minutes_since(request.history_start));
     let wanted = LineSelection { matchers: request.matchers.clone(), range, ..LineSelection::all() };
     let mut snapshot = take_snapshot(tenant_rows, &wanted)?;
@@ -46,10 +41,11 @@ pub fn summarize_logs(
     let SummaryInputs { folded, groups, complete_since } = find_inputs(tenant_rows, &mut snapshot, request, &wanted)?;
 
     // The lines that heads have not encoded are few, so their summary is not cached.
-    let lines = produce_pages(filter_pages(snapshot.hidden.clone(), head_pages(snapshot.heads, None)));
+    let hidden = snapshot.hidden;
+    let lines = head_pages(snapshot.heads, None).map(|page| Ok(hidden.remove_hidden(page?)));
+    let lines = produce_pages(Box::new(lines));
     let of_heads = summarize_rows(&tenant_rows.budget, lines, 1, &mut SummaryBuilder::default())?;
 
-    let view = reader.row_group_view(wanted, snapshot.hidden, TimeGrid::ALL);
     let next_group = AtomicUsize::new(0);
     let hold = |summary: Arc<LogSummary>| tenant_rows.budget.hold(summary.memory_bytes()).map(|()| summary);
     let work = |()| {
@@ -57,7 +53,7 @@ pub fn summarize_logs(
         let mut summaries = Vec::new();
         while let Some(group) = groups.get(next_group.fetch_add(1, Relaxed)) {
             tenant_rows.budget.check()?;
-            summaries.push(hold(summarize_group(tenant_rows, group, request, &view, &mut builder)?)?);
+            summaries.push(hold(summarize_group(tenant_rows, group, request, &wanted, &hidden, &mut builder)?)?);
         }
         Ok::<_, QueryError>(summaries)
     };
@@ -96,12 +92,15 @@ fn summarize_group(
     tenant_rows: &TenantRows,
     SummarizedGroup { rows, times, may_hide_rows }: &SummarizedGroup,
     request: &SummaryRequest,
-    view: &RowGroupView,
+    wanted: &LineSelection,
+    hidden: &Arc<HiddenRows>,
     builder: &mut SummaryBuilder,
 ) -> Result<Arc<LogSummary>, QueryError> {
     let resolution = if request.zooms_into(*times) { 1 } else { usual_resolution(&rows.reader) };
     if *may_hide_rows {
-        return summarize_rows(&tenant_rows.budget, view.row_producer(vec![rows.clone()]), resolution, builder);
+        let visible =
+            RowMask::new(Some(hidden.clone()), None).read(rows.name.clone(), rows.pages(wanted), TimeGrid::ALL);
+        return summarize_rows(&tenant_rows.budget, visible, resolution, builder);
     }
     let key = SummaryKey {
         tenant: tenant_rows.tenant.clone(),
@@ -128,17 +127,9 @@ fn summarize_whole_group(
         return Ok(Arc::new(summary));
     }
 
-    let view = RowGroupView {
-        selection: LineSelection::all(),
-        hidden: Arc::default(),
-        time_grid: TimeGrid::ALL,
-        level_limits: None,
-        partials: None,
-        rows_per_thread: u64::MAX,
-    };
-    let all_groups = RowGroupRange::select(object, reader.clone(), &view.selection);
-    let group = all_groups.and_then(|all| all.intersect_groups(group..group + 1));
-    summarize_rows(budget, view.row_producer(Vec::from_iter(group)), resolution, builder)
+    let all_streams = reader.match_streams(&[]).into();
+    let pages = reader.pages_of_streams(all_streams, &LineSelection::all(), group..group + 1);
+    summarize_rows(budget, RowMask::default().read(object.into(), pages, TimeGrid::ALL), resolution, builder)
 }
 
 fn summarize_rows(
@@ -147,12 +138,11 @@ fn summarize_rows(
     resolution: i64,
     builder: &mut SummaryBuilder,
 ) -> Result<Arc<LogSummary>, QueryError> {
-    let mut added = Ok(());
-    rows(&mut |batch| {
-        added = budget.check().and_then(|()| Ok(builder.add_rows(batch, resolution)?));
-        if added.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    consume_rows(rows, |batch| {
+        budget.check()?;
+        Ok::<(), QueryError>(builder.add_rows(batch, resolution)?)
     })?;
-    added.map(|()| Arc::new(builder.finish()))
+    Ok(Arc::new(builder.finish()))
 }
 
 /// Returns `None` after an error too: the rows may still be readable, and otherwise their error is reported.

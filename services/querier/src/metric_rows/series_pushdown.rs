@@ -14,12 +14,12 @@ use crate::metric_rows::object_series::{find_matched_objects, milliseconds};
 use crate::metric_rows::open_series::OpenSeries;
 use crate::metric_rows::series_partitions;
 use crate::pushdown::head_pushdown::collect_head_answers;
-use crate::pushdown::peer_tasks::{PeerTasks, task_client};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use bytes::Bytes;
 use eval::source::{PartialResult, SampleSelection};
 use model::{Labels, Matcher, TimeRange};
 use std::sync::atomic::Ordering::Relaxed;
+use transport::ServiceLink;
 use transport::rows::encode_matchers;
 use transport::v1::{SelectKind, SeriesTaskRequest};
 
@@ -30,12 +30,18 @@ const MEMORY_LIMIT_DIVISOR: u64 = 16;
 
 /// Who evaluates an aggregation for one tenant. Each series is in exactly one part.
 #[derive(Default)]
-pub struct SeriesPlan<'r> {
+pub struct SeriesPlan {
     pub local: Option<OpenSeries>,
     /// The results of shard leaders.
     pub finished: Vec<PartialResult>,
-    /// The tasks that other queriers are evaluating.
-    pub remote: Option<PeerTasks<'r, SeriesTaskRequest>>,
+    pub remote: Vec<PeerPartition>,
+}
+
+/// What another querier is to evaluate.
+pub struct PeerPartition {
+    pub peer: String,
+    pub link: ServiceLink,
+    pub request: SeriesTaskRequest,
 }
 
 /// The end of a range, in which only heads have samples of a tenant.
@@ -90,13 +96,13 @@ pub fn choose_pushdown_start(periods: &[HeadPeriod], memory_limit: u64) -> Optio
     periods.iter().map(|period| period.start).max()
 }
 
-/// Sends partitions to other queriers. Returns `None` if there are no others, or the query is too small.
-pub fn share_with_peers<'r>(
-    rows: &'r TenantRows,
+/// Assigns partitions to other queriers. Returns `None` if there are no others, or the query is too small.
+pub fn share_with_peers(
+    rows: &TenantRows,
     closed: &ClosedRange,
     selection: &SampleSelection<'_>,
     task: &[u8],
-) -> Result<Option<SeriesPlan<'r>>, QueryError> {
+) -> Result<Option<SeriesPlan>, QueryError> {
     let SampleSelection { matchers, range, .. } = *selection;
     let peers = rows.backends.peers.available();
     let hides = closed.hides_samples(rows, range);
@@ -109,7 +115,7 @@ pub fn share_with_peers<'r>(
     let Some(first) = bounds.first() else { return Ok(None) };
     let own = series_partitions::split_off_before(&mut rest, first)?;
 
-    let mut tasks = PeerTasks::new(rows);
+    let mut remote = Vec::new();
     for (number, (from, (name, link))) in bounds.iter().zip(peers).enumerate() {
         let before = bounds.get(number + 1);
         let packed = |labels: &Labels| Bytes::copy_from_slice(labels.packed());
@@ -125,9 +131,9 @@ pub fn share_with_peers<'r>(
             max_bytes: rows.budget.limit(),
             max_read: rows.budget.remaining_read(),
         };
-        tasks.spawn(name, request.clone(), async move { task_client(link).fold(request).await });
+        remote.push(PeerPartition { peer: name, link, request });
     }
 
     let local = OpenSeries::of_objects(rows, own, range, &selection.hints);
-    Ok(Some(SeriesPlan { local: Some(local), finished: Vec::new(), remote: Some(tasks) }))
+    Ok(Some(SeriesPlan { local: Some(local), finished: Vec::new(), remote }))
 }

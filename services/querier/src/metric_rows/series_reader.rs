@@ -79,14 +79,14 @@ impl SeriesReader {
     }
 
     /// Lets other members evaluate `task` for as many of the selected series as they can, and opens the rest.
-    pub fn plan_task(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<SeriesPlan<'_>, QueryError> {
+    pub fn plan_task(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<SeriesPlan, QueryError> {
         match self.push_down(selection, task)? {
             Some(plan) => Ok(plan),
             None => Ok(SeriesPlan { local: Some(self.open_series(selection)?), ..SeriesPlan::default() }),
         }
     }
 
-    fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<SeriesPlan<'_>>, QueryError> {
+    fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<SeriesPlan>, QueryError> {
         if self.may_have_span_series(selection.matchers, selection.range)? {
             return Ok(None);
         }

@@ -1,6 +1,5 @@
 //! Evaluates a partition of a PromQL aggregation for another querier.
 
-use crate::backends::QueryBackends;
 use crate::backends::split_thresholds::SplitThresholds;
 use crate::error::QueryError;
 use crate::metric_rows::object_series::{MatchedObjects, find_matched_objects};
@@ -15,13 +14,9 @@ use transport::rows;
 use transport::v1::SeriesTaskRequest;
 
 /// Sends the partial result and the costs to the caller. Blocks.
-pub fn evaluate_series_task(
-    backends: &QueryBackends,
-    task: &ServedTask<'_>,
-    request: &SeriesTaskRequest,
-) -> Result<(), QueryError> {
+pub fn evaluate_series_task(task: &ServedTask<'_>, request: &SeriesTaskRequest) -> Result<(), QueryError> {
     let matchers = rows::decode_matchers(request.matchers.clone())?;
-    let mut found = find_matched_objects(backends, &task.tenant, &request.objects, &matchers, &task.budget)?;
+    let mut found = find_matched_objects(&task.backends, &task.tenant, &request.objects, &matchers, &task.budget)?;
     if let Some(start) = &request.start {
         series_partitions::split_off_before(&mut found, &rows::decode_labels(start)?)?;
     }
@@ -30,7 +25,7 @@ pub fn evaluate_series_task(
     }
 
     let range = TimeRange::new(request.min_time, request.max_time);
-    let source = PeerSeriesSource { found: Mutex::new(found), range, splits: backends.splits };
+    let source = PeerSeriesSource { found: Mutex::new(found), range, splits: task.backends.splits };
     promql::evaluate_task(&source, &request.task, &task.promql_options(), &mut |message| task.send_partial(message))?;
     Ok(task.send_costs(&ReadCounters::default())?)
 }

@@ -3,6 +3,7 @@
 
 use cluster::MemberList;
 use control::ring::{HashRing, RingMember};
+use control::state::FeatureVersion;
 use mesh::Mesh;
 use model::{Role, lock};
 use std::collections::HashMap;
@@ -73,6 +74,15 @@ impl PeerQueriers {
             members.with_role(Role::Querier).filter(|member| !member.draining && member.name != mesh.me().name);
         let asked = others.filter(|member| !self.is_avoided(&member.name));
         asked.map(|member| (member.name.clone(), mesh.link(member))).collect()
+    }
+
+    /// Whether all members, ingesters too, can decode a task within an envelope (`stored_logs::task_envelope`).
+    pub fn all_open_envelopes(&self) -> bool {
+        let Some(mesh) = &self.mesh else { return true };
+        let members = mesh.members().borrow().clone();
+        members
+            .iter()
+            .all(|member| FeatureVersion::from_announcement(&member.version) >= FeatureVersion::TASK_ENVELOPES)
     }
 
     fn ring(&self, mesh: &Mesh) -> (Arc<MemberList>, Arc<HashRing>) {

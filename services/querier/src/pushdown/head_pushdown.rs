@@ -71,7 +71,7 @@ async fn read_head_answer(mut head: HeadStream, budget: &ReadBudget) -> Result<O
                 unevaluated.push(page);
             }
             Some(Reply::PushdownEnd(PushdownEnd { series, pages, lines, bytes })) => {
-                let partial = PartialResult { messages, pages, lines, bytes };
+                let partial = PartialResult { messages, pages, lines, bytes, ..PartialResult::default() };
                 return Ok(Some(HeadAnswer { partial, series, lines: unevaluated }));
             }
             _ => return Ok(None),

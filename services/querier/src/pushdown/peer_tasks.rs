@@ -2,22 +2,25 @@
 //!
 //! A query does not wait for them idly. It hedges an unfinished task by evaluating it too, and takes the first result.
 //! A querier that is slow, busy, gone or of another version thus costs the time of its task once more.
+//!
+//! A peer gets the tasks of a query one after the other, because it refuses a task if it has no free permit.
 
 use crate::backends::QueryBackends;
 use crate::error::QueryError;
-use crate::pushdown::served_task::ServedTask;
+use crate::pushdown::served_task::{ServedTask, decode_scan_counts};
 use crate::read_control::read_budget::MemoryCharge;
 use crate::rows::tenant_rows::TenantRows;
 use eval::EvalError;
-use eval::source::{PartialResult, RemoteTasks};
+use eval::source::PartialResult;
 use eval::threads::SpareThreads;
 use futures::FutureExt;
 use futures::future::select_all;
-use model::{Reason, lock};
+use model::{Reason, TenantId, lock};
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinHandle;
 use tonic::{Response, Status};
 use tracing::Instrument;
@@ -31,8 +34,8 @@ use transport::v1::slices_client::SlicesClient;
 const WAIT_INTERVAL: Duration = Duration::from_millis(10);
 
 type TaskResult = Result<TaskAnswer, QueryError>;
-type TaskCall = Result<Response<Streaming<PeerTaskReply>>, Status>;
-type TaskEvaluator<P> = fn(&QueryBackends, &ServedTask<'_>, &P) -> Result<(), QueryError>;
+pub type TaskCall = Result<Response<Streaming<PeerTaskReply>>, Status>;
+type TaskEvaluator<'e, P> = &'e dyn Fn(&ServedTask<'_>, &P) -> Result<(), QueryError>;
 
 pub fn task_client(link: ServiceLink) -> SlicesClient {
     SlicesClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES)
@@ -53,7 +56,8 @@ impl TaskAnswer {
     }
 
     fn add_reply(&mut self, reply: PeerTaskReply) -> Result<(), QueryError> {
-        let PeerTaskReply { partial: message, pages, lines, bytes, read, requests, fetched, cached } = reply;
+        let PeerTaskReply { partial: message, pages, lines, bytes, read, requests, fetched, cached, scan_counts } =
+            reply;
         self.charge.add(message.len())?;
         self.charge.budget().tally().add_remote(requests, fetched, cached);
         if !message.is_empty() {
@@ -62,6 +66,7 @@ impl TaskAnswer {
         self.result.pages += pages;
         self.result.lines += lines;
         self.result.bytes += bytes;
+        self.result.scan_counts += decode_scan_counts(scan_counts.unwrap_or_default());
         self.read_bytes += read;
         Ok(())
     }
@@ -94,6 +99,7 @@ impl TaskHedge {
 /// Dropping it disconnects, which stops the peer.
 struct RunningTask<P> {
     peer: String,
+    tenant: TenantId,
     part: P,
     started: Instant,
     has_failed: Arc<AtomicBool>,
@@ -109,28 +115,39 @@ impl<P> Drop for RunningTask<P> {
 }
 
 /// The unfinished tasks of one query, oldest first. `P` tells what each evaluates.
-pub struct PeerTasks<'r, P> {
-    rows: &'r TenantRows,
+pub struct PeerTasks<P> {
+    /// Those of any tenant of the query.
+    rows: TenantRows,
     running: Vec<RunningTask<P>>,
+    /// One permit for each peer.
+    turns: HashMap<String, Arc<Semaphore>>,
 }
 
-impl<'r, P: 'r> PeerTasks<'r, P> {
-    pub fn new(rows: &'r TenantRows) -> PeerTasks<'r, P> {
-        PeerTasks { rows, running: Vec::new() }
+impl<P: Clone> PeerTasks<P> {
+    pub fn new(rows: &TenantRows) -> PeerTasks<P> {
+        PeerTasks { rows: rows.clone(), running: Vec::new(), turns: HashMap::new() }
     }
 
-    pub fn spawn(&mut self, peer: String, part: P, call: impl Future<Output = TaskCall> + Send + 'static) {
-        let rows = self.rows;
+    pub fn spawn(
+        &mut self,
+        peer: String,
+        tenant: TenantId,
+        part: P,
+        call: impl Future<Output = TaskCall> + Send + 'static,
+    ) {
+        let rows = &self.rows;
         rows.backends.pushdown_counters.sent.fetch_add(1, Relaxed);
         let answer = TaskAnswer::empty(rows);
         let request = async move { answer.receive(call.await).await };
 
         let has_failed: Arc<AtomicBool> = Arc::default();
         let (hedge, hedged) = mpsc::channel(1);
-        let race = race_with_hedge(rows.backends.clone(), peer.clone(), request.boxed(), has_failed.clone(), hedged);
+        let turn = self.turns.entry(peer.clone()).or_insert_with(|| Arc::new(Semaphore::new(1))).clone();
+        let race =
+            race_with_hedge(rows.backends.clone(), peer.clone(), turn, request.boxed(), has_failed.clone(), hedged);
         let outcome = rows.runtime.spawn(race.in_current_span());
         let hedge = Some(TaskHedge(hedge));
-        self.running.push(RunningTask { peer, part, started: Instant::now(), has_failed, hedge, outcome });
+        self.running.push(RunningTask { peer, tenant, part, started: Instant::now(), has_failed, hedge, outcome });
     }
 
     pub fn is_empty(&self) -> bool {
@@ -148,6 +165,11 @@ impl<'r, P: 'r> PeerTasks<'r, P> {
 
     /// Returns the oldest task that has failed or is late. The caller must evaluate it.
     pub fn start_hedge(&mut self, is_late: impl Fn(&P) -> bool) -> Option<(&P, TaskHedge)> {
+        let (task, hedge) = self.take_hedge(is_late)?;
+        Some((&task.part, hedge))
+    }
+
+    fn take_hedge(&mut self, is_late: impl Fn(&P) -> bool) -> Option<(&RunningTask<P>, TaskHedge)> {
         let backends = &self.rows.backends;
         let task = self.running.iter_mut().find(|task| {
             let is_due = task.started.elapsed() >= backends.splits.hedge_after && is_late(&task.part);
@@ -155,7 +177,7 @@ impl<'r, P: 'r> PeerTasks<'r, P> {
         })?;
         backends.pushdown_counters.hedged.fetch_add(1, Relaxed);
         let hedge = task.hedge.take()?;
-        Some((&task.part, hedge))
+        Some((task, hedge))
     }
 
     pub fn has_answer(&self) -> bool {
@@ -166,35 +188,33 @@ impl<'r, P: 'r> PeerTasks<'r, P> {
     ///
     /// # Errors
     /// The query exceeds a limit, or both the peer and the hedge have failed.
-    pub fn next_answer(&mut self) -> Result<Option<TaskAnswer>, QueryError> {
+    pub fn next_answer(&mut self) -> Result<Option<(P, TaskAnswer)>, QueryError> {
         let any = select_all(self.running.iter_mut().map(|task| &mut task.outcome)).map(|(done, at, _)| (done, at));
         let waited = self.rows.runtime.block_on(async { tokio::time::timeout(WAIT_INTERVAL, any).await });
         let Ok((outcome, at)) = waited else { return Ok(None) };
 
-        self.running.remove(at);
+        let task = self.running.remove(at);
         let answer = outcome.map_err(|_| task_stopped())??;
         self.rows.budget.count_read(answer.read_bytes);
-        Ok(Some(answer))
+        Ok(Some((task.part.clone(), answer)))
     }
 
-    /// Hands the tasks to an engine. Once that has evaluated its own rows, every unfinished task is late.
-    pub fn into_remote(self, evaluate: TaskEvaluator<P>) -> RemoteTasks<'r> {
-        Box::new(move |threads| Ok(self.join_all(evaluate, &threads)?))
-    }
-
-    fn join_all(
+    /// Returns the results of all tasks. The caller has evaluated its own rows, so every unfinished task is late. Blocks.
+    pub fn join_all(
         mut self,
-        evaluate: TaskEvaluator<P>,
+        evaluate: TaskEvaluator<'_, P>,
         threads: &Arc<SpareThreads>,
     ) -> Result<Vec<PartialResult>, QueryError> {
-        let rows = self.rows;
+        // The newest tasks are hedged first: their peers may not have begun them.
+        self.running.reverse();
+        let rows = &self.rows.clone();
         let mut results = Vec::new();
         while !self.is_empty() {
             if !self.has_answer()
-                && let Some((part, hedge)) = self.start_hedge(|_| true)
+                && let Some((sent, hedge)) = self.take_hedge(|_| true)
             {
-                evaluate_hedge(rows, hedge, threads.clone(), &|task| evaluate(&rows.backends, task, part));
-            } else if let Some(TaskAnswer { result, mut charge, .. }) = self.next_answer()? {
+                evaluate_hedge(rows, &sent.tenant, hedge, threads.clone(), &|task| evaluate(task, &sent.part));
+            } else if let Some((_, TaskAnswer { result, mut charge, .. })) = self.next_answer()? {
                 // The engine keeps the messages.
                 charge.release();
                 rows.budget.hold(result.messages.iter().map(Vec::len).sum())?;
@@ -209,10 +229,18 @@ impl<'r, P: 'r> PeerTasks<'r, P> {
 async fn race_with_hedge(
     backends: Arc<QueryBackends>,
     peer: String,
+    turn: Arc<Semaphore>,
     request: impl Future<Output = TaskResult>,
     has_failed: Arc<AtomicBool>,
     mut hedged: mpsc::Receiver<TaskResult>,
 ) -> TaskResult {
+    let _turn = tokio::select! {
+        biased;
+        turn = turn.acquire() => turn,
+        // The peer has not lost, because it was not asked yet.
+        result = hedged.recv() => return result.unwrap_or_else(|| Err(task_stopped())),
+    };
+
     let request = request.map(|result| match result {
         // A query over its limits would fail here too.
         Err(error) if !matches!(error.reason, Reason::Unprocessable | Reason::OverLimit) => {
@@ -232,6 +260,7 @@ async fn race_with_hedge(
 /// Evaluates a task as its peer does, until that one answers. Blocks.
 fn evaluate_hedge(
     rows: &TenantRows,
+    tenant: &TenantId,
     hedge: TaskHedge,
     spare_threads: Arc<SpareThreads>,
     evaluate: &dyn Fn(&ServedTask<'_>) -> Result<(), QueryError>,
@@ -241,8 +270,14 @@ fn evaluate_hedge(
     let answer = Mutex::new(TaskAnswer::empty(rows));
     let send_reply = |reply| lock(&answer).add_reply(reply).map_err(|error| EvalError::Source(error.into()));
 
-    let evaluated =
-        evaluate(&ServedTask { tenant: rows.tenant.clone(), budget, spare_threads, send_reply: &send_reply });
+    let evaluated = evaluate(&ServedTask {
+        backends: rows.backends.clone(),
+        runtime: rows.runtime.clone(),
+        tenant: tenant.clone(),
+        budget,
+        spare_threads,
+        send_reply: &send_reply,
+    });
     hedge.finish(evaluated.map(|()| answer.into_inner().unwrap_or_else(PoisonError::into_inner)));
 }
 

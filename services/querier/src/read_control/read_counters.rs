@@ -1,9 +1,7 @@
 //! Counts the rows that a query reads, for the statistics of its answer.
 
-use crate::read_control::read_budget::ReadBudget;
-use eval::source::{PartialResult, RowBatch, RowProducer, SourceError};
+use eval::source::{PartialResult, RowBatch, SourceError};
 use model::{LogPage, SeriesSamples};
-use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// Counts rows between the store and the engine.
@@ -17,12 +15,6 @@ pub struct ReadCounters {
 }
 
 impl ReadCounters {
-    pub fn count_page(&self, page: &Result<LogPage, SourceError>) {
-        if let Ok(page) = page {
-            self.count_lines(page);
-        }
-    }
-
     /// Rows stored as templates are counted without decoding their lines, so their bytes are unknown.
     pub fn count_rows(&self, rows: &RowBatch<'_>) {
         match rows {
@@ -39,24 +31,7 @@ impl ReadCounters {
                 add_count(&self.pages, 1);
                 add_count(&self.lines, part.times().len());
             }
-            RowBatch::Partial(_) => {}
         }
-    }
-
-    /// Returns a producer that counts its rows and stops when the query is cancelled.
-    pub fn wrap_producer<'a>(&'a self, visit: RowProducer<'a>, budget: &'a ReadBudget) -> RowProducer<'a> {
-        Box::new(move |take| {
-            let mut ended = Ok(());
-            visit(&mut |rows| {
-                ended = budget.check();
-                if ended.is_err() {
-                    return ControlFlow::Break(());
-                }
-                self.count_rows(&rows);
-                take(rows)
-            })?;
-            Ok(ended?)
-        })
     }
 
     /// Adds the counts of a partial result from another member.
@@ -66,7 +41,7 @@ impl ReadCounters {
         }
     }
 
-    fn count_lines(&self, page: &LogPage) {
+    pub fn count_lines(&self, page: &LogPage) {
         add_count(&self.pages, 1);
         add_count(&self.lines, page.len());
         add_count(&self.bytes, page.text.len() + page.metadata.iter().map(|m| m.packed().len()).sum::<usize>());

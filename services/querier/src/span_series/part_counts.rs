@@ -2,7 +2,7 @@
 
 use crate::error::QueryError;
 use crate::object_cache::object_readers::VisibleSpanCounts;
-use crate::read_control::parallel_reads::{MAX_PARALLEL_SOURCES, map_in_parallel, map_on_threads};
+use crate::read_control::parallel_reads::{map_in_parallel, map_on_threads};
 use crate::read_control::read_budget::MemoryCharge;
 use crate::rows::tenant_rows::TenantRows;
 use crate::trace_rows::trace_reader::TraceReader;
@@ -13,6 +13,8 @@ use stored_traces::{TracePart, column_error, traceql_error};
 
 /// A query pairs all open ends of backlogs if it has this much memory for each, about twice what they take.
 const QUERY_BYTES_PER_END: usize = 768;
+/// How many parts are searched for repeated spans at a time.
+const MAX_PARALLEL_SEARCHES: usize = 8;
 
 /// The counts of the visible spans of some parts, in their order. They are charged to the query until this is dropped.
 pub struct LoadedSpanCounts {
@@ -25,7 +27,7 @@ pub struct LoadedSpanCounts {
 /// Returns parts of one tenant that have each span once, however often it was sent.
 pub fn drop_repeats(parts: &[Arc<TracePart>]) -> Result<Vec<Arc<TracePart>>, QueryError> {
     let needs_reads = |part: &Arc<TracePart>| !part.has_cached_repeats(parts);
-    let found = map_on_threads(2 * MAX_PARALLEL_SOURCES, parts, needs_reads, |part| Ok(part.find_repeats(parts)?))?;
+    let found = map_on_threads(MAX_PARALLEL_SEARCHES, parts, needs_reads, |part| Ok(part.find_repeats(parts)?))?;
     Ok(stored_traces::hide_repeats(parts, &found)?)
 }
 

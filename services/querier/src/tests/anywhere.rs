@@ -1,5 +1,7 @@
 //! Random queries over random rows, compared with a source that has all rows in one place.
 
+mod combined_features;
+
 use super::*;
 
 /// Sums the number of lines at each time.
@@ -119,7 +121,7 @@ proptest! {
             parallel_after: std::time::Duration::ZERO,
             ..logql::LogqlOptions::default()
         };
-        let everywhere = world.log_reader();
+        let everywhere = world.lines();
         let one_place = single_log_source(&all);
         let end = (start + 8 * step) * SECOND;
         let start = start * SECOND;
@@ -146,7 +148,7 @@ proptest! {
             let lines = every.iter().flat_map(|stream| &stream.entries).map(|entry| (entry.time_ns / step * step, 1));
             prop_assert_eq!(count_by_time(counts.map(|(time, lines)| (*time, *lines))), count_by_time(lines), "{}", text);
         }
-        check_label_values(&everywhere, &["", "app", "nobody"])?;
+        check_label_values(&world.log_reader(), &["", "app", "nobody"])?;
         let (asked, failed) = world.peer_task_counts();
         if works.iter().all(|works| *works) {
             prop_assert_eq!(failed, excused, "of {}", asked);

@@ -4,7 +4,7 @@ use super::random_logs::{self, Row, SECOND};
 use super::{PointMap, RUNTIME, TestWorld, any_choices, append_lines, collect_points, find_difference};
 use super::{single_log_source, spread_lines};
 use crate::federation::FederatedRows;
-use crate::log_rows::log_reader::LogReader;
+use crate::log_reader::LogReader;
 use crate::read_control::read_counters::ReadCounters;
 use crate::rows::tenant_rows::TenantScope;
 use axum::body::{Body, to_bytes};
@@ -71,8 +71,7 @@ fn lines_read(scope: TenantScope, text: &str, times: QueryTimes, options: &Logql
     let counters = Arc::new(ReadCounters::default());
     let _within = RUNTIME.enter();
     let rows = |counters| {
-        let rows = FederatedRows::<LogReader>::new(std::slice::from_ref(&scope), scope.budget.clone(), counters);
-        if text.contains("detected_level") { rows.with_levels() } else { rows }
+        FederatedRows::<LogReader>::new(std::slice::from_ref(&scope), scope.budget.clone(), counters).lines()
     };
     let want =
         evaluate(&rows(Arc::default()), text, times, &LogqlOptions { caches_partials: false, ..options.clone() });
@@ -144,7 +143,7 @@ fn limits_apply_to_cached_series() {
     let world = flushed_world();
     let _within = RUNTIME.enter();
     let text = r#"sum by (size) (count_over_time({app="api"} | json [10s]))"#;
-    let ask = |second, options| evaluate(&world.log_reader(), text, steps_from(second), &options).map(|all| all.len());
+    let ask = |second, options| evaluate(&world.lines(), text, steps_from(second), &options).map(|all| all.len());
     assert_eq!(ask(110, caching()), Ok(1_000));
     assert_eq!(ask(110, LogqlOptions { max_series: 999, ..caching() }), Err(LogqlError::TooManySeries { limit: 999 }));
     assert!(ask(110, LogqlOptions { max_memory: 100_000, ..caching() }).is_err());
@@ -221,7 +220,7 @@ fn no_store_skips_the_cache() {
 }
 
 #[test]
-fn explained_queries_count_all_rows_despite_cached_results() {
+fn an_explanation_shows_the_plan_that_ran() {
     let world = flushed_world();
     let _within = RUNTIME.enter();
     let routes = crate::router(world.querier(Arc::new(LimitTable::new(&LimitOverrides::default()))));
@@ -235,13 +234,20 @@ fn explained_queries_count_all_rows_despite_cached_results() {
     };
 
     let by_level = r#"sum by (level) (count_over_time({app="api"} | json [300s]))"#;
-    for (path, query) in [
-        ("query?time=200.0", by_level),
-        ("query_range?start=100.0&end=200.0&step=20", by_level),
-        ("query_range?start=0.0&end=200.0", r#"{app="api"} | json | size < 3"#),
+    let sources = |data: &serde_json::Value| -> Vec<serde_json::Value> {
+        data["explain"]["reads"].as_array().expect("a list").iter().map(|read| read["source"].clone()).collect()
+    };
+    for (path, query, [first_source, second_source]) in [
+        ("query?time=200.0", by_level, ["row_groups", "cached_row_groups"]),
+        ("query_range?start=100.0&end=200.0&step=20", by_level, ["row_groups", "cached_row_groups"]),
+        ("query_range?start=0.0&end=200.0", r#"{app="api"} | json | size < 3"#, ["objects", "objects"]),
     ] {
-        let plain = fetch_data(path, query, "false").expect("data");
         let explained = fetch_data(path, query, "true").expect("data");
+        let plain = fetch_data(path, query, "false").expect("data");
+        let again = fetch_data(path, query, "true").expect("data");
+        assert_eq!(sources(&explained), ["heads", first_source], "{path}");
+        assert_eq!(sources(&again), ["heads", second_source], "{path}");
+        assert_eq!(again["explain"]["counts"]["rows_read"], plain["stats"]["summary"]["totalLinesProcessed"], "{path}");
         assert!(plain.get("explain").is_none(), "{path}");
         assert_eq!(explained["result"], plain["result"], "{path}");
         assert_eq!(explained["explain"]["plans"][0]["selector"], r#"{app="api"}"#, "{path}");
@@ -277,7 +283,7 @@ proptest! {
             let options = LogqlOptions { spare_threads: Arc::new(move || has_threads.then(|| Box::new(()) as _)), ..caching() };
             for times in [QueryTimes::Range { start: steps * step, step }, QueryTimes::Instant((steps + 4) * step + nanos)] {
                 for text in &texts {
-                    let got = evaluate(&world.log_reader(), text, times, &options);
+                    let got = evaluate(&world.lines(), text, times, &options);
                     let want = evaluate(&one_place, text, times, &options);
                     prop_assert_eq!(find_difference(got, want, 1e-9), None, "{} at {:?}", text, times);
                 }

@@ -69,7 +69,8 @@ proptest! {
         let order = if newest { LogDirection::Backward } else { LogDirection::Forward };
         for state in ["hidden", "rewritten", "processed"] {
             advance_deletion(&world, shards, &requests, state);
-            let everywhere = world.log_reader();
+            let reader = world.log_reader();
+            let everywhere = reader.lines();
             let start = 0;
             let end = 110 * SECOND;
             let step = 10 * SECOND;
@@ -83,9 +84,9 @@ proptest! {
                 let ask = |source: &dyn LogSource| logql::select_entries(source, &expr, start, end, limit, order, &options);
                 prop_assert_eq!(ask(&everywhere), ask(&one_place), "{}: {}", state, text);
             }
-            let series = everywhere.series(&[], TimeRange::ALL).expect("answers");
+            let series = reader.series(&[], TimeRange::ALL).expect("answers");
             prop_assert_eq!(&series, &streams, "{}", state);
-            check_label_values(&everywhere, &["", "app"])?;
+            check_label_values(&reader, &["", "app"])?;
         }
     }
 
@@ -105,7 +106,8 @@ proptest! {
             ShorterRetention::new(Signal::Logs, LINE_SELECTORS[*at].0, Duration::from_secs(*keep))
         };
         let retention = RetentionSettings { shorter: shorter.iter().map(of).collect(), ..RetentionSettings::default() };
-        let everywhere = LogReader::new(world.scope_with_retention(retention, 110_000));
+        let reader = LogReader::new(world.scope_with_retention(retention, 110_000));
+        let everywhere = reader.lines();
         let has_passed = |row: &Row| {
             shorter.iter().any(|(at, keep)| row.time < (110 - *keep as i64) * SECOND && LINE_SELECTORS[*at].1(row))
         };
@@ -126,7 +128,7 @@ proptest! {
             let ask = |source: &dyn LogSource| logql::select_entries(source, &expr, start, end, limit, order, &options);
             prop_assert_eq!(ask(&everywhere), ask(&one_place), "{}", text);
         }
-        check_label_values(&everywhere, &["", "app"])?;
+        check_label_values(&reader, &["", "app"])?;
     }
 
     #[test]

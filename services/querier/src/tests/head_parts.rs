@@ -3,6 +3,9 @@
 use super::*;
 use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryContext;
+use crate::log_reader::PlannedLogs;
+use crate::log_rows::line_counts;
+use eval::source::{LineSelection, LogRead, PageScans, SearchOptions};
 use std::sync::atomic::AtomicBool;
 
 const LINES: i64 = 600;
@@ -21,31 +24,30 @@ fn world_with_parts() -> Arc<TestWorld> {
     Arc::new(world)
 }
 
-fn all_lines() -> LogSelection {
-    LogSelection {
-        matchers: Vec::new(),
-        range: TimeRange::ALL,
-        contains: Vec::new(),
-        hints: Default::default(),
-        needs_lines: true,
-        direction: LogDirection::Forward,
-        limit: None,
-        cutoff: None,
-        time_grid: TimeGrid::ALL,
-        partials: None,
-    }
+fn search_all(lines: &PlannedLogs) -> Result<PageScans<'_>, SourceError> {
+    let search = SearchOptions { direction: LogDirection::Forward, limit: None, cutoff: None, encode_task: None };
+    lines.search_lines(&LogRead::new(LineSelection::all()), &search)
 }
 
-fn count_lines(pages: PageIter<'_>) -> Result<i64, SourceError> {
-    pages.map(|page| Ok(page?.len() as i64)).sum()
+fn count_lines(scans: PageScans<'_>) -> Result<i64, SourceError> {
+    let mut lines = 0;
+    for scan in scans {
+        for page in scan? {
+            lines += page?.len() as i64;
+        }
+    }
+    Ok(lines)
 }
 
 #[test]
 fn lines_that_parts_and_pending_batches_repeat_count_once() {
     let world = world_with_parts();
     let _within = RUNTIME.enter();
-    let rows = world.log_reader();
-    assert_eq!(count_lines(LogSource::select(&rows, &all_lines()).expect("pages")).expect("lines"), LINES);
+    let rows = world.lines();
+    let mut lines = 0;
+    let add = |_: &Labels, counts: &[(i64, u64)]| lines += counts.iter().map(|(_, count)| *count as i64).sum::<i64>();
+    line_counts::count_lines(&rows, &[], TimeRange::ALL, None, add).expect("counts");
+    assert_eq!(lines, LINES);
     let expr = logql::parse(r#"sum(count_over_time({app=~".+"} | json | size > 0 [1h]))"#).expect("a query");
     let counted = logql::evaluate_range(&rows, &expr, LINES * SECOND, LINES * SECOND, SECOND, &Default::default());
     assert_eq!(collect_points(counted.expect("counts")).into_values().collect::<Vec<_>>(), [LINES as f64]);
@@ -55,9 +57,8 @@ fn lines_that_parts_and_pending_batches_repeat_count_once() {
 fn a_part_that_is_flushed_during_a_query_is_still_read() {
     let world = world_with_parts();
     let _within = RUNTIME.enter();
-    let rows = world.log_reader();
-    let newest = LogSelection { limit: Some(usize::MAX - 1), ..all_lines() };
-    let pages = LogSource::select(&rows, &newest).expect("pages");
+    let rows = world.lines();
+    let pages = search_all(&rows).expect("pages");
     world.write_segment(0);
     world.drop_flushed(0);
     assert!(count_lines(pages).expect("lines") >= LINES);
@@ -73,7 +74,8 @@ fn a_query_runs_again_if_a_part_is_gone() {
     let is_second = Arc::new(AtomicBool::new(false));
     let count = move |context: &QueryContext| {
         let was_second = is_second.swap(true, Relaxed);
-        let pages = LogSource::select(&context.logs, &LogSelection { limit: Some(usize::MAX - 1), ..all_lines() })?;
+        let lines = context.logs.lines();
+        let pages = search_all(&lines)?;
         if !was_second {
             world.write_segment(0);
             world.drop_flushed(0);

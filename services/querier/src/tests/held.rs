@@ -2,7 +2,7 @@
 
 use super::{RUNTIME, Row, SECOND, TestWorld, append_lines, append_samples};
 use crate::federation::FederatedRows;
-use crate::log_rows::log_reader::LogReader;
+use crate::log_reader::LogReader;
 use crate::metric_rows::series_reader::SeriesReader;
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::signal_reader::SignalReader;
@@ -105,12 +105,17 @@ fn a_log_query_respects_the_read_limit() {
     let lines = logql::parse(r#"{app="api"} |~ "l.ne""#).expect("a query");
     let options = LogqlOptions::default();
     let count = |most| {
-        logql::evaluate_instant(&rows_with_read_limit::<LogReader>(&world, most), &numbers, 3_600 * SECOND, &options)
+        logql::evaluate_instant(
+            &rows_with_read_limit::<LogReader>(&world, most).lines(),
+            &numbers,
+            3_600 * SECOND,
+            &options,
+        )
     };
     let list = |most| {
         let order = eval::source::LogDirection::Forward;
         logql::select_entries(
-            &rows_with_read_limit::<LogReader>(&world, most),
+            &rows_with_read_limit::<LogReader>(&world, most).lines(),
             &lines,
             0,
             i64::MAX,

@@ -1,19 +1,8 @@
 //! Log queries read no more than they need.
 
 use super::*;
-use log_columns::{CountedLabels, ScanHints};
-
-/// Counts the pages and lines that a query reads.
-struct PageCounter(LogReader, AtomicUsize, AtomicUsize);
-
-impl LogSource for PageCounter {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        Ok(Box::new(LogSource::select(&self.0, selection)?.inspect(|page| {
-            self.1.fetch_add(1, Relaxed);
-            self.2.fetch_add(page.as_ref().map_or(0, |page| page.len()), Relaxed);
-        })))
-    }
-}
+use eval::source::{LogRead, visit_rows};
+use log_columns::{CountedLabels, LineSelection, ScanHints};
 
 #[test]
 fn objects_beyond_the_limit_are_not_read() {
@@ -34,15 +23,15 @@ fn objects_beyond_the_limit_are_not_read() {
     let _within = RUNTIME.enter();
     let expr = logql::parse(r#"{app="api"} | json | status >= 500"#).expect("a query");
     for order in [LogDirection::Backward, LogDirection::Forward] {
-        let source = PageCounter(world.log_reader(), AtomicUsize::default(), AtomicUsize::default());
+        let source = world.lines();
         let found = logql::select_entries(&source, &expr, 0, i64::MAX, 10, order, &logql::LogqlOptions::default());
         let mut times: Vec<i64> = found.expect("lines").iter().flat_map(|s| &s.entries).map(|e| e.time_ns).collect();
         times.sort();
         let first = if order == LogDirection::Backward { 20 * 90 + 9 - 18 } else { 1 };
         assert_eq!(times, (0..10).map(|at| (first + at * 2) * SECOND).collect::<Vec<_>>(), "{order:?}");
         // The store has 2,000 lines in 20 batches, of which two are in a head.
-        let pages = source.1.into_inner();
-        let lines = source.2.into_inner();
+        let pages = source.observers.counters.pages();
+        let lines = source.observers.counters.lines();
         assert!(lines <= 150 && pages <= 8, "{order:?}: {lines} lines in {pages} pages");
     }
 }
@@ -60,12 +49,12 @@ fn overlapping_objects_share_the_limit() {
     }
     let _within = RUNTIME.enter();
     let expr = logql::parse(r#"{app="api"}"#).expect("a query");
-    let source = PageCounter(world.log_reader(), AtomicUsize::default(), AtomicUsize::default());
+    let source = world.lines();
     let options = logql::LogqlOptions::default();
     let found = logql::select_entries(&source, &expr, 0, i64::MAX, 20, LogDirection::Backward, &options);
     let times: Vec<i64> = found.expect("lines")[0].entries.iter().map(|entry| entry.time_ns).collect();
     assert_eq!(times, (940..950).chain(10_000..10_010).rev().collect::<Vec<_>>());
-    assert!(source.2.into_inner() <= 40);
+    assert!(source.observers.counters.lines() <= 40);
 }
 
 #[test]
@@ -80,7 +69,7 @@ fn rows_are_counted_per_tick_without_reading_times() {
         world.drop_flushed(0);
     }
     let _within = RUNTIME.enter();
-    let everywhere = world.log_reader();
+    let everywhere = world.lines();
     let memory = single_log_source(&rows);
     let check = |text: &str, start: i64, step: i64| {
         let expr = logql::parse(text).expect("a query");
@@ -104,40 +93,21 @@ fn rows_are_counted_per_tick_without_reading_times() {
         check(r#"sum by (level) (count_over_time({app=~".+"} | json [1m]))"#, start, 60 * SECOND);
     }
     let counted = |range: TimeRange, step: i64| {
-        let matchers = Vec::new();
-        let contains = Vec::new();
-        let needs_lines = false;
-        let direction = LogDirection::Forward;
-        let limit = None;
-        let cutoff = None;
-        let ticks = TimeGrid { step, phase: 0 };
-        let selection = LogSelection {
-            matchers,
-            range,
-            contains,
-            hints: ScanHints { counted_labels: Some(CountedLabels(None)), ..ScanHints::default() },
-            needs_lines,
-            direction,
-            limit,
-            cutoff,
-            time_grid: ticks,
-            partials: None,
-        };
+        let hints = ScanHints { counted_labels: Some(CountedLabels(None)), ..ScanHints::default() };
+        let read = LogRead::new(LineSelection { range, hints, needs_lines: false, ..LineSelection::all() });
         let mut all = (0, 0);
-        for visit in everywhere.select_rows(&selection, 1).expect("rows") {
-            let take = &mut |rows: RowBatch<'_>| {
-                match rows {
-                    RowBatch::Counted(counted) => {
-                        all.0 += counted.counts.iter().map(|(_, count)| *count as usize).sum::<usize>()
-                    }
-                    RowBatch::Lines(page) => all.1 += page.len(),
-                    RowBatch::Stored(batch) => all.1 += batch.times().len(),
-                    RowBatch::Summed(_) | RowBatch::Partial(_) => panic!("nobody asked for these"),
+        let visited = visit_rows(&everywhere, &read, TimeGrid { step, phase: 0 }, |rows| {
+            match rows {
+                RowBatch::Counted(counted) => {
+                    all.0 += counted.counts.iter().map(|(_, count)| *count as usize).sum::<usize>()
                 }
-                std::ops::ControlFlow::Continue(())
-            };
-            visit(take).expect("rows");
-        }
+                RowBatch::Lines(page) => all.1 += page.len(),
+                RowBatch::Stored(batch) => all.1 += batch.times().len(),
+                RowBatch::Summed(_) => panic!("nobody asked for these"),
+            }
+            Ok::<(), SourceError>(())
+        });
+        visited.expect("rows");
         all
     };
     assert_eq!(counted(TimeRange::ALL, SECOND), (900, 0));
@@ -145,7 +115,9 @@ fn rows_are_counted_per_tick_without_reading_times() {
     assert_eq!(counted(TimeRange::new(1, 60 * SECOND), 60 * SECOND), (779, 0));
     // The last half second is in the last of three objects.
     assert_eq!(counted(TimeRange::new(1, 60 * SECOND + SECOND / 2), SECOND), (599, 186));
-    // Rows are hidden individually, so counts cannot be used.
+    // Rows are hidden individually, so their row groups cannot be counted. Those of the other objects can.
+    world.request_delete(r#"{app="api"} |= "row 7""#, TimeRange::new(50 * SECOND, i64::MAX));
+    assert_eq!(counted(TimeRange::ALL, SECOND), (600, 200));
     world.request_delete(r#"{app="api"} |= "row 7""#, TimeRange::ALL);
     assert_eq!(counted(TimeRange::ALL, SECOND).0, 0);
 }

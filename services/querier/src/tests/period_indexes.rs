@@ -40,7 +40,7 @@ fn check(world: &TestWorld, rows: &[Row], stages: &str) -> log_columns::ScanCoun
     };
 
     let options = logql::LogqlOptions::default();
-    let found = ask(&world.log_reader(), &options);
+    let found = ask(&world.lines(), &options);
     let want = ask(&single_log_source(rows), &logql::LogqlOptions::default());
     assert_eq!(found.0, want.0, "{stages}");
     assert_eq!(find_difference(found.1, want.1, 0.0), None, "{stages}");
@@ -87,7 +87,7 @@ fn a_search_that_ends_early_does_not_ask_for_older_objects() {
     let _within = RUNTIME.enter();
     let expr = logql::parse(r#"{app="api"} |= "newer""#).expect("a query");
     let options = logql::LogqlOptions::default();
-    logql::select_entries(&world.log_reader(), &expr, 0, i64::MAX, 3, LogDirection::Backward, &options).expect("lines");
+    logql::select_entries(&world.lines(), &expr, 0, i64::MAX, 3, LogDirection::Backward, &options).expect("lines");
     assert_eq!(options.scan_stats.counts().objects_skipped, 0);
 }
 
@@ -108,7 +108,7 @@ fn a_label_filter_finds_the_labels_of_streams() {
 
     let _within = RUNTIME.enter();
     let expr = logql::parse(r#"{app="api"} | logfmt | pod="checkout""#).expect("a query");
-    let found = logql::select_entries(&world.log_reader(), &expr, 0, 9, 9, LogDirection::Forward, &Default::default());
+    let found = logql::select_entries(&world.lines(), &expr, 0, 9, 9, LogDirection::Forward, &Default::default());
     assert_eq!(found.expect("lines").len(), 1);
 }
 

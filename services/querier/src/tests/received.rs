@@ -34,7 +34,7 @@ fn expected_lines(rows: &[&Row], limit: usize, order: LogDirection) -> StreamLin
 
 fn query_lines(world: &TestWorld, range: TimeRange, limit: usize, order: LogDirection) -> StreamLines {
     let expr = logql::parse(r#"{app=~".+"}"#).expect("a query");
-    let rows = world.log_reader();
+    let rows = world.lines();
     let options = logql::LogqlOptions::default();
     let found = logql::select_entries(&rows, &expr, range.min, range.max, limit, order, &options).expect("lines");
     let lines = |entries: Vec<logql::LogEntry>| entries.into_iter().map(|entry| (entry.time_ns, entry.line)).collect();
@@ -45,8 +45,8 @@ fn query_lines(world: &TestWorld, range: TimeRange, limit: usize, order: LogDire
 fn query_counts(world: &TestWorld, text: &str) -> BTreeMap<Labels, f64> {
     let expr = logql::parse(text).expect("a query");
     let options = logql::LogqlOptions::default();
-    let value = logql::evaluate_range(&world.log_reader(), &expr, 200 * SECOND, 200 * SECOND, SECOND, &options)
-        .expect("numbers");
+    let value =
+        logql::evaluate_range(&world.lines(), &expr, 200 * SECOND, 200 * SECOND, SECOND, &options).expect("numbers");
     collect_points(value).into_iter().map(|((labels, _), count)| (labels, count)).collect()
 }
 

@@ -49,9 +49,10 @@ fn flush_rows(world: &TestWorld, rows: &[&Row]) {
 
 fn evaluate(reader: &LogReader, query: &str, range: TimeRange, step: i64) -> PointMap {
     let expr = logql::parse(&format!("{query} [{}ms]))", step / 1_000_000)).expect("a query");
-    let reader = if query.contains("detected_level") { reader.clone().with_levels() } else { reader.clone() };
     let options = logql::LogqlOptions::default();
-    collect_points(logql::evaluate_range(&reader, &expr, range.min, range.max, step, &options).expect("evaluates"))
+    collect_points(
+        logql::evaluate_range(&reader.lines(), &expr, range.min, range.max, step, &options).expect("evaluates"),
+    )
 }
 
 fn count_by_step(reader: &LogReader, range: TimeRange, step: Option<i64>) -> BTreeMap<(Labels, i64), u64> {
@@ -61,7 +62,7 @@ fn count_by_step(reader: &LogReader, range: TimeRange, step: Option<i64>) -> BTr
             *all.entry((labels.clone(), step.map_or(0, |step| time / step))).or_default() += lines;
         }
     };
-    count_lines(reader, &[], range, step, add).expect("counts");
+    count_lines(&reader.lines(), &[], range, step, add).expect("counts");
     all
 }
 
@@ -73,7 +74,7 @@ fn reports(reader: &LogReader, matchers: &[Matcher], interval: SecondsInterval) 
 fn reports_of(reader: &LogReader, request: &SummaryRequest) -> serde_json::Value {
     let matchers = &request.matchers[..];
     let interval = request.interval;
-    let (summaries, complete_since) = summarize_logs(reader, request, &|| None).expect("summaries");
+    let (summaries, complete_since) = summarize_logs(reader.rows(), request, &|| None).expect("summaries");
     let summaries = &summaries[..];
     let measured = &BTreeMap::new();
     let verdicts = insights::judge_applications(&HealthInput {
@@ -129,7 +130,7 @@ fn a_short_range_with_many_rows_is_not_read() {
     let mut request = SummaryRequest::new(&[], SecondsInterval { start: 0, end: 900 }, 0, 0);
     for max_zoomed_rows in [59, 61] {
         request.max_zoomed_rows = max_zoomed_rows;
-        summarize_logs(&world.log_reader(), &request, &|| None).expect("summaries");
+        summarize_logs(world.log_reader().rows(), &request, &|| None).expect("summaries");
         assert_eq!(world.scope().backends.object_readers.is_empty(), max_zoomed_rows < 60);
     }
 }
@@ -165,7 +166,7 @@ fn summaries_that_do_not_fit_are_folded_into_one() {
     let reader = world.log_reader();
     let whole = SummaryRequest::for_overview(&[], SecondsInterval { start: 0, end: 7200 }, 0);
     let folded = SummaryRequest { max_folded_bytes: 0, ..whole.clone() };
-    let count = |request: &SummaryRequest| summarize_logs(&reader, request, &|| None).expect("summaries").0.len();
+    let count = |request: &SummaryRequest| summarize_logs(reader.rows(), request, &|| None).expect("summaries").0.len();
     assert_eq!(count(&folded) + 4, count(&whole));
     assert_eq!(reports_of(&reader, &folded)[0], reports_of(&reader, &whole)[0]);
 }

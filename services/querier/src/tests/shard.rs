@@ -5,9 +5,11 @@ use super::world::tenant;
 use block::TenantPart;
 use builtin_signals::series_projection;
 use bytes::Bytes;
-use eval::source::{LogSelection, LogSource, PageIter, SourceError};
+use eval::source::{PageIter, PageSource, SourceError};
 use model::{SeriesSamples, ShardId, TimeRange};
 use std::sync::Arc;
+use stored_logs::added_labels::{AddedLabels, RowLabeler};
+use stored_logs::task_envelope::TaskEnvelope;
 use tonic::Status;
 use transport::v1::select_reply::Reply as Rows;
 use transport::{rows, status, v1};
@@ -18,8 +20,8 @@ pub enum TestHead {
     Traces(TestSpanHead),
 }
 
-/// The shard whose leader runs an older version: it does not know the newest kind of query, ignores hints, and sends
-/// each reply in its own message.
+/// The shard whose leader runs an older version: it does not know the newest kind of query or envelopes, ignores hints,
+/// and sends each reply in its own message.
 pub const OUTDATED_SHARD: u32 = 2;
 
 pub struct TestShard {
@@ -106,14 +108,17 @@ impl TestShard {
                     let selection = logs::LineSelection { matchers, range: stored, ..logs::LineSelection::all() };
                     let pages = view.pages(&tenant, &selection);
                     replies.extend(pages.map(|page| Rows::Logs(rows::encode_log_page(page.expect("a page")))));
-                    range.min = range.min.max(after + 1);
+                    range.min = range.min.max(after.saturating_add(1));
                 }
-                let source = HeadLineSource(view, range);
-                let folded =
-                    logql::evaluate_task(&source, &request.argument, &logql::LogqlOptions::default(), &mut |message| {
-                        replies.push(Rows::Encoded(message.into()));
-                        Ok(())
-                    });
+                let (envelope, task) = match self.id.index {
+                    OUTDATED_SHARD => (TaskEnvelope::default(), &request.argument[..]),
+                    _ => TaskEnvelope::open(&request.argument).expect("an envelope"),
+                };
+                let source = HeadLineSource { view, tenant, range, added: envelope.added };
+                let folded = logql::evaluate_task(&source, task, &logql::LogqlOptions::default(), &mut |message| {
+                    replies.push(Rows::Encoded(message.into()));
+                    Ok(())
+                });
                 if let Err(error) = folded {
                     return (replies, Err(status::grpc_status(error.reason(), error.to_string())));
                 }
@@ -196,14 +201,18 @@ pub fn name_tenant_shards(shards: &[TestShard], asked: ShardId, position: &mut v
 }
 
 /// The lines of a head.
-struct HeadLineSource(logs::LogHeadView, TimeRange);
+struct HeadLineSource {
+    view: logs::LogHeadView,
+    tenant: model::TenantId,
+    range: TimeRange,
+    added: AddedLabels,
+}
 
-impl LogSource for HeadLineSource {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        let selection = logs::LineSelection {
-            range: selection.range.intersect(self.1),
-            ..stored_logs::row_batches::line_selection(selection)
-        };
-        Ok(Box::new(self.0.pages(&tenant(), &selection).map(|page| Ok(page.expect("a page")))))
+impl PageSource for HeadLineSource {
+    fn pages(&self, selection: &logs::LineSelection) -> Result<PageIter<'_>, SourceError> {
+        let (labeler, mut stored) = RowLabeler::new(self.tenant.clone(), self.added.clone(), selection);
+        stored.range = stored.range.intersect(self.range);
+        let pages = self.view.pages(&self.tenant, &stored);
+        Ok(Box::new(pages.filter_map(move |page| labeler.label_page(page.expect("a page"))).map(Ok)))
     }
 }

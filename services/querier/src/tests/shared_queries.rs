@@ -1,7 +1,8 @@
 //! Other queriers take part in searches, and neither their speed nor their failures change an answer.
 
 use super::*;
-use crate::log_rows::shared_search::{SearchQuery, SearchedFraction};
+use crate::log_execution::read_observers::SearchedFraction;
+use crate::log_reader::PlannedLogs;
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::TenantScope;
 use logql::{LinePreview, LogqlError, LogqlOptions, StreamEntries};
@@ -32,10 +33,9 @@ impl<'t> TestSearch<'t> {
         logql::select_entries(source, &expr, 0, i64::MAX, self.limit, self.order, &self.options)
     }
 
-    fn run_shared(&self, mut reader: LogReader) -> Result<Vec<StreamEntries>, LogqlError> {
-        let expr = logql::parse(self.text).expect("a query");
-        reader.share_search(SearchQuery { expr, limit: self.limit, now: 0, searched: self.searched.clone() });
-        self.run_alone(&reader)
+    fn run_shared(&self, mut lines: PlannedLogs) -> Result<Vec<StreamEntries>, LogqlError> {
+        lines.observers.searched = self.searched.clone();
+        self.run_alone(&lines)
     }
 }
 
@@ -63,7 +63,7 @@ fn a_search_ends_at_its_cutoff() {
     let _within = RUNTIME.enter();
     let search = TestSearch { searched: Some(Arc::default()), ..TestSearch::new(RARE_LINES, 3) };
 
-    assert_eq!(search.run_shared(world.log_reader()), search.run_alone(&memory));
+    assert_eq!(search.run_shared(world.lines()), search.run_alone(&memory));
     assert_eq!(opened_objects(&world), 3);
 }
 
@@ -75,7 +75,7 @@ fn the_first_querier_does_not_open_what_peers_search() {
     world.add_queriers(&[true; 40]);
     let search = TestSearch::new(RARE_LINES, 100);
 
-    assert_eq!(search.run_shared(world.log_reader()), search.run_alone(&memory));
+    assert_eq!(search.run_shared(world.lines()), search.run_alone(&memory));
     assert!(opened_objects(&world) < OBJECTS as usize);
     assert!(matches!(world.peer_task_counts(), (40.., 0)), "{:?}", world.peer_task_counts());
 }
@@ -100,15 +100,14 @@ fn a_long_count_is_divided_by_time_and_counts_repeated_lines_once() {
     };
     let want = count(&single_log_source(&rows));
     world.add_queriers(&[true, true]);
-    assert_eq!(count(&world.log_reader()), want);
+    assert_eq!(count(&world.lines()), want);
     assert_eq!(world.peer_task_counts(), (2, 0));
     assert!(opened_objects(&world) < 40);
 
     // The head repeats lines of several slices, and a querier refuses its task.
     append_lines(&world, 0, &[&rows[3], &rows[200], &rows[400]]);
     world.add_queriers(&[false]);
-    assert_eq!(count(&world.log_reader()), want);
-    assert_eq!(count(&world.log_reader().with_levels()), want);
+    assert_eq!(count(&world.lines()), want);
 }
 
 #[test]
@@ -120,7 +119,7 @@ fn a_single_large_object_is_divided() {
 
     for order in [LogDirection::Backward, LogDirection::Forward] {
         let search = TestSearch { order, ..TestSearch::new(r#"{app="api"} |= "row""#, 2_900) };
-        assert_eq!(search.run_shared(world.log_reader()), search.run_alone(&memory));
+        assert_eq!(search.run_shared(world.lines()), search.run_alone(&memory));
     }
     assert!(matches!(world.peer_task_counts(), (4.., 0)), "{:?}", world.peer_task_counts());
 }
@@ -137,7 +136,7 @@ fn a_running_search_shows_its_lines_and_its_progress() {
     search.options.preview =
         Some(LinePreview { interval: Duration::ZERO, max_bytes: usize::MAX, show: Arc::new(show) });
 
-    search.run_shared(world.log_reader()).expect("lines");
+    search.run_shared(world.lines()).expect("lines");
     let (counts, fractions): (Vec<usize>, Vec<Option<f64>>) = lock(&reports).iter().copied().unzip();
     assert_eq!(counts, (1..=OBJECTS as usize).collect::<Vec<_>>());
     assert!(fractions.is_sorted() && fractions.first() < fractions.last(), "{fractions:?}");
@@ -152,7 +151,7 @@ fn a_cancelled_search_disconnects_from_its_peers() {
     let budget = ReadBudget::new(ByteSize(u64::MAX), ByteSize(u64::MAX), Arc::new(move || open.receiver_count() > 0));
 
     let reader = LogReader::new(TenantScope { budget, ..world.scope() });
-    assert!(TestSearch::new(RARE_LINES, 100).run_shared(reader).is_err());
+    assert!(TestSearch::new(RARE_LINES, 100).run_shared(reader.lines()).is_err());
     RUNTIME.block_on(tokio::time::timeout(Duration::from_secs(60), calls.closed())).expect("no call stays open");
 }
 
@@ -168,11 +167,11 @@ fn queries_of_lines_do_not_wait_for_a_suspended_peer() {
     let count = |source: &dyn LogSource| {
         logql::evaluate_instant(source, &expr, 3_000 * SECOND, &LogqlOptions::default()).map(collect_points)
     };
-    assert_eq!(count(&world.log_reader()), count(&memory));
+    assert_eq!(count(&world.lines()), count(&memory));
     assert_eq!(world.peer_task_counts(), (2, 0));
 
     let search = TestSearch::new(RARE_LINES, 100);
-    assert_eq!(search.run_shared(world.log_reader()), search.run_alone(&memory));
+    assert_eq!(search.run_shared(world.lines()), search.run_alone(&memory));
 }
 
 #[test]
@@ -211,22 +210,28 @@ proptest! {
         let mut world = TestWorld::new(Signal::Logs, 2);
         spread_lines(&world, 2, &all, &mut chance);
         let _within = RUNTIME.enter();
-        if is_hedged {
-            world.enable_hedging();
-            world.add_suspended_querier();
-        }
-        world.add_queriers(&works);
         if chance.choose(2) == 0 {
             world.request_delete(r#"{app="api"} |= "e""#, TimeRange::new(2, i64::MAX));
         }
 
         let order = if newest { LogDirection::Backward } else { LogDirection::Forward };
+        let mut searches = Vec::new();
         for text in texts.iter().map(String::as_str).chain([r#"{app=~".+"}"#, r#"{app=~".+"} | detected_level!="info""#]) {
             let mut search = TestSearch { order, ..TestSearch::new(text, limit) };
             search.options.spare_threads = Arc::new(|| Some(Box::new(())));
             search.options.parallel_after = [Duration::ZERO, Duration::MAX][chance.choose(2)];
-            let reader = if chance.choose(2) == 0 { world.log_reader() } else { world.log_reader().with_levels() };
-            prop_assert_eq!(search.run_shared(reader.clone()), search.run_alone(&reader), "{}", text);
+            search.options.needs_levels = chance.choose(2) == 0;
+            searches.push((search.run_alone(&world.lines()), search));
+        }
+
+        world.restart_querier();
+        if is_hedged {
+            world.enable_hedging();
+            world.add_suspended_querier();
+        }
+        world.add_queriers(&works);
+        for (without_peers, search) in searches {
+            prop_assert_eq!(search.run_shared(world.lines()), without_peers, "{}", search.text);
         }
     }
 

@@ -9,7 +9,7 @@ use super::shard::{OUTDATED_SHARD, TestHead, TestShard, name_tenant_shards};
 use super::span_head::TestSpanHead;
 use crate::backends::QueryBackends;
 use crate::backends::split_thresholds::SplitThresholds;
-use crate::log_rows::log_reader::LogReader;
+use crate::log_reader::{LogReader, PlannedLogs};
 use crate::metric_rows::series_reader::SeriesReader;
 use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::peer_service::PeerTaskService;
@@ -114,7 +114,8 @@ fn metrics_settings() -> metrics::MetricStoreSettings {
 impl TestWorld {
     pub fn new(signal: Signal, shards: u32) -> TestWorld {
         let pool = Arc::new(HeadPartPool::new(ByteSize(u64::MAX)));
-        let labels_as_sent = r#"{"tenants": {"acme": {"discover": {"service_name": []}}}}"#;
+        let labels_as_sent =
+            r#"{"tenants": {"acme": {"discover": {"service_name": []}}, "beta": {"discover": {"service_name": []}}}}"#;
         let limits = Arc::new(LimitTable::new(&serde_json::from_str(labels_as_sent).expect("limits")));
         let shard = |index| {
             let head = match signal {
@@ -180,6 +181,11 @@ impl TestWorld {
         }
     }
 
+    /// Replaces the querier by one with empty caches and no peers.
+    pub fn restart_querier(&mut self) {
+        self.backends = new_backends(&self.directory, &self.store);
+    }
+
     /// Lets queries hedge late tasks, and not only failed ones. No reader may exist.
     pub fn enable_hedging(&mut self) {
         Arc::get_mut(&mut self.backends).expect("no reader").splits.hedge_after = Duration::ZERO;
@@ -216,6 +222,10 @@ impl TestWorld {
 
     pub fn log_reader(&self) -> LogReader {
         LogReader::new(self.scope())
+    }
+
+    pub fn lines(&self) -> PlannedLogs {
+        self.log_reader().lines()
     }
 
     pub fn series_reader(&self) -> SeriesReader {

@@ -4,7 +4,7 @@ use super::line_query::{FoundLine, LineQuery};
 use crate::error::RulerError;
 use crate::record::{LabeledSample, RecordedValue};
 use alerting::templates::label_map;
-use eval::source::{LogSelection, LogSource, MemorySeries, PageIter, SeriesIter, SourceError};
+use eval::source::{LineSelection, MemorySeries, PageIter, PageSource, SeriesIter, SourceError};
 use eval::value::{QueryValue, SampleValue};
 use logql::LogqlExpr;
 use model::rows::HistogramSample;
@@ -96,8 +96,8 @@ impl MemorySeries for MemoryRows {
     }
 }
 
-impl LogSource for MemoryRows {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+impl PageSource for MemoryRows {
+    fn pages(&self, selection: &LineSelection) -> Result<PageIter<'_>, SourceError> {
         let matchers = selection.matchers.clone();
         let range = selection.range;
         let streams = self.streams.iter().filter(move |page| Matcher::all_match(&matchers, &page.labels));

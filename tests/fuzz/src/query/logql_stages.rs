@@ -1,6 +1,6 @@
 //! No stage panics on any line. The first byte selects the stage, the rest is the line.
 
-use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
+use eval::source::{LineSelection, LogDirection, PageIter, PageSource, SourceError};
 use logql::{LogqlOptions, parse, select_entries};
 use model::{Labels, LogPage};
 
@@ -24,8 +24,8 @@ const STAGES: [&str; 13] = [
 
 pub struct SinglePage(pub LogPage);
 
-impl LogSource for SinglePage {
-    fn select(&self, _: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+impl PageSource for SinglePage {
+    fn pages(&self, _: &LineSelection) -> Result<PageIter<'_>, SourceError> {
         Ok(Box::new(std::iter::once(Ok(self.0.clone()))))
     }
 }

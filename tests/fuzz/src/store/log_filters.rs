@@ -1,7 +1,7 @@
 //! Filters that run on columns and use the index select the same lines as those that read each line.
 
 use block::MemorySections;
-use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
+use eval::source::{LogDirection, PageIter, PageSource, SourceError};
 use logql::LogqlOptions;
 use logs::{LineSelection, LogPartReader};
 use std::sync::Arc;
@@ -40,8 +40,8 @@ struct PartSource {
     uses_hints: bool,
 }
 
-impl LogSource for PartSource {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+impl PageSource for PartSource {
+    fn pages(&self, selection: &LineSelection) -> Result<PageIter<'_>, SourceError> {
         let hints = if self.uses_hints { selection.hints.clone() } else { Default::default() };
         Ok(Box::new(
             self.reader.pages(&LineSelection { hints, ..LineSelection::all() }).map(|page| Ok(page.expect("a page"))),

@@ -1,16 +1,14 @@
 //! Reads the lines of a log query and runs its stages, on all idle threads if that takes long.
 
 use super::top_lines::TopLines;
-use crate::ast::LogExpr;
 use crate::error::LogqlError;
 use crate::options::{LinePreview, LogqlOptions};
 use crate::pipeline::LogPipeline;
-use crate::plan::{LogPlan, PlanOutput};
 use crate::row::PipelineRow;
 use eval::budget::EvalBudget;
-use eval::source::{LogDirection, LogSelection, LogSource, PageIter, PageScans, SourceError};
+use eval::source::{LogDirection, LogRead, LogSource, PageIter, PageScans, SearchOptions, SourceError};
 use eval::threads;
-use model::{LogPage, TimeCutoff, TimeGrid, TimeRange, lock};
+use model::{LogPage, TimeCutoff, TimeRange, lock};
 use std::iter::Peekable;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
@@ -29,44 +27,22 @@ struct LineSearch<'s, 'b> {
     last_preview: Mutex<Instant>,
 }
 
-/// Returns the plan of a log query, and the lines that it reads, without a limit.
-pub(super) fn plan_search(
-    log: &LogExpr,
-    range: TimeRange,
-    direction: LogDirection,
-    options: &LogqlOptions,
-) -> Result<(LogPlan, LogSelection), LogqlError> {
-    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, options.now)?;
-    let selection = LogSelection {
-        matchers: log.matchers.clone(),
-        range,
-        contains: plan.contains(),
-        hints: plan.scan_hints(options),
-        needs_lines: true,
-        direction,
-        limit: None,
-        cutoff: None,
-        time_grid: TimeGrid::ALL,
-        partials: None,
-    };
-    Ok((plan, selection))
-}
-
 /// Reads the selected lines and keeps the first `limit` in query order.
 pub(super) fn find_top_lines<'b>(
     source: &dyn LogSource,
-    selection: &LogSelection,
+    read: &LogRead,
+    search: &SearchOptions,
     pipeline: &LogPipeline,
     best: TopLines<'b>,
     options: &LogqlOptions,
 ) -> Result<TopLines<'b>, LogqlError> {
     let started = Instant::now();
-    let cutoff = TimeCutoff::new(selection.direction == LogDirection::Backward);
-    let scans = source.select_scans(&LogSelection { cutoff: Some(cutoff.clone()), ..selection.clone() })?;
+    let cutoff = TimeCutoff::new(search.direction == LogDirection::Backward);
+    let scans = source.search_lines(read, &SearchOptions { cutoff: Some(cutoff.clone()), ..search.clone() })?;
     let search = LineSearch {
         scans: Mutex::new(scans.peekable()),
         pipeline,
-        range: selection.range,
+        range: read.selection.range,
         cutoff,
         budget: best.budget(),
         best: Mutex::new(best),

@@ -1,16 +1,18 @@
 //! Pushdown of log queries. Another member searches some of the rows, and returns its best lines as they are stored.
 //! The caller reads those like any other page, so the result does not depend on who has searched what.
 
-use super::line_search::{find_top_lines, plan_search};
+use super::line_search::find_top_lines;
 use super::top_lines::{StoredLine, TopLines};
 use crate::ast::LogqlExpr;
 use crate::error::LogqlError;
 use crate::options::LogqlOptions;
 use crate::parse::parse;
+use crate::plan::{LogPlan, PlanOutput};
 use eval::EvalError;
-use eval::source::{LogDirection, LogSource, SourceError};
+use eval::source::{LogDirection, LogSource, SearchOptions, SourceError, TaskEncoder};
 use model::{LogPage, Reason, TimeRange};
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// Approximate size of a message in bytes.
 const MESSAGE_BYTES: usize = 1 << 20;
@@ -23,13 +25,15 @@ struct SearchTask {
     now: i64,
 }
 
-/// Returns `None` if the query has no text that parses back to it. `now` is [`LogqlOptions::now`].
-pub fn encode_search_task(expr: &LogqlExpr, limit: usize, direction: LogDirection, now: i64) -> Option<Vec<u8>> {
-    let query = format!("{expr:#}");
-    if parse(&query).ok()? != *expr {
-        return None;
-    }
-    postcard::to_stdvec(&SearchTask { query, limit, wants_newest: direction == LogDirection::Backward, now }).ok()
+/// There is no task if the query has no text that parses back to it. `now` is [`LogqlOptions::now`].
+pub(super) fn task_encoder(expr: LogqlExpr, limit: usize, direction: LogDirection, now: i64) -> TaskEncoder {
+    Arc::new(move || {
+        let query = format!("{expr:#}");
+        if parse(&query).ok()? != expr {
+            return None;
+        }
+        postcard::to_stdvec(&SearchTask { query, limit, wants_newest: direction == LogDirection::Backward, now }).ok()
+    })
 }
 
 /// Searches the rows of a source within `range`, and passes messages for [`decode_found_lines`] to `emit`.
@@ -51,9 +55,11 @@ pub fn evaluate_search_task(
     let options = LogqlOptions { now, ..options.clone() };
 
     let budget = options.new_budget();
-    let (plan, selection) = plan_search(&log, range, direction, &options)?;
+    let plan = LogPlan::new(&log.stages, PlanOutput::WHOLE_ROWS, now)?;
+    let read = plan.read(&log, range, &options);
+    let search = SearchOptions { direction, limit: None, cutoff: None, encode_task: None };
     let best = TopLines::new(limit, direction, &budget).keeping_stored();
-    let best = find_top_lines(source, &selection, &plan.pipeline, best, &options)?;
+    let best = find_top_lines(source, &read, &search, &plan.pipeline, best, &options)?;
     // A cancelled filter may have dropped lines.
     budget.check_cancelled()?;
 

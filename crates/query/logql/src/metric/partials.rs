@@ -13,7 +13,7 @@ use crate::ast::{FormatValue, PipelineStage, RangeAggregation};
 use crate::error::LogqlError;
 use eval::EvalError;
 use eval::column::StepGrid;
-use eval::source::{PartialEvent, PartialSpec, SourceError};
+use eval::source::{PartialSpec, SourceError};
 use hashbrown::HashMap;
 use model::{Labels, PackedLabels, Reason, TimeGrid, TimeRange};
 use serde::{Deserialize, Serialize};
@@ -107,7 +107,7 @@ fn may_read_clock(stage: &PipelineStage) -> bool {
     }
 }
 
-/// Collects the cells of the rows between [`PartialEvent::Begin`] and [`PartialEvent::End`].
+/// Collects the cells of cacheable rows.
 pub(super) struct PartialRecorder {
     empty_state: IntervalState,
     cells: Vec<RecordedCell>,
@@ -199,19 +199,33 @@ impl PartialRecorder {
 }
 
 impl SampleCollector<'_> {
-    pub(super) fn handle_partial(&self, event: PartialEvent<'_>, set: &mut SeriesSet) -> Result<(), LogqlError> {
-        let plan = self.partials.ok_or_else(|| invalid_partial("the query did not ask for it"))?;
-        match event {
-            PartialEvent::Reuse { partial, within } => return self.merge_partial(plan, partial, within, set),
-            PartialEvent::Begin => set.recorder = Some(PartialRecorder::new(plan)),
-            PartialEvent::End(partial) => {
-                let mut recorder = set.recorder.take().ok_or_else(|| invalid_partial("it has not begun"))?;
-                recorder.cells.iter_mut().for_each(|cell| cell.state.pack());
-                *partial = recorder.is_complete.then(|| recorder.encode(plan, set).ok()).flatten();
-                self.merge_recorded(plan, recorder, set)?;
-            }
-        }
+    fn partial_plan(&self) -> Result<&PartialPlan, LogqlError> {
+        self.partials.ok_or_else(|| invalid_partial("the query did not ask for it"))
+    }
+
+    /// Records the cells of the following rows.
+    pub(super) fn begin_partial(&self, set: &mut SeriesSet) -> Result<(), LogqlError> {
+        set.recorder = Some(PartialRecorder::new(self.partial_plan()?));
         Ok(())
+    }
+
+    /// Merges the recorded cells, and passes them to `store` if they are complete.
+    pub(super) fn end_partial(&self, set: &mut SeriesSet, store: impl FnOnce(Vec<u8>)) -> Result<(), LogqlError> {
+        // A cancelled filter may have dropped rows.
+        self.budget.check_cancelled()?;
+        let plan = self.partial_plan()?;
+        let mut recorder = set.recorder.take().ok_or_else(|| invalid_partial("it has not begun"))?;
+        for cell in &mut recorder.cells {
+            cell.state.pack();
+        }
+
+        if recorder.is_complete
+            && let Ok(encoded) = recorder.encode(plan, set)
+        {
+            store(encoded);
+        }
+        self.merge_recorded(plan, recorder, set)?;
+        self.finish_batch(set)
     }
 
     /// Charges the memory of recorded cells. If they need too much, the query continues without a partial result.
@@ -248,13 +262,13 @@ impl SampleCollector<'_> {
     }
 
     /// Merges the cells whose intervals end `within` a range.
-    fn merge_partial(
+    pub(super) fn merge_partial(
         &self,
-        plan: &PartialPlan,
         mut partial: &[u8],
         within: TimeRange,
         set: &mut SeriesSet,
     ) -> Result<(), LogqlError> {
+        let plan = self.partial_plan()?;
         let mut windows = self.windows;
         // Series are added with their first merged cell, so that others do not count towards the limit.
         let mut all_series: Vec<(&[u8], Option<usize>)> = Vec::new();
@@ -276,7 +290,7 @@ impl SampleCollector<'_> {
             };
             self.merge_cell(series, end, cell.state, &mut windows, set)?;
         }
-        Ok(())
+        self.finish_batch(set)
     }
 
     /// Adds the samples of the interval that ends at `end` to the windows that contain them.

@@ -14,8 +14,9 @@ use crate::quantity;
 use crate::row::{EXTRACTED_SUFFIX, PRESERVE_ERROR, PipelineRow, is_error};
 use eval::aggregate::SeriesGrouping;
 use eval::column::{SeriesColumn, StepGrid};
-use eval::source::{LogDirection, LogSelection};
-use log_columns::{CountedLabels, ScanHints};
+use eval::source::{LogRead, ScanOptions};
+use eval::tenant_label::TENANT_LABEL;
+use log_columns::CountedLabels;
 use model::{Labels, MatchOp, Matcher, TimeGrid, TimeRange};
 
 const EXTRACTION_ERROR: &str = "SampleExtractionErr";
@@ -78,29 +79,17 @@ impl MetricEvaluation<'_> {
             if sampler.needs_only_windows() { window_ticks(times, range, self.grid) } else { TimeGrid::ALL };
         let query = sampler.canonical_text();
         let partials = query.as_ref().and_then(|query| self.plan_partials(sampler, query, times, time_grid));
-        let selection = LogSelection {
-            matchers: aggregation.log.matchers.clone(),
-            range: times,
-            contains: sampler.plan.contains(),
-            hints: sampler.scan_hints(self.options),
-            needs_lines: sampler.reads_lines(),
-            direction: LogDirection::Forward,
-            limit: None,
-            cutoff: None,
+        let scan = ScanOptions {
             time_grid,
             partials: partials.as_ref().map(|plan| plan.spec.clone()),
+            task: query.and_then(|query| self.encode_task(sampler, query, limit)),
         };
-        let MetricEvaluation { source, grid, options, budget } = *self;
+        let plan = self.source.scan_rows(&sampler.read(times, self.options), &scan)?;
+
+        let MetricEvaluation { grid, options, budget, .. } = *self;
         let windows = StepWindows::new(aggregation, grid);
         let counting =
             SampleCollector { grid, options, budget, sampler, times, windows, partials: partials.as_ref(), limit };
-        let plan = match query.and_then(|query| self.encode_task(sampler, query, limit)) {
-            Some(task) => source.push_down(&selection, &task)?,
-            None => None,
-        };
-        let Some(plan) = plan else {
-            return counting.count_in_parallel(Box::new(|ways| source.select_rows(&selection, ways)));
-        };
         let mut set = match plan.local {
             Some(rows) => counting.count_in_parallel(rows)?,
             None => counting.new_set(),
@@ -186,13 +175,29 @@ impl<'q> RangeSampler<'q> {
         !self.depends_on_order() && !self.plan.pipeline.may_read_time()
     }
 
-    fn scan_hints(&self, options: &LogqlOptions) -> ScanHints {
+    /// Returns what the aggregation needs of the rows within `times`.
+    fn read(&self, times: TimeRange, options: &LogqlOptions) -> LogRead {
+        let mut read = self.plan.read(&self.aggregation.log, times, options);
+        read.selection.needs_lines = self.reads_lines();
+        read.depends_on_tenant_label |= self.may_keep_tenant_label();
+
         // Structured metadata can replace a label of the stream that ends like this.
         let is_counted = |names: &&[String]| !names.iter().any(|name| name.ends_with(EXTRACTED_SUFFIX));
         let labels = CountedLabels(self.plan.pipeline.wanted_labels().filter(is_counted).map(Into::into));
-        let counted_labels = (!self.reads_lines()).then(|| labels.clone());
-        let summed_labels = (self.aggregation.unwrap.is_none() && self.plan.reads_only_classes()).then_some(labels);
-        ScanHints { counted_labels, summed_labels, ..self.plan.scan_hints(options) }
+        if !self.reads_lines() {
+            read.selection.hints.counted_labels = Some(labels.clone());
+        }
+        if self.aggregation.unwrap.is_none() && self.plan.reads_only_classes() {
+            read.selection.hints.summed_labels = Some(labels);
+        }
+        read
+    }
+
+    fn may_keep_tenant_label(&self) -> bool {
+        let Some(wanted) = self.plan.pipeline.wanted_labels() else { return true };
+        // See `series_of_row`.
+        let failed_rows_keep_all = self.plan.pipeline.wants_errors() && self.outer_grouping.is_none();
+        failed_rows_keep_all || wanted.iter().any(|name| name.contains(TENANT_LABEL))
     }
 
     /// Returns whether the result depends on the order of samples with equal times.

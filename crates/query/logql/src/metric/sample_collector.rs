@@ -10,10 +10,9 @@ use crate::options::LogqlOptions;
 use crate::row::PipelineRow;
 use eval::budget::EvalBudget;
 use eval::column::StepGrid;
-use eval::source::{LocalRows, RowBatch, RowProducer, SummedRows};
+use eval::source::{LocalRows, RowBatch, RowRun, RunStep, SummedRows, consume_rows};
 use eval::threads;
 use model::{Labels, LogPage, StreamRowCounts, TimeRange};
-use std::ops::ControlFlow;
 
 /// Counts the rows of one range aggregation. Threads share it.
 #[derive(Clone, Copy)]
@@ -31,24 +30,30 @@ pub(super) struct SampleCollector<'c> {
 
 impl SampleCollector<'_> {
     /// Counts rows on all idle threads, each with its own run of rows, and merges the results in row order.
-    pub(super) fn count_in_parallel(&self, rows: LocalRows<'_, RowProducer<'_>>) -> Result<SeriesSet, LogqlError> {
+    pub(super) fn count_in_parallel(&self, rows: LocalRows<'_, RowRun<'_>>) -> Result<SeriesSet, LogqlError> {
         let mut all = self.new_set();
-        for set in threads::run_parallel(&*self.options.spare_threads, rows, |visit| self.count_run(visit))? {
+        for set in threads::run_parallel(&*self.options.spare_threads, rows, |run| self.count_run(run))? {
             self.merge_set(set?, &mut all)?;
         }
         Ok(all)
     }
 
     /// Counts the rows of one run.
-    fn count_run(&self, visit: RowProducer<'_>) -> Result<SeriesSet, LogqlError> {
+    fn count_run(&self, run: RowRun<'_>) -> Result<SeriesSet, LogqlError> {
         let mut set = self.new_set();
         let mut runner = ColumnRunner::new(self.sampler.plan.column_program(), self.options.is_cancelled.clone());
-        let mut result = Ok(());
-        visit(&mut |rows| {
-            result = self.count_batch(rows, &mut runner, &mut set);
-            if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-        })?;
-        result.map(|()| set)
+        for step in run {
+            match step? {
+                RunStep::Rows(rows) => consume_rows(rows, |batch| self.count_batch(batch, &mut runner, &mut set))?,
+                RunStep::CacheableRows { rows, store } => {
+                    self.begin_partial(&mut set)?;
+                    consume_rows(rows, |batch| self.count_batch(batch, &mut runner, &mut set))?;
+                    self.end_partial(&mut set, store)?;
+                }
+                RunStep::CachedPartial { partial, within } => self.merge_partial(&partial, within, &mut set)?,
+            }
+        }
+        Ok(set)
     }
 
     fn count_batch(
@@ -67,7 +72,6 @@ impl SampleCollector<'_> {
             RowBatch::Counted(counted) => collector.count_seconds(&counted, set)?,
             RowBatch::Summed(summed) => collector.add_sums(summed, set)?,
             RowBatch::Stored(batch) => collector.count_stored_rows(batch, runner, set)?,
-            RowBatch::Partial(event) => self.handle_partial(event, set)?,
         }
         self.finish_batch(set)
     }

@@ -1,6 +1,6 @@
 //! Finds the texts that a stored row must have to pass the stages.
 
-use super::changes_line;
+use super::{changes_line, may_compare_tenant};
 use crate::ast::{FormatValue, LabelFilterExpr, LabelFormat, PipelineStage};
 use crate::field_filter::required_value;
 use crate::line_filter::required_literals;
@@ -31,6 +31,7 @@ pub(super) fn find_condition(stages: &[PipelineStage]) -> Option<TextCondition> 
                 let required = terms.iter().filter(|term| !term.is_excluded);
                 conditions.extend(required.map(|term| to_condition(&literals_of_term(&term.text), false)));
             }
+            PipelineStage::Where(_) if may_compare_tenant(stage) => {}
             PipelineStage::Where(filter) => {
                 let parts = required_value(filter).unwrap_or_default().split(WILDCARD);
                 conditions.extend(parts.map(|part| has_text(part, false, true)));

@@ -9,7 +9,8 @@ mod random;
 
 use crate::memory::Memory;
 use eval::source::{
-    LogDirection, LogSelection, LogSource, PageIter, PartialResult, PushdownPlan, RemoteTasks, RowProducer, SourceError,
+    LogDirection, LogRead, LogSource, PageScans, PartialResult, PlannedScan, PushdownPlan, RemoteTasks, ScanOptions,
+    SearchOptions, SourceError,
 };
 use eval::value::{InstantSample, QueryValue, SampleValue};
 use model::{Labels, Reason};
@@ -112,23 +113,18 @@ fn run_task(rows: &Memory, task: &[u8]) -> Result<PartialResult, LogqlError> {
 }
 
 impl LogSource for SplitPageSource {
-    fn select(&self, _: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        Err(SourceError::new(Reason::Internal, "this source must not be read directly"))
+    fn search_lines(&self, _: &LogRead, _: &SearchOptions) -> Result<PageScans<'_>, SourceError> {
+        Err(SourceError::new(Reason::Internal, "this source is for metric queries"))
     }
 
-    fn push_down(
-        &self,
-        selection: &LogSelection,
-        work: &[u8],
-    ) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
+    fn scan_rows(&self, read: &LogRead, scan: &ScanOptions) -> Result<PlannedScan<'_>, SourceError> {
+        let work = scan.task.as_deref().expect("a task");
         let failed = |error: LogqlError| SourceError::new(error.reason(), error.to_string());
         let [first, second] = &self.remote;
         let results = vec![run_task(first, work).map_err(failed)?];
         let finished = vec![run_task(second, work).map_err(failed)?];
-        let selection = selection.clone();
-        let divide = move |ways| self.local.select_rows(&selection, ways);
         let remote: RemoteTasks<'_> = Box::new(|_| Ok(results));
-        Ok(Some(PushdownPlan { local: Some(Box::new(divide)), finished, remote: Some(remote) }))
+        Ok(PushdownPlan { finished, remote: Some(remote), ..self.local.scan_rows(read, scan)? })
     }
 }
 
@@ -137,17 +133,13 @@ impl LogSource for SplitPageSource {
 struct LogTaskRecorder(RefCell<Vec<u8>>);
 
 impl LogSource for LogTaskRecorder {
-    fn select(&self, _: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        Ok(Box::new(std::iter::empty()))
+    fn search_lines(&self, _: &LogRead, _: &SearchOptions) -> Result<PageScans<'_>, SourceError> {
+        Err(SourceError::new(Reason::Internal, "this source is for metric queries"))
     }
 
-    fn push_down(
-        &self,
-        _: &LogSelection,
-        work: &[u8],
-    ) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
-        *self.0.borrow_mut() = work.to_vec();
-        Ok(None)
+    fn scan_rows(&self, _: &LogRead, scan: &ScanOptions) -> Result<PlannedScan<'_>, SourceError> {
+        *self.0.borrow_mut() = scan.task.clone().unwrap_or_default();
+        Ok(PushdownPlan::finished(Vec::new()))
     }
 }
 
@@ -188,13 +180,13 @@ proptest! {
     fn damaged_messages_do_not_panic(message in prop::collection::vec(any::<u8>(), 0..100), text in random::metric()) {
         struct Strange(Vec<u8>);
         impl LogSource for Strange {
-            fn select(&self, _: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-                Ok(Box::new(std::iter::empty()))
+            fn search_lines(&self, _: &LogRead, _: &SearchOptions) -> Result<PageScans<'_>, SourceError> {
+                Err(SourceError::new(Reason::Internal, "this source is for metric queries"))
             }
 
-            fn push_down(&self, _: &LogSelection, _: &[u8]) -> Result<Option<PushdownPlan<'_, RowProducer<'_>>>, SourceError> {
+            fn scan_rows(&self, _: &LogRead, _: &ScanOptions) -> Result<PlannedScan<'_>, SourceError> {
                 let result = PartialResult { messages: vec![self.0.clone()], ..PartialResult::default() };
-                Ok(Some(PushdownPlan::finished(vec![result])))
+                Ok(PushdownPlan::finished(vec![result]))
             }
         }
         let expr = parse(&text).expect("a query");

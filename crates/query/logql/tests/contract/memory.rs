@@ -1,7 +1,10 @@
 //! A page source in memory.
 
-use eval::source::{LogSelection, LogSource, PageIter, RowProducer, SourceError, produce_pages};
-use model::{Labels, LogPage, Matcher};
+use eval::source::{
+    LineSelection, LogRead, LogSource, PageScans, PlannedScan, ScanOptions, SearchOptions, SourceError, produce_pages,
+    scan_locally, single_scan,
+};
+use model::{Labels, LogPage};
 use std::collections::BTreeMap;
 
 /// Has one page for each stream. Selections return whole streams, so the engine must filter lines and times.
@@ -25,17 +28,22 @@ impl Memory {
         });
         self.0[at].push(time, line, set(metadata));
     }
+
+    fn select(&self, selection: &LineSelection) -> Vec<Result<LogPage, SourceError>> {
+        self.0.iter().filter(|page| selection.matches(page.labels.as_packed())).cloned().map(Ok).collect()
+    }
 }
 
 impl LogSource for Memory {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        let matchers = selection.matchers.clone();
-        Ok(Box::new(self.0.iter().filter(move |page| Matcher::all_match(&matchers, &page.labels)).cloned().map(Ok)))
+    fn search_lines(&self, read: &LogRead, _: &SearchOptions) -> Result<PageScans<'_>, SourceError> {
+        Ok(single_scan(Box::new(self.select(&read.selection).into_iter())))
     }
 
-    fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
-        let pages: Vec<_> = self.select(selection)?.collect();
-        let runs = pages.chunks(pages.len().div_ceil(ways).max(1));
-        Ok(runs.map(|run| produce_pages(Box::new(Vec::from(run).into_iter()))).collect())
+    fn scan_rows(&self, read: &LogRead, _: &ScanOptions) -> Result<PlannedScan<'_>, SourceError> {
+        let pages = self.select(&read.selection);
+        Ok(scan_locally(move |ways| {
+            let runs = pages.chunks(pages.len().div_ceil(ways).max(1));
+            runs.map(|run| produce_pages(Box::new(Vec::from(run).into_iter()))).collect()
+        }))
     }
 }

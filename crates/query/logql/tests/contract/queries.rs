@@ -5,7 +5,10 @@ mod tables;
 
 use crate::memory::Memory;
 use eval::EvalError;
-use eval::source::{LogDirection, LogSelection, LogSource, PageIter, SourceError};
+use eval::source::{
+    LineSelection, LogDirection, LogRead, LogSource, PageScans, PlannedScan, PushdownPlan, ScanOptions, SearchOptions,
+    SourceError,
+};
 use eval::value::{QueryValue, SampleValue};
 use model::Reason;
 use ouro_logql::{LogqlError, LogqlOptions, evaluate_instant, evaluate_range, mine_patterns, parse, select_entries};
@@ -258,12 +261,17 @@ fn replaced_labels_may_be_equal_at_different_times() {
 }
 
 /// Records the selections, and has no rows.
-struct SelectionRecorder(RefCell<Vec<LogSelection>>);
+struct SelectionRecorder(RefCell<Vec<(LineSelection, Option<SearchOptions>)>>);
 
 impl LogSource for SelectionRecorder {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        self.0.borrow_mut().push(selection.clone());
+    fn search_lines(&self, read: &LogRead, search: &SearchOptions) -> Result<PageScans<'_>, SourceError> {
+        self.0.borrow_mut().push((read.selection.clone(), Some(search.clone())));
         Ok(Box::new(std::iter::empty()))
+    }
+
+    fn scan_rows(&self, read: &LogRead, _: &ScanOptions) -> Result<PlannedScan<'_>, SourceError> {
+        self.0.borrow_mut().push((read.selection.clone(), None));
+        Ok(PushdownPlan::finished(Vec::new()))
     }
 }
 
@@ -278,19 +286,20 @@ fn selections_have_required_strings_and_limits() {
         let recorder = SelectionRecorder(RefCell::default());
         let expr = parse(query).expect(query);
         select_entries(&recorder, &expr, 10, 20, 5, LogDirection::Backward, &LogqlOptions::default()).expect(query);
-        let selection = recorder.0.borrow()[0].clone();
+        let (selection, search) = recorder.0.borrow()[0].clone();
+        let search = search.expect("a search");
         assert_eq!(
-            (selection.contains.as_slice(), selection.limit),
+            (selection.contains.as_slice(), search.limit),
             (contains.iter().map(|s| (*s).to_owned()).collect::<Vec<_>>().as_slice(), limit),
             "{query}"
         );
-        assert_eq!((selection.range.min, selection.range.max, selection.direction), (10, 19, LogDirection::Backward));
+        assert_eq!((selection.range.min, selection.range.max, search.direction), (10, 19, LogDirection::Backward));
     }
     let recorder = SelectionRecorder(RefCell::default());
     let expr = parse(r#"rate({a="b"}[1s] offset 5s)"#).expect("a good query");
     evaluate_range(&recorder, &expr, 20 * SECOND, 40 * SECOND, 10 * SECOND, &LogqlOptions::default())
         .expect("an answer");
-    let times = recorder.0.borrow()[0].range;
+    let times = recorder.0.borrow()[0].0.range;
     assert_eq!((times.min, times.max), (14 * SECOND + 1, 35 * SECOND));
 }
 

@@ -5,9 +5,13 @@ use super::*;
 use crate::new_annotator;
 use crate::test_parts::{TestRow, fill_head_with, flush_head};
 use block::MemorySections;
-use eval::source::{LogDirection, LogSource, PageIter, RowProducer, SourceError};
+use eval::source::{
+    LogDirection, LogRead, LogSource, PageIter, PageScans, PageSource, PlannedScan, RowProducer, ScanOptions,
+    SearchOptions, SourceError, scan_locally, single_scan,
+};
 use eval::value::QueryValue;
 use log_columns::ScanCounts;
+use log_columns::{LineSelection, RowView};
 use logql::LogqlOptions;
 use logs::{LogPartReader, LogStoreSettings, add_detected_levels};
 use model::{Labels, LogPage};
@@ -22,10 +26,11 @@ struct PlainSource(Vec<LogPage>);
 struct StoredSource {
     reader: LogPartReader,
     level_fields: Arc<[String]>,
+    uses_views: bool,
 }
 
-impl LogSource for PlainSource {
-    fn select(&self, _: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+impl PageSource for PlainSource {
+    fn pages(&self, _: &LineSelection) -> Result<PageIter<'_>, SourceError> {
         Ok(Box::new(self.0.iter().cloned().map(Ok)))
     }
 }
@@ -35,11 +40,15 @@ impl StoredSource {
         let settings = LogStoreSettings { page_rows: 256, verify: true, ..Default::default() };
         let part = flush_head(&fill_head_with(settings, rows, new_annotator));
         let reader = LogPartReader::open(Arc::new(MemorySections(part.sections))).expect("opens");
-        StoredSource { reader, level_fields: tenancy::TenantLimits::default().discover.level_fields.into() }
+        StoredSource {
+            reader,
+            level_fields: tenancy::TenantLimits::default().discover.level_fields.into(),
+            uses_views: false,
+        }
     }
 
-    fn pages(&self, selection: &LogSelection) -> LogPageIter {
-        self.reader.pages(&LineSelection { level_fields: Some(self.level_fields.clone()), ..line_selection(selection) })
+    fn pages(&self, selection: &LineSelection) -> LogPageIter {
+        self.reader.pages(&LineSelection { level_fields: Some(self.level_fields.clone()), ..selection.clone() })
     }
 
     fn with_levels(&self, page: Result<LogPage, LogStoreError>) -> LogPage {
@@ -48,22 +57,35 @@ impl StoredSource {
         page
     }
 
+    /// Passes some batches as two views, which together have all their rows.
+    fn pass_in_views(&self, batch: RowBatch<'_>, sink: RowSink<'_>) -> ControlFlow<()> {
+        match batch {
+            RowBatch::Stored(rows) if self.uses_views && rows.times().len() > 1 => {
+                let count = rows.times().len() as u32;
+                sink(RowBatch::Stored(&mut RowView::with_rows(rows, (0..count / 2).collect())))?;
+                sink(RowBatch::Stored(&mut RowView::with_rows(rows, (count / 2..count).collect())))
+            }
+            batch => sink(batch),
+        }
+    }
+
     fn to_plain(&self) -> PlainSource {
         PlainSource(self.reader.pages(&LineSelection::all()).map(|page| self.with_levels(page)).collect())
     }
 }
 
 impl LogSource for StoredSource {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        Ok(Box::new(self.pages(selection).map(|page| Ok(self.with_levels(page)))))
+    fn search_lines(&self, read: &LogRead, _: &SearchOptions) -> Result<PageScans<'_>, SourceError> {
+        Ok(single_scan(Box::new(self.pages(&read.selection).map(|page| Ok(self.with_levels(page))))))
     }
 
-    fn select_rows(&self, selection: &LogSelection, _: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
-        let pages = self.pages(selection).with_time_grid(selection.time_grid);
-        Ok(vec![Box::new(|take: RowSink<'_>| {
-            assert!(produce_rows(pages, take).is_ok());
+    fn scan_rows(&self, read: &LogRead, scan: &ScanOptions) -> Result<PlannedScan<'_>, SourceError> {
+        let pages = self.pages(&read.selection).with_time_grid(scan.time_grid);
+        let rows: RowProducer<'_> = Box::new(|sink: RowSink<'_>| {
+            assert!(produce_rows(pages, &mut |batch| self.pass_in_views(batch, sink)).is_ok());
             Ok(())
-        })])
+        });
+        Ok(scan_locally(|_| vec![rows]))
     }
 }
 
@@ -92,7 +114,7 @@ fn check_seeds(seeds: std::ops::Range<u64>) {
     let mut parts_with_columns = 0;
     for seed in seeds.clone() {
         let mut dice = TestDice::new(seed, true);
-        let stored = StoredSource::new(&dice.rows(ROWS));
+        let stored = StoredSource { uses_views: seed % 2 == 1, ..StoredSource::new(&dice.rows(ROWS)) };
         let plain = stored.to_plain();
         let sizes = stored.reader.sizes().expect("readable");
         parts_with_columns +=

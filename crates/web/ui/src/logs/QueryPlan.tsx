@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import { getJson } from "../api/http";
 import type { Params } from "../api/params";
-import type { LokiScanCounts, LokiSelectorPlan } from "../api/types";
+import type { LokiRead, LokiScanCounts, LokiSelectorPlan } from "../api/types";
 import { useData } from "../api/useData";
 import { Loaded, Loading } from "../components/Status";
 import { formatBytes, formatCount } from "../format/number";
@@ -22,6 +22,13 @@ const describePlan = (plan: LokiSelectorPlan) => ({
   "Labels read": plan.labels?.join(", ") ?? "all",
 });
 
+function describeRead(read: LokiRead): string {
+  const parts = [`${read.tenant}: ${read.source.replaceAll("_", " ")} (${formatCount(read.count)}) on ${read.runs_on}`];
+  if (read.hides_rows) parts.push("without hidden rows");
+  if (read.added_labels.length > 0) parts.push(`with ${read.added_labels.join(" and ")}`);
+  return parts.join(", ");
+}
+
 const describeCounts = (counts: LokiScanCounts) => ({
   ...(counts.objects_skipped ? { Objects: `${formatCount(counts.objects_skipped)} skipped` } : {}),
   "Row groups": `${formatCount(counts.groups_skipped)} skipped, ${formatCount(counts.groups_read)} read`,
@@ -38,7 +45,8 @@ async function loadSections({ route, params }: PlanRequest, signal: AbortSignal)
   const options = { params: { ...params, explain: true }, headers: CATEGORIZE, signal };
   const { explain } = (await getJson(`${LOKI_API}/${route}`, options)).data;
   if (!explain) throw new Error("The querier returned no plan. It may run an older version.");
-  return [...explain.plans.map(describePlan), describeCounts(explain.counts)];
+  const reads = (explain.reads ?? []).map(describeRead).join("\n");
+  return [...explain.plans.map(describePlan), { Reads: reads, ...describeCounts(explain.counts) }];
 }
 
 function PlanSection({ rows }: { rows: Record<string, string> }) {

@@ -17,7 +17,20 @@ struct ExplainedData {
 #[derive(Deserialize)]
 struct Explanation {
     plans: Vec<SelectorPlan>,
+    /// Older servers do not send it.
+    #[serde(default)]
+    reads: Vec<ExplainedRead>,
     counts: ExplainedCounts,
+}
+
+#[derive(Deserialize)]
+struct ExplainedRead {
+    tenant: String,
+    source: String,
+    count: u64,
+    runs_on: String,
+    hides_rows: bool,
+    added_labels: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -50,7 +63,8 @@ pub fn format_explanation(response: &str) -> anyhow::Result<String> {
     let explanation = response.data.explain.context("the server returned no plan; --explain needs a newer server")?;
 
     let mut paragraphs: Vec<String> = explanation.plans.iter().map(format_plan).collect();
-    paragraphs.push(format_counts(&explanation.counts));
+    let reads: Vec<String> = explanation.reads.iter().map(format_read).collect();
+    paragraphs.push(format_row("reads", &reads.join("\n")) + &format_counts(&explanation.counts));
     Ok(paragraphs.join("\n"))
 }
 
@@ -64,6 +78,18 @@ fn format_plan(plan: &SelectorPlan) -> String {
         format_row("labels read", &labels),
     ];
     rows.concat()
+}
+
+fn format_read(read: &ExplainedRead) -> String {
+    let ExplainedRead { tenant, source, count, runs_on, .. } = read;
+    let mut text = format!("{tenant}: {} ({count}) on {runs_on}", source.replace('_', " "));
+    if read.hides_rows {
+        text += ", without hidden rows";
+    }
+    if !read.added_labels.is_empty() {
+        text += &format!(", with {}", read.added_labels.join(" and "));
+    }
+    text
 }
 
 fn format_counts(counts: &ExplainedCounts) -> String {
@@ -94,6 +120,10 @@ mod tests {
     fn plans_and_counts_are_aligned() {
         let response = r#"{"data": {"explain": {
             "plans": [{"selector": "{a=`b`}", "index": "x", "stages": ["|= `x`", "| json"], "dropped": [], "labels": null}],
+            "reads": [
+                {"tenant": "a", "source": "heads", "count": 1, "runs_on": "leader", "hides_rows": false, "added_labels": []},
+                {"tenant": "a", "source": "row_groups", "count": 2, "runs_on": "peer", "hides_rows": true,
+                    "added_labels": ["x", "y"]}],
             "counts": {"groups_skipped": 1, "groups_read": 2, "rows_skipped": 3, "rows_counted": 4, "rows_read": 5,
                 "lines_built": 6, "bytes_decoded": 7, "objects_skipped": 8}}}}"#;
         let want = "\
@@ -104,6 +134,8 @@ stages         |= `x`
 dropped        none
 labels read    all
 
+reads          a: heads (1) on leader
+               a: row groups (2) on peer, without hidden rows, with x and y
 objects        8 skipped
 row groups     1 skipped, 2 read
 rows           3 skipped, 4 from stored counts, 5 read

@@ -69,8 +69,15 @@ fn sample_fields(
     let mut sample = FieldSample::default();
     for from in (0..SAMPLE_PARTS).map(|part| start + part * part_ns) {
         let direction = LogDirection::Forward;
-        let streams =
-            logql::select_entries(&context.logs, &expr, from, from + part_ns, LINES_PER_PART, direction, &options)?;
+        let streams = logql::select_entries(
+            &context.logs.lines(),
+            &expr,
+            from,
+            from + part_ns,
+            LINES_PER_PART,
+            direction,
+            &options,
+        )?;
         for stream in streams {
             for entry in &stream.entries {
                 context.budget.check()?;

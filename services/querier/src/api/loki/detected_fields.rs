@@ -1,13 +1,11 @@
 //! The labels and fields of log lines, for Logs Drilldown.
 
 use crate::api::label_counts::count_series_by_value;
-use crate::api::loki::request::{
-    LokiRequest, check_query_range, parse_logql, parse_selector, query_options, rows_for_entries,
-};
+use crate::api::loki::entry_levels::EntryLevels;
+use crate::api::loki::request::{LokiRequest, check_query_range, parse_logql, parse_selector, query_options};
 use crate::error::QueryError;
 use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::federation::combined_limits::combine_limits;
-use crate::log_rows::detected_levels;
 use eval::json;
 use eval::source::LogDirection;
 use logql::detected_fields::{self, DetectedField};
@@ -61,12 +59,11 @@ fn prepare_with_fields(
 
     Ok(Arc::new(move |context: &QueryContext| {
         check_query_range(&context.limits, start, end)?;
-        let options = query_options(context);
-        let (rows, add_levels) = rows_for_entries(context, &expr);
+        let mut options = query_options(context);
+        let rows = context.logs.lines();
+        let levels = EntryLevels::plan(&expr, &rows, &mut options);
         let mut found = logql::select_entries(&rows, &expr, start, end, lines, LogDirection::Backward, &options)?;
-        if add_levels {
-            detected_levels::add_to_entries(&mut found, &context.limits.discover);
-        }
+        levels.add_to(&mut found);
         write(context, &detected_fields::detect_fields(&found, &options)?, limit)
     }))
 }

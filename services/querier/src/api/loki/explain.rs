@@ -1,32 +1,44 @@
-//! The parameter `explain=true`, which adds a query's plans and the counts of its scans to the response.
+//! The parameter `explain=true`, which adds to the response how the query ran. It changes nothing about that.
 
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
-use crate::federation::FederatedRows;
-use crate::log_rows::log_reader::LogReader;
-use eval::source::{LogSelection, LogSource, PageIter, RowProducer, SourceError};
+use crate::log_execution::read_observers::UnitDescription;
+use crate::log_reader::PlannedLogs;
 use logql::LogqlExpr;
+use serde::Serialize;
 use serde_json::json;
+use std::sync::Arc;
 
-/// Rows of a metric query that this querier evaluates alone, because other members do not report their scans.
-pub struct RowsWithoutPushdown(pub FederatedRows<LogReader>);
-
-impl LogSource for RowsWithoutPushdown {
-    fn select(&self, selection: &LogSelection) -> Result<PageIter<'_>, SourceError> {
-        self.0.select(selection)
-    }
-
-    fn select_rows(&self, selection: &LogSelection, ways: usize) -> Result<Vec<RowProducer<'_>>, SourceError> {
-        self.0.select_rows(selection, ways)
-    }
+#[derive(Serialize)]
+struct ExplainedUnits {
+    #[serde(flatten)]
+    description: UnitDescription,
+    count: u64,
 }
 
-/// Adds the field `explain` to the JSON object `data`, after the query has run.
-pub fn add_explanation(mut data: String, context: &QueryContext, expr: &LogqlExpr) -> Result<String, QueryError> {
-    let plans = logql::explain(expr)?;
+/// Returns the lines of a query's tenants. If `is_explained`, they record their units for [`add_explanation`].
+pub fn observed_lines(context: &QueryContext, is_explained: bool) -> PlannedLogs {
+    let mut lines = context.logs.lines();
+    if is_explained {
+        lines.observers.units = Some(Arc::default());
+    }
+    lines
+}
+
+/// Adds the field `explain` to the JSON object `data` after the query has run, if `lines` have recorded their units.
+pub fn add_explanation(
+    mut data: String,
+    context: &QueryContext,
+    expr: &LogqlExpr,
+    lines: &PlannedLogs,
+) -> Result<String, QueryError> {
+    let Some(units) = &lines.observers.units else { return Ok(data) };
+    let reads: Vec<_> =
+        units.totals().into_iter().map(|(description, count)| ExplainedUnits { description, count }).collect();
     let counts = context.scan_stats.counts();
     let explanation = json!({
-        "plans": plans,
+        "plans": logql::explain(expr)?,
+        "reads": reads,
         "counts": {
             "objects_skipped": counts.objects_skipped,
             "groups_skipped": counts.groups_skipped,

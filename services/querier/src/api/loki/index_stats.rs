@@ -9,7 +9,7 @@ use crate::error::QueryError;
 use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::log_rows::line_counts::count_lines;
 use eval::json;
-use eval::source::{LogDirection, LogSelection, LogSource};
+use eval::source::{LogDirection, LogRead, LogSource, SearchOptions};
 use model::{CompactSort, Labels, Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -47,22 +47,18 @@ impl MeanLength {
 
 impl LineLengths {
     fn sample(context: &QueryContext, matchers: &[Matcher], range: TimeRange) -> Result<LineLengths, QueryError> {
-        let selection = LogSelection {
-            matchers: matchers.to_vec(),
-            range,
-            contains: Vec::new(),
-            hints: Default::default(),
-            needs_lines: true,
+        let selection = logs::LineSelection { matchers: matchers.to_vec(), range, ..logs::LineSelection::all() };
+        let search = SearchOptions {
             direction: LogDirection::Backward,
             limit: Some(LENGTH_SAMPLE_LINES),
             cutoff: None,
-            time_grid: model::TimeGrid::ALL,
-            partials: None,
+            encode_task: None,
         };
-
+        let lines = context.logs.lines();
+        let scans = lines.search_lines(&LogRead::new(selection), &search)?;
         let mut lengths = LineLengths::default();
         // Newer objects come first. Each returns up to as many lines as the sample needs.
-        for page in LogSource::select(&context.logs, &selection)? {
+        for page in scans.flat_map(|scan| scan.unwrap_or_else(|error| Box::new(std::iter::once(Err(error))))) {
             let page = page?;
             let inside = || (0..page.len()).filter(|row| range.contains(page.times[*row]));
             let bytes = inside().map(|row| page.line(row).len()).sum();
@@ -88,7 +84,7 @@ pub fn stats(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
     Ok(Arc::new(move |context| {
         let range = TimeRange::new(start, end.saturating_sub(1));
         let mut streams: HashMap<Labels, u64> = HashMap::new();
-        count_lines(&context.logs, &matchers, range, None, |labels, counts| {
+        count_lines(&context.logs.lines(), &matchers, range, None, |labels, counts| {
             *streams.entry(labels.clone()).or_default() += counts.iter().map(|(_, lines)| lines).sum::<u64>();
         })?;
 
@@ -173,7 +169,7 @@ fn compute_volumes(
 ) -> Result<GroupVolumes, QueryError> {
     let mut counts: HashMap<Labels, BTreeMap<usize, u64>> = HashMap::new();
     let step_of = |time: i64| step.map_or(0, |step| (time.div_euclid(step) - range.min.div_euclid(step)) as usize);
-    count_lines(&context.logs, matchers, range, step, |labels, found| {
+    count_lines(&context.logs.lines(), matchers, range, step, |labels, found| {
         let counts = counts.entry(labels.clone()).or_default();
         found.iter().for_each(|(time, lines)| *counts.entry(step_of(*time)).or_default() += lines);
     })?;

@@ -55,13 +55,13 @@ pub fn entries_at_interval(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use eval::source::{LogSelection, PageIter, SourceError};
+    use eval::source::{LineSelection, PageIter, PageSource, SourceError};
     use model::LogPage;
 
     struct FakeLines(LogPage);
 
-    impl LogSource for FakeLines {
-        fn select(&self, _: &LogSelection) -> Result<PageIter<'_>, SourceError> {
+    impl PageSource for FakeLines {
+        fn pages(&self, _: &LineSelection) -> Result<PageIter<'_>, SourceError> {
             Ok(Box::new(std::iter::once(Ok(self.0.clone()))))
         }
     }

@@ -1,18 +1,18 @@
 //! Log queries of the route `query_range`.
 
-use super::explain::add_explanation;
+use super::entry_levels::EntryLevels;
+use super::explain::{add_explanation, observed_lines};
 use super::interval::entries_at_interval;
 use super::progress::SearchProgress;
-use super::request::{LokiRequest, check_query_range, query_options, rows_for, rows_for_entries};
+use super::request::{LokiRequest, check_query_range, query_options};
 use crate::api::loki_json::{self, LokiStats};
 use crate::error::QueryError;
 use crate::execution::answer_size;
 use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::federation::combined_limits::combine_limits;
-use crate::log_rows::detected_levels;
-use crate::log_rows::shared_search::SearchQuery;
+use crate::log_reader::PlannedLogs;
 use eval::source::LogDirection;
-use logql::{LogqlExpr, LogqlOptions, StreamEntries};
+use logql::{LogqlExpr, StreamEntries};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -51,40 +51,33 @@ pub fn prepare_lines(
 impl LineQuery {
     fn answer(&self, context: &QueryContext) -> Result<String, QueryError> {
         check_query_range(&context.limits, self.range_ns.0, self.range_ns.1)?;
-        self.progress.iter().for_each(|progress| progress.follow(context));
-        let found = self.find_lines(context)?;
+        let mut lines = observed_lines(context, self.is_explained);
+        if let Some(progress) = &self.progress {
+            progress.follow(context);
+            lines.observers.searched = Some(progress.searched.clone());
+        }
+        let found = self.find_lines(context, &lines)?;
 
         let entries = found.iter().map(|stream| stream.entries.len() as u64).sum();
         context.reserve_answer(answer_size::streams_bytes(&found))?;
         let data = loki_json::stream_data(&found, self.categorize, LokiStats::new(context, self.begun, entries));
-        if self.is_explained { add_explanation(data, context, &self.expr) } else { Ok(data) }
+        add_explanation(data, context, &self.expr, &lines)
     }
 
     /// Returns the streams of the response.
-    fn find_lines(&self, context: &QueryContext) -> Result<Vec<StreamEntries>, QueryError> {
+    fn find_lines(&self, context: &QueryContext, lines: &PlannedLogs) -> Result<Vec<StreamEntries>, QueryError> {
         let LineQuery { ref expr, range_ns: (start, end), limit, order, categorize, interval_ns, .. } = *self;
-        let (mut rows, add_levels) =
-            if categorize { rows_for_entries(context, expr) } else { (rows_for(context, expr), false) };
-        let limits = context.limits.clone();
+        let mut options = query_options(context);
+        let levels = if categorize { EntryLevels::plan(expr, lines, &mut options) } else { EntryLevels::default() };
         let arrange = move |mut found: Vec<StreamEntries>| {
-            if add_levels {
-                detected_levels::add_to_entries(&mut found, &limits.discover);
-            }
+            levels.add_to(&mut found);
             if categorize { loki_json::group_by_stream(found, order) } else { found }
         };
 
-        let options = query_options(context);
         if interval_ns > 0 {
-            return Ok(arrange(entries_at_interval(&rows, expr, (start, end), limit, order, interval_ns, &options)?));
+            return Ok(arrange(entries_at_interval(lines, expr, (start, end), limit, order, interval_ns, &options)?));
         }
-
-        // Other queriers do not report the counts of an explanation.
-        if !self.is_explained {
-            let searched = self.progress.as_ref().map(|progress| progress.searched.clone());
-            rows = rows.with_search(SearchQuery { expr: expr.clone(), limit, now: options.now, searched });
-        }
-        let preview = self.progress.clone().map(|progress| progress.preview(categorize, arrange.clone()));
-        let options = LogqlOptions { preview, ..options };
-        Ok(arrange(logql::select_entries(&rows, expr, start, end, limit, order, &options)?))
+        options.preview = self.progress.clone().map(|progress| progress.preview(categorize, arrange.clone()));
+        Ok(arrange(logql::select_entries(lines, expr, start, end, limit, order, &options)?))
     }
 }

@@ -8,7 +8,7 @@ use crate::api::body_pieces::charged_piece;
 use crate::api::loki_json;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
-use crate::log_rows::shared_search::SearchedFraction;
+use crate::log_execution::read_observers::SearchedFraction;
 use crate::read_control::read_budget::ReadBudget;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};

@@ -7,9 +7,6 @@ use crate::error::QueryError;
 use crate::execution::QueryOptions;
 use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::execution::request_scope::parse_in_scope;
-use crate::federation::FederatedRows;
-use crate::log_rows::detected_levels;
-use crate::log_rows::log_reader::LogReader;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use eval::source::LogDirection;
@@ -193,20 +190,6 @@ pub fn query_options(context: &QueryContext) -> logql::LogqlOptions {
         scan_stats: context.scan_stats.clone(),
         now: unix_nanos(),
         ..logql::LogqlOptions::default()
-    }
-}
-
-/// Returns the rows for a query, with detected levels if the query may use them.
-pub fn rows_for(context: &QueryContext, expr: &logql::LogqlExpr) -> FederatedRows<LogReader> {
-    if detected_levels::query_uses_levels(expr) { context.logs.with_levels() } else { context.logs.clone() }
-}
-
-/// Like `rows_for`, for responses with whole entries. Also returns whether the caller must add the levels to the
-/// result.
-pub fn rows_for_entries(context: &QueryContext, expr: &logql::LogqlExpr) -> (FederatedRows<LogReader>, bool) {
-    match detected_levels::can_add_after_query(expr) {
-        true => (context.logs.clone(), true),
-        false => (context.logs.with_levels(), false),
     }
 }
 

@@ -6,12 +6,17 @@ use control::catalog::DerivedEntry;
 impl TestWorld {
     /// Adds an object of a kind for all segments and blocks that have none. Returns its name.
     pub fn derive_object(&self, kind: &str) -> Option<String> {
+        self.derive_tenant_object(&tenant(), kind)
+    }
+
+    pub fn derive_tenant_object(&self, tenant: &TenantId, kind: &str) -> Option<String> {
         let kinds = builtin_signals::default_registry().get(self.signal).expect("a signal").derived_kinds();
         let format = kinds.iter().find(|format| format.profile().name == kind)?;
         let catalog = &mut self.ingesters.lock().catalog;
-        let segments = catalog.segments().map(|segment| segment.name.clone());
+        let segments = catalog.segments().filter(|segment| segment.tenant(tenant).is_some());
+        let segments = segments.map(|segment| segment.name.clone());
         let mut sources: Vec<String> = segments.chain(catalog.blocks().map(|block| block.name.clone())).collect();
-        for entry in catalog.derived_objects(&tenant(), self.signal, kind) {
+        for entry in catalog.derived_objects(tenant, self.signal, kind) {
             sources.retain(|name| !entry.sources.contains(name));
         }
         if sources.is_empty() {
@@ -20,14 +25,14 @@ impl TestWorld {
 
         let _within = RUNTIME.enter();
         let open = |name: &String| SegmentReader::open(self.store.object(name)).expect("opens");
-        let mut parts = sources.iter().map(|name| Ok(open(name).tenant_sections(&tenant()).expect("a part")));
+        let mut parts = sources.iter().map(|name| Ok(open(name).tenant_sections(tenant).expect("a part")));
         let mut data = Vec::new();
         format.build(&mut parts, &std::env::temp_dir(), &mut data).expect("builds");
 
-        let name = ObjectName::derived(&tenant(), self.signal, kind, catalog.version()).to_string();
+        let name = ObjectName::derived(tenant, self.signal, kind, catalog.version()).to_string();
         let entry = DerivedEntry {
             name: name.clone(),
-            tenant: tenant(),
+            tenant: tenant.clone(),
             signal: self.signal,
             kind: kind.to_owned(),
             level: 0,

@@ -69,9 +69,10 @@ impl Read for FakeIngesters {
     }
 
     async fn read_part(&self, request: Request<v1::ReadPartRequest>) -> Result<Response<v1::ReadPartReply>, Status> {
-        let v1::ReadPartRequest { id, start, end, .. } = request.into_inner();
+        let v1::ReadPartRequest { tenant, id, start, end, .. } = request.into_inner();
+        let tenant = TenantId::new(&tenant).expect("a name");
         let id = u128::from_le_bytes(id[..].try_into().expect("an id"));
-        let data = self.lock().pool.read(&tenant(), id, start..end).ok_or_else(|| Status::not_found("no such part"))?;
+        let data = self.lock().pool.read(&tenant, id, start..end).ok_or_else(|| Status::not_found("no such part"))?;
         Ok(Response::new(v1::ReadPartReply { data }))
     }
 }

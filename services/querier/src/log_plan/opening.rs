@@ -1,0 +1,76 @@
+//! Opens objects. This is the one place in which a scan finds the rows that are stored twice.
+
+use crate::error::QueryError;
+use crate::log_plan::hidden_groups::confine_hidden_rows;
+use crate::log_plan::scan_plan::{HeadLines, ObjectSet, RowGroupScan, ScanPlan, ScanUnit, UnitScope, UnitSource};
+use crate::log_rows::duplicate_rows::StoredStreams;
+use crate::log_rows::pending_object::PendingObject;
+use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
+use crate::read_control::read_budget::MemoryCharge;
+use std::sync::Arc;
+
+/// Readers of this size fit into their cache, so only the rest counts as memory of the query.
+const UNCHARGED_READER_BYTES: usize = 32 << 20;
+const OBJECTS_PER_CHARGE: usize = 128;
+
+/// Replaces all unopened objects by their row groups, and the lines of heads by those that no object has. Blocks.
+pub fn open_objects(plan: ScanPlan) -> Result<ScanPlan, QueryError> {
+    let uncharged_bytes = UNCHARGED_READER_BYTES / plan.object_sets().count().max(1);
+    let opened = plan.rewrite_objects(&|scope, set| open_object_set(&scope, set, uncharged_bytes))?;
+    Ok(opened.rewrite(confine_hidden_rows))
+}
+
+/// Opens row groups of which another querier has found that they repeat no rows. Blocks.
+pub fn open_row_groups(scope: &UnitScope, objects: &[PendingObject]) -> Result<ScanPlan, QueryError> {
+    let (ranges, charge) = select_groups(scope, objects, UNCHARGED_READER_BYTES)?;
+    let units = ranges.into_iter().map(|groups| scope.unit(UnitSource::RowGroups(new_scan(scope, groups, &charge))));
+    Ok(ScanPlan { units: units.collect() }.rewrite(confine_hidden_rows))
+}
+
+fn open_object_set(scope: &UnitScope, set: ObjectSet, uncharged_bytes: usize) -> Result<Vec<ScanUnit>, QueryError> {
+    let (ranges, charge) = select_groups(scope, &set.objects, uncharged_bytes)?;
+    let mut stored = StoredStreams::new(&scope.tenant.rows, ranges, scope.range)?;
+
+    let mut units = Vec::new();
+    for (groups, duplicates) in stored.split_duplicates()? {
+        let scan = RowGroupScan { duplicates: duplicates.map(Arc::new), ..new_scan(scope, groups, &charge) };
+        units.push(scope.unit(UnitSource::RowGroups(scan)));
+    }
+
+    if let Some(HeadLines { pages, head_count }) = set.head_lines {
+        let mut stored = stored.with_unopened(set.moved)?;
+        let pages = charge.hold_during(pages).map(move |page| Ok(stored.remove_stored(page?)?));
+        let lines = HeadLines { pages: Box::new(pages), head_count };
+        units.push(scope.with_range(scope.tenant.selection.range).unit(UnitSource::HeadLines(lines)));
+    }
+    Ok(units)
+}
+
+fn new_scan(scope: &UnitScope, groups: RowGroupRange, charge: &Arc<MemoryCharge>) -> RowGroupScan {
+    let time_grid = scope.tenant.time_grid;
+    RowGroupScan { groups, duplicates: None, time_grid, cache_key: None, reader_charge: charge.clone() }
+}
+
+/// Returns the row groups that may have selected rows, and the charge for their readers.
+fn select_groups(
+    scope: &UnitScope,
+    objects: &[PendingObject],
+    uncharged_bytes: usize,
+) -> Result<(Vec<RowGroupRange>, Arc<MemoryCharge>), QueryError> {
+    let rows = &scope.tenant.rows;
+    let selection = scope.selection();
+    let mut ranges = Vec::new();
+    let mut reader_bytes = 0usize;
+    let mut charge = rows.budget.charge();
+
+    for some in objects.chunks(OBJECTS_PER_CHARGE) {
+        let names: Vec<String> = some.iter().map(|object| object.name.clone()).collect();
+        for opened in select_row_groups(rows.opener(), &names, &selection)? {
+            reader_bytes += opened.reader.memory_bytes();
+            let object = some.iter().find(|object| *object.name == *opened.name);
+            ranges.extend(opened.keep_groups(object.and_then(|object| object.groups.as_deref())));
+        }
+        charge.resize(reader_bytes.saturating_sub(uncharged_bytes))?;
+    }
+    Ok((ranges, Arc::new(charge)))
+}
