@@ -27,7 +27,8 @@ use eval::budget::EvalBudget;
 use eval::column::{SeriesColumn, StepGrid};
 use eval::source::LogSource;
 use eval::value::{InstantSample, QueryValue, SampleValue, SeriesPoints};
-use model::Labels;
+use hashbrown::HashMap;
+use model::{CompactSort, Labels};
 use series_keys::SeriesKey;
 use series_set::SeriesLimit;
 
@@ -75,15 +76,28 @@ pub fn evaluate_range(
         MetricOutput::Number(value) => vec![SeriesColumn::from_floats(Labels::empty(), vec![value; grid.steps])],
         MetricOutput::Columns(columns) => columns,
     };
-    let series = columns.into_iter().filter(|column| !column.is_empty()).map(|column| {
-        let point = |step| Some((grid.time(step).div_euclid(NANOS_PER_MILLI), column.float(step)?));
-        SeriesPoints {
-            points: (0..grid.steps).filter_map(point).collect(),
-            labels: Some(column.labels.clone()),
-            ..SeriesPoints::default()
+    Ok(QueryValue::Matrix(collect_points(columns, grid)))
+}
+
+/// Returns one series for each label set. As in Loki, it has several points at a step if several columns have a value.
+fn collect_points(columns: Vec<SeriesColumn>, grid: StepGrid) -> Vec<SeriesPoints> {
+    let mut all: Vec<SeriesPoints> = Vec::with_capacity(columns.len());
+    let mut positions: HashMap<Labels, usize> = HashMap::with_capacity(columns.len());
+    for column in columns.into_iter().filter(|column| !column.is_empty()) {
+        let position = *positions.entry(column.labels.clone()).or_insert(all.len());
+        if position == all.len() {
+            all.push(SeriesPoints { labels: Some(column.labels.clone()), ..SeriesPoints::default() });
         }
-    });
-    Ok(QueryValue::Matrix(series.collect()))
+        let point = |step| Some((grid.time(step).div_euclid(NANOS_PER_MILLI), column.float(step)?));
+        all[position].points.extend((0..grid.steps).filter_map(point));
+    }
+
+    for series in &mut all {
+        if !series.points.is_sorted_by_key(|(time_ms, _)| *time_ms) {
+            series.points.compact_sort_by_key(|(time_ms, _)| *time_ms);
+        }
+    }
+    all
 }
 
 const NANOS_PER_MILLI: i64 = 1_000_000;
@@ -109,7 +123,7 @@ fn evaluate_metric(
     Ok(output)
 }
 
-/// The value of an expression.
+/// The value of an expression. After `label_replace` and `or`, several columns can have the same labels.
 enum MetricOutput {
     Number(f64),
     Columns(Vec<SeriesColumn>),

@@ -66,7 +66,7 @@ impl MetricEvaluation<'_> {
         let matching = binary.matching.clone().unwrap_or_default();
         let mut present = SignatureSteps::new(&matching, self.budget);
         let op = binary.op;
-        let (recorded, mut filtered) = if op == BinaryOperator::Or { (left, right) } else { (right, left) };
+        let (mut recorded, mut filtered) = if op == BinaryOperator::Or { (left, right) } else { (right, left) };
         for column in &recorded {
             present.add(column)?;
         }
@@ -78,12 +78,8 @@ impl MetricEvaluation<'_> {
         if op != BinaryOperator::Or {
             return Ok(filtered);
         }
-        // A series of the right side can fill the gaps of one with the same labels, as in `… or vector(0)`.
-        let mut merged = MergedColumns::new(self.budget);
-        for column in recorded.into_iter().chain(filtered) {
-            merged.push(column)?;
-        }
-        Ok(merged.into_columns())
+        recorded.append(&mut filtered);
+        Ok(recorded)
     }
 
     fn join_columns(

@@ -6,7 +6,7 @@ use crate::ast::{LabelReplace, MetricExpr, RangeAggregation, RangeOp, VectorAggr
 use crate::error::{LogqlError, LogqlParseError};
 use eval::aggregate::{self, AggregateParam, SeriesAggregator, SeriesGrouping};
 use eval::column::SeriesColumn;
-use eval::merged_columns::{MAX_LABEL_VALUE_BYTES, MergedColumns};
+use eval::merged_columns::MAX_LABEL_VALUE_BYTES;
 use model::GoRegex;
 
 impl MetricEvaluation<'_> {
@@ -61,22 +61,22 @@ impl MetricEvaluation<'_> {
         Ok(columns)
     }
 
+    /// Series that get equal labels stay apart, so an outer aggregation sees each of them. PromQL refuses this.
     pub(super) fn eval_label_replace(&self, replace: &LabelReplace) -> Result<Vec<SeriesColumn>, LogqlError> {
         let regex = GoRegex::new(&format!("^(?:{})$", replace.regex))
             .map_err(|error| LogqlParseError::without_position(error.to_string()))?;
-        let columns = self.eval_columns(&replace.inner)?;
-        // Series with equal labels are merged if they have no values at the same step.
-        let mut merged = MergedColumns::new(self.budget);
-        for mut column in columns {
-            if let Some(captures) = regex.captures(column.labels.value(&replace.source)) {
-                let replaced = captures.expand(&replace.replacement, MAX_LABEL_VALUE_BYTES).map_err(|error| {
-                    eval::EvalError::execution(format!("cannot set the label {}: {error}", replace.destination))
-                })?;
-                column.labels = column.labels.with(&replace.destination, &replaced);
-            }
-            merged.push(column)?;
+
+        let mut columns = self.eval_columns(&replace.inner)?;
+        for column in &mut columns {
+            self.budget.check_cancelled()?;
+            let Some(captures) = regex.captures(column.labels.value(&replace.source)) else { continue };
+            let replaced = captures.expand(&replace.replacement, MAX_LABEL_VALUE_BYTES).map_err(|error| {
+                eval::EvalError::execution(format!("cannot set the label {}: {error}", replace.destination))
+            })?;
+            self.budget.charge(replace.destination.len() + replaced.len())?;
+            column.labels = column.labels.with(&replace.destination, &replaced);
         }
-        Ok(merged.into_columns())
+        Ok(columns)
     }
 }
 

@@ -23,10 +23,10 @@ use ouro_logql::{
 use proptest::prelude::*;
 use random::{Row, SECOND, STREAMS};
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-type SeriesValues = BTreeMap<(LabelMap, i64), f64>;
+/// The labels, time in milliseconds and value of each point. Several points can have the same labels and time.
+type SeriesValues = Vec<((LabelMap, i64), f64)>;
 
 fn source(rows: &[Row]) -> Memory {
     let map = |pairs: &[(&str, &str)]| pairs.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())).collect();
@@ -50,7 +50,7 @@ fn points(value: QueryValue) -> SeriesValues {
         QueryValue::Vector(samples) => {
             for sample in samples {
                 let SampleValue::Float(value) = sample.value else { panic!("logs have no histograms") };
-                points.insert((label_map(&sample.labels), sample.time_ms), value);
+                points.push(((label_map(&sample.labels), sample.time_ms), value));
             }
         }
         QueryValue::Matrix(all) => {
@@ -69,9 +69,17 @@ fn is_close(one: f64, other: f64) -> bool {
 
 /// Returns a description of the first difference.
 fn first_difference(got: &SeriesValues, want: &SeriesValues) -> Option<String> {
-    let all = got.keys().chain(want.keys());
-    let same = |key| matches!((got.get(key), want.get(key)), (Some(got), Some(want)) if is_close(*got, *want));
-    all.into_iter().find(|key| !same(key)).map(|key| format!("{key:?}: {:?}, wanted {:?}", got.get(key), want.get(key)))
+    let [got, want] = [got, want].map(|points| {
+        let mut sorted = points.clone();
+        // The sign of a NaN is arbitrary.
+        let rank = |value: f64| if value.is_nan() { f64::NAN } else { value };
+        sorted.sort_by(|(a, one), (b, other)| a.cmp(b).then(rank(*one).total_cmp(&rank(*other))));
+        sorted
+    });
+    let is_same =
+        |at: usize| got.get(at).zip(want.get(at)).is_some_and(|(got, want)| got.0 == want.0 && is_close(got.1, want.1));
+    let at = (0..got.len().max(want.len())).find(|at| !is_same(*at))?;
+    Some(format!("{:?}, wanted {:?}", got.get(at), want.get(at)))
 }
 
 /// Returns whether a vector is sorted, if the query sorts it.

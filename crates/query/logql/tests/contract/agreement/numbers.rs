@@ -13,7 +13,8 @@ use ouro_logql::ast::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-pub type LabeledValues = BTreeMap<LabelMap, f64>;
+/// After `label_replace`, labels can repeat.
+pub type LabeledValues = Vec<(LabelMap, f64)>;
 
 /// The query fails: a stage could not process a line, or series are ambiguous for an operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +26,7 @@ pub fn eval_vector(rows: &[Row], metric: &MetricExpr, time: i64) -> Result<Label
         MetricExpr::Range(range) => eval_window(rows, range, None, time),
         MetricExpr::Aggregation(fold) => aggregate(rows, fold, time),
         MetricExpr::Binary(binary) => eval_binary(rows, binary, time),
-        MetricExpr::LabelReplace(replace) => replace_labels(eval_vector(rows, &replace.inner, time)?, replace),
+        MetricExpr::LabelReplace(replace) => Ok(replace_labels(eval_vector(rows, &replace.inner, time)?, replace)),
         MetricExpr::Literal(number) | MetricExpr::Vector(number) => {
             Ok(LabeledValues::from([(LabelMap::new(), *number)]))
         }
@@ -59,13 +60,13 @@ fn aggregate(rows: &[Row], fold: &VectorAggregation, time: i64) -> Result<Labele
     }
     let most = fold.param.unwrap_or(0) as usize;
     Ok(match fold.op {
-        // Groups are sorted by labels, which decides between equal values.
+        // Labels decide between equal values.
         VectorOp::Topk | VectorOp::ApproxTopk | VectorOp::Bottomk => {
             let best = |mut group: Vec<(LabelMap, f64)>| {
                 let down = fold.op != VectorOp::Bottomk;
-                group.sort_by(|(_, a), (_, b)| {
+                group.sort_by(|(a_labels, a), (b_labels, b)| {
                     let by_value = if down { b.total_cmp(a) } else { a.total_cmp(b) };
-                    a.is_nan().cmp(&b.is_nan()).then(by_value)
+                    a.is_nan().cmp(&b.is_nan()).then(by_value).then(a_labels.cmp(b_labels))
                 });
                 group.truncate(most);
                 group
@@ -92,7 +93,7 @@ fn eval_binary(rows: &[Row], binary: &BinaryExpr, time: i64) -> Result<LabeledVa
     let right = eval_vector(rows, &binary.right, time)?;
     let matching = binary.matching.as_ref();
     let has = |vector: &LabeledValues, labels: &LabelMap| {
-        vector.keys().any(|other| signature(other, matching) == signature(labels, matching))
+        vector.iter().any(|(other, _)| signature(other, matching) == signature(labels, matching))
     };
     Ok(match binary.op {
         BinaryOperator::And => left.into_iter().filter(|(labels, _)| has(&right, labels)).collect(),
@@ -131,7 +132,7 @@ fn join_vectors(
             return Err(QueryFailed);
         }
     }
-    let mut out = LabeledValues::new();
+    let mut out = BTreeMap::new();
     let mut matched = BTreeSet::new();
     for (labels, value) in many {
         let own = signature(labels, matching);
@@ -152,7 +153,7 @@ fn join_vectors(
             return Err(QueryFailed);
         }
     }
-    Ok(out)
+    Ok(out.into_iter().collect())
 }
 
 /// Returns `None` if a comparison does not hold. `kept` is the value that a comparison without `bool` returns.
@@ -179,10 +180,9 @@ fn apply_operator(binary: &BinaryExpr, left: f64, right: f64, kept: f64) -> Opti
 }
 
 /// Sets a label from the captures of a regular expression that matches the whole source label.
-fn replace_labels(vector: LabeledValues, replace: &LabelReplace) -> Result<LabeledValues, QueryFailed> {
+fn replace_labels(mut vector: LabeledValues, replace: &LabelReplace) -> LabeledValues {
     let regex = cached_regex(&format!("^(?:{})$", replace.regex));
-    let mut out = LabeledValues::new();
-    for (mut labels, value) in vector {
+    for (labels, _) in &mut vector {
         let source = labels.get(&replace.source).cloned().unwrap_or_default();
         if let Some(found) = regex.captures(&source) {
             let mut text = replace.replacement.clone();
@@ -192,11 +192,8 @@ fn replace_labels(vector: LabeledValues, replace: &LabelReplace) -> Result<Label
             labels.insert(replace.destination.clone(), text);
             labels.retain(|_, value| !value.is_empty());
         }
-        if out.insert(labels, value).is_some() {
-            return Err(QueryFailed);
-        }
     }
-    Ok(out)
+    vector
 }
 
 fn group_labels(labels: &LabelMap, grouping: &SeriesGrouping) -> LabelMap {

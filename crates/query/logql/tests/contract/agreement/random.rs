@@ -323,7 +323,9 @@ pub fn metric() -> impl Strategy<Value = String> {
         2 => picked,
         1 => ordered,
         1 => renamed.clone(),
-        1 => folded(vec!["sum", "max"], renamed),
+        2 => folded(vec!["sum", "max", "count", "avg"], renamed.clone()),
+        1 => (renamed.clone(), select(vec!["or", "and", "unless", "+", "/ on (app) group_left ()"]), renamed)
+            .prop_map(|(a, op, b)| format!("{a} {op} {b}")),
         1 => folded(vec!["avg", "stddev", "count"], any),
         1 => (side.clone(), number).prop_map(|(a, by)| format!("{a} {by}")),
         1 => (exact.clone(), limit).prop_map(|(a, by)| format!("{a} {by}")),
