@@ -75,6 +75,7 @@ fn documented_functions() {
         (r#"{{ regexReplaceAll "(a*)bc" "aabc" "${1}a" }}"#, "aaa"),
         (r#"{{ regexReplaceAllLiteral "(ts=)" "ts=1" "timestamp=" }}"#, "timestamp=1"),
         (r#"{{ lower "HELLO" }} {{ upper "hello" }} {{ title "hello world" }}"#, "hello HELLO Hello World"),
+        (r#"{{ lower "İÉ" }} {{ upper "straße é" }} {{ title "'one' a_b x–y" }}"#, "ié STRAßE É 'One' A_b X–y"),
         (r#"{{ trunc 5 "hello world" }} {{ trunc -5 "hello world" }}"#, "hello world"),
         (
             r#"{{ substr 0 5 "hello world" }} {{ substr 6 11 "hello world" }} {{ substr -1 2 "hello" }}"#,

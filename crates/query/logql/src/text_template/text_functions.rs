@@ -11,8 +11,8 @@ pub(super) fn call_text_function(name: &str, args: &[TemplateValue<'_>]) -> Call
     let set = |at: usize| -> Vec<char> { text(at).chars().collect() };
     let ok = |text: String| Ok(TemplateValue::text(text));
     match name {
-        "ToLower" | "lower" => ok(text(0).to_lowercase()),
-        "ToUpper" | "upper" => ok(text(0).to_uppercase()),
+        "ToLower" | "lower" => ok(lower_case(&text(0))),
+        "ToUpper" | "upper" => ok(upper_case(&text(0))),
         "title" => ok(title_case(&text(0))),
         "Replace" => ok(match args[3].to_int() {
             count if count < 0 => replace_text(&text(0), &text(1), &text(2), usize::MAX)?,
@@ -100,17 +100,32 @@ fn replace_text(text: &str, from: &str, to: &str, count: usize) -> Result<String
     Ok(text.replacen(from, to, count))
 }
 
-/// Converts the first letter of each word to upper case.
+/// As in Go, one character never becomes several, so `ß` stays.
+fn upper_char(letter: char) -> char {
+    let mut upper = letter.to_uppercase();
+    if upper.len() == 1 { upper.next().unwrap_or(letter) } else { letter }
+}
+
+/// As in Go, `İ` becomes `i`, without a combining dot.
+fn lower_char(letter: char) -> char {
+    letter.to_lowercase().next().unwrap_or(letter)
+}
+
+fn upper_case(text: &str) -> String {
+    if text.is_ascii() { text.to_ascii_uppercase() } else { text.chars().map(upper_char).collect() }
+}
+
+fn lower_case(text: &str) -> String {
+    if text.is_ascii() { text.to_ascii_lowercase() } else { text.chars().map(lower_char).collect() }
+}
+
+/// Converts the first letter of each word to upper case. Words end where they do in Go's `strings.Title`.
 fn title_case(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut starts = true;
     for c in text.chars() {
-        if starts {
-            out.extend(c.to_uppercase());
-        } else {
-            out.push(c);
-        }
-        starts = !(c.is_alphanumeric() || matches!(c, '_' | '\''));
+        out.push(if starts { upper_char(c) } else { c });
+        starts = if c.is_ascii() { !c.is_ascii_alphanumeric() && c != '_' } else { c.is_whitespace() };
     }
     out
 }
