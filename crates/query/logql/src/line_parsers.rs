@@ -6,6 +6,7 @@ pub(crate) mod logfmt;
 use crate::ast::LabelExtraction;
 use crate::capture_pattern::CapturePattern;
 use crate::capture_regex::CaptureRegex;
+use crate::row::EXTRACTED_SUFFIX;
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::ops::Range;
@@ -43,6 +44,17 @@ impl LineParser {
         matches!(self, LineParser::Unpack)
     }
 
+    /// Returns whether the parser's value replaces that of an earlier stage. As in Loki, this holds for the labels that
+    /// `json` and `logfmt` have as parameters.
+    pub(crate) fn replaces_label(&self, name: &str) -> bool {
+        let is_named = |own: &String| matches!(name.strip_prefix(own.as_str()), Some("" | EXTRACTED_SUFFIX));
+        match self {
+            LineParser::JsonPaths(names, _) => names.iter().any(is_named),
+            LineParser::Logfmt(_, keys) => keys.iter().any(|key| is_named(&key.name)),
+            LineParser::Json | LineParser::Regexp(_) | LineParser::Pattern(_) | LineParser::Unpack => false,
+        }
+    }
+
     /// Calls `found` with each wanted label. The error is the line's `__error_details__`.
     pub(crate) fn parse<'n, 'l: 'n>(
         &'n self,
@@ -67,7 +79,8 @@ impl LineParser {
             }
         };
         match self {
-            LineParser::Json | LineParser::JsonPaths(..) | LineParser::Unpack if line.is_empty() => {}
+            // As in Loki, an empty line is an error only for a plain `json`.
+            LineParser::JsonPaths(..) | LineParser::Unpack if line.is_empty() => {}
             LineParser::Json => {
                 json::parse_wanted_fields(line, is_wanted, is_done, &mut |name, value| found(name, value))?;
             }
@@ -79,7 +92,9 @@ impl LineParser {
             LineParser::JsonPaths(names, paths) => {
                 let json::PathLookup { values, fault } = json::lookup_paths(line, paths).map_err(|_| String::new())?;
                 names.iter().zip(values).for_each(|(name, value)| found_named(name, value));
-                fault.map_or(Ok(()), |_| Err(String::new()))?;
+                if let Some(details) = fault {
+                    return Err(details);
+                }
             }
             LineParser::Logfmt(mode, keys) => logfmt::parse_raw_pairs(line, *mode, is_done, |key, value| {
                 logfmt::name_key(key, keys, is_wanted, |name| found(name, value.clone()));

@@ -144,9 +144,9 @@ impl LogPipeline {
         self.wanted_labels.as_ref().is_none_or(|wanted| wanted.iter().any(|w| w == name))
     }
 
-    /// Returns whether parsers have found all labels that the query uses.
+    /// Returns whether stages have set all labels that the query uses.
     fn has_found_all(&self, row: &PipelineRow<'_>) -> bool {
-        self.wanted_labels.as_ref().is_some_and(|wanted| wanted.iter().all(|name| row.was_extracted(name)))
+        self.wanted_labels.as_ref().is_some_and(|wanted| wanted.iter().all(|name| row.is_settled(name)))
     }
 
     /// Sets an error on a line that cannot be parsed, unless all needed labels were found.
@@ -198,7 +198,7 @@ impl PipelineStep {
             PipelineStage::LabelFormat(list) => {
                 let format = |value: &FormatValue, name: &str| match value {
                     FormatValue::Rename(from) => Ok(LabelFormatter::Rename(from.clone())),
-                    FormatValue::Template(text) => TextTemplate::parse(name, text)
+                    FormatValue::Template(text) => TextTemplate::parse("label", text)
                         .map(LabelFormatter::Template)
                         .map_err(|why| format!("invalid template for label '{name}': {}", why.text)),
                 };
@@ -267,8 +267,11 @@ impl PipelineStep {
                 return test.keeps(&row.line, row.stored_metadata, row.stored_stream.unwrap_or(&Labels::empty()));
             }
             PipelineStep::Classify => classify::add_labels(row, |name| pipeline.wants_label(name)),
-            PipelineStep::Parse(parser) if !parser.changes_line() && pipeline.has_found_all(row) => {}
             PipelineStep::Parse(parser) => {
+                row.unsettle_labels(|name| parser.replaces_label(name));
+                if !parser.changes_line() && pipeline.has_found_all(row) {
+                    return true;
+                }
                 if let Some((details, error)) = parse_line(row, pipeline, parser).err().zip(parser.error_name()) {
                     pipeline.fail(row, error, details);
                 }

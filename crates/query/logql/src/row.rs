@@ -82,7 +82,7 @@ impl<'p> PipelineRow<'p> {
             } else {
                 Cow::Borrowed(name)
             };
-            self.metadata.push(RowLabel { name, value: Cow::Borrowed(value), is_extracted: false });
+            self.metadata.push(RowLabel { name, value: Cow::Borrowed(value), is_settled: false });
         }
     }
 
@@ -133,14 +133,25 @@ impl<'p> PipelineRow<'p> {
         }
         let exists = self.page_labels.iter().any(|(n, _)| *n == name) || self.metadata.get(&name).is_some();
         let name = if exists { extracted_name(&name) } else { name };
-        if !self.was_extracted(&name) {
-            self.put_label(name, value, true);
+        if self.is_settled(&name) {
+            return;
         }
+        // A missing path gives an empty value, which must not hide what another path has found.
+        let earlier = if value.is_empty() { self.get(&name) } else { None };
+        let value = earlier.map_or(value, |earlier| Cow::Owned(earlier.to_owned()));
+        self.put_label(name, value);
     }
 
-    /// Returns whether a parser extracted a label with this name.
-    pub(crate) fn was_extracted(&self, name: &str) -> bool {
-        self.parsed.get(name).is_some_and(|label| label.is_extracted)
+    /// Returns whether a stage has set the label, so that parsers do not replace it.
+    pub(crate) fn is_settled(&self, name: &str) -> bool {
+        self.parsed.get(name).is_some_and(|label| label.is_settled)
+    }
+
+    /// Lets the next parser replace some labels.
+    pub(crate) fn unsettle_labels(&mut self, is_replaced: impl Fn(&str) -> bool) {
+        for label in self.parsed.iter_mut() {
+            label.is_settled &= !is_replaced(&label.name);
+        }
     }
 
     /// Sets a label, and replaces a label of the same name from any origin.
@@ -148,28 +159,28 @@ impl<'p> PipelineRow<'p> {
         match name {
             ERROR => self.error = Some(Cow::Owned(value)),
             ERROR_DETAILS => self.error_details = value,
-            _ => self.put_label(Cow::Owned(name.to_owned()), Cow::Owned(value), false),
+            _ => self.put_label(Cow::Owned(name.to_owned()), Cow::Owned(value)),
         }
     }
 
-    /// Sets a label of `classify`. It replaces a label of the same name, and later parsers do not replace it.
+    /// Like `set_label`, without a copy of the name.
     pub(crate) fn set_classified(&mut self, name: &'static str, value: String) {
-        self.put_label(Cow::Borrowed(name), Cow::Owned(value), true);
+        self.put_label(Cow::Borrowed(name), Cow::Owned(value));
     }
 
-    fn put_label(&mut self, name: RowText<'p>, value: RowText<'p>, is_extracted: bool) {
+    fn put_label(&mut self, name: RowText<'p>, value: RowText<'p>) {
         self.added_bytes += name.len() + value.len();
         if self.added_bytes > MAX_ADDED_BYTES {
             return self.set_error(LABEL_SIZE_ERROR, too_large_text());
         }
         if let Some(old) = self.parsed.get_mut(&name) {
             old.value = value;
-            old.is_extracted |= is_extracted;
+            old.is_settled = true;
             return;
         }
         self.metadata.remove(&name);
         self.remove_stream_label(&name);
-        self.parsed.push(RowLabel { name, value, is_extracted });
+        self.parsed.push(RowLabel { name, value, is_settled: true });
     }
 
     fn remove_stream_label(&mut self, name: &str) {
@@ -324,7 +335,7 @@ mod tests {
         row.add_extracted("e".into(), "".into());
         row.add_extracted("__error__".into(), "a field".into());
         assert_eq!((row.empty_fields().collect::<Vec<_>>(), row.has_error()), (vec!["e"], false));
-        assert!(row.was_extracted("d") && !row.was_extracted("b") && !row.was_extracted("c"));
+        assert!(row.is_settled("d") && row.is_settled("b") && !row.is_settled("c"));
         row.remove("a");
         row.load(&page, 0);
         assert_eq!(row.to_labels().to_string(), r#"{a="s", a_extracted="m", b="s", c="m"}"#);

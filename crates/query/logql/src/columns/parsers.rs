@@ -29,6 +29,7 @@ impl RowTable<'_> {
         awaited: Option<&AwaitedField>,
         searches: &mut FormSearches,
     ) -> Result<(), BatchStop> {
+        self.unsettle_labels(parser);
         let rows = self.rows_to_parse(parser, pipeline);
         if rows.is_empty() {
             return Ok(());
@@ -57,7 +58,11 @@ impl RowTable<'_> {
         }
         let mut details = std::mem::take(fields.column(ERROR_DETAILS)?);
         self.build_cells(&mut details, &rows, |_| true)?;
-        for (_, column) in &mut fields.0 {
+        for (name, column) in &mut fields.0 {
+            // Only the value tells whether it replaces an earlier one.
+            if self.may_replace_label(name, &rows) {
+                self.build_cells(column, &rows, |_| true)?;
+            }
             // Only the value tells whether these fields exist.
             self.build_cells(column, &rows, |form| {
                 !matches!(form.decoder, FormDecoder::Plain | FormDecoder::JsonString)
@@ -68,6 +73,32 @@ impl RowTable<'_> {
             self.fail_rows(error, details, pipeline);
         }
         Ok(())
+    }
+
+    /// Does for columns what [`crate::row::PipelineRow::unsettle_labels`] does.
+    fn unsettle_labels(&mut self, parser: &LineParser) {
+        let unsettle = |cell: RowCell| if cell.is_from(LabelOrigin::Extracted) { cell.with_origin(None) } else { cell };
+        for (name, column) in &mut self.labels {
+            if parser.replaces_label(name) {
+                *column = column.map(unsettle);
+            }
+        }
+    }
+
+    /// Whether a field with this name can become a label that one of the rows has, and that is not settled.
+    fn may_replace_label(&self, name: &str, rows: &[u32]) -> bool {
+        let has_cell = |name: &str, test: &dyn Fn(RowCell) -> bool| {
+            let column = self.label(name);
+            !column.is_absent() && rows.iter().any(|row| test(column.get(*row)))
+        };
+        let is_unsettled = |cell: RowCell| !cell.is_absent() && !cell.is_from(LabelOrigin::Extracted);
+
+        // A label of the stream or the metadata stays, and the field is renamed.
+        let is_in_stream = self.batch.labels().get(name).is_some();
+        if !is_in_stream && has_cell(name, &|cell| is_unsettled(cell) && !cell.is_from(LabelOrigin::Metadata)) {
+            return true;
+        }
+        has_cell(&extracted_name(name), &is_unsettled)
     }
 
     /// Leaves out the rows for which a parser can change nothing that the query uses.
@@ -198,10 +229,6 @@ impl RowTable<'_> {
 
     /// Does for columns what [`crate::row::PipelineRow::add_extracted`] does.
     fn add_extracted(&mut self, fields: &NamedColumns) -> Result<(), BatchStop> {
-        let keep_first = |old: RowCell, new: RowCell| match new.is_absent() || old.is_from(LabelOrigin::Extracted) {
-            true => old,
-            false => new.with_origin(Some(LabelOrigin::Extracted)),
-        };
         for (name, values) in fields.0.iter().filter(|(_, values)| !values.is_absent()) {
             let is_in_stream = self.batch.labels().get(name).is_some();
             let is_taken = |old: RowCell| is_in_stream || old.is_from(LabelOrigin::Metadata);
@@ -212,16 +239,27 @@ impl RowTable<'_> {
                     return Err(BatchStop::DeferAll);
                 }
                 let values = self.label(name).zip(values, |old, new| if is_taken(old) { new } else { RowCell::ABSENT });
-                self.put_label(&renamed, self.label(&renamed).zip(&values, keep_first));
+                let merged = self.label(&renamed).zip(&values, |old, new| self.merge_field(old, new));
+                self.put_label(&renamed, merged);
             }
             if !is_in_stream {
-                self.put_label(
-                    name,
-                    self.label(name).zip(values, |old, new| if is_taken(old) { old } else { keep_first(old, new) }),
-                );
+                let merge = |old: RowCell, new: RowCell| if is_taken(old) { old } else { self.merge_field(old, new) };
+                let merged = self.label(name).zip(values, merge);
+                self.put_label(name, merged);
             }
         }
         Ok(())
+    }
+
+    /// Returns the cell of a label after a parser has found `new` for it.
+    #[inline]
+    fn merge_field(&self, old: RowCell, new: RowCell) -> RowCell {
+        if new.is_absent() || old.is_from(LabelOrigin::Extracted) {
+            return old;
+        }
+        let keeps_old = !old.is_absent() && new.form().is_none() && self.texts.get(new).is_empty();
+        let value = if keeps_old { old } else { new };
+        value.with_origin(Some(LabelOrigin::Extracted))
     }
 
     /// Sets an error in the rows that have details, unless all needed labels were found.

@@ -235,10 +235,9 @@ impl<'t> RowTable<'t> {
 
     /// Sets a label in the rows that have a value, as [`crate::row::PipelineRow::set_label`] does.
     pub(super) fn set_label(&mut self, name: &str, values: &CellColumn) {
-        let merged = self.label(name).zip(values, |old, new| match new.is_absent() {
-            true => old,
-            false => new.with_origin(Some(LabelOrigin::Extracted).filter(|origin| old.is_from(*origin))),
-        });
+        let origin = if is_error(name) { None } else { Some(LabelOrigin::Extracted) };
+        let merged =
+            self.label(name).zip(values, |old, new| if new.is_absent() { old } else { new.with_origin(origin) });
         self.put_label(name, merged);
     }
 

@@ -122,7 +122,7 @@ struct ObjectFlattener<'l, 's> {
 impl ObjectFlattener<'_, '_> {
     fn read_object(&mut self, scanner: &mut JsonScanner<'_>, depth: usize) -> JsonResult<()> {
         let prefix_len = self.path.len();
-        scanner.read_raw_object(|scanner, key| {
+        read_members(scanner, |scanner, key| {
             let key = RawJsonValue::from_string(self.line, key).label();
             self.path.truncate(prefix_len);
             if scanner.peek() == Some(b'{') && depth < MAX_DEPTH {
@@ -155,6 +155,31 @@ impl ObjectFlattener<'_, '_> {
     }
 }
 
+/// Like [`JsonScanner::read_raw_object`], but accepts a comma after the last member, as Loki does.
+#[inline]
+fn read_members<'b>(
+    scanner: &mut JsonScanner<'b>,
+    mut each: impl FnMut(&mut JsonScanner<'b>, RawString) -> JsonResult<()>,
+) -> JsonResult<()> {
+    scanner.read_raw_object(|scanner, key| {
+        each(scanner, key)?;
+        skip_last_comma(scanner);
+        Ok(())
+    })
+}
+
+#[inline]
+fn skip_last_comma(scanner: &mut JsonScanner<'_>) {
+    if scanner.peek() != Some(b',') {
+        return;
+    }
+    let comma = scanner.offset();
+    scanner.seek(comma + 1);
+    if scanner.peek() != Some(b'}') {
+        scanner.seek(comma);
+    }
+}
+
 /// Appends a sanitized key to a label name. Keys of nested objects may start with a digit.
 fn push_key(path: &mut String, key: &str) {
     const USUAL_NAME_BYTES: usize = 64;
@@ -182,19 +207,18 @@ pub(crate) fn unpack(line: &str) -> Result<UnpackedLine<'_>, String> {
     }
     let mut entry = None;
     let mut labels = Vec::new();
-    scanner
-        .read_raw_object(|scanner, key| {
-            let value = RawJsonValue::read(scanner, line)?;
-            if let RawJsonValue::Text(..) = value {
-                match RawJsonValue::from_string(line, key).label() {
-                    key if key == "_entry" => entry = Some(value.label()),
-                    Cow::Borrowed(key) => labels.push((sanitize_label_name(key), value.label())),
-                    Cow::Owned(key) => labels.push((Cow::Owned(sanitize_label_name(&key).into_owned()), value.label())),
-                }
+    read_members(&mut scanner, |scanner, key| {
+        let value = RawJsonValue::read(scanner, line)?;
+        if let RawJsonValue::Text(..) = value {
+            match RawJsonValue::from_string(line, key).label() {
+                key if key == "_entry" => entry = Some(value.label()),
+                Cow::Borrowed(key) => labels.push((sanitize_label_name(key), value.label())),
+                Cow::Owned(key) => labels.push((Cow::Owned(sanitize_label_name(&key).into_owned()), value.label())),
             }
-            Ok(())
-        })
-        .map_err(loki_message)?;
+        }
+        Ok(())
+    })
+    .map_err(loki_message)?;
     Ok(entry.map(|entry| (entry, labels)))
 }
 
@@ -315,7 +339,7 @@ fn descend_paths<'l>(
             .collect()
     };
     match scanner.peek() {
-        Some(b'{') => scanner.read_raw_object(|scanner, key| {
+        Some(b'{') => read_members(scanner, |scanner, key| {
             let key = RawJsonValue::from_string(line, key).label();
             let wanted = below(&|step| matches!(step, JsonPathStep::Key(k) if *k == key));
             if wanted.is_empty() {
@@ -376,6 +400,7 @@ mod tests {
         check(r#"{" ":{"":"x"},"a":{"":"y"}}"#, "=x a=y", false);
         check(r#"{"a":"x\"\u00e9\ud83d\ude00\n"}"#, "a=x\"é😀\n", false);
         check(r#" { } trailing"#, "", false);
+        check(r#"{"a":{"b":1, },"c":2,}"#, "a_b=1 c=2", false);
     }
 
     #[test]
@@ -386,6 +411,8 @@ mod tests {
         check(r#"{"a":1 "b":2}"#, "a=1", true);
         check(r#"{"a":[1,2}"#, "", true);
         check("broken", "", true);
+        check("{,}", "", true);
+        check(r#"{"a":1,,}"#, "a=1", true);
         check(r#"{"a":"\"#, "", true);
         check(r#"{"a":1,"b":12"#, "a=1", true);
         check(r#"{"a":{"b":1,"c":tr"#, "a_b=1", true);

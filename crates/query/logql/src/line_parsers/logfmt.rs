@@ -71,7 +71,7 @@ pub(crate) fn name_key<'l>(
     }
 }
 
-/// A part of a line between white space.
+/// A part of a line that ends at white space or after a quoted value.
 pub(crate) struct LogfmtToken<'l> {
     pub pair: Option<(&'l str, Cow<'l, str>)>,
     /// The position and the message of a [`PairError`].
@@ -153,11 +153,8 @@ fn parse_pair(line: &str, is_ascii: bool, start: usize) -> Result<(&str, Cow<'_,
     let from = at + 1;
     if bytes.get(from) == Some(&b'"') {
         let (value, end) = parse_quoted(line, from)?;
-        let value = repair(value);
-        return match bytes.get(end) {
-            Some(b) if *b > b' ' => Err(PairError { position: end, message: None, pair: Some((key, value)), end }),
-            _ => Ok((key, value, end)),
-        };
+        // As in Loki, the next pair may follow without white space.
+        return Ok((key, repair(value), end));
     }
     let position = word_end(bytes, from);
     let end = token_end(bytes, position);
@@ -207,7 +204,7 @@ fn parse_quoted(line: &str, start: usize) -> Result<(Cow<'_, str>, usize), PairE
     let value = if escaped { super::json::unescape(inner) } else { Some(Cow::Borrowed(inner)) };
     match value {
         Some(value) => Ok((value, at + 1)),
-        None => Err(PairError { position: start, message: Some("invalid quoted value"), pair: None, end: at + 1 }),
+        None => Err(PairError { position: at + 1, message: Some("invalid quoted value"), pair: None, end: at + 1 }),
     }
 }
 
@@ -238,6 +235,8 @@ mod tests {
         check(r#"m="a\"b\nc" foo.bar=1"#, true, &[("m", "a\"b\nc"), ("foo_bar", "1")], None);
         check("", true, &[], None);
         check("é=ü", true, &[("_", "ü")], None);
+        check(r#"msg="cache miss", hits=12"#, true, &[("msg", "cache miss"), ("_", ""), ("hits", "12")], None);
+        check(r#"a="x"b=1"#, true, &[("a", "x"), ("b", "1")], None);
     }
 
     #[test]
@@ -256,8 +255,6 @@ mod tests {
     #[test]
     fn lenient_parsing_keeps_readable_pairs() {
         let check = |line: &str, want: &[(&str, &str)]| check(line, false, want, None);
-        check(r#"msg="cache miss", shard="s 4", hits=12"#, &[("msg", "cache miss"), ("shard", "s 4"), ("hits", "12")]);
-        check(r#"a="x"é b=1"#, &[("a", "x"), ("b", "1")]);
         check(r#"try=2 note="host gone user=root left=9"#, &[("try", "2")]);
         check(r#"a="x\q y=1 z" b=1"#, &[("b", "1")]);
         check("uri=/topics/?parent=774 m=GET", &[("uri", "/topics/?parent=774"), ("m", "GET")]);
@@ -271,7 +268,8 @@ mod tests {
         check("a=1 b=c=d e=2", true, &[("a", "1")], Some("logfmt syntax error at pos 8 : unexpected '='"));
         check("a=\"x", true, &[], Some("logfmt syntax error at pos 5 : unterminated quoted value"));
         check("a=\"x\\", true, &[], Some("logfmt syntax error at pos 6 : unterminated quoted value"));
-        check("a=\"x\"é b=1", true, &[], Some("logfmt syntax error at pos 6 : unexpected 'é'"));
+        check("a=\"x\"=1", true, &[("a", "x")], Some("logfmt syntax error at pos 6 : unexpected '='"));
+        check("a=\"\\q\" b=1", true, &[], Some("logfmt syntax error at pos 7 : invalid quoted value"));
         check("=x", true, &[], Some("logfmt syntax error at pos 1 : unexpected '='"));
     }
 }

@@ -10,8 +10,8 @@ const MAX_UNINDEXED_LABELS: usize = 48;
 pub(super) struct RowLabel<'p> {
     pub name: Cow<'p, str>,
     pub value: Cow<'p, str>,
-    /// Whether a parser set the label. If parsers find several values for one name, the first one is kept.
-    pub is_extracted: bool,
+    /// Whether parsers keep this value if they find another one.
+    pub is_settled: bool,
 }
 
 /// Finds, adds and removes a label in constant time.
@@ -39,6 +39,11 @@ impl<'p> RowLabelList<'p> {
     /// The caller must not change the name.
     pub fn get_mut(&mut self, name: &str) -> Option<&mut RowLabel<'p>> {
         self.position(name).map(|position| &mut self.labels[position])
+    }
+
+    /// The caller must not change the names.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut RowLabel<'p>> {
+        self.labels.iter_mut()
     }
 
     #[inline]
@@ -112,7 +117,7 @@ mod tests {
                 list.remove(&name);
             } else {
                 map.insert(name.clone(), step.to_string());
-                list.push(RowLabel { name: name.into(), value: step.to_string().into(), is_extracted: false });
+                list.push(RowLabel { name: name.into(), value: step.to_string().into(), is_settled: false });
             }
 
             if step % 500 == 0 {

@@ -97,6 +97,27 @@ fn fields_without_a_value_have_no_sample() {
 }
 
 #[test]
+fn an_empty_line_fails_only_in_plain_json() {
+    let lines = [r#"{"id":1}"#, ""];
+    check(&lines, "sum(count_over_time(@ | json | __error__=`` [1m]))", &["{} 1"]);
+    for parser in ["json id", "unpack"] {
+        check(&lines, &format!("sum(count_over_time(@ | {parser} | __error__=`` [1m]))"), &["{} 2"]);
+    }
+}
+
+#[test]
+fn a_truncated_value_at_a_path_has_error_details() {
+    let query = "sum(count_over_time(@ | json text | __error_details__=~`Value is string.*` [1m]))";
+    check(&[r#"{"text":"and th"#], query, &["{} 1"]);
+}
+
+#[test]
+fn error_details_name_a_template_as_loki_does() {
+    let stages = "label_format x=`{{duration .missing}}` | __error_details__=~`template: label:1:.*` | drop __error__";
+    check(&["a"], &format!("sum(count_over_time(@ | {stages} [1m]))"), &["{} 1"]);
+}
+
+#[test]
 fn a_single_counter_sample_has_rate_zero() {
     check(&["total=40"], "rate_counter(@ | logfmt | unwrap total [1m])", &[r#"{app="a"} 0"#]);
 }

@@ -84,7 +84,7 @@ fn invalid_queries() {
         (r#"{a="b"} | line_format "{{""#, "parse error : invalid line template: template: line:1: unclosed action"),
         (
             r#"{a="b"} | label_format x="{{nope}}""#,
-            "parse error : invalid template for label 'x': template: x:1: function \"nope\" not defined",
+            "parse error : invalid template for label 'x': template: label:1: function \"nope\" not defined",
         ),
         (r#"{a="b"} | json x="a..b""#, r#"parse error : stage '| json x="a..b"' : cannot parse expression [a..b]"#),
         (

@@ -13,6 +13,7 @@ pub(crate) struct RowCell(u32);
 #[repr(u32)]
 pub(crate) enum LabelOrigin {
     Metadata = 1 << 31,
+    /// Set by a stage, and [settled](crate::row::PipelineRow::is_settled).
     Extracted = 1 << 30,
 }
 
