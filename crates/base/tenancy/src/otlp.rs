@@ -134,7 +134,8 @@ pub struct DiscoverySettings {
     /// `limits.discover.levels`: add the level of a line as the structured metadata `detected_level`. OTLP and plain
     /// lines get it on arrival, lines from Loki's push API at query time unless `pushes` is set.
     pub levels: bool,
-    /// `limits.discover.level_fields`: labels, metadata, JSON fields and logfmt keys that can contain the level.
+    /// `limits.discover.level_fields`: labels, metadata, JSON fields and logfmt keys that can contain the level. In
+    /// the names of labels and metadata, `_` stands for a dot.
     pub level_fields: Vec<String>,
 }
 
@@ -145,6 +146,7 @@ impl Default for DiscoverySettings {
             "service",
             "app",
             "application",
+            "app_name",
             "name",
             "app_kubernetes_io_name",
             "container",
@@ -155,8 +157,22 @@ impl Default for DiscoverySettings {
             "job",
             "k8s_job_name",
         ];
-        let levels =
-            ["level", "LEVEL", "Level", "severity", "SEVERITY", "Severity", "severity_text", "lvl", "LVL", "Lvl"];
+        let levels = [
+            "level",
+            "LEVEL",
+            "Level",
+            "log.level",
+            "severity",
+            "SEVERITY",
+            "Severity",
+            "SeverityText",
+            "lvl",
+            "LVL",
+            "Lvl",
+            "severity_text",
+            "Severity_Text",
+            "SEVERITY_TEXT",
+        ];
         DiscoverySettings {
             pushes: false,
             cri: false,

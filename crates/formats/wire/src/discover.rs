@@ -1,5 +1,7 @@
 //! Discovers the service and the level of log lines that do not name them explicitly.
 
+use crate::levels::{LevelUse, LogLevel, UNKNOWN_LEVEL};
+use crate::stack_trace_lines::begins_crash_report;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use std::fmt;
@@ -30,9 +32,9 @@ pub struct LevelDetector<'f> {
     /// The line already has the metadata `detected_level`.
     has_level: bool,
     /// From a field whose value is a known level name.
-    level_by_name: Option<&'static str>,
+    level_by_name: Option<LogLevel>,
     /// From OTLP's severity number.
-    level_by_number: Option<&'static str>,
+    level_by_number: Option<LogLevel>,
     /// A field's value that is not a known level name, such as `notice`.
     unknown_level: Option<ShortText>,
 }
@@ -70,9 +72,9 @@ impl<'f> LevelDetector<'f> {
         if name == DETECTED_LEVEL {
             self.has_level = true;
         } else if name == "severity_number" {
-            self.level_by_number = value.parse().ok().and_then(level_from_number);
-        } else if self.level_by_name.is_none() && self.fields.iter().any(|field| field == name) {
-            self.level_by_name = level_from_name(value);
+            self.level_by_number = value.parse().ok().and_then(LogLevel::from_severity_number);
+        } else if self.level_by_name.is_none() && self.fields.iter().any(|field| is_label_of_field(name, field)) {
+            self.level_by_name = LogLevel::parse(value, LevelUse::Field);
             if self.level_by_name.is_none() && self.unknown_level.is_none() {
                 self.unknown_level = ShortText::new(value);
             }
@@ -84,61 +86,46 @@ impl<'f> LevelDetector<'f> {
         if self.has_level {
             return None;
         }
-        let said = self.level_by_name.or(self.level_by_number).or(self.unknown_level.as_ref().map(ShortText::text));
-        Some(said.unwrap_or_else(|| level_from_line(line, self.fields)))
+        let stated = self.stated_level();
+        Some(stated.unwrap_or_else(|| level_in_line(line, self.fields).map_or(UNKNOWN_LEVEL, LogLevel::name)))
+    }
+
+    /// Whether the labels and metadata decide the result, whatever the line is.
+    pub fn is_decided(&self) -> bool {
+        self.has_level || self.stated_level().is_some()
+    }
+
+    fn stated_level(&self) -> Option<&str> {
+        let known = self.level_by_name.or(self.level_by_number).map(LogLevel::name);
+        known.or(self.unknown_level.as_ref().map(ShortText::text))
     }
 }
 
-fn level_from_number(number: u64) -> Option<&'static str> {
-    const LEVELS: [&str; 6] = ["trace", "debug", "info", "warn", "error", "fatal"];
-    let at = usize::try_from(number.checked_sub(1)? / 4).ok()?;
-    LEVELS.get(at).copied()
+/// Whether a label or a name of structured metadata stands for a level field. `log.level` is stored as `log_level`.
+pub fn is_label_of_field(label: &str, field: &str) -> bool {
+    label.len() == field.len() && label.bytes().zip(field.bytes()).all(|pair| pair.0 == pair.1 || pair == (b'_', b'.'))
 }
 
-/// Parses the name of a level in a field or a word.
-fn level_from_name(name: &str) -> Option<&'static str> {
-    const NAMES: [(&str, &str); 14] = [
-        ("info", "info"),
-        ("error", "error"),
-        ("warn", "warn"),
-        ("debug", "debug"),
-        ("warning", "warn"),
-        ("err", "error"),
-        ("trace", "trace"),
-        ("critical", "critical"),
-        ("fatal", "fatal"),
-        ("inf", "info"),
-        ("information", "info"),
-        ("wrn", "warn"),
-        ("dbg", "debug"),
-        ("trc", "trace"),
-    ];
-    // The length and the first letter exclude most words quickly.
-    let first = name.as_bytes().first()?.to_ascii_lowercase();
-    if !(3..=11).contains(&name.len()) || !b"iewdtcf".contains(&first) {
-        return None;
-    }
-    NAMES.iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, level)| *level)
-}
-
-/// Finds the level in a line: in a JSON or logfmt field, or else in the first word that is a level name.
-fn level_from_line(line: &str, fields: &[String]) -> &'static str {
+/// Finds the level in a line: in a JSON or logfmt field, or else in its text.
+pub fn level_in_line(line: &str, fields: &[String]) -> Option<LogLevel> {
     let found = match line.trim_start().starts_with('{') {
         true => level_in_json(line, fields),
         false => level_in_logfmt(line, fields),
     };
-    found.or_else(|| level_in_words(line)).unwrap_or(if is_stack_trace(line) { "error" } else { "unknown" })
+    found.or_else(|| level_in_text(line))
 }
 
-/// Whether a line starts a stack trace. Such a line may not contain any word for an error.
-fn is_stack_trace(line: &str) -> bool {
-    ["Traceback (most recent call last)", "Exception in thread ", "panic: "].iter().any(|start| line.starts_with(start))
-        || (line.starts_with("thread '") && line.contains("' panicked at "))
+/// Finds the level of a line whose fields state none.
+pub fn level_in_text(line: &str) -> Option<LogLevel> {
+    match level_in_words(line) {
+        None if begins_crash_report(line) => Some(LogLevel::Error),
+        found => found,
+    }
 }
 
 /// Finds the first word that is a level name. Ignores parts of addresses, file names and longer words, and names of
 /// fields with an empty value, such as `error=""`.
-fn level_in_words(line: &str) -> Option<&'static str> {
+fn level_in_words(line: &str) -> Option<LogLevel> {
     let bytes = line.as_bytes();
     let mut at = 0;
     while at < bytes.len() {
@@ -159,16 +146,16 @@ fn level_in_words(line: &str) -> Option<&'static str> {
 
 /// Parses a word of a sentence, more strictly than a field's value: `inf`, `trc` and `information` are not levels
 /// there, and neither is mixed case like `eRRoR`.
-fn level_from_word(word: &str) -> Option<&'static str> {
+fn level_from_word(word: &str) -> Option<LogLevel> {
     let (first, rest) = word.as_bytes().split_first()?;
+    // Most words of a line are numbers, or too short or too long.
     if !first.is_ascii_alphabetic() || !(3..=8).contains(&word.len()) {
         return None;
     }
-    let level = level_from_name(word)?;
+    let level = LogLevel::parse(word, LevelUse::Word)?;
     let rest_is_lower = rest.iter().all(u8::is_ascii_lowercase);
     let is_upper = first.is_ascii_uppercase() && rest.iter().all(u8::is_ascii_uppercase);
-    (word.len() > 3 || level == "error").then_some(())?;
-    (rest_is_lower || is_upper).then_some(level)
+    if rest_is_lower || is_upper { Some(level) } else { None }
 }
 
 fn is_word_start(before: &[u8]) -> bool {
@@ -197,7 +184,7 @@ fn is_empty_field(after: &[u8]) -> bool {
     NOTHING.iter().any(|nothing| value.strip_prefix(*nothing).is_some_and(ends))
 }
 
-fn level_in_logfmt(line: &str, fields: &[String]) -> Option<&'static str> {
+fn level_in_logfmt(line: &str, fields: &[String]) -> Option<LogLevel> {
     memchr::memchr_iter(b'=', line.as_bytes()).find_map(|at| {
         let before = line.get(..at)?;
         let after = line.get(at + 1..)?;
@@ -208,11 +195,11 @@ fn level_in_logfmt(line: &str, fields: &[String]) -> Option<&'static str> {
         }
         let value = after.strip_prefix('"').unwrap_or(after);
         let end = value.find(|c: char| c.is_whitespace() || c == '"').unwrap_or(value.len());
-        level_from_name(value.get(..end)?)
+        LogLevel::parse(value.get(..end)?, LevelUse::Field)
     })
 }
 
-fn level_in_json(line: &str, fields: &[String]) -> Option<&'static str> {
+fn level_in_json(line: &str, fields: &[String]) -> Option<LogLevel> {
     let mut found = FoundLevel { level: None, depth: u32::MAX };
     let mut reader = serde_json::Deserializer::from_str(line);
     // Ignore errors: a truncated line may contain its level before the end.
@@ -222,7 +209,7 @@ fn level_in_json(line: &str, fields: &[String]) -> Option<&'static str> {
 
 /// The outermost level found so far.
 struct FoundLevel {
-    level: Option<&'static str>,
+    level: Option<LogLevel>,
     depth: u32,
 }
 
@@ -313,7 +300,7 @@ impl<'de> DeserializeSeed<'de> for LevelValueSeed<'_> {
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
         let value: &RawValue = serde::Deserialize::deserialize(deserializer)?;
         let text = value.get().trim_matches('"');
-        if let Some(level) = level_from_name(text) {
+        if let Some(level) = LogLevel::parse(text, LevelUse::Field) {
             *self.found = FoundLevel { level: Some(level), depth: self.depth };
         }
         Ok(())
@@ -321,83 +308,4 @@ impl<'de> DeserializeSeed<'de> for LevelValueSeed<'_> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use tenancy::DiscoverySettings;
-
-    #[test]
-    fn levels_are_detected() {
-        let fields = DiscoverySettings::default().level_fields;
-        let check = |seen: &[(&str, &str)], line: &str, want: Option<&str>| {
-            let mut level = LevelDetector::new(&fields);
-            seen.iter().for_each(|(name, value)| level.add_field(name, value));
-            assert_eq!(level.detect(line), want, "{seen:?} {line:?}");
-        };
-        for (line, want) in [
-            ("", "unknown"),
-            ("nothing of that kind", "unknown"),
-            ("Traceback (most recent call last):\n  File \"a.py\", line 3\nKeyError: 'x'", "error"),
-            ("thread 'main' panicked at src/main.rs:3:5:", "error"),
-            ("no panic: all is well", "unknown"),
-            ("information desk is a terror to debugging", "unknown"),
-            ("terrors and debuggers", "unknown"),
-            ("2024-01-01T00:00:00Z WARN slow", "warn"),
-            ("[ERR] it broke: info follows", "error"),
-            ("x inf y", "unknown"),
-            (r#"{"level":"inf"}"#, "info"),
-            (r#"{"a":{"level":"error"},"level":"debug"}"#, "debug"),
-            (r#"{"level":"debug","a":{"level":"error"}}"#, "debug"),
-            (r#"{"a":{"severity":"error"}}"#, "error"),
-            (r#"{"a":{"b":{"severity":"fatal"}},"m":"x warn"}"#, "fatal"),
-            (r#"{"a":[1,"error"],"level":5,"c":null}"#, "error"),
-            (r#"{"level":"warn","cut":"#, "warn"),
-            ("a=b level=crit msg=x", "unknown"),
-            (r#"msg="an error" level="warning" x=y"#, "warn"),
-            ("leveled=error severity=trace", "trace"),
-            ("=level=info", "info"),
-            ("GET /help/error/12.html 200", "unknown"),
-            ("to info.example.org in 3 ms", "unknown"),
-            ("backup of debug-symbols done by log_error", "unknown"),
-            ("[warn] slow", "warn"),
-            ("there was an error.", "error"),
-            ("error: it broke", "error"),
-            ("state=error code=7", "error"),
-            ("1 trace.go:897] Failed loading config; disabling tracing", "unknown"),
-            (r#"{"msg":"batch done","errors":0}"#, "unknown"),
-            (r#"{"err":null,"error": "","warn":0,"debug":false,"m":"x"}"#, "unknown"),
-            (r#"{"error":"refused"}"#, "error"),
-            ("error= err=<nil> m=x", "unknown"),
-            (r#"{"request":"GET /a?levels=x%7Cerror&b","status":200}"#, "unknown"),
-        ] {
-            check(&[], line, Some(want));
-        }
-        check(&[("level", "Warning")], "error", Some("warn"));
-        check(&[("level", "notice")], "error", Some("notice"));
-        check(&[("level", "notice"), ("severity", "warn")], "error", Some("warn"));
-        check(&[("level", "a text that is too long to be a level")], "error", Some("error"));
-        check(&[("severity_number", "10")], "error", Some("info"));
-        check(&[("severity_number", "25")], "error", Some("error"));
-        check(&[("severity_number", "0")], "x", Some("unknown"));
-        check(&[("severity_text", "ERROR"), ("severity_number", "1")], "x", Some("error"));
-        check(&[("detected_level", "x")], "error", None);
-        check(&[("detected_level", "")], "error", Some("error"));
-    }
-
-    #[test]
-    fn service_names_are_discovered() {
-        let names = ["app".to_owned(), "job".to_owned()];
-        let labels =
-            |name: &str| [("job", "j"), ("app", ""), ("other", "x")].into_iter().find(|l| l.0 == name).map(|l| l.1);
-        assert_eq!(service_name(&names, labels), Some("j"));
-        assert_eq!(service_name(&names, |_| None), Some("unknown_service"));
-        assert_eq!(service_name(&[], labels), None);
-    }
-
-    proptest::proptest! {
-        #[test]
-        fn any_line_has_a_level(line: String) {
-            let fields = DiscoverySettings::default().level_fields;
-            proptest::prop_assert!(LevelDetector::new(&fields).detect(&line).is_some());
-        }
-    }
-}
+mod tests;

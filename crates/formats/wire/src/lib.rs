@@ -3,6 +3,7 @@
 //! - [`loki`] and [`prometheus`] read push bodies without copying them, and build new ones.
 //! - [`otlp`] and [`lines`] convert OTLP and plain lines to such bodies. [`discover`] detects services and levels of
 //!   log lines.
+//! - [`levels`] and [`stack_trace_lines`] define what levels and stack traces look like, for every reader of lines.
 //! - [`push_reply`] reads the answer to a push, for senders.
 //! - [`batch`] has the entries of a shard's log, and [`payload`] compresses the bodies in them.
 //! - [`conversion_limit`] bounds what JSON is converted to.
@@ -10,9 +11,11 @@
 pub mod batch;
 pub mod conversion_limit;
 pub mod discover;
+pub mod levels;
 pub mod lines;
 pub mod loki;
 pub mod otlp;
 pub mod payload;
 pub mod prometheus;
 pub mod push_reply;
+pub mod stack_trace_lines;

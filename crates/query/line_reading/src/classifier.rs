@@ -53,7 +53,9 @@ impl LineClassifier {
         mut add: impl FnMut(&'static str, &str),
     ) {
         let mut add = |name, value: &str| {
-            if !matches!(value, "" | "-" | WILDCARD) {
+            // Access logs write `-` for a missing value. Any title is a pattern, which a filter must be able to name.
+            let is_missing = matches!(value, "-" | WILDCARD) && name != "line_pattern";
+            if !value.is_empty() && !is_missing {
                 add(name, value);
             }
         };
@@ -123,6 +125,7 @@ mod tests {
                        request_route=/a/<_> request_status=200";
         for (line, want) in [
             ("KeyError: 'A'", "line_level=error line_kind=exception line_pattern=KeyError: 'A'".to_owned()),
+            ("12345", "line_level=info line_kind=message line_pattern=<_>".to_owned()),
             ("  at f()", "line_level=info line_kind=other".to_owned()),
             ("GET /a/b 200 9ms", format!("request_path=/a/b {request} request_seconds=0.009")),
             (

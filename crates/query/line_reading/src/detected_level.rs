@@ -1,54 +1,29 @@
-//! Gives the results of [`LevelDetector`] sooner, by passing it only the text that can decide them.
+//! Gives the results of [`wire::discover`] sooner, by passing it only the text that can decide them.
 
-use wire::discover::LevelDetector;
+use wire::discover;
+use wire::levels::{LevelUse, LogLevel};
+use wire::stack_trace_lines::begins_crash_report;
 
-const UNKNOWN: &str = "unknown";
-/// The detector takes lines that start like this for errors, if no word has a level.
-const TRACE_STARTS: [&str; 4] = ["Traceback ", "Exception ", "panic: ", "thread '"];
-
-/// How the words that name a level start.
+/// How the names of [`LevelUse::Word`] start. As a constant, the search for them compiles to vector instructions.
 const WORD_STARTS: [[u8; 3]; 7] = [*b"inf", *b"err", *b"war", *b"deb", *b"tra", *b"cri", *b"fat"];
 const BLOCK_BYTES: usize = 32;
 
-fn known_level(level: &str) -> Option<&'static str> {
-    ["info", "debug", "warn", "error", "trace", "critical", "fatal"].into_iter().find(|known| *known == level)
-}
-
-fn run_detector(line: &str, fields: &[String]) -> &'static str {
-    LevelDetector::new(fields).detect(line).and_then(known_level).unwrap_or(UNKNOWN)
-}
-
-/// Whether the labels that a detector has seen decide its result, whatever the line is.
-pub fn is_decided(detector: &LevelDetector<'_>) -> bool {
-    // A label may have the value `unknown`.
-    detector.detect("") != Some(UNKNOWN) || detector.detect("err") == Some(UNKNOWN)
-}
-
-/// The level that the value of one of `fields` names.
-pub fn level_of_value(value: &str, fields: &[String]) -> Option<&'static str> {
-    known_level(value).or_else(|| {
-        let mut detector = LevelDetector::new(fields);
-        detector.add_field(fields.first()?, value);
-        detector.detect("").and_then(known_level)
-    })
-}
-
 /// The level of a line whose labels state none.
-pub fn level_in_line(line: &str, fields: &[String]) -> &'static str {
+pub fn level_in_line(line: &str, fields: &[String]) -> Option<LogLevel> {
     let follows_field = |equals: usize| {
         let before = &line.as_bytes()[..equals];
         fields.iter().map(String::as_bytes).any(|field| before.last() == field.last() && before.ends_with(field))
     };
     if line.trim_start().starts_with('{') || memchr::memchr_iter(b'=', line.as_bytes()).any(follows_field) {
-        return run_detector(line, fields);
+        return discover::level_in_line(line, fields);
     }
-    level_in_words(line)
+    level_in_text(line)
 }
 
 /// The level of a line whose labels and fields state none.
-pub fn level_in_words(line: &str) -> &'static str {
-    if TRACE_STARTS.iter().any(|start| line.starts_with(start)) {
-        return run_detector(line, &[]);
+pub fn level_in_text(line: &str) -> Option<LogLevel> {
+    if begins_crash_report(line) {
+        return discover::level_in_text(line);
     }
 
     let bytes = line.as_bytes();
@@ -60,13 +35,13 @@ pub fn level_in_words(line: &str) -> &'static str {
             continue;
         }
         for at in memchr::memchr_iter(1, &marks).map(|offset| start + offset) {
-            if (at == 0 || is_gap(bytes[at - 1])) && starts_with_level(&bytes[at..]) {
+            if (at == 0 || is_gap(bytes[at - 1])) && starts_with_level(&line[at..]) {
                 // The detector looks at one byte before a word.
-                return run_detector(&line[at.saturating_sub(1)..], &[]);
+                return discover::level_in_text(&line[at.saturating_sub(1)..]);
             }
         }
     }
-    UNKNOWN
+    None
 }
 
 /// Has a 1 wherever one of [`WORD_STARTS`] is in the first block of a text. Compiles to vector instructions.
@@ -91,8 +66,19 @@ fn mark_word_starts(text: &[u8]) -> [u8; BLOCK_BYTES] {
     marks
 }
 
-fn starts_with_level(text: &[u8]) -> bool {
-    let word = &text[..text.iter().take_while(|byte| byte.is_ascii_alphanumeric()).count()];
-    let names = ["info", "debug", "warn", "error", "warning", "err", "trace", "critical", "fatal"];
-    names.iter().any(|name| word.eq_ignore_ascii_case(name.as_bytes()))
+fn starts_with_level(text: &str) -> bool {
+    let word = &text[..text.bytes().take_while(u8::is_ascii_alphanumeric).count()];
+    LogLevel::parse(word, LevelUse::Word).is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_word_of_the_table_is_found() {
+        for (name, level) in LogLevel::names_in(LevelUse::Word) {
+            assert_eq!(level_in_text(&format!("12:00 [{name}] text")), Some(level), "{name}");
+        }
+    }
 }

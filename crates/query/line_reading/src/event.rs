@@ -3,8 +3,8 @@
 use crate::line_fields::{LineFields, strip_runtime_prefix, unescape};
 use crate::line_pattern::PatternKind;
 use crate::line_reader::LineReader;
-use crate::stack_trace::PYTHON_HEADER;
 use model::LogPage;
+use wire::stack_trace_lines::PYTHON_TRACEBACK;
 
 const PYTHON_CHAINS: [&str; 2] = ["During handling of the above exception", "The above exception was the direct cause"];
 
@@ -39,7 +39,7 @@ fn is_frame(line: &str) -> bool {
 
 /// Returns the consecutive lines that form one event with `lines[at]`.
 fn event_lines<'l, 't>(lines: &'l [&'t str], at: usize) -> &'l [&'t str] {
-    let is_header = |line: &&str| line.starts_with(PYTHON_HEADER);
+    let is_header = |line: &&str| line.starts_with(PYTHON_TRACEBACK);
     let is_chain = |line: &&str| PYTHON_CHAINS.iter().any(|start| line.starts_with(start));
     let frames_before = |end: usize| end - lines[..end].iter().rev().take_while(|line| is_frame(line)).count();
     let frames_after = |start: usize| start + lines[start..].iter().take_while(|line| is_frame(line)).count();
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn events_end_where_the_next_begins() {
-        let header = PYTHON_HEADER;
+        let header = PYTHON_TRACEBACK;
         let chain = PYTHON_CHAINS[0];
         let python =
             ["ERROR x", header, "  a", "AError", "", chain, header, "  b", "BError", header, "  c", "CError", "ok"];

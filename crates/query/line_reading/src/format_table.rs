@@ -6,6 +6,7 @@ use crate::severity::LineSeverity;
 use crate::word_map::WordMap;
 use regex::bytes::{Regex, RegexBuilder};
 use std::sync::LazyLock;
+use wire::levels::{LevelUse, LogLevel};
 
 const TABLE: &str = include_str!("../formats.txt");
 
@@ -135,6 +136,11 @@ fn compile_fields() -> Option<WordMap<FieldRole>> {
 
 fn compile_levels() -> Option<WordMap<LineSeverity>> {
     let mut levels = WordMap::default();
+    for (name, level) in LogLevel::names_in(LevelUse::Class) {
+        for word in spellings(name) {
+            levels.insert(word, LineSeverity::from(level));
+        }
+    }
     for rule in rules("level") {
         let (name, words) = rule.split_once(' ')?;
         let severity = LineSeverity::ALL.into_iter().find(|severity| severity.name() == name)?;

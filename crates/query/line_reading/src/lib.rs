@@ -1,8 +1,8 @@
 //! The one definition of a line's level, of an error, a request and a pattern. The home page counts by it, and LogQL's
 //! stage `classify` offers it to queries, dashboards and rules, so that all of them agree.
 //!
-//! - `format_table` compiles `formats.txt`: the names of fields (`field_role`) and levels, the `layout` of access lines,
-//!   and phrases, each with samples of its program.
+//! - `format_table` compiles `formats.txt`: the names of fields (`field_role`), the `layout` of access lines,
+//!   and phrases, each with samples of its program. The names of levels are those of `wire::levels`.
 //! - `line_fields` finds level, message and request in JSON, logfmt and text. `access_line`, `duration`, `stated_level`
 //!   and `stack_trace` have the rules that hold for any program.
 //! - `line_reader` gives each line a `line_pattern`: its `severity`, and a title without variable words (`masking`,
@@ -44,3 +44,4 @@ pub use masking::WILDCARD;
 pub use row_reader::{RowReader, RowReading};
 pub use severity::LineSeverity;
 pub use stack_trace::exception_name;
+pub use wire::levels::UNKNOWN_LEVEL;

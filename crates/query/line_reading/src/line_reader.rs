@@ -1,6 +1,6 @@
 //! Gives a line its pattern.
 
-use crate::detected_level::level_in_words;
+use crate::detected_level::level_in_text;
 use crate::field_role::KnownField;
 use crate::format_table::{FORMATS, TitleMeaning, is_client_fault};
 use crate::line_fields::{LineFields, unescape};
@@ -196,7 +196,7 @@ impl LineReader {
                 .or_else(|| means(TitleMeaning::Warning).then_some(LineSeverity::Warning));
             let is_fault = || means(TitleMeaning::Error) || means(TitleMeaning::SystemFault);
             let inferred = level
-                .or_else(|| FORMATS.levels.get(level_in_words(title)))
+                .or_else(|| level_in_text(title).map(LineSeverity::from))
                 .or_else(|| is_fault().then_some(LineSeverity::Error));
             self.set_class(PatternKind::Message, level, inferred.unwrap_or_default());
         }

@@ -1,11 +1,12 @@
 //! Finds the pattern and the detected level of each row of a row group.
 
-use crate::detected_level::{is_decided, level_in_line, level_in_words, level_of_value};
+use crate::detected_level::{level_in_line, level_in_text};
 use crate::json_slots::{JsonSlots, SlotPlan};
 use crate::line_reader::{LineReader, StatedFields};
 use crate::severity::LineSeverity;
 use model::Labels;
 use wire::discover::{DETECTED_LEVEL, LevelDetector};
+use wire::levels::{LevelUse, LogLevel, UNKNOWN_LEVEL};
 
 /// A template is planned at this row, because a plan costs as much as parsing a few lines.
 const PLANNED_AT_ROW: u32 = 3;
@@ -60,7 +61,7 @@ impl<'f> RowReader<'f> {
         self.stream_level = LineSeverity::of_labels(labels);
         self.stream_detector = LevelDetector::new(self.level_fields);
         labels.iter().for_each(|(name, value)| self.stream_detector.add_field(name, value));
-        self.is_decided_by_stream = is_decided(&self.stream_detector);
+        self.is_decided_by_stream = self.stream_detector.is_decided();
     }
 
     /// `metadata` is sorted by name, and has no empty values.
@@ -74,15 +75,18 @@ impl<'f> RowReader<'f> {
         let stated = StatedFields::new(metadata.iter().copied(), self.stream_level);
         self.line.read_line_with(line, fields.as_ref(), &stated, |_| {});
 
-        let detected_level = match planned {
-            _ if is_level_stated => self.row_detector.detect(""),
+        if is_level_stated {
+            return RowReading { line: &self.line, detected_level: self.row_detector.detect("") };
+        }
+        let level = match planned {
             // The detector reads JSON behind a prefix as text.
             Some((plan, slots)) if fields.is_some() && line.starts_with('{') => {
-                let named = plan.level_values(line, slots).find_map(|value| level_of_value(value, self.level_fields));
-                Some(named.unwrap_or_else(|| level_in_words(line)))
+                let named = plan.level_values(line, slots).find_map(|value| LogLevel::parse(value, LevelUse::Field));
+                named.or_else(|| level_in_text(line))
             }
-            _ => Some(level_in_line(line, self.level_fields)),
+            _ => level_in_line(line, self.level_fields),
         };
+        let detected_level = Some(level.map_or(UNKNOWN_LEVEL, LogLevel::name));
         RowReading { line: &self.line, detected_level }
     }
 
@@ -96,7 +100,7 @@ impl<'f> RowReader<'f> {
                 has_added = true;
             }
         }
-        if has_added { is_decided(&self.row_detector) } else { self.is_decided_by_stream }
+        if has_added { self.row_detector.is_decided() } else { self.is_decided_by_stream }
     }
 
     fn count_template(&mut self, line: &str, slots: &JsonSlots<'_>) {

@@ -1,6 +1,7 @@
 //! How severe a line is, by its level.
 
 use serde::{Deserialize, Serialize};
+use wire::levels::LogLevel;
 
 /// The most severe comes first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -20,5 +21,16 @@ impl LineSeverity {
 
     pub fn name(self) -> &'static str {
         ["error", "warning", "info", "debug"][self as usize]
+    }
+}
+
+impl From<LogLevel> for LineSeverity {
+    fn from(level: LogLevel) -> LineSeverity {
+        match level {
+            LogLevel::Trace | LogLevel::Debug => LineSeverity::Debug,
+            LogLevel::Info => LineSeverity::Info,
+            LogLevel::Warn => LineSeverity::Warning,
+            LogLevel::Error | LogLevel::Critical | LogLevel::Fatal => LineSeverity::Error,
+        }
     }
 }

@@ -2,8 +2,7 @@
 
 use crate::format_table::TitleMeaning;
 use crate::text_search::has_byte;
-
-pub const PYTHON_HEADER: &str = "Traceback (most recent call last)";
+use wire::stack_trace_lines::PYTHON_TRACEBACK;
 
 /// Whether a line continues the one before it.
 pub fn is_indented(line: &str) -> bool {
@@ -63,7 +62,7 @@ pub fn find_exception(text: &str) -> Option<&str> {
     if !has_byte(text, b'\n') {
         return is_exception(text).then_some(text);
     }
-    let header = memchr::memmem::find_iter(text.as_bytes(), PYTHON_HEADER).last();
+    let header = memchr::memmem::find_iter(text.as_bytes(), PYTHON_TRACEBACK).last();
     let python = header.and_then(|start| text[start..].lines().skip(1).find(|line| !is_indented(line)));
     let is_crash = |line: &&str| !is_indented(line) && TitleMeaning::Crash.is_in(line);
     python.or_else(|| text.lines().find(|line| is_exception(line))).or_else(|| text.lines().skip(1).find(is_crash))

@@ -1,14 +1,10 @@
 //! Recognises the levels that loggers write at the start of a line or after its time.
 
-const LEVEL_NAMES: [&str; 27] = [
-    "trace", "debug", "info", "notice", "warn", "warning", "error", "err", "crit", "critical", "fatal", "severe",
-    "alert", "emerg", "fine", "verbose", "trce", "dbug", "debu", "erro", "fata", "fail", "vrb", "dbg", "inf", "wrn",
-    "ftl",
-];
+use crate::levels::{LevelUse, LogLevel};
 
 /// Whether a word is a level, in any case.
 pub(super) fn is_level(word: &str) -> bool {
-    LEVEL_NAMES.iter().any(|level| level.eq_ignore_ascii_case(word))
+    LogLevel::parse(word, LevelUse::LineStart).is_some()
 }
 
 /// Splits `INFO x`, `[error] x` or `<warn> x` into the level and the text after it.

@@ -4,10 +4,8 @@
 //! trace if a later line proves that it goes on, such as a frame, and otherwise become entries of their own.
 //! A line with a time or a level never joins.
 
-mod line_shapes;
-
 use super::LineEntry;
-use line_shapes::{LineShape, is_indented, reports_error};
+use crate::stack_trace_lines::{self, LineShape, is_indented, reports_error};
 
 /// A longer stack trace is divided into several entries.
 const MAX_TRACE_BYTES: usize = 128 << 10;
@@ -85,7 +83,7 @@ impl TraceAssembler {
     pub fn add(&mut self, next: PendingEntry, emit: &mut impl FnMut(PendingEntry)) {
         let line = next.entry.line.as_str();
         let shape = if next.shows_time { LineShape::Other } else { LineShape::of(line) };
-        let is_exception = !next.is_record && line_shapes::names_exception(line, shape);
+        let is_exception = !next.is_record && stack_trace_lines::names_exception(line, shape);
         if next.is_record {
             self.record_padding = padding(line);
         }
@@ -156,7 +154,9 @@ impl TraceAssembler {
             (_, Shape::Traceback | Shape::GroupTraceback) if !is_indented(line) || shape == Shape::GroupTraceback => {
                 return None;
             }
-            (State::PythonFrames, _) if is_adjacent && line_shapes::is_python_exception(line) => State::PythonMessage,
+            (State::PythonFrames, _) if is_adjacent && stack_trace_lines::is_python_exception(line) => {
+                State::PythonMessage
+            }
             (State::PythonMessage, _) if self.continues_python_message(next) => State::PythonMessage,
 
             (State::Message, Shape::Frame | Shape::FramesEnd) => State::Frames,
@@ -190,7 +190,7 @@ impl TraceAssembler {
         let trace = self.line(0);
         let line = next.entry.line.as_str();
         match self.pending.len() - 1 {
-            _ if line_shapes::is_python_detail(line) => true,
+            _ if stack_trace_lines::is_python_detail(line) => true,
             0 => {
                 // The traceback shows the source code of the `raise`, with `\n` between the lines of the text.
                 let end = &trace[trace.floor_char_boundary(trace.len().saturating_sub(MAX_RAISE_BYTES))..];
@@ -239,8 +239,8 @@ impl TraceAssembler {
     fn find_trace_start(&self) -> Option<usize> {
         let after_source = self.exception.unwrap_or(self.pending.len() - 1);
         if let Some(location) = after_source.checked_sub(3)
-            && line_shapes::is_source_location(self.line(location))
-            && line_shapes::is_caret(self.line(after_source - 1))
+            && stack_trace_lines::is_source_location(self.line(location))
+            && stack_trace_lines::is_caret(self.line(after_source - 1))
         {
             return Some(location);
         }
@@ -265,7 +265,7 @@ impl TraceAssembler {
             || self.pending.len() > 1
             || self.pending[0].is_record
             || self.exception.is_some()
-            || line_shapes::is_source_location(self.line(0))
+            || stack_trace_lines::is_source_location(self.line(0))
     }
 
     /// Whether the pending entries begin with a logger's report of an error, and not with a trace.
@@ -277,7 +277,7 @@ impl TraceAssembler {
     fn is_java_logging_record(&self) -> bool {
         self.state == TraceState::None
             && self.pending[0].shows_time
-            && line_shapes::is_java_logging_header(self.line(0))
+            && stack_trace_lines::is_java_logging_header(self.line(0))
     }
 
     fn is_single_line(&self, index: usize) -> bool {
@@ -302,7 +302,7 @@ fn opening_state(line: &str, shape: LineShape) -> TraceState {
         LineShape::Goroutine => TraceState::GoFrames,
         LineShape::RustPanic if line.ends_with(':') => TraceState::RustTitle,
         LineShape::RustPanic => TraceState::RustMessage,
-        _ if line_shapes::ends_with_traceback(line) => TraceState::PythonFrames,
+        _ if stack_trace_lines::ends_with_traceback(line) => TraceState::PythonFrames,
         _ => TraceState::None,
     }
 }

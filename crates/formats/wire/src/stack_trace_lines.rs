@@ -4,7 +4,10 @@
 const MAX_HEAD_BYTES: usize = 1024;
 const ERROR_WORDS: [&str; 12] =
     ["error", "exception", "crit", "fatal", "severe", "panic", "emerg", "fail", "warn", " err]", " wrn]", " ftl]"];
-const PYTHON_TRACEBACK: &str = "Traceback (most recent call last)";
+/// The title above the frames of Python.
+pub const PYTHON_TRACEBACK: &str = "Traceback (most recent call last)";
+const JAVA_UNCAUGHT: &str = "Exception in thread ";
+const GO_PANIC: &str = "panic: ";
 /// Lines that libraries append to the text of a Python exception.
 const PYTHON_DETAILS: [&str; 11] = [
     "LINE ",
@@ -37,7 +40,7 @@ const STARTS: [(&str, LineShape); 25] = [
     ("[previous exception] ", LineShape::Cause),
     ("Stack backtrace:", LineShape::Cause),
     ("Node.js v", LineShape::NodeVersion),
-    ("panic: ", LineShape::GoPanic),
+    (GO_PANIC, LineShape::GoPanic),
     ("fatal error: ", LineShape::GoPanic),
     ("[signal SIG", LineShape::GoNote),
     ("runtime stack:", LineShape::GoNote),
@@ -50,7 +53,7 @@ const STARTS: [(&str, LineShape); 25] = [
 
 /// What a line can be in a stack trace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum LineShape {
+pub(crate) enum LineShape {
     /// `java.lang.IllegalStateException: text`, `TypeError: text`
     Exception,
     /// `app.rb:3:in 'save': text (RuntimeError)`
@@ -111,7 +114,14 @@ impl LineShape {
     }
 }
 
-pub(super) fn is_indented(line: &str) -> bool {
+/// Whether a line is the first of the trace with which a program reports a crash. Such a line may have no word for an
+/// error. Stored levels depend on this, as on the names in [`crate::levels`].
+pub fn begins_crash_report(line: &str) -> bool {
+    [PYTHON_TRACEBACK, JAVA_UNCAUGHT, GO_PANIC].iter().any(|start| line.starts_with(start))
+        || (line.starts_with("thread '") && line.contains("' panicked at "))
+}
+
+pub(crate) fn is_indented(line: &str) -> bool {
     line.starts_with([' ', '\t'])
 }
 
@@ -161,7 +171,7 @@ fn is_exception(text: &str) -> bool {
 }
 
 /// Whether a line of this shape is the start of a trace if frames follow.
-pub(super) fn names_exception(line: &str, shape: LineShape) -> bool {
+pub(crate) fn names_exception(line: &str, shape: LineShape) -> bool {
     matches!(shape, LineShape::Exception | LineShape::RubyException) || is_qualified_class(line.trim_start())
 }
 
@@ -173,7 +183,7 @@ fn is_qualified_class(line: &str) -> bool {
 }
 
 /// Matches the line after the frames of Python: any class, with or without a text.
-pub(super) fn is_python_exception(line: &str) -> bool {
+pub(crate) fn is_python_exception(line: &str) -> bool {
     let name = class_name(line);
     !name.is_empty() && ends_class_name(&line[name.len()..])
 }
@@ -188,28 +198,28 @@ fn ends_class_name(rest: &str) -> bool {
 }
 
 /// Whether a line ends with the title of a Python traceback, as when it is the message of a logger.
-pub(super) fn ends_with_traceback(line: &str) -> bool {
+pub(crate) fn ends_with_traceback(line: &str) -> bool {
     line.strip_suffix(':').is_some_and(|line| line.ends_with(PYTHON_TRACEBACK))
 }
 
-pub(super) fn is_python_detail(line: &str) -> bool {
+pub(crate) fn is_python_detail(line: &str) -> bool {
     PYTHON_DETAILS.iter().any(|start| line.starts_with(start))
 }
 
 /// Matches a line with only `/app/index.js:3` or `node:events:496`, which Node.js prints above a line of source code.
-pub(super) fn is_source_location(line: &str) -> bool {
+pub(crate) fn is_source_location(line: &str) -> bool {
     let file = line.trim_end_matches(|c: char| c.is_ascii_digit());
     let is_script = [".js:", ".mjs:", ".cjs:", ".ts:", "[eval]:"].iter().any(|end| file.ends_with(end));
     file.len() < line.len() && (is_script || file.starts_with("node:") && file.ends_with(':'))
 }
 
 /// Matches the `^^^` below a line of source code.
-pub(super) fn is_caret(line: &str) -> bool {
+pub(crate) fn is_caret(line: &str) -> bool {
     line.trim().bytes().all(|byte| byte == b'^')
 }
 
 /// Matches `Dec 20, 2026 8:54:04 AM shop.Main run`. `java.util.logging` writes the level and message on the next line.
-pub(super) fn is_java_logging_header(line: &str) -> bool {
+pub(crate) fn is_java_logging_header(line: &str) -> bool {
     let line = head(line);
     let mut words = line.rsplit([' ', '\u{202f}']).skip(1).take(2);
     words.any(|word| matches!(word, "AM" | "PM")) && line.split(' ').nth(1).is_some_and(|day| day.ends_with(','))
@@ -217,7 +227,7 @@ pub(super) fn is_java_logging_header(line: &str) -> bool {
 
 /// Whether a line reports an error or a warning, so that a following stack trace belongs to it. Access logs and JSON
 /// lines have no traces.
-pub(super) fn reports_error(line: &str) -> bool {
+pub(crate) fn reports_error(line: &str) -> bool {
     let head = head(line);
     if head.starts_with('{') || head.contains(" HTTP/") && !head.contains("ERROR") {
         return false;
