@@ -23,13 +23,14 @@ pub use directory::{FrameEntry, RollupDirectory, RollupSection, RollupSpan};
 pub use source::RollupSource;
 pub use streams::{StreamExtent, StreamList};
 pub use summary_frame::decode_summary;
-pub use sums::{SumInterval, decode_sums, has_levels_for, select_sums};
+pub use sums::{SumInterval, decode_sums, kinds_with_sums, select_sums};
 pub use writer::RollupWriter;
 
 /// The name of this kind of derived objects.
-pub const ROLLUP_KIND: &str = "rollup2";
-/// Its streams and summaries serve the sources that have no newer rollup yet. Its sums have other classes.
-pub const PREVIOUS_ROLLUP_KIND: &str = "rollup";
+pub const ROLLUP_KIND: &str = "rollup3";
+/// The kinds whose streams and summaries are read, newest first. Older ones serve the sources that have no newer rollup
+/// yet. The sums of `rollup2` have the levels of fewer level fields, and those of `rollup` have other classes.
+pub const READABLE_ROLLUP_KINDS: [&str; 3] = [ROLLUP_KIND, "rollup2", "rollup"];
 
 const _: () = assert!(
     line_reading::CLASS_VERSION == 2 && insights::SUMMARY_VERSION == 3,

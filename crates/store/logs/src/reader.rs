@@ -10,6 +10,7 @@ mod id_pool;
 mod index_search;
 mod layout_cache;
 mod lines;
+mod outdated_levels;
 mod pages;
 mod row_group;
 mod row_part;

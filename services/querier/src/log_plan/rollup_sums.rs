@@ -12,7 +12,7 @@ use crate::read_control::read_budget::MemoryCharge;
 use logs::stream_key;
 use model::{Labels, Matcher};
 use std::collections::HashSet;
-use stored_logs::rollup::{ROLLUP_KIND, RollupSection, StreamExtent, StreamList, SumInterval, has_levels_for};
+use stored_logs::rollup::{RollupSection, StreamExtent, StreamList, SumInterval, kinds_with_sums};
 
 /// If more extents of a stream overlap, they are taken to share rows. That keeps the comparison linear.
 const MAX_COMPARED_EXTENTS: usize = 8;
@@ -28,12 +28,12 @@ struct ComparedRows {
 /// Moves the objects that can be summed to a unit of their own. Blocks.
 pub fn use_rollups(scope: UnitScope, mut set: ObjectSet) -> Result<Vec<ScanUnit>, QueryError> {
     let tenant = &scope.tenant;
-    if tenant.selection.hints.summed_labels.is_none() || !has_levels_for(&tenant.selection) {
+    if tenant.selection.hints.summed_labels.is_none() {
         return Ok(scope.object_units(set));
     }
 
     let names: Vec<String> = set.objects.iter().map(|object| object.name.clone()).collect();
-    let runs = SourceRun::find_of_kind(&tenant.rows, &tenant.catalog, &names, ROLLUP_KIND)?;
+    let runs = SourceRun::find_of_kinds(&tenant.rows, &tenant.catalog, &names, kinds_with_sums(&tenant.selection))?;
     let mut sums = Vec::new();
     let mut summed_names = HashSet::new();
     for ComparedRows { run, extents, .. } in find_exact_runs(&scope, runs, names)? {

@@ -225,3 +225,23 @@ fn exact_sums_are_cut_by_no_tick_and_no_end_of_the_range() {
     }
     assert!(exact > 300, "{exact}");
 }
+
+#[test]
+fn sums_by_level_come_only_from_rollups_with_the_same_level_fields() {
+    let default = crate::annotator::LEVEL_FIELDS.as_slice();
+    let kinds = |fields: Option<&[String]>| {
+        kinds_with_sums(&LineSelection { level_fields: fields.map(Into::into), ..LineSelection::all() })
+    };
+    assert_eq!(kinds(None), ["rollup3", "rollup2"]);
+    assert_eq!(kinds(Some(default)), ["rollup3"]);
+    assert!(kinds(Some(&default[1..])).is_empty());
+    assert_eq!(
+        (ROLLUP_KIND, default.join(" ").as_str()),
+        (
+            "rollup3",
+            "level LEVEL Level log.level severity SEVERITY Severity SeverityText lvl LVL Lvl \
+             severity_text Severity_Text SEVERITY_TEXT"
+        ),
+        "stored sums would have other levels: rename ROLLUP_KIND, then update this pair"
+    );
+}

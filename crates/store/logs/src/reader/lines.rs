@@ -2,6 +2,7 @@
 
 use super::LogPartState;
 use super::channel::{ExactTimes, INVALID_UTF8, PAGE_TOO_LARGE, PageChannel};
+use super::outdated_levels::OutdatedLevels;
 use super::row_group::{ChannelReader, PageRegion, RowGroupLayout};
 use crate::error::LogStoreError;
 use crate::index::{CLASSES_SECTION, LENGTHS_SECTION, RowGroupEntry};
@@ -42,6 +43,7 @@ pub struct OpenedParts<'a> {
     region: Option<PageRegion<'a>>,
     channels: [Option<PageChannel<'a>>; 2],
     classes: Vec<u32>,
+    outdated_levels: Option<OutdatedLevels>,
     line_lengths: Vec<u32>,
     pub lines_built: u64,
 }
@@ -92,6 +94,18 @@ impl<'a> PageLines<'a> {
             self.opened.classes = classes.decode_page(self.prefix.page, self.stored_rows())?;
         }
         Ok(Some((classes, &self.opened.classes)))
+    }
+
+    /// Returns the rows whose stored levels may not hold for these level fields. `None` if all do, or none are stored.
+    pub fn outdated_levels(&mut self, fields: &[String]) -> Result<Option<&OutdatedLevels>, LogStoreError> {
+        if self.opened.outdated_levels.is_none()
+            && let Some((classes, _)) = self.classes()?
+            && classes.table.level_fields != fields
+        {
+            let stored = classes.table.level_fields.clone();
+            self.opened.outdated_levels = Some(OutdatedLevels::find(self, &stored, fields)?);
+        }
+        Ok(self.opened.outdated_levels.as_ref())
     }
 
     /// Returns the length of each line of the page, if it is stored.

@@ -151,7 +151,8 @@ impl LogPageIter {
     /// needed.
     pub fn with_time_grid(self, grid: TimeGrid) -> LogPageIter {
         let counts_rows = self.selection.hints.counted_labels.is_some() && self.cutoff.is_none();
-        let columns = self.expected.columns && !counts_rows;
+        // Stored lengths and classes mostly answer a query that accepts sums.
+        let columns = self.expected.columns && !counts_rows && self.selection.hints.summed_labels.is_none();
         LogPageIter {
             counts_rows,
             expected: ExpectedReads { columns, ids: false, ..self.expected },

@@ -41,6 +41,11 @@ impl<'l> RowPart<'_, 'l> {
         }
     }
 
+    fn detect_levels_in_lines(&mut self, rows: &[u32]) -> Result<TextColumn, ReadFailed> {
+        let page = self.read_rows(rows)?;
+        Ok(TextColumn::of_label(DETECTED_LEVEL, &page.metadata, (0..rows.len() as u32).collect()))
+    }
+
     fn templates(&mut self, channel: usize) -> Result<&[u32], ReadFailed> {
         let rows = self.rows.clone();
         self.read(|page| Ok(&page.channel(channel)?.row_templates()[rows]))
@@ -132,17 +137,28 @@ impl StoredRows for RowPart<'_, '_> {
     }
 
     fn detect_levels(&mut self, version: u8, rows: &[u32]) -> Result<TextColumn, ReadFailed> {
+        let in_page = self.rows_in_page(rows);
+        let stored = self.read(PageLines::classes)?.filter(|(classes, _)| classes.table.version <= version);
+        let Some((classes, of_rows)) = stored else { return self.detect_levels_in_lines(rows) };
+        let codes = in_page.iter().map(|row| of_rows[*row as usize]).collect();
+        let mut levels = TextColumn::of_label(DETECTED_LEVEL, &classes.table.labels, codes);
+
         let fields = self.level_fields.unwrap_or_default();
-        let start = self.rows.start;
-        if let Some((classes, of_rows)) = self.read(PageLines::classes)?
-            && classes.table.version <= version
-            && classes.table.level_fields == fields
-        {
-            let codes = rows.iter().map(|row| of_rows[start + *row as usize]).collect();
-            return Ok(TextColumn::of_label(DETECTED_LEVEL, &classes.table.labels, codes));
+        let stream = self.labels;
+        let outdated = self.read(|page| page.outdated_levels(fields))?;
+        let positions = outdated.map(|outdated| outdated.positions_among(stream, &in_page)).unwrap_or_default();
+        if positions.is_empty() {
+            return Ok(levels);
         }
-        let page = self.read_rows(rows)?;
-        Ok(TextColumn::of_label(DETECTED_LEVEL, &page.metadata, (0..rows.len() as u32).collect()))
+
+        let outdated_rows: Vec<u32> = positions.iter().map(|position| rows[*position]).collect();
+        let detected = self.detect_levels_in_lines(&outdated_rows)?;
+        let new_codes: Vec<u32> =
+            (0..detected.ends.len() as u32).map(|code| levels.add_text(detected.get(code))).collect();
+        for (position, code) in positions.into_iter().zip(detected.codes) {
+            levels.codes[position] = new_codes[code as usize];
+        }
+        Ok(levels)
     }
 
     fn read_lines(&mut self, rows: &[u32]) -> Result<TextColumn, ReadFailed> {
