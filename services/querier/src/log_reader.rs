@@ -8,7 +8,7 @@ use crate::log_plan::apply_scan_rules;
 use crate::log_plan::listing::{list_for_scan, list_for_search};
 use crate::log_plan::search_order::order_for_search;
 use crate::log_plan::tenant_scan::TenantScan;
-use crate::log_rows::line_counts::count_lines;
+use crate::log_rows::line_counts::{LineMeasure, count_lines};
 use crate::log_rows::rollups;
 use crate::rows::signal_reader::{LabelValues, SignalReader};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows, TenantScope};
@@ -126,7 +126,7 @@ impl SignalReader for LogReader {
         range: TimeRange,
         visit: &mut dyn FnMut(&Labels),
     ) -> Result<(), QueryError> {
-        Ok(count_lines(&self.lines(), matchers, range, None, |labels, _| visit(labels))?)
+        Ok(count_lines(&self.lines(), matchers, range, None, LineMeasure::Lines, |labels, _| visit(labels))?)
     }
 
     fn take_derived_series(

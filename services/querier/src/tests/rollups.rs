@@ -1,7 +1,7 @@
 //! Rollups change no answer, and their sources are not opened.
 
 use super::*;
-use crate::log_rows::line_counts::count_lines;
+use crate::log_rows::line_counts::{LineMeasure, count_lines};
 use crate::log_rows::summaries::summarize_logs;
 use crate::log_rows::summary_request::SummaryRequest;
 use insights::{HealthInput, InsightInput, SecondsInterval};
@@ -55,14 +55,16 @@ fn evaluate(reader: &LogReader, query: &str, range: TimeRange, step: i64) -> Poi
     )
 }
 
-fn count_by_step(reader: &LogReader, range: TimeRange, step: Option<i64>) -> BTreeMap<(Labels, i64), u64> {
-    let mut all = BTreeMap::new();
-    let add = |labels: &Labels, counts: &[(i64, u64)]| {
-        for (time, lines) in counts {
-            *all.entry((labels.clone(), step.map_or(0, |step| time / step))).or_default() += lines;
+/// Returns the lines and the bytes of each stream and step.
+fn count_by_step(reader: &LogReader, range: TimeRange, step: Option<i64>) -> BTreeMap<(Labels, i64), [u64; 2]> {
+    let mut all = BTreeMap::<_, [u64; 2]>::new();
+    let add = |labels: &Labels, sums: &[eval::source::RowSum]| {
+        for sum in sums {
+            let total = all.entry((labels.clone(), step.map_or(0, |step| sum.time / step))).or_default();
+            *total = [total[0] + sum.rows, total[1] + sum.bytes];
         }
     };
-    count_lines(&reader.lines(), &[], range, step, add).expect("counts");
+    count_lines(&reader.lines(), &[], range, step, LineMeasure::LinesAndBytes, add).expect("counts");
     all
 }
 
@@ -109,10 +111,12 @@ fn sources_are_not_opened() {
     let _within = RUNTIME.enter();
     let reader = world.log_reader();
     let range = TimeRange::new(21 * MINUTE, 100 * MINUTE - 1);
-    let counted = rows.iter().filter(|row| range.contains(row.time)).count() as u64;
+    let selected = || rows.iter().filter(|row| range.contains(row.time));
+    let counted = [selected().count() as u64, selected().map(|row| row.line.len() as u64).sum()];
     for step in [7 * SECOND, 5 * MINUTE] {
         SUMMED_QUERIES.iter().for_each(|query| drop(evaluate(&reader, query, range, step)));
-        assert_eq!(count_by_step(&reader, range, Some(step)).values().sum::<u64>(), counted);
+        let sums = count_by_step(&reader, range, Some(step));
+        assert_eq!([0, 1].map(|measure| sums.values().map(|sum| sum[measure]).sum::<u64>()), counted);
     }
     assert_eq!(reader.label_values("pod", &[], range).expect("values").join(" "), "a b");
     let home = reports(&reader, &[Matcher::equal("app", "web")], SecondsInterval { start: 0, end: 7200 });

@@ -1,81 +1,20 @@
 //! The number of streams, entries and bytes that match a selector, by label and by time.
 //!
-//! Entries are counted. Their bytes are estimated from the mean line length of the stream, so that a request for a
-//! month does not read a month of lines. The mean comes from a sample of the newest lines; for a stream without lines
-//! in the sample it is the mean over all streams.
+//! Bytes are those of the lines, without labels and structured metadata, as in `bytes_over_time`.
 
 use crate::api::loki::request::{LokiRequest, align_to_step, parse_selector};
 use crate::error::QueryError;
 use crate::execution::query_context::{QueryContext, QueryWork};
-use crate::log_rows::line_counts::count_lines;
+use crate::log_rows::line_counts::{LineMeasure, count_lines};
 use eval::json;
-use eval::source::{LogDirection, LogRead, LogSource, SearchOptions};
 use model::{CompactSort, Labels, Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-/// The number of newest lines from which the mean length is computed.
-const LENGTH_SAMPLE_LINES: usize = 2000;
 const DEFAULT_VOLUME_LIMIT: usize = 100;
 /// Ouro has no chunks of lines. Their number is that of the pages of this size which the streams would fill.
 const LINES_PER_CHUNK: u64 = 2048;
-
-/// The mean length of lines in bytes.
-#[derive(Default)]
-struct LineLengths {
-    all: MeanLength,
-    by_stream: HashMap<Labels, MeanLength>,
-}
-
-#[derive(Default, Clone, Copy)]
-struct MeanLength {
-    bytes: u64,
-    lines: u64,
-}
-
-impl MeanLength {
-    fn add(&mut self, bytes: usize, lines: usize) {
-        self.bytes += bytes as u64;
-        self.lines += lines as u64;
-    }
-
-    fn estimate_bytes(self, lines: u64) -> f64 {
-        if self.lines == 0 { 0.0 } else { self.bytes as f64 / self.lines as f64 * lines as f64 }
-    }
-}
-
-impl LineLengths {
-    fn sample(context: &QueryContext, matchers: &[Matcher], range: TimeRange) -> Result<LineLengths, QueryError> {
-        let selection = logs::LineSelection { matchers: matchers.to_vec(), range, ..logs::LineSelection::all() };
-        let search = SearchOptions {
-            direction: LogDirection::Backward,
-            limit: Some(LENGTH_SAMPLE_LINES),
-            cutoff: None,
-            encode_task: None,
-        };
-        let lines = context.logs.lines();
-        let scans = lines.search_lines(&LogRead::new(selection), &search)?;
-        let mut lengths = LineLengths::default();
-        // Newer objects come first. Each returns up to as many lines as the sample needs.
-        for page in scans.flat_map(|scan| scan.unwrap_or_else(|error| Box::new(std::iter::once(Err(error))))) {
-            let page = page?;
-            let inside = || (0..page.len()).filter(|row| range.contains(page.times[*row]));
-            let bytes = inside().map(|row| page.line(row).len()).sum();
-            let lines = inside().count();
-            lengths.all.add(bytes, lines);
-            lengths.by_stream.entry(page.labels).or_default().add(bytes, lines);
-            if lengths.all.lines >= LENGTH_SAMPLE_LINES as u64 {
-                break;
-            }
-        }
-        Ok(lengths)
-    }
-
-    fn estimate_bytes(&self, stream: &Labels, lines: u64) -> f64 {
-        self.by_stream.get(stream).unwrap_or(&self.all).estimate_bytes(lines)
-    }
-}
 
 pub fn stats(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
     let (start, end) = request.time_range()?;
@@ -84,16 +23,15 @@ pub fn stats(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
     Ok(Arc::new(move |context| {
         let range = TimeRange::new(start, end.saturating_sub(1));
         let mut streams: HashMap<Labels, u64> = HashMap::new();
-        count_lines(&context.logs.lines(), &matchers, range, None, |labels, counts| {
-            *streams.entry(labels.clone()).or_default() += counts.iter().map(|(_, lines)| lines).sum::<u64>();
+        let mut bytes = 0;
+        count_lines(&context.logs.lines(), &matchers, range, None, LineMeasure::LinesAndBytes, |labels, sums| {
+            *streams.entry(labels.clone()).or_default() += sums.iter().map(|sum| sum.rows).sum::<u64>();
+            bytes += sums.iter().map(|sum| sum.bytes).sum::<u64>();
         })?;
 
         let chunks: u64 = streams.values().map(|lines| lines.div_ceil(LINES_PER_CHUNK)).sum();
-        let lengths = LineLengths::sample(context, &matchers, range)?;
         let entries: u64 = streams.values().sum();
-        let bytes: f64 = streams.iter().map(|(stream, lines)| lengths.estimate_bytes(stream, *lines)).sum();
         let streams = streams.len();
-        let bytes = bytes.round() as u64;
         Ok(format!("{{\"streams\":{streams},\"chunks\":{chunks},\"entries\":{entries},\"bytes\":{bytes}}}"))
     }))
 }
@@ -167,31 +105,30 @@ fn compute_volumes(
     grouping: &VolumeGrouping,
     step: Option<i64>,
 ) -> Result<GroupVolumes, QueryError> {
-    let mut counts: HashMap<Labels, BTreeMap<usize, u64>> = HashMap::new();
     let step_of = |time: i64| step.map_or(0, |step| (time.div_euclid(step) - range.min.div_euclid(step)) as usize);
-    count_lines(&context.logs.lines(), matchers, range, step, |labels, found| {
-        let counts = counts.entry(labels.clone()).or_default();
-        found.iter().for_each(|(time, lines)| *counts.entry(step_of(*time)).or_default() += lines);
+    let mut streams: HashMap<Labels, BTreeMap<usize, u64>> = HashMap::new();
+    count_lines(&context.logs.lines(), matchers, range, step, LineMeasure::LinesAndBytes, |labels, sums| {
+        let volumes = streams.entry(labels.clone()).or_default();
+        for sum in sums {
+            *volumes.entry(step_of(sum.time)).or_default() += sum.bytes;
+        }
     })?;
 
-    let lengths = LineLengths::sample(context, matchers, range)?;
-    let mut steps: BTreeMap<usize, HashMap<VolumeGroup, f64>> = BTreeMap::new();
-    for (stream, counts) in &counts {
+    let mut steps: BTreeMap<usize, HashMap<VolumeGroup, u64>> = BTreeMap::new();
+    for (stream, volumes) in &streams {
         for group in grouping.groups_of_stream(stream) {
-            for (step, lines) in counts {
-                *steps.entry(*step).or_default().entry(group.clone()).or_default() +=
-                    lengths.estimate_bytes(stream, *lines);
+            for (step, bytes) in volumes {
+                *steps.entry(*step).or_default().entry(group.clone()).or_default() += bytes;
             }
         }
     }
     Ok(keep_largest(steps, grouping.limit))
 }
 
-fn keep_largest(steps: BTreeMap<usize, HashMap<VolumeGroup, f64>>, limit: usize) -> GroupVolumes {
+fn keep_largest(steps: BTreeMap<usize, HashMap<VolumeGroup, u64>>, limit: usize) -> GroupVolumes {
     let mut found: BTreeMap<VolumeGroup, BTreeMap<usize, u64>> = BTreeMap::new();
     for (step, groups) in steps {
-        let mut groups: Vec<_> =
-            groups.into_iter().map(|(group, bytes)| (Reverse(bytes.round() as u64), group)).collect();
+        let mut groups: Vec<_> = groups.into_iter().map(|(group, bytes)| (Reverse(bytes), group)).collect();
         groups.sort_unstable();
         for (Reverse(bytes), group) in groups.into_iter().take(limit) {
             found.entry(group).or_default().insert(step, bytes);
@@ -287,9 +224,8 @@ mod tests {
     fn each_step_keeps_its_largest_groups() {
         let group = |name: &str| vec![(name.to_owned(), String::new())];
         let step =
-            |all: &[(&str, f64)]| all.iter().map(|(name, bytes)| (group(name), *bytes)).collect::<HashMap<_, _>>();
-        let steps =
-            BTreeMap::from([(0, step(&[("a", 5.0), ("b", 1.0), ("c", 1.2)])), (2, step(&[("b", 9.4), ("c", 3.0)]))]);
+            |all: &[(&str, u64)]| all.iter().map(|(name, bytes)| (group(name), *bytes)).collect::<HashMap<_, _>>();
+        let steps = BTreeMap::from([(0, step(&[("a", 5), ("b", 1), ("c", 2)])), (2, step(&[("b", 9), ("c", 3)]))]);
         let found = keep_largest(steps, 1);
         assert_eq!(found, [(group("b"), BTreeMap::from([(2, 9)])), (group("a"), BTreeMap::from([(0, 5)]))]);
     }
