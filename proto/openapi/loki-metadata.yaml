@@ -92,21 +92,21 @@ paths:
                   streams: {type: integer}
                   chunks: {type: integer, description: The pages of 2048 lines that the streams would fill.}
                   entries: {type: integer}
-                  bytes: {type: integer, description: Estimated from the newest 2000 lines.}
+                  bytes: {type: integer, description: The length of all lines.}
                   warnings: {$ref: "#/components/schemas/Warnings"}
 
   /loki/api/v1/index/volume:
     x-post-form: true
     get:
       operationId: getLogVolume
-      summary: Estimate bytes by label, as a vector
+      summary: Add up the bytes of lines by label, as a vector
       x-traits: [read, loki, loki-volume, loki-range, errors]
 
   /loki/api/v1/index/volume_range:
     x-post-form: true
     get:
       operationId: getLogVolumeRange
-      summary: Estimate bytes by label and time, as a matrix
+      summary: Add up the bytes of lines by label and time, as a matrix
       x-traits: [read, loki, loki-volume, loki-range, errors]
       parameters:
         - $ref: "#/components/parameters/LokiStep"
@@ -267,9 +267,10 @@ components:
         jsonPath: {$ref: "#/components/schemas/Strings"}
     LokiPattern:
       type: object
-      required: [pattern, samples]
+      required: [pattern, level, samples]
       properties:
         pattern: {type: string, examples: [user <_> signed in]}
+        level: {type: string, description: The `detected_level` of its lines., examples: [info]}
         samples:
           type: array
           description: Pairs of Unix seconds and the number of lines.

@@ -28,7 +28,6 @@ async fn logs_drilldown_works() {
     let process = home.start();
     let client = process.client();
     let time = now_ms() - 60_000;
-    // All lines have ten bytes, so an estimate from mean lengths is exact.
     push_lines(&client, "web", time, &["took=100ms", "took=200ms", "took=300ms"]).await;
     push_lines(&client, "api", time, &[r#"{"code":1}"#]).await;
     let start = format!("{}000000", time - 60_000);
@@ -78,6 +77,7 @@ async fn logs_drilldown_works() {
         assert_eq!(values["values"], json!(["100ms", "200ms"]), "{when}");
         let patterns = ask("patterns", &[("query", "{app=\"web\"}"), ("step", "3600")]).await;
         assert_eq!(patterns["data"][0]["pattern"], "<_>", "{when}");
+        assert_eq!(patterns["data"][0]["level"], "unknown", "{when}");
         let counted: u64 = patterns["data"][0]["samples"]
             .as_array()
             .expect("samples")
@@ -125,6 +125,29 @@ async fn logs_drilldown_works() {
     ] {
         let answer = client.get("t", &format!("{LOKI_API}/{path}"), &parameters).await.expect("an answer");
         answer.assert_status(&format!("{path} {parameters:?}"), 400, &[words]);
+    }
+}
+
+#[tokio::test]
+async fn volumes_are_exact_for_lines_of_any_length() {
+    let home = new_home("");
+    let process = home.start();
+    let client = process.client();
+    let time = now_ms() - 60_000;
+    // Enough bytes for stored lengths, and thousands of newer lines that are much shorter.
+    push_lines(&client, "batch", time, &["a long report ".repeat(250).as_str(); 30]).await;
+    push_lines(&client, "proxy", time + 1000, &["GET /"; 2500]).await;
+
+    for when in ["in heads", "in segments"] {
+        for tenants in ["t", "t|empty"] {
+            let all = [("query", "{app=~\".+\"}")];
+            let volume = client.get_json(tenants, &format!("{LOKI_API}/index/volume"), &all).await;
+            let sizes = [0, 1].map(|at| volume["data"]["result"][at]["value"][1].clone());
+            assert_eq!(sizes, ["105000", "12500"], "{tenants}, {when}");
+            let stats = client.get_json(tenants, &format!("{LOKI_API}/index/stats"), &all).await;
+            assert_eq!(stats["bytes"], 117_500, "{tenants}, {when}");
+        }
+        client.flush().await;
     }
 }
 

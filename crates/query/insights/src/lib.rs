@@ -40,6 +40,6 @@ pub use health::{
 pub use line_reading::{LineSeverity, fold_event};
 pub use marks::{ActiveMarks, ErrorMark, MutedFailures};
 pub use overview::{ErrorReport, OverviewReport, build_overview, list_errors, overview_steps};
-pub use report::{InsightInput, PatternReport};
+pub use report::{InsightInput, PatternReport, format_pattern_filters};
 pub use steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval};
 pub use summary::{LogSummary, SUMMARY_VERSION, StepFold, SummaryBuilder, SummaryDetail, SummaryFold};

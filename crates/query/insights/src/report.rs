@@ -152,7 +152,7 @@ impl InsightInput<'_> {
             counts: tally.counts.clone(),
             first_seen: to_seconds(tally.first_ns),
             last_seen: to_seconds(time_ns).max(steps.interval_of(last_step..last_step).start),
-            query: self.selector(application) + &format_filters(pattern, tally.is_merged),
+            query: self.selector(application) + &format_pattern_filters(pattern, tally.is_merged),
             example: EventLocation { stream: stream.to_string(), time_ns: time_ns.to_string() },
             settings_url: expand_url(self.settings_url, stream),
         };
@@ -171,7 +171,7 @@ impl InsightInput<'_> {
 }
 
 /// Formats the LogQL stages that select a pattern. A line filter spares `classify` most other lines.
-fn format_filters(pattern: &LinePattern, is_merged: bool) -> String {
+pub fn format_pattern_filters(pattern: &LinePattern, is_merged: bool) -> String {
     let title = if is_merged {
         let parts: Vec<String> = pattern.title.split(WILDCARD).map(regex::escape).collect();
         Matcher::equal("line_pattern", parts.join(".*")).to_string().replacen('=', "=~", 1)

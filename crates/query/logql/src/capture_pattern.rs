@@ -138,6 +138,11 @@ fn split_at_literal<'l>(text: &'l str, literal: &str) -> Option<(&'l str, &'l st
     starts.find_map(|start| Some((&text[..start], text[start..].strip_prefix(literal)?)))
 }
 
+/// Whether a pattern would take a part of the text for a capture. Patterns have no escapes.
+pub(crate) fn has_capture(text: &str) -> bool {
+    text.match_indices('<').any(|(at, _)| capture_name(&text[at..]).is_some())
+}
+
 /// Returns the name of a capture at the start of `text`.
 fn capture_name(text: &str) -> Option<&str> {
     let inner = text.strip_prefix('<')?;

@@ -1,17 +1,22 @@
 //! Detects the fields of log lines: structured metadata, labels that the query parsed, and fields that `json` or
 //! `logfmt` would extract.
+//!
+//! Clients build filters from the result. After the parsers that a field names, with or without its JSON path, each of
+//! its values selects the lines in which it was found. Fields are therefore named as these stages name them.
 
 use crate::error::LogqlError;
+use crate::lexer::is_usable_name;
 use crate::line_parsers::json;
 use crate::line_parsers::logfmt::{self, LogfmtMode};
 use crate::log_entry::{LogEntry, StreamEntries};
 use crate::options::LogqlOptions;
-use crate::row::{extracted_name, sanitize_label_name};
+use crate::quantity;
+use crate::row::{EXTRACTED_SUFFIX, extracted_name};
+use crate::term_search::DETECTED_LEVEL;
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use hashbrown::{HashMap, HashSet};
 use model::{CompactCollect, Labels};
-use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +36,7 @@ pub struct DetectedField {
     pub values: BTreeSet<String>,
     /// The parsers that extract the field: `json`, `logfmt`, or none.
     pub parsers: BTreeSet<&'static str>,
-    /// The keys that lead to the field in a JSON line, outermost first. Empty if `json` does not extract it.
+    /// The keys that lead to the field in a JSON line, outermost first. Empty unless this path gives all its values.
     pub json_path: Vec<String>,
 }
 
@@ -70,13 +75,19 @@ impl FieldType {
         if !is_number {
             return FieldType::String;
         }
-        if value.parse::<f64>().is_ok() {
+        if value.parse::<f64>().is_ok() && quantity::parse_number(value).is_ok() {
             return FieldType::Float;
         }
         let unit = value.trim_start_matches(|c: char| c.is_ascii_digit() || "+-.".contains(c)).trim_start();
         match unit.to_ascii_lowercase().as_str() {
-            "b" | "kb" | "mb" | "gb" | "tb" | "pb" | "kib" | "mib" | "gib" | "tib" | "pib" => FieldType::Bytes,
-            "ns" | "us" | "µs" | "ms" | "s" | "m" | "h" => FieldType::Duration,
+            "b" | "kb" | "mb" | "gb" | "tb" | "pb" | "kib" | "mib" | "gib" | "tib" | "pib"
+                if quantity::parse_bytes(value).is_ok() =>
+            {
+                FieldType::Bytes
+            }
+            "ns" | "us" | "µs" | "ms" | "s" | "m" | "h" if quantity::parse_go_duration(value).is_ok() => {
+                FieldType::Duration
+            }
             _ => FieldType::String,
         }
     }
@@ -111,7 +122,8 @@ pub fn list_fields<'e>(labels: &Labels, entry: &'e LogEntry) -> LineFieldList<'e
     fields
 }
 
-/// Detects the fields in the results of a log query, by name. Stream labels are not fields.
+/// Detects the fields in the results of a log query, by name. Stream labels are not fields, and neither is
+/// anything with a name that a query cannot use.
 ///
 /// # Errors
 /// The query exceeds its memory limit or was cancelled.
@@ -121,191 +133,169 @@ pub fn detect_fields(
 ) -> Result<BTreeMap<String, DetectedField>, LogqlError> {
     let budget = options.new_budget();
     let mut detector = FieldDetector { fields: HashMap::new(), budget };
-    for entry in found.iter().flat_map(|stream| &stream.entries) {
-        detector.budget.check_cancelled()?;
-        for (name, value) in entry.structured_metadata.iter().chain(&entry.parsed) {
-            detector.add_value(name, value, None)?;
+    let mut namer = FieldNamer::default();
+    for stream in found {
+        for entry in &stream.entries {
+            detector.budget.check_cancelled()?;
+            namer.begin_entry(&stream.labels, entry);
+            detector.add_entry(entry, &mut namer)?;
         }
-        detector.add_line(&entry.line)?;
     }
 
     detector.budget.hold_answer(detector.budget.used())?;
-    let fields = detector.fields.into_iter();
-    Ok(fields
-        .map(|(name, (field, values))| (name, DetectedField { values: values.into_iter().collect(), ..field }))
-        .compact_collect())
+    detector.fields.retain(|name, _| !name.starts_with("__") && is_usable_name(name));
+    Ok(detector.fields.into_iter().map(|(name, draft)| (name, draft.finish())).compact_collect())
+}
+
+/// Where a value was found.
+#[derive(Clone, Copy)]
+enum FieldOrigin<'k> {
+    /// In the structured metadata, or in a label that a stage of the query has set.
+    Label,
+    /// At these keys.
+    Json(&'k [Cow<'k, str>]),
+    /// `is_like_json` says that `json` with a path accepts the line, and sets an empty label that `logfmt` leaves.
+    Logfmt { is_like_json: bool },
 }
 
 struct FieldDetector<'b> {
-    /// The values are sorted at the end.
-    fields: HashMap<String, (DetectedField, HashSet<String>)>,
+    fields: HashMap<String, FieldDraft>,
     budget: EvalBudget<'b>,
 }
 
+struct FieldDraft {
+    field: DetectedField,
+    /// They are sorted at the end.
+    values: HashSet<String>,
+    /// Whether `json` with the path would miss a value.
+    has_wrong_path: bool,
+}
+
+/// Names the fields of a line as the parsers do.
+#[derive(Default)]
+struct FieldNamer<'e> {
+    /// The names of stream labels and structured metadata. A field with such a name is renamed.
+    stored: HashSet<&'e str>,
+    /// What the stages of the query have set. Later parsers do not replace it.
+    parsed: HashMap<&'e str, &'e str>,
+    /// Of several fields with one name, the first counts.
+    extracted: HashSet<Cow<'e, str>>,
+}
+
+impl<'e> FieldNamer<'e> {
+    fn begin_entry(&mut self, labels: &'e Labels, entry: &'e LogEntry) {
+        self.parsed.clear();
+        self.parsed.extend(entry.parsed.iter());
+        let names = labels.iter().chain(&entry.structured_metadata).map(|(name, _)| name);
+        self.stored.clear();
+        self.stored.extend(names.filter(|name| !self.parsed.contains_key(name)));
+        self.extracted.clear();
+    }
+
+    /// Returns the label that a field becomes, or `None` if a filter would not find its value there.
+    fn name_field(&mut self, name: Cow<'e, str>, value: &str) -> Option<Cow<'e, str>> {
+        let name = if self.stored.contains(&*name) { extracted_name(&name) } else { name };
+        if self.parsed.get(&*name).is_some_and(|parsed| *parsed != value) || !self.extracted.insert(name.clone()) {
+            return None;
+        }
+        // A query with this name in a filter gets the level that is detected, and not the field.
+        if name == DETECTED_LEVEL { None } else { Some(name) }
+    }
+}
+
 impl FieldDetector<'_> {
-    /// Ignores a line that cannot be parsed to its end.
-    fn add_line(&mut self, line: &str) -> Result<(), EvalError> {
-        let mut fields = LineFieldList::new();
-        let mut add = |name, value| fields.push((name, value));
+    fn add_entry<'e>(&mut self, entry: &'e LogEntry, namer: &mut FieldNamer<'e>) -> Result<(), EvalError> {
+        self.add_line(&entry.line, namer)?;
+
+        for (name, value) in entry.structured_metadata.iter().chain(&entry.parsed) {
+            if !namer.extracted.contains(name) {
+                self.add_value(name, value, FieldOrigin::Label)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The fields before a fault count, as they do in a query.
+    fn add_line<'e>(&mut self, line: &'e str, namer: &mut FieldNamer<'e>) -> Result<(), EvalError> {
+        let mut result = Ok(());
         let is_json = line.trim_start().starts_with('{');
-        let (parser, is_valid) = match is_json {
-            true => ("json", json::parse_fields(line, &mut add).is_ok()),
-            false => ("logfmt", logfmt::parse_pairs(line, LENIENT_LOGFMT, &mut add).is_ok()),
-        };
-        if !is_valid {
+        if is_json {
+            let _ = json::parse_fields_with_keys(line, |name, value, keys| {
+                if result.is_ok()
+                    && let Some(name) = namer.name_field(name, &value)
+                {
+                    result = self.add_value(&name, &value, FieldOrigin::Json(keys));
+                }
+            });
+        }
+
+        // Pairs within JSON are fields only if the query has extracted them.
+        if !line.contains('=') || (is_json && namer.parsed.is_empty()) {
+            return result;
+        }
+        let origin = FieldOrigin::Logfmt { is_like_json: line.trim_start().starts_with(['{', '[', '"']) };
+        let _ = logfmt::parse_pairs(line, LENIENT_LOGFMT, &mut |name, value| {
+            if result.is_ok()
+                && let Some(name) = namer.name_field(name, &value)
+                && (!is_json || namer.parsed.contains_key(&*name))
+            {
+                result = self.add_value(&name, &value, origin);
+            }
+        });
+        result
+    }
+
+    fn add_value(&mut self, name: &str, value: &str, origin: FieldOrigin<'_>) -> Result<(), EvalError> {
+        if value.is_empty() {
             return Ok(());
         }
-
-        let mut seen = HashSet::with_capacity(fields.len());
-        let mut lacks_path = false;
-        for (name, value) in fields.iter().filter(|field| seen.insert(&field.0) && !field.1.is_empty()) {
-            lacks_path |= self.add_value(name, value, Some(parser))?.is_some_and(|field| field.json_path.is_empty());
-        }
-
-        if is_json
-            && lacks_path
-            && let Ok(object) = serde_json::from_str(line)
-        {
-            self.add_json_paths(&object, &mut Vec::new())?;
-        }
-        Ok(())
-    }
-
-    /// Returns the field, unless its name is reserved.
-    fn add_value(
-        &mut self,
-        name: &str,
-        value: &str,
-        parser: Option<&'static str>,
-    ) -> Result<Option<&DetectedField>, EvalError> {
-        if name.starts_with("__") {
-            return Ok(None);
-        }
-        let (field, values) = self.fields.entry_ref(name).or_insert_with(|| {
-            let kind = FieldType::detect(value);
-            (
-                DetectedField { kind, values: BTreeSet::new(), parsers: BTreeSet::new(), json_path: Vec::new() },
-                HashSet::new(),
-            )
-        });
-        field.parsers.extend(parser);
-
-        if values.is_empty() {
+        let draft = self.fields.entry_ref(name).or_insert_with(|| FieldDraft::new(FieldType::detect(value)));
+        if draft.values.is_empty() {
             self.budget.charge(FIELD_BYTES + name.len())?;
         }
-        if !values.contains(value) {
-            values.insert(value.to_owned());
-            field.kind = field.kind.widen(FieldType::detect(value));
+        if !draft.values.contains(value) {
+            draft.values.insert(value.to_owned());
+            draft.field.kind = draft.field.kind.widen(FieldType::detect(value));
             self.budget.charge(TEXT_BYTES + value.len())?;
         }
-        Ok(Some(field))
-    }
 
-    /// The recursion is bounded, because `serde_json` parses at most 128 nested objects.
-    fn add_json_paths(&mut self, object: &Map<String, Value>, path: &mut Vec<String>) -> Result<(), EvalError> {
-        for (key, value) in object {
-            self.budget.check_cancelled()?;
-            path.push(key.clone());
-            match value {
-                Value::Object(inner) => self.add_json_paths(inner, path)?,
-                Value::Array(_) | Value::Null => {}
-                _ => self.add_json_path(path)?,
+        let field = &mut draft.field;
+        match origin {
+            FieldOrigin::Label => {}
+            FieldOrigin::Json(keys) => {
+                if field.parsers.insert("json") {
+                    self.budget.charge(keys.iter().map(|key| TEXT_BYTES + key.len()).sum())?;
+                    field.json_path = keys.iter().map(|key| key.to_string()).collect();
+                }
+                // Structured metadata may have been renamed to this name too, and a path would not replace it.
+                draft.has_wrong_path |= field.json_path != keys || name.ends_with(EXTRACTED_SUFFIX);
             }
-            path.pop();
+            FieldOrigin::Logfmt { is_like_json } => {
+                field.parsers.insert("logfmt");
+                draft.has_wrong_path |= is_like_json;
+            }
         }
         Ok(())
     }
+}
 
-    fn add_json_path(&mut self, path: &[String]) -> Result<(), EvalError> {
-        let joined = path.join("_");
-        if let Some((field, _)) = self.fields.get_mut(&*sanitize_label_name(&joined))
-            && field.json_path.is_empty()
-            && field.parsers.contains("json")
-        {
-            self.budget.charge(joined.len() + path.len() * TEXT_BYTES)?;
-            field.json_path = path.to_vec();
+impl FieldDraft {
+    fn new(kind: FieldType) -> FieldDraft {
+        let field = DetectedField { kind, values: BTreeSet::new(), parsers: BTreeSet::new(), json_path: Vec::new() };
+        FieldDraft { field, values: HashSet::new(), has_wrong_path: false }
+    }
+
+    fn finish(self) -> DetectedField {
+        let mut field = self.field;
+        field.values = self.values.into_iter().collect();
+        // Clients write the keys into a query without escapes.
+        let needs_escape = |key: &String| key.contains(['"', '\\', '\n']);
+        if self.has_wrong_path || field.json_path.iter().any(needs_escape) {
+            field.json_path.clear();
         }
-        Ok(())
+        field
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn stream_of(lines: &[&str]) -> StreamEntries {
-        let labels = Labels::from_pairs([("trace_id", "x")]);
-        let entry = |line: &&str| LogEntry {
-            time_ns: 1,
-            position: 0,
-            line: (*line).to_owned(),
-            structured_metadata: labels.clone(),
-            parsed: Labels::empty(),
-            empty_fields: Vec::new(),
-        };
-        StreamEntries { entries: lines.iter().map(entry).collect(), labels }
-    }
-
-    fn check(lines: &[&str], want: &[(&str, FieldType, usize, &[&str])]) {
-        let mut found = detect_fields(&[stream_of(lines)], &LogqlOptions::default()).expect("fields");
-        let metadata = found.remove("trace_id").expect("structured metadata");
-        assert!(metadata.parsers.is_empty() && metadata.kind == FieldType::String);
-        let found: Vec<_> = found.iter().map(|(n, f)| (&**n, f.kind, f.values.len(), f.parsers.clone())).collect();
-        let want: Vec<_> = want.iter().map(|(n, k, c, p)| (*n, *k, *c, p.iter().copied().collect())).collect();
-        assert_eq!(found, want, "{lines:?}");
-    }
-
-    #[test]
-    fn json_fields_have_a_path() {
-        let stream = stream_of(&[r#"{"a": {"b-c": {"d": 1}}, "e": 2, "f": [3]}"#]);
-        let found = detect_fields(&[stream], &LogqlOptions::default()).expect("fields");
-        assert_eq!(
-            (&found["a_b_c_d"].json_path[..], &found["e"].json_path[..]),
-            (&["a", "b-c", "d"].map(String::from)[..], &["e".to_owned()][..])
-        );
-    }
-
-    #[test]
-    fn fields_are_detected_by_parsers() {
-        check(
-            &[r#"{"status": 200, "took": "12ms", "ok": true}"#, r#"{"status": 404, "took": "1s", "ok": false}"#],
-            &[
-                ("ok", FieldType::Boolean, 2, &["json"]),
-                ("status", FieldType::Int, 2, &["json"]),
-                ("took", FieldType::Duration, 2, &["json"]),
-            ],
-        );
-        check(
-            &["size=10KB ratio=1 user=ann", "size=1MB ratio=0.5 user=7"],
-            &[
-                ("ratio", FieldType::Float, 2, &["logfmt"]),
-                ("size", FieldType::Bytes, 2, &["logfmt"]),
-                ("user", FieldType::String, 2, &["logfmt"]),
-            ],
-        );
-        check(&["a=1", r#"{"a": 2}"#], &[("a", FieldType::Int, 2, &["json", "logfmt"])]);
-        check(&["{broken", ""], &[]);
-    }
-
-    #[test]
-    fn detected_fields_count_towards_the_memory_of_the_query() {
-        let line = Vec::from_iter((0..2000).map(|number| format!("k{number}=1"))).join(" ");
-        let options = LogqlOptions { max_memory: 1 << 20, ..LogqlOptions::default() };
-        let error = detect_fields(&[stream_of(&[&line])], &options).expect_err("too many fields");
-        assert!(error.to_string().contains("limits.query_memory"), "{error}");
-    }
-
-    #[test]
-    fn a_long_name_is_not_copied_for_all_fields_of_its_object() {
-        let line = format!(r#"{{"{}": {{{}"b": 1}}}}"#, "x".repeat(100_000), r#""a": 1,"#.repeat(1000));
-        let stream = stream_of(&[&line]);
-        assert!(list_fields(&stream.labels, &stream.entries[0]).len() < 100);
-    }
-
-    #[test]
-    fn listed_fields_are_named_as_by_the_stages() {
-        let stream = stream_of(&[r#"{"trace_id": 1, "a": {"b": "c d=e f"}}"#]);
-        let fields = Labels::from_pairs(list_fields(&stream.labels, &stream.entries[0]));
-        assert_eq!(fields.to_string(), r#"{a_b="c d=e f", d="e", trace_id="x", trace_id_extracted="1"}"#);
-    }
-}
+mod tests;

@@ -92,6 +92,11 @@ pub(crate) const SYMBOLS: [&str; 28] = [
     "*", "/", "%", "^", ".", "[", "]",
 ];
 
+/// Whether a query can refer to a label of this name. As in Loki, it cannot if the name is a keyword such as `offset`.
+pub fn is_usable_name(name: &str) -> bool {
+    !name.is_empty() && !KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(name))
+}
+
 /// Splits a query into tokens. The last token is always `End` or `Invalid`.
 pub(crate) fn tokenize(text: &str) -> Vec<PositionedToken> {
     let mut lexer = LogqlLexer { rest: text, line: 1, column: 1, tokens: Vec::new() };

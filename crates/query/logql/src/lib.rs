@@ -51,6 +51,7 @@ pub use ast::LogqlExpr;
 pub use entries::search_task::{decode_found_lines, evaluate_search_task};
 pub use entries::select_entries;
 pub use error::{LogqlError, LogqlParseError};
+pub use lexer::is_usable_name;
 pub use line_filter::CompiledLineFilter;
 pub use line_parsers::logfmt::{LogfmtError, LogfmtMode, parse_pairs as parse_logfmt};
 pub use log_entry::{LogEntry, StreamEntries};

@@ -3,7 +3,7 @@
 use crate::row::{MAX_ADDED_BYTES, is_label_name, sanitize_label_name, too_large_text};
 use encoding::json_scanner::{JsonExpected, JsonResult, JsonScanner, JsonSyntaxError, RawString, decode_escape};
 use std::borrow::Cow;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 
 type FieldSink<'l, 's> = dyn FnMut(Cow<'l, str>, Cow<'l, str>) + 's;
 
@@ -85,14 +85,27 @@ pub(crate) fn parse_wanted_fields<'l>(
     is_done: &Cell<bool>,
     found: &mut FieldSink<'l, '_>,
 ) -> Result<usize, String> {
-    let mut scanner = JsonScanner::new(line.as_bytes());
-    let mut flattener = ObjectFlattener { line, is_wanted, is_done, found, path: String::new(), copied_bytes: 0 };
-    match flattener.read_object(&mut scanner, 0) {
-        Ok(()) => Ok(scanner.offset()),
-        Err(_) if is_done.get() => Ok(scanner.offset()),
-        Err(_) if flattener.copied_bytes > MAX_ADDED_BYTES => Err(too_large_text()),
-        Err(error) => Err(loki_message(error)),
-    }
+    ObjectFlattener { line, is_wanted, is_done, found, keys: None, path: String::new(), copied_bytes: 0 }.read_line()
+}
+
+/// Like [`parse_fields`]. `found` also gets the keys that lead to each field, outermost first.
+pub(crate) fn parse_fields_with_keys<'l>(
+    line: &'l str,
+    mut found: impl FnMut(Cow<'l, str>, Cow<'l, str>, &[Cow<'l, str>]),
+) -> Result<usize, String> {
+    let keys = RefCell::new(Vec::new());
+    let is_done = Cell::new(false);
+    let mut add_keys = |name: Cow<'l, str>, value: Cow<'l, str>| found(name, value, &keys.borrow());
+    let mut flattener = ObjectFlattener {
+        line,
+        is_wanted: &|_| true,
+        is_done: &is_done,
+        found: &mut add_keys,
+        keys: Some(&keys),
+        path: String::new(),
+        copied_bytes: 0,
+    };
+    flattener.read_line()
 }
 
 /// Returns the text that Loki puts in `__error_details__` for an error.
@@ -113,6 +126,8 @@ struct ObjectFlattener<'l, 's> {
     is_wanted: &'s dyn Fn(&str) -> bool,
     is_done: &'s Cell<bool>,
     found: &'s mut FieldSink<'l, 's>,
+    /// The keys that lead to the current object or field, if the caller wants them.
+    keys: Option<&'s RefCell<Vec<Cow<'l, str>>>>,
     /// The label name of the current object or field.
     path: String,
     /// Each field of an object repeats the object's name. Too many such bytes end the scan.
@@ -120,10 +135,25 @@ struct ObjectFlattener<'l, 's> {
 }
 
 impl ObjectFlattener<'_, '_> {
+    fn read_line(&mut self) -> Result<usize, String> {
+        let mut scanner = JsonScanner::new(self.line.as_bytes());
+        match self.read_object(&mut scanner, 0) {
+            Ok(()) => Ok(scanner.offset()),
+            Err(_) if self.is_done.get() => Ok(scanner.offset()),
+            Err(_) if self.copied_bytes > MAX_ADDED_BYTES => Err(too_large_text()),
+            Err(error) => Err(loki_message(error)),
+        }
+    }
+
     fn read_object(&mut self, scanner: &mut JsonScanner<'_>, depth: usize) -> JsonResult<()> {
         let prefix_len = self.path.len();
         read_members(scanner, |scanner, key| {
             let key = RawJsonValue::from_string(self.line, key).label();
+            if let Some(keys) = self.keys {
+                let mut keys = keys.borrow_mut();
+                keys.truncate(depth);
+                keys.push(key.clone());
+            }
             self.path.truncate(prefix_len);
             if scanner.peek() == Some(b'{') && depth < MAX_DEPTH {
                 push_key(&mut self.path, &key);

@@ -348,14 +348,14 @@ fn patterns_of_lines() {
         let found: Vec<(String, Vec<(i64, u64)>)> = found
             .expect(query)
             .iter()
-            .map(|template| (template.text(), template.counts.iter().map(|(t, n)| (t / SECOND, *n)).collect()))
+            .map(|template| (template.text.clone(), template.counts.iter().map(|(t, n)| (t / SECOND, *n)).collect()))
             .collect();
         let want: Vec<(String, Vec<(i64, u64)>)> =
             want.iter().map(|(text, counts)| ((*text).to_owned(), counts.to_vec())).collect();
         assert_eq!(found, want, "{query}");
     };
-    check(r#"{app="web"}"#, &[("level=info <_> msg=\"line <_>", &[(20, 2), (40, 2)])]);
-    check(r#"{app="web"} |= "status=500" "#, &[("level=info <_> msg=\"line <_>", &[(20, 1)])]);
+    check(r#"{app="web"}"#, &[("level=info <_> <_> <_> msg=\"line <_>", &[(20, 2), (40, 2)])]);
+    check(r#"{app="web"} |= "status=500" "#, &[("level=info <_> <_> <_> msg=\"line <_>", &[(20, 1)])]);
     check(r#"{app="web"} | logfmt | line_format "at {{.v}}" "#, &[("at <_>", &[(20, 2), (40, 2)])]);
     check(r#"{app="meta"}"#, &[("broken", &[(20, 1)])]);
     check(r#"{app="none"}"#, &[]);

@@ -1,5 +1,8 @@
 //! Stored rows answer like plain lines, and what changes no answer costs little.
 
+mod offers;
+mod other_level_fields;
+
 use super::generator::{SECOND, TestDice};
 use super::*;
 use crate::new_annotator;

@@ -23,7 +23,7 @@ pub fn labels(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {
 
     Ok(Arc::new(move |context| {
         let streams = context.logs.matching_series(&selectors, TimeRange::new(start, end))?;
-        let values = count_series_by_value(&streams, |_| true, &context.budget)?;
+        let values = count_series_by_value(&streams, logql::is_usable_name, &context.budget)?;
         let mut out = String::from("{\"detectedLabels\":");
         json::write_charged_list(&mut out, &context.memory, &values, |out, (name, values)| {
             out.push_str("{\"label\":");

@@ -20,11 +20,13 @@ pub fn patterns(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> 
         let rows = context.logs.lines();
         let found = logql::mine_patterns(&rows, &expr, (start, end), step, &query_options(context))?;
         let mut out = String::new();
-        json::write_charged_list(&mut out, &context.memory, &found, |out, template| {
+        json::write_charged_list(&mut out, &context.memory, &found, |out, pattern| {
             out.push_str("{\"pattern\":");
-            json::write_string(out, &template.text());
+            json::write_string(out, &pattern.text);
+            out.push_str(",\"level\":");
+            json::write_string(out, &pattern.level);
             out.push_str(",\"samples\":");
-            json::write_list(out, &template.counts, |out, (time, lines)| {
+            json::write_list(out, &pattern.counts, |out, (time, lines)| {
                 // Loki's format has whole seconds. Writing to a string cannot fail.
                 let _ = write!(out, "[{},{lines}]", time / 1_000_000_000);
             });
