@@ -98,7 +98,7 @@ paths:
         - $ref: "#/components/parameters/LokiEncodingFlags"
       responses:
         "101":
-          description: A WebSocket. Each message has `streams`, and `dropped_entries` if the client reads too slowly.
+          description: A WebSocket. Each message has `streams`, and `dropped_entries` if lines were dropped. Their labels are empty if unknown.
         "200":
           description: Plain lines, or JSON lines if `Accept` asks for them.
           content:

@@ -10,7 +10,7 @@ use crate::shard::LocalShard;
 use block::HeadPart;
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt};
-use model::{ByteSize, QueryMemory, Reason};
+use model::{ByteSize, MemoryReservation, QueryMemory, Reason};
 use node::ComputePools;
 use prost::Message;
 use signals::{HeadReply, HeadView, LocalReader, QueryResources, ShardQuery};
@@ -36,6 +36,7 @@ pub async fn select_from_head(
     shard: &Arc<LocalShard>,
     query: ShardQuery,
     reader: Option<LocalReader>,
+    memory: Arc<QueryMemory>,
     reads: &Arc<Semaphore>,
     compute: &ComputePools,
     guests: &GuestTenants,
@@ -63,7 +64,7 @@ pub async fn select_from_head(
     }
     if is_empty || compute.is_inline() {
         let mut all = Vec::new();
-        HeadAnswer::new(start, view, query).send(&query_resources(Arc::new(|| false), compute), |message| {
+        HeadAnswer::new(start, view, query).send(&query_resources(Arc::new(|| false), memory, compute), |message| {
             all.push(message);
             true
         });
@@ -72,17 +73,18 @@ pub async fn select_from_head(
 
     let compute = compute.clone();
     let Some(reader) = reader.filter(|reader| reader.reads_whole_answer) else {
-        return Ok(stream_answer(move || HeadAnswer::new(start, view, query), permit, compute));
+        return Ok(stream_answer(move || HeadAnswer::new(start, view, query), permit, memory, compute));
     };
     let answer = HeadAnswer::new(start, view, query);
-    let collected = answer.collect(&query_resources(reader.is_cancelled, &compute), compute.memory().new_query());
-    Ok(collected.unwrap_or_else(|| stream_answer(move || answer, permit, compute)))
+    let collected = answer.collect(&query_resources(reader.is_cancelled, memory.clone(), &compute));
+    Ok(collected.unwrap_or_else(|| stream_answer(move || answer, permit, memory, compute)))
 }
 
 /// Prepares an answer on another thread, and sends it as fast as it is read.
 fn stream_answer(
     prepare: impl FnOnce() -> HeadAnswer + Send + 'static,
     permit: OwnedSemaphorePermit,
+    memory: Arc<QueryMemory>,
     compute: ComputePools,
 ) -> SelectMessages {
     let (sender, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
@@ -90,14 +92,18 @@ fn stream_answer(
         let _permit = permit;
         // A closed channel means that the reader is gone.
         let channel = sender.clone();
-        let resources = query_resources(Arc::new(move || channel.is_closed()), &compute);
+        let resources = query_resources(Arc::new(move || channel.is_closed()), memory, &compute);
         prepare().send(&resources, |message| sender.blocking_send(message).is_ok());
     });
     ReceiverStream::new(receiver).boxed()
 }
 
-fn query_resources(is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>, compute: &ComputePools) -> QueryResources {
-    QueryResources { is_cancelled, idle_threads: compute.spare_core_fn(), memory: compute.memory().new_query() }
+fn query_resources(
+    is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
+    memory: Arc<QueryMemory>,
+    compute: &ComputePools,
+) -> QueryResources {
+    QueryResources { is_cancelled, idle_threads: compute.spare_core_fn(), memory }
 }
 
 /// The position of a head with its parts, and a view of its other rows.
@@ -124,14 +130,15 @@ impl HeadAnswer {
         }
     }
 
-    /// Computes all messages on this thread. Each is charged to `memory` until it is read. Returns `None` if there is
+    /// Computes all messages on this thread. Each is charged until it is read. Returns `None` if there is
     /// no room for them.
-    fn collect(&self, resources: &QueryResources, memory: Arc<QueryMemory>) -> Option<SelectMessages> {
+    fn collect(&self, resources: &QueryResources) -> Option<SelectMessages> {
+        let unread = MemoryReservation::new(&resources.memory);
         let mut all = Vec::new();
         let mut has_room = true;
         self.send(resources, |message| {
-            let bytes = message.as_ref().map_or(0, Message::encoded_len) as u64;
-            has_room &= memory.charge(bytes).is_ok();
+            let bytes = message.as_ref().map_or(0, Message::encoded_len);
+            has_room &= unread.add(bytes).is_ok();
             all.push((message, bytes));
             has_room && !(resources.is_cancelled)()
         });
@@ -144,7 +151,7 @@ impl HeadAnswer {
         }
 
         let messages = stream::iter(all).map(move |(message, bytes)| {
-            memory.release(bytes);
+            unread.release(bytes);
             message
         });
         Some(messages.boxed())
@@ -274,8 +281,8 @@ mod tests {
             parts: v1::PartUse::Unspecified,
             times_only: false,
         };
-        let resources = query_resources(Arc::new(move || is_cancelled), &ComputePools::inline());
-        HeadAnswer::new(v1::HeadPosition::default(), Box::new(LargeView), query).collect(&resources, pool.new_query())
+        let resources = query_resources(Arc::new(move || is_cancelled), pool.new_query(), &ComputePools::inline());
+        HeadAnswer::new(v1::HeadPosition::default(), Box::new(LargeView), query).collect(&resources)
     }
 
     #[tokio::test]

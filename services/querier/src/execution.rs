@@ -22,7 +22,7 @@ use crate::read_control::read_counters::ReadCounters;
 use crate::rows::tenant_rows::TenantScope;
 use crate::trace_rows::TraceRows;
 use model::clock::unix_millis;
-use model::{Reason, lock};
+use model::{QueryMemory, Reason, lock};
 use node::{ComputePools, ReadPermit};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -132,10 +132,7 @@ impl QueryExecutor {
                 Err(QueryError::new(Reason::Timeout, text))
             }
             Err(error) => Err(error),
-            Ok(()) => {
-                request_scope::hold_answer_memory(context.memory.clone());
-                Ok(collect_warnings(&partials))
-            }
+            Ok(()) => Ok(collect_warnings(&partials)),
         };
         // The text of an error can quote rows, which must not reach the tenant `ouro`.
         query.outcome =
@@ -151,13 +148,8 @@ impl QueryExecutor {
         deadline: &QueryDeadline,
     ) -> QueryContext {
         let cancelled = deadline.cancellation();
-        let memory = self.compute.memory().new_query();
-        let budget = ReadBudget::with_shared_memory(
-            Some(memory.clone()),
-            limits.query_memory,
-            limits.query_bytes,
-            cancelled.clone(),
-        );
+        let memory = self.request_account(&limits);
+        let budget = ReadBudget::with_account(&memory, limits.query_bytes, cancelled.clone());
         let scope = |(admitted, partial): (_, &Arc<PartialResponse>)| {
             self.tenant_scope(admitted, budget.clone(), partial.clone())
         };
@@ -176,6 +168,13 @@ impl QueryExecutor {
             spare_threads: self.compute.spare_core_fn(),
             memory,
         }
+    }
+
+    /// Returns the memory account of the current request, to which `limits` apply from now on.
+    pub fn request_account(&self, limits: &TenantLimits) -> Arc<QueryMemory> {
+        let account = request_scope::request_account(self.compute.memory());
+        account.restrict(limits.query_memory);
+        account
     }
 
     /// Must be called within the Tokio runtime.

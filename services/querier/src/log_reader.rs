@@ -47,17 +47,9 @@ impl PlannedLogs {
 
 impl LogSource for PlannedLogs {
     fn search_lines(&self, read: &LogRead, search: &SearchOptions) -> Result<PageScans<'_>, SourceError> {
-        let tail_start = self.observers.tail_start.as_deref();
-        let mut search = search.clone();
-        if tail_start.is_some() {
-            // A tail must see every row that the query reads.
-            search.cutoff = None;
-            search.encode_task = None;
-        }
-
-        let listed = list_for_search(self.select_tenants(read, true), &search, tail_start)?;
+        let listed = list_for_search(self.select_tenants(read, true), search)?;
         let plan = order_for_search(listed, search.direction);
-        Ok(run_search(plan, read, search, &self.observers)?)
+        Ok(run_search(plan, read, search.clone(), &self.observers)?)
     }
 
     fn scan_rows(&self, read: &LogRead, scan: &ScanOptions) -> Result<PlannedScan<'_>, SourceError> {

@@ -55,8 +55,9 @@ impl PeerTaskService {
         let (sender, receiver) = mpsc::channel(MAX_PENDING_REPLIES);
         let channel = sender.clone();
         let is_cancelled = Arc::new(move || channel.is_closed());
-        let budget =
-            ReadBudget::with_shared_memory(Some(compute.memory().new_query()), max_held, max_read, is_cancelled);
+        let account = compute.memory().new_query();
+        account.restrict(max_held);
+        let budget = ReadBudget::with_account(&account, max_read, is_cancelled);
         let runtime = Handle::current();
         node::spawn_blocking(move || {
             let _permit = permit;

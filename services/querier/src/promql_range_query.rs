@@ -6,10 +6,9 @@
 
 use crate::error::QueryError;
 use crate::result_cache::{CachedPeriod, PeriodKey, QueryKey, ResultCache, SourceObjects};
-use eval::EvalError;
 use eval::source::SeriesSource;
 use eval::value::{QueryAnnotations, QueryAnswer, QueryValue, SeriesPoints};
-use model::{Labels, TimeRange};
+use model::{Labels, QueryMemory, TimeRange};
 use promql::{PromqlExpr, PromqlOptions, sample_range};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -110,23 +109,21 @@ impl RangeQuery<'_> {
             }
         }
 
-        let mut made = AnswerBuilder { limit_bytes: self.options.max_memory, ..AnswerBuilder::default() };
+        let mut made = AnswerBuilder::default();
         for group in groups {
             match group {
-                PeriodGroup::Uncached(steps) => {
-                    made.add_answer(self.evaluate(rows, steps, made.remaining_bytes())?)?
-                }
+                PeriodGroup::Uncached(steps) => made.add_answer(self.evaluate(rows, steps)?),
                 PeriodGroup::Cached(period @ (first, last), part) => {
                     made.cached_steps += ((last - first) / self.step + 1) as u64;
-                    made.add_cached_period(&part, period)?;
+                    made.add_cached_period(&part, period, &self.options.memory)?;
                 }
                 PeriodGroup::Cacheable(periods) => {
                     let (Some(((first, _), ..)), Some(((_, last), ..))) = (periods.first(), periods.last()) else {
                         continue;
                     };
-                    let answer = self.evaluate(&past, (*first, *last), made.remaining_bytes())?;
+                    let answer = self.evaluate(&past, (*first, *last))?;
                     self.cache_periods(results, periods, &answer);
-                    made.add_answer(answer)?;
+                    made.add_answer(answer);
                 }
             }
         }
@@ -210,18 +207,8 @@ impl RangeQuery<'_> {
         }
     }
 
-    fn evaluate(
-        &self,
-        rows: &dyn SeriesSource,
-        (first, last): (i64, i64),
-        max_memory: usize,
-    ) -> Result<QueryAnswer, QueryError> {
-        let options = PromqlOptions { max_memory, ..self.options.clone() };
-        let limit = self.options.max_memory;
-        promql::range(rows, self.expr, first, last, self.step, &options).map_err(|error| match error {
-            EvalError::Memory { .. } => EvalError::Memory { limit }.into(),
-            other => other.into(),
-        })
+    fn evaluate(&self, rows: &dyn SeriesSource, (first, last): StepRange) -> Result<QueryAnswer, QueryError> {
+        Ok(promql::range(rows, self.expr, first, last, self.step, self.options)?)
     }
 }
 
@@ -249,49 +236,45 @@ struct AnswerBuilder {
     series: BTreeMap<Labels, SeriesPoints>,
     warnings: QueryAnnotations,
     cached_steps: u64,
-    size_bytes: usize,
-    limit_bytes: usize,
 }
 
 impl AnswerBuilder {
-    /// Returns how many bytes the remaining steps may take.
-    fn remaining_bytes(&self) -> usize {
-        self.limit_bytes.saturating_sub(self.size_bytes)
-    }
-
-    fn add_answer(&mut self, QueryAnswer { value, annotations }: QueryAnswer) -> Result<(), QueryError> {
+    /// Adds evaluated steps, which the engine has left charged.
+    fn add_answer(&mut self, QueryAnswer { value, annotations }: QueryAnswer) {
         self.add_annotations(&annotations);
-        let QueryValue::Matrix(series) = value else { return Ok(()) };
-        series.into_iter().try_for_each(|series| self.extend_series(series.labels(), series.points, series.histograms))
-    }
-
-    /// Adds the requested steps of a cached period.
-    fn add_cached_period(&mut self, part: &CachedPeriod, (first, last): (i64, i64)) -> Result<(), QueryError> {
-        self.add_annotations(&part.warnings);
-        part.series.iter().try_for_each(|series| {
-            let points = values_between(&series.points, first, last).to_vec();
-            self.extend_series(series.labels(), points, values_between(&series.histograms, first, last).to_vec())
-        })
-    }
-
-    fn extend_series(
-        &mut self,
-        labels: Labels,
-        points: Vec<(i64, f64)>,
-        histograms: Vec<(i64, Arc<model::Histogram>)>,
-    ) -> Result<(), QueryError> {
-        let more = SeriesPoints { labels: None, points, histograms };
-        if more.points.is_empty() && more.histograms.is_empty() {
-            return Ok(());
+        let QueryValue::Matrix(all) = value else { return };
+        for series in all {
+            self.extend_series(series.labels(), series);
         }
-        self.size_bytes += more.size() + labels.packed().len();
+    }
+
+    /// Adds the requested steps of a cached period, and charges them.
+    fn add_cached_period(
+        &mut self,
+        part: &CachedPeriod,
+        (first, last): StepRange,
+        memory: &QueryMemory,
+    ) -> Result<(), QueryError> {
+        self.add_annotations(&part.warnings);
+        for series in &part.series {
+            let points = values_between(&series.points, first, last).to_vec();
+            let histograms = values_between(&series.histograms, first, last).to_vec();
+            let more = SeriesPoints { labels: None, points, histograms };
+
+            // The labels are shared with the cache.
+            memory.charge(more.size() as u64)?;
+            self.extend_series(series.labels(), more);
+        }
+        Ok(())
+    }
+
+    fn extend_series(&mut self, labels: Labels, more: SeriesPoints) {
+        if more.points.is_empty() && more.histograms.is_empty() {
+            return;
+        }
         let whole = self.series.entry(labels).or_default();
         whole.points.extend(more.points);
         whole.histograms.extend(more.histograms);
-        match self.size_bytes > self.limit_bytes {
-            true => Err(EvalError::Memory { limit: self.limit_bytes }.into()),
-            false => Ok(()),
-        }
     }
 
     fn add_annotations(&mut self, more: &QueryAnnotations) {

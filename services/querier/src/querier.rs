@@ -60,8 +60,7 @@ impl Querier {
         settings: &QuerierSettings,
         node: &ProcessNode,
     ) -> Querier {
-        let splits = SplitThresholds::for_memory(node.compute().memory().total());
-        Querier::with_splits(directory, mesh, store, limits, settings, node, splits)
+        Querier::with_splits(directory, mesh, store, limits, settings, node, SplitThresholds::default())
     }
 
     pub(crate) fn with_splits(

@@ -1,100 +1,76 @@
-//! Follows a tenant's log lines. Returns each new line of all shards once, even if rows are flushed or leaders change
-//! meanwhile.
+//! Follows a tenant's log lines. Returns each new line once or counts it as dropped, even if rows are flushed or merged
+//! or leaders change meanwhile.
 //!
-//! A tail keeps a log position for each shard, up to which it has returned all rows, and polls the leader for later
-//! ones. The positions come from the query with which the tail starts. Rows that were flushed before the tail polled
-//! them are read from objects (`flushed_gap`); rows in these objects that were already returned are recognized by their
-//! fingerprints (`seen_rows`). While the client is slow, nothing is read. It then gets the newest [`MAX_BATCH_LINES`]
-//! lines, and the others are counted as dropped.
+//! A poll asks the leaders for the rows after the tail's log positions (`head_answer`). Rows that were flushed before
+//! the tail asked are read from objects (`flushed_gap`). New rows pass the query's stages (`line_feed`), and then wait
+//! for the client (`pending_lines`). All of this is charged to the account of the tail's request.
 
+mod cursor;
 mod flushed_gap;
+mod head_answer;
+mod line_feed;
 pub mod open_tails;
+mod pending_lines;
+mod seen_rows;
 
-use crate::backends::shard_heads::{HeadQuery, HeadStream, decode_head_page};
+pub use pending_lines::TailBatch;
+
+use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
-use crate::execution::{QueryExecutor, QueryOptions, answer_size};
-use crate::log_reader::LogReader;
-use crate::log_rows::seen_rows::SeenRows;
-use crate::log_rows::tail_start::TailStart;
+use crate::execution::{QueryExecutor, QueryOptions};
 use crate::read_control::partial_response::PartialResponse;
 use crate::read_control::read_budget::ReadBudget;
-use crate::rows::signal_reader::SignalReader;
 use crate::rows::tenant_rows::TenantRows;
-use crate::tail::flushed_gap::FlushedGap;
-use crate::tail::open_tails::{OpenTails, TailPermit};
-use eval::source::{LineSelection, LogDirection, PageIter, PageSource, SourceError};
-use logql::{LogEntry, LogqlExpr, LogqlOptions, StreamEntries};
+use cursor::TailCursor;
+use eval::source::LogDirection;
+use head_answer::poll_heads;
+use line_feed::TailQuery;
+use logql::{LogqlExpr, LogqlOptions, StreamEntries};
 use model::clock::unix_nanos;
-use model::{Labels, LogPage, Matcher, QueryMemory, ShardId, TimeRange};
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
+use model::{QueryMemory, Reason, Signal, TimeRange, lock};
+use node::TaskHandle;
+use open_tails::{OpenTails, TailPermit};
+use pending_lines::PendingLines;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 use tenancy::{ReadAccess, TenantAccess};
 use transport::v1::SelectKind;
-use transport::v1::select_reply::Reply;
 
-/// The maximum number of lines in a batch, and their bytes. Older lines are dropped.
-pub const MAX_BATCH_LINES: usize = 10_000;
-const MAX_BATCH_BYTES: usize = 16 << 20;
-/// How many dropped lines are listed with labels and time.
-const MAX_NAMED_DROPS: usize = 1000;
 /// How often shards are polled in a row while they have more rows.
 const MAX_POLL_ROUNDS: usize = 16;
 
 /// What a client wants to follow.
 pub struct TailRequest {
     pub expr: LogqlExpr,
-    /// The first batch has the newest `limit` lines since this time, in nanoseconds.
+    /// The tail begins with the newest `limit` lines since this time, in nanoseconds.
     pub start: i64,
     pub limit: usize,
     /// Whether to add detected levels. A query that uses levels gets them anyway.
     pub levels: bool,
 }
 
-/// New lines, and the lines that were dropped before them.
-#[derive(Debug, Default)]
-pub struct TailBatch {
-    /// Sorted by labels. The entries of a stream are ordered from oldest to newest.
-    pub streams: Vec<StreamEntries>,
-    /// The number of dropped lines.
-    pub dropped: u64,
-    /// Labels and times of some dropped lines.
-    pub dropped_entries: Vec<(Labels, i64)>,
-}
-
 pub struct LogTail {
-    executor: Arc<QueryExecutor>,
-    admitted: TenantAccess<ReadAccess>,
-    expr: Arc<LogqlExpr>,
-    matchers: Vec<Matcher>,
-    contains: Vec<String>,
-    log_positions: BTreeMap<ShardId, u64>,
-    seen_rows: SeenRows,
-    levels: bool,
-    is_closed: Arc<AtomicBool>,
+    reader: TailReader,
+    query: Arc<TailQuery>,
+    cursor: Arc<Mutex<TailCursor>>,
+    /// Records the rows that the heads had at the start. The first lines do not wait for it, but the first poll does.
+    head_scan: Option<TaskHandle<Result<(), QueryError>>>,
+    lines: Arc<Mutex<PendingLines>>,
     /// Counts against the tenant's `limits.max_tails` while the tail is open.
     _permit: TailPermit,
 }
 
-impl Drop for LogTail {
-    fn drop(&mut self) {
-        self.is_closed.store(true, Relaxed);
-    }
-}
-
-/// Lines in memory.
-struct MemoryPages(Vec<LogPage>);
-
-impl PageSource for MemoryPages {
-    fn pages(&self, _: &LineSelection) -> Result<PageIter<'_>, SourceError> {
-        Ok(Box::new(self.0.iter().cloned().map(Ok)))
-    }
+/// A tail's access to its tenant's rows. Dropping it cancels all reads.
+struct TailReader {
+    executor: Arc<QueryExecutor>,
+    admitted: TenantAccess<ReadAccess>,
+    account: Arc<QueryMemory>,
+    is_closed: Arc<AtomicBool>,
 }
 
 impl LogTail {
-    /// Starts a tail and returns the newest existing lines.
+    /// Starts a tail. Its first batches have the newest existing lines.
     ///
     /// # Errors
     /// The query cannot be answered now, it is a metric query, or the tenant has too many open tails.
@@ -103,273 +79,124 @@ impl LogTail {
         open_tails: &Arc<OpenTails>,
         admitted: TenantAccess<ReadAccess>,
         wanted: TailRequest,
-    ) -> Result<(LogTail, TailBatch), QueryError> {
-        let TailRequest { expr, start, limit, levels } = wanted;
-        let LogqlExpr::Log(log) = &expr else { return Err(QueryError::bad_input("only log selector is supported")) };
-        let matchers = log.matchers.clone();
-        let contains = logql::entries::required_texts(&expr)?;
-        let permit = open_tails.acquire(admitted.tenant(), admitted.limits().max_tails)?;
-        let add_levels = (levels || expr.names_level()) && admitted.limits().discover.levels;
-        let expr = Arc::new(expr);
-        let tail_start = Arc::new(TailStart::default());
-        let query = expr.clone();
-        let recorder = tail_start.clone();
-        let work = move |context: &QueryContext| {
-            let mut found = Vec::new();
-            for reader in context.logs.tenants() {
-                let mut reader = reader.lines();
-                reader.observers.tail_start = Some(recorder.clone());
-                let mut options = query_options(
-                    context.limits.query_memory.as_usize(),
-                    context.memory.clone(),
-                    context.cancelled.clone(),
-                );
-                options.needs_levels = add_levels;
-                found.extend(logql::select_entries(
-                    &reader,
-                    &query,
-                    start,
-                    i64::MAX,
-                    limit,
-                    LogDirection::Backward,
-                    &options,
-                )?);
+    ) -> Result<LogTail, QueryError> {
+        let limits = admitted.limits().clone();
+        let add_levels = (wanted.levels || wanted.expr.names_level()) && limits.discover.levels;
+        let mut query = TailQuery::new(wanted.expr.clone(), if add_levels { Some(limits.clone()) } else { None })?;
+        let permit = open_tails.acquire(admitted.tenant(), limits.max_tails)?;
+        let account = executor.request_account(&limits);
+        let reader = TailReader { executor, admitted, account, is_closed: Arc::default() };
+
+        // The cursor comes first, so that no line falls between the first lines and the first poll.
+        let (cursor, head_scan) = reader.open_cursor(&query).await?;
+        let first_lines = reader.find_newest_lines(TailRequest { levels: add_levels, ..wanted }).await?;
+        query.skip_repeats_of(&first_lines, &reader.account)?;
+
+        let mut lines = PendingLines::new(&reader.account);
+        lines.add(first_lines);
+        let lines = Arc::new(Mutex::new(lines));
+        Ok(LogTail { reader, query: Arc::new(query), cursor, head_scan: Some(head_scan), lines, _permit: permit })
+    }
+
+    /// Returns the next of the lines that wait for the client. They stay charged until the next call.
+    pub fn take_batch(&mut self) -> Option<TailBatch> {
+        lock(&self.lines).take_batch()
+    }
+
+    /// Reads the lines that have arrived since the last call. Rows that cannot be read now, because a leader cannot be
+    /// reached or memory is short, are read by a later call.
+    pub async fn poll(&mut self) -> Result<(), QueryError> {
+        if let Some(head_scan) = self.head_scan.take() {
+            head_scan.await.map_err(|_| QueryError::new(Reason::Internal, "the tail stopped unexpectedly"))??;
+        }
+        for _ in 0..MAX_POLL_ROUNDS {
+            match self.poll_once().await {
+                Ok(true) => {}
+                Err(error) if !error.is_transient() => return Err(error),
+                Ok(false) | Err(_) => break,
             }
-            // Tails return the oldest lines first.
-            found.iter_mut().for_each(|stream| stream.entries.reverse());
+        }
+        Ok(())
+    }
+
+    /// Asks each of the tenant's shards once. Returns whether some have more rows.
+    async fn poll_once(&self) -> Result<bool, QueryError> {
+        let rows = self.reader.tenant_rows();
+        let positions = lock(&self.cursor).positions().clone();
+        let Some(poll) = poll_heads(&rows, &self.query.selection, &positions).await? else { return Ok(false) };
+        let has_more = poll.has_more;
+        if lock(&self.cursor).advance_if_empty(&poll) {
+            return Ok(has_more);
+        }
+
+        let cursor = self.cursor.clone();
+        let lines = self.lines.clone();
+        let query = self.query.clone();
+        let compute = &self.reader.executor.compute;
+        let permit = compute.read_permits().acquire(self.reader.admitted.tenant().as_str()).await;
+        compute.read(permit, move || lock(&cursor).advance(&rows, &query, poll, &mut lock(&lines))).await?;
+        Ok(has_more)
+    }
+}
+
+impl TailReader {
+    /// Returns the rows with the retention as of now, and with a new limit for read bytes.
+    fn tenant_rows(&self) -> TenantRows {
+        let is_closed = self.is_closed.clone();
+        let max_read = self.admitted.limits().query_bytes;
+        let budget = ReadBudget::with_account(&self.account, max_read, Arc::new(move || is_closed.load(Relaxed)));
+        let partial = Arc::new(PartialResponse::new(true).allow_gaps(true));
+        TenantRows::new(self.executor.tenant_scope(&self.admitted, budget, partial), Signal::Logs)
+    }
+
+    /// Returns a cursor after all existing rows, and the task that records those of the heads in it.
+    async fn open_cursor(
+        &self,
+        query: &TailQuery,
+    ) -> Result<(Arc<Mutex<TailCursor>>, TaskHandle<Result<(), QueryError>>), QueryError> {
+        let compute = self.executor.compute.clone();
+        let permit = compute.read_permits().acquire(self.admitted.tenant().as_str()).await;
+
+        let rows = self.tenant_rows();
+        let range = rows.retention.clip(TimeRange::ALL);
+        let all_rows = rows.head_query(SelectKind::Rows, &query.selection.matchers, range);
+        // These rows are not held, and the size of heads bounds them.
+        let all_rows = HeadQuery { contains: &query.selection.contains, max_bytes: u64::MAX, ..all_rows };
+        let snapshot = rows.wait_for_snapshot(&all_rows).await?;
+
+        let cursor = Arc::new(Mutex::new(TailCursor::after(&snapshot, &self.account)));
+        let scanned = cursor.clone();
+        let scan = async move { compute.read(permit, move || lock(&scanned).record_heads(snapshot)).await };
+        Ok((cursor, node::spawn_task(scan)))
+    }
+
+    /// Runs an ordinary log query. Its lines are no longer charged.
+    async fn find_newest_lines(&self, wanted: TailRequest) -> Result<Vec<StreamEntries>, QueryError> {
+        let work = move |context: &QueryContext| {
+            let TailRequest { ref expr, start, limit, levels } = wanted;
+            let rows = context.logs.lines();
+            let memory = context.memory.clone();
+            let is_cancelled = context.cancelled.clone();
+            let options = LogqlOptions {
+                memory,
+                is_cancelled,
+                now: unix_nanos(),
+                needs_levels: levels,
+                ..LogqlOptions::default()
+            };
+
+            let found = logql::select_entries(&rows, expr, start, i64::MAX, limit, LogDirection::Backward, &options)?;
+            context.memory.release(found.iter().map(StreamEntries::charged_bytes).sum::<usize>() as u64);
             Ok(found)
         };
         let options = QueryOptions { require_complete: true, allows_gaps: true, ..QueryOptions::default() };
-        let (found, _) = executor.run_query(vec![admitted.clone()], options, Arc::new(work)).await?;
-        let is_closed = Arc::default();
-        let reader = new_reader(&executor, &admitted, &is_closed);
-        let (log_positions, seen_rows) = tail_start.finish(start, &reader.rows().retention);
-        let tail = LogTail {
-            executor,
-            admitted,
-            expr,
-            matchers,
-            contains,
-            log_positions,
-            seen_rows,
-            levels: add_levels,
-            is_closed,
-            _permit: permit,
-        };
-        let mut batch = BatchBuilder::default();
-        batch.add(found);
-        Ok((tail, batch.finish()))
-    }
-
-    /// Returns the lines since the last call, which may be none. Rows of a shard whose leader cannot be reached are
-    /// returned later. The future must not be dropped before it completes: rows that it has read are not read again.
-    pub async fn next_batch(&mut self) -> Result<TailBatch, QueryError> {
-        let mut batch = BatchBuilder::default();
-        for _ in 0..MAX_POLL_ROUNDS {
-            let PollRound { mut pages, dropped, has_more } = self.poll_shards().await?;
-            batch.add_dropped(dropped);
-            if !pages.is_empty() {
-                let expr = self.expr.clone();
-                let is_closed = self.is_closed.clone();
-                let limits = self.admitted.limits().clone();
-                let levels = self.levels;
-                let memory = limits.query_memory.as_usize();
-                let shared = self.executor.compute.memory().new_query();
-                let work = move || {
-                    if levels {
-                        pages
-                            .iter_mut()
-                            .for_each(|page| logs::add_detected_levels(page, &limits.discover.level_fields));
-                    }
-                    let options = query_options(memory, shared, Arc::new(move || is_closed.load(Relaxed)));
-                    logql::select_entries(
-                        &MemoryPages(pages),
-                        &expr,
-                        i64::MIN,
-                        i64::MAX,
-                        usize::MAX,
-                        LogDirection::Forward,
-                        &options,
-                    )
-                };
-                let compute = &self.executor.compute;
-                let permit = compute.read_permits().acquire(self.admitted.tenant().as_str()).await;
-                batch.add(compute.read(permit, work).await?);
-            }
-            if !has_more {
-                break;
-            }
-        }
-        Ok(batch.finish())
-    }
-
-    /// Polls each of the tenant's shards once.
-    async fn poll_shards(&mut self) -> Result<PollRound, QueryError> {
-        let reader = new_reader(&self.executor, &self.admitted, &self.is_closed);
-        let rows = reader.rows();
-        let range = rows.retention.clip(TimeRange::ALL);
-        let query = rows.head_query(SelectKind::NewRows, &self.matchers, range);
-        let query = HeadQuery { contains: &self.contains, ..query };
-        let heads = rows.backends.heads.query_arrived(&query, &self.log_positions).await?;
-        let mut round = PollRound::default();
-        for gap in FlushedGap::find_without_heads(rows, &heads, &self.log_positions).await {
-            let result = self.take_rows(rows, gap, Vec::new(), &mut round).await;
-            self.finish_shard(result)?;
-        }
-        for head in heads {
-            let result = self.take_shard_answer(rows, head, &mut round).await;
-            self.finish_shard(result)?;
-        }
-        Ok(round)
-    }
-
-    fn finish_shard(&mut self, result: Result<(), QueryError>) -> Result<(), QueryError> {
-        match result {
-            Ok(()) => self.seen_rows.commit(),
-            Err(error) if !error.is_transient() => return Err(error),
-            // The shard is polled again from the same position, so its rows are still new.
-            Err(_) => self.seen_rows.rollback(),
-        }
-        Ok(())
-    }
-
-    /// Adds a shard's flushed rows and then those of its head, completely or not at all.
-    async fn take_rows(
-        &mut self,
-        rows: &TenantRows,
-        gap: FlushedGap,
-        head_pages: Vec<LogPage>,
-        round: &mut PollRound,
-    ) -> Result<(), QueryError> {
-        // Hide deleted rows like a query. The version includes the last delete request that the head knows.
-        let catalog = rows.backends.catalog.at_least(gap.version).await?;
-        let hidden = rows.hidden_rows(&catalog, TimeRange::ALL, gap.version)?;
-
-        if gap.after < gap.through {
-            let compute = &self.executor.compute;
-            let found = gap.read_new_rows(rows, &self.matchers, &self.contains, &mut self.seen_rows, compute).await?;
-            round.dropped.extend(found.dropped);
-            round.pages.extend(found.pages);
-            self.log_positions.insert(gap.shard, gap.through);
-        }
-        round.pages.extend(head_pages);
-
-        // The shards before this one may not have known of a request.
-        if !hidden.is_empty() {
-            round.pages = std::mem::take(&mut round.pages).into_iter().map(|page| hidden.remove_hidden(page)).collect();
-        }
-        Ok(())
-    }
-
-    /// Adds the answer of one shard, completely or not at all.
-    async fn take_shard_answer(
-        &mut self,
-        rows: &TenantRows,
-        mut head: HeadStream,
-        round: &mut PollRound,
-    ) -> Result<(), QueryError> {
-        let mut through = head.applied;
-        let mut has_more = false;
-        let mut pages = Vec::new();
-        while let Some(reply) = head.next_reply().await? {
-            match reply {
-                // An agent may send rows again in other batches.
-                Reply::Logs(message) => pages.push(self.seen_rows.remove_seen(decode_head_page(head.shard, message)?)),
-                Reply::Through(index) => (through, has_more) = (index, true),
-                _ => {}
-            }
-        }
-
-        let position = self.log_positions.get(&head.shard).copied().unwrap_or(0);
-        pages.iter().for_each(|page| self.seen_rows.record(page));
-        let gap =
-            FlushedGap { shard: head.shard, after: position, through: head.flushed, version: head.catalog_version };
-        self.take_rows(rows, gap, pages, round).await?;
-        round.has_more |= has_more;
-        self.log_positions.insert(head.shard, through.max(position));
-        Ok(())
+        let (found, _) = self.executor.run_query(vec![self.admitted.clone()], options, Arc::new(work)).await?;
+        Ok(found)
     }
 }
 
-/// Returns a reader with a new budget, and with the retention as of now.
-fn new_reader(executor: &QueryExecutor, admitted: &TenantAccess<ReadAccess>, is_closed: &Arc<AtomicBool>) -> LogReader {
-    let limits = admitted.limits();
-    let is_closed = is_closed.clone();
-    let budget = ReadBudget::new(limits.query_memory, limits.query_bytes, Arc::new(move || is_closed.load(Relaxed)));
-    LogReader::new(executor.tenant_scope(admitted, budget, Arc::new(PartialResponse::new(true).allow_gaps(true))))
-}
-
-fn query_options(
-    max_memory: usize,
-    shared: Arc<QueryMemory>,
-    is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
-) -> LogqlOptions {
-    let now = unix_nanos();
-    LogqlOptions { max_memory, shared_memory: Some(shared), is_cancelled, now, ..LogqlOptions::default() }
-}
-
-/// The rows of one poll of all shards.
-#[derive(Default)]
-struct PollRound {
-    pages: Vec<LogPage>,
-    /// Labels and times of rows that exceeded the size limit.
-    dropped: Vec<(Labels, i64)>,
-    has_more: bool,
-}
-
-/// Collects the newest lines of several polls.
-#[derive(Default)]
-struct BatchBuilder {
-    lines: Vec<(Labels, LogEntry)>,
-    bytes: usize,
-    /// The number of lines so far, including dropped ones.
-    added: usize,
-    batch: TailBatch,
-}
-
-fn entry_bytes(labels: &Labels, entry: &LogEntry) -> usize {
-    answer_size::entry_bytes(entry) + answer_size::labels_bytes(labels) + size_of::<(Labels, LogEntry)>()
-}
-
-impl BatchBuilder {
-    fn add(&mut self, found: Vec<StreamEntries>) {
-        let earlier = self.added;
-        for StreamEntries { labels, mut entries } in found {
-            entries.iter_mut().for_each(|entry| entry.position += earlier);
-            self.added += entries.len();
-            self.bytes += entries.iter().map(|entry| entry_bytes(&labels, entry)).sum::<usize>();
-            self.lines.extend(entries.into_iter().map(|entry| (labels.clone(), entry)));
-        }
-        self.lines.sort_by_key(|(_, entry)| (entry.time_ns, entry.position));
-        let mut kept = self.lines.len();
-        let mut bytes = self.bytes;
-        for (labels, entry) in &self.lines {
-            if kept <= MAX_BATCH_LINES && bytes <= MAX_BATCH_BYTES {
-                break;
-            }
-            (kept, bytes) = (kept - 1, bytes - entry_bytes(labels, entry));
-        }
-        self.bytes = bytes;
-        let dropped = self.lines.drain(..self.lines.len() - kept);
-        let dropped: Vec<_> = dropped.map(|(labels, entry)| (labels, entry.time_ns)).collect();
-        self.add_dropped(dropped);
-    }
-
-    fn add_dropped(&mut self, rows: Vec<(Labels, i64)>) {
-        self.batch.dropped += rows.len() as u64;
-        let room = MAX_NAMED_DROPS.saturating_sub(self.batch.dropped_entries.len());
-        self.batch.dropped_entries.extend(rows.into_iter().take(room));
-    }
-
-    fn finish(self) -> TailBatch {
-        let mut streams: BTreeMap<Labels, Vec<LogEntry>> = BTreeMap::new();
-        for (labels, entry) in self.lines {
-            streams.entry(labels).or_default().push(entry);
-        }
-        let streams = streams.into_iter().map(|(labels, entries)| StreamEntries { labels, entries }).collect();
-        TailBatch { streams, ..self.batch }
+impl Drop for TailReader {
+    fn drop(&mut self) {
+        self.is_closed.store(true, Relaxed);
     }
 }
-
-#[cfg(test)]
-mod tests;

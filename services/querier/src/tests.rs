@@ -26,12 +26,13 @@ mod span_figures;
 mod span_head;
 mod span_series;
 mod stored_spans;
+mod tails;
 mod unread_heads;
 mod world;
 
 use crate::log_reader::LogReader;
 use crate::rows::signal_reader::SignalReader;
-use crate::tail::{LogTail, TailBatch, TailRequest};
+use crate::tail::{LogTail, TailRequest};
 use block::period_index::PERIOD_INDEX_KIND;
 use encoding::protobuf::{put_bytes, put_double, put_uint};
 use eval::source::{LogDirection, LogSource, MemorySeries, RowBatch, SeriesIter, SeriesSource, SourceError};
@@ -276,15 +277,16 @@ fn follow_tail(world: &TestWorld, shards: u32, rows: &[Row], history: usize, cha
     let begins = chance.choose(rows.len() + 1);
     let mut tail = None;
     let mut told = Vec::new();
-    let mut take = |lines: TailBatch| {
-        assert_eq!(lines.dropped, 0);
-        told.extend(lines.streams.into_iter().flat_map(|stream| stream.entries).map(|entry| entry.line));
+    let mut poll = |tail: &mut LogTail| {
+        let (lines, dropped) = tails::poll_lines(tail);
+        assert_eq!(dropped, 0);
+        told.extend(lines);
     };
     for at in 0..rows.len() {
         if at == begins {
             let expr = logql::parse(r#"{app=~".+"} |= "row""#).expect("a query");
             let wanted = TailRequest { expr, start: i64::MIN, limit: history, levels: chance.choose(2) == 0 };
-            let (begun, first) = RUNTIME
+            let begun = RUNTIME
                 .block_on(LogTail::begin(
                     querier.state.executor.clone(),
                     &querier.state.tails,
@@ -292,7 +294,6 @@ fn follow_tail(world: &TestWorld, shards: u32, rows: &[Row], history: usize, cha
                     wanted,
                 ))
                 .expect("begins");
-            take(first);
             tail = Some(begun);
         }
         let named = |at: usize| Row { line: format!("row {at}"), ..rows[at].clone() };
@@ -305,11 +306,11 @@ fn follow_tail(world: &TestWorld, shards: u32, rows: &[Row], history: usize, cha
         // Tails read no rollups.
         chance.flush_and_derive(world, shards, &[PERIOD_INDEX_KIND]);
         if let Some(tail) = tail.as_mut().filter(|_| chance.choose(3) == 0) {
-            take(RUNTIME.block_on(tail.next_batch()).expect("goes on"));
+            poll(tail);
         }
     }
     if let Some(tail) = &mut tail {
-        take(RUNTIME.block_on(tail.next_batch()).expect("ends"));
+        poll(tail);
     }
     told.sort_by_key(|line| line[4..].parse::<usize>().expect("a number"));
     // The tail starts with the newest lines that exist, and gets all later ones.

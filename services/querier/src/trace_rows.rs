@@ -12,7 +12,7 @@ use crate::rows::tenant_rows::TenantScope;
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::SpareThreads;
-use model::{TimeRange, lock};
+use model::{QueryMemory, TimeRange, lock};
 use spans::TraceId;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -122,11 +122,7 @@ impl TraceBudget for ReadBudget {
         Ok(ReadBudget::check(self)?)
     }
 
-    fn hold(&self, bytes: usize) -> Result<(), SourceError> {
-        Ok(ReadBudget::hold(self, bytes)?)
-    }
-
-    fn release(&self, bytes: usize) {
-        ReadBudget::release(self, bytes as u64);
+    fn account(&self) -> &Arc<QueryMemory> {
+        ReadBudget::account(self)
     }
 }

@@ -43,7 +43,7 @@ pub use labels::{Labels, LabelsBuilder, PackedLabels};
 pub use locking::lock;
 pub use matcher::{MatchOp, Matcher};
 pub use per_signal::PerSignal;
-pub use query_memory::{MemoryError, MemoryPool, QueryMemory};
+pub use query_memory::{MemoryError, MemoryPool, MemoryReservation, QueryMemory};
 pub use quoting::{quote, quoted};
 pub use reason::Reason;
 pub use role::Role;

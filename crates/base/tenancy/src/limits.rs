@@ -89,7 +89,7 @@ pub struct TenantLimits {
     /// `limits.request_timeout`: maximum duration of a request for rules, alerts, silences, dashboards, links or tokens.
     #[serde(with = "settings::duration")]
     pub request_timeout: Duration,
-    /// `limits.query_memory`: maximum memory of one query.
+    /// `limits.query_memory`: maximum memory of one query or tail, including its answer.
     pub query_memory: ByteSize,
     /// `limits.query_bytes`: maximum bytes of segments, blocks and recent lines that one query may read.
     pub query_bytes: ByteSize,

@@ -71,10 +71,9 @@ pub fn evaluate_logs(
     // Queriers hide rows themselves: `stored_until` includes all that a request may select.
     let (TaskEnvelope { added, .. }, task) = TaskEnvelope::open(&query.argument).map_err(logql::LogqlError::from)?;
     let source = PushdownLines { view, tenant, added, range, counts: Default::default() };
-    let max_memory = usize::try_from(query.max_bytes).unwrap_or(usize::MAX);
     let is_cancelled = resources.is_cancelled.clone();
-    let shared_memory = Some(resources.memory.clone());
-    let options = logql::LogqlOptions { max_memory, shared_memory, is_cancelled, ..logql::LogqlOptions::default() };
+    let memory = resources.memory.clone();
+    let options = logql::LogqlOptions { memory, is_cancelled, ..logql::LogqlOptions::default() };
     logql::evaluate_task(&source, task, &options, &mut |message| {
         let size = message.len();
         if emit(HeadReply::Encoded(message.into()), size) { Ok(()) } else { Err(EvalError::Cancelled) }

@@ -60,11 +60,10 @@ pub fn evaluate_metrics(
     emit: EmitReply<'_>,
 ) -> Result<(), BuiltinSignalError> {
     let source = PushdownSeries { view, tenant: &query.tenant, range: query.range, ids: Mutex::default() };
-    let max_memory = usize::try_from(query.max_bytes).unwrap_or(usize::MAX);
     let is_cancelled = resources.is_cancelled.clone();
     let spare_threads = resources.idle_threads.clone();
-    let shared_memory = Some(resources.memory.clone());
-    let options = PromqlOptions { max_memory, shared_memory, is_cancelled, spare_threads, ..PromqlOptions::default() };
+    let memory = resources.memory.clone();
+    let options = PromqlOptions { memory, is_cancelled, spare_threads, ..PromqlOptions::default() };
     promql::evaluate_task(&source, &query.argument, &options, &mut |message| {
         let size = message.len();
         if emit(HeadReply::Encoded(message.into()), size) { Ok(()) } else { Err(EvalError::Cancelled) }

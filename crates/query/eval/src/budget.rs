@@ -11,22 +11,22 @@
 
 use crate::column::SeriesColumn;
 use crate::error::EvalError;
-use crate::source::SourceError;
-use model::{MemoryError, QueryMemory};
+use model::{ByteSize, MemoryReservation, QueryMemory};
 use std::cmp::Ordering;
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-/// Counts the bytes that an evaluation keeps, on all its threads. With shared memory, the bytes are also taken from the
-/// pool of all queries. Dropping the budget returns them, except for those of the answer.
+/// Charges the bytes that an evaluation keeps to the account of its request, from all its threads. Dropping the budget
+/// releases them, except for those of the answer.
 pub struct EvalBudget<'a> {
-    limit: usize,
-    /// Reserved bytes, including the spare bytes of all slots.
-    reserved: AtomicUsize,
+    /// Includes the spare bytes of all slots.
+    reserved: MemoryReservation,
     peak: AtomicUsize,
     slots: [BudgetSlot; SLOT_COUNT],
+    /// The most spare bytes that a slot keeps.
+    max_spare: usize,
     is_cancelled: &'a (dyn Fn() -> bool + Sync + 'a),
-    shared_memory: Option<&'a QueryMemory>,
     /// The size of the answer, which outlives the budget.
     answer_bytes: AtomicUsize,
 }
@@ -42,8 +42,9 @@ struct BudgetSlot {
 
 /// Few threads share a slot.
 const SLOT_COUNT: usize = 8;
-/// Minimum and maximum number of bytes that are reserved for a slot at a time. Small limits have smaller reserves.
-const MIN_MAX_SPARE_BYTES: [usize; 2] = [4 << 10, 64 << 10];
+/// How many bytes are reserved for a slot at a time. Small limits have smaller reserves.
+const MIN_SPARE_BYTES: usize = 4 << 10;
+const MAX_SPARE_BYTES: usize = 64 << 10;
 /// How often [`EvalBudget::steps`] checks for cancellation.
 const STEPS_PER_CHECK: usize = 1024;
 /// The number of items that [`EvalBudget::sort_by`] sorts between two checks.
@@ -57,18 +58,21 @@ thread_local! {
 }
 
 impl<'a> EvalBudget<'a> {
-    /// Creates a budget of `limit` bytes. `cancelled` returns whether the query should end, because its deadline has
-    /// passed or the client has gone. It is called very often, so it should only load a flag, and once true it must
-    /// stay true.
-    pub fn new(limit: usize, is_cancelled: &'a (dyn Fn() -> bool + Sync + 'a)) -> EvalBudget<'a> {
-        let (reserved, peak, slots, answer_bytes) = Default::default();
-        EvalBudget { limit, reserved, peak, slots, is_cancelled, shared_memory: None, answer_bytes }
+    /// Creates a budget that charges `account`. `is_cancelled` returns whether the query should end, because its
+    /// deadline has passed or the client has gone. It is called very often, so it should only load a flag, and once
+    /// true it must stay true.
+    pub fn with_account(
+        account: &Arc<QueryMemory>,
+        is_cancelled: &'a (dyn Fn() -> bool + Sync + 'a),
+    ) -> EvalBudget<'a> {
+        let (peak, slots, answer_bytes) = Default::default();
+        let max_spare = MAX_SPARE_BYTES.min(ByteSize(account.limit() >> 10).as_usize());
+        EvalBudget { reserved: MemoryReservation::new(account), peak, slots, max_spare, is_cancelled, answer_bytes }
     }
 
-    /// Also takes all reserved bytes from the memory that all queries share.
-    pub fn with_shared_memory(mut self, memory: Option<&'a QueryMemory>) -> EvalBudget<'a> {
-        self.shared_memory = memory;
-        self
+    /// Creates a budget with an account of its own, for work outside of requests.
+    pub fn new(limit: usize, is_cancelled: &'a (dyn Fn() -> bool + Sync + 'a)) -> EvalBudget<'a> {
+        EvalBudget::with_account(&QueryMemory::with_limit(ByteSize(limit as u64)), is_cancelled)
     }
 
     fn slot(&self) -> &BudgetSlot {
@@ -84,58 +88,36 @@ impl<'a> EvalBudget<'a> {
         if slot.spare.fetch_update(Relaxed, Relaxed, |spare| spare.checked_sub(bytes)).is_ok() {
             return Ok(());
         }
-        let portion = (self.reserved.load(Relaxed) / 16)
-            .clamp(MIN_MAX_SPARE_BYTES[0], MIN_MAX_SPARE_BYTES[1])
-            .min(self.limit >> 10);
-        if self.reserve(bytes.saturating_add(portion)).is_ok() {
-            self.peak.fetch_max(self.reserved.load(Relaxed).saturating_sub(portion), Relaxed);
+
+        let portion = (self.reserved.bytes() / 16).max(MIN_SPARE_BYTES).min(self.max_spare);
+        if self.reserved.add(bytes.saturating_add(portion)).is_ok() {
+            self.peak.fetch_max(self.reserved.bytes().saturating_sub(portion), Relaxed);
             slot.spare.fetch_add(portion, Relaxed);
             return Ok(());
         }
+
         // Spare bytes of other threads must not make a charge fail.
-        self.slots.iter().for_each(|slot| self.unreserve(slot.spare.swap(0, Relaxed)));
-        self.reserve(bytes)?;
-        self.peak.fetch_max(self.reserved.load(Relaxed), Relaxed);
+        for slot in &self.slots {
+            self.reserved.release(slot.spare.swap(0, Relaxed));
+        }
+        self.reserved.add(bytes)?;
+        self.peak.fetch_max(self.reserved.bytes(), Relaxed);
         Ok(())
-    }
-
-    fn reserve(&self, bytes: usize) -> Result<(), EvalError> {
-        let add = |taken: usize| taken.checked_add(bytes).filter(|taken| *taken <= self.limit);
-        let taken = self.reserved.fetch_update(Relaxed, Relaxed, add);
-        taken.map_err(|_| EvalError::Memory { limit: self.limit })?;
-        let shared = self.shared_memory.map_or(Ok(()), |memory| memory.charge(bytes as u64));
-        shared.map_err(|error| {
-            self.reserved.fetch_sub(bytes, Relaxed);
-            shared_memory_error(error)
-        })
-    }
-
-    fn unreserve(&self, bytes: usize) {
-        let before = self.reserved.fetch_update(Relaxed, Relaxed, |taken| Some(taken.saturating_sub(bytes)));
-        let given = before.map_or(0, |taken| taken.min(bytes));
-        self.shared_memory.iter().for_each(|memory| memory.release(given as u64));
     }
 
     /// Checks that `bytes` more could be charged, to fail before anything is computed.
     pub fn check_available(&self, bytes: usize) -> Result<(), EvalError> {
-        if self.used().saturating_add(bytes) > self.limit {
-            return Err(EvalError::Memory { limit: self.limit });
-        }
-        self.shared_memory.map_or(Ok(()), |memory| memory.check_fits_alone(bytes as u64)).map_err(shared_memory_error)
+        Ok(self.account().check_fits_alone(bytes.saturating_sub(self.spare_bytes()) as u64)?)
     }
 
-    /// Ends the evaluation with an answer of `answer` bytes. They stay taken until the query's [`QueryMemory`] is
-    /// dropped.
+    /// Ends the evaluation with an answer of `answer` bytes. They stay charged until the request ends, or the caller
+    /// releases them from its account.
     ///
     /// # Errors
     /// The query is cancelled, or there is no memory for the answer.
     pub fn hold_answer(&self, answer: usize) -> Result<(), EvalError> {
         self.check_cancelled()?;
-        let more = answer.saturating_sub(self.reserved.load(Relaxed));
-        if more > 0 {
-            self.shared_memory.map_or(Ok(()), |memory| memory.charge(more as u64)).map_err(shared_memory_error)?;
-            self.reserved.fetch_add(more, Relaxed);
-        }
+        self.reserved.add(answer.saturating_sub(self.reserved.bytes()))?;
         self.answer_bytes.store(answer, Relaxed);
         Ok(())
     }
@@ -143,8 +125,8 @@ impl<'a> EvalBudget<'a> {
     /// Releases bytes that were charged before.
     pub fn release(&self, bytes: usize) {
         let spare = &self.slot().spare;
-        if spare.fetch_add(bytes, Relaxed).saturating_add(bytes) > MIN_MAX_SPARE_BYTES[1].min(self.limit >> 10) {
-            self.unreserve(spare.swap(0, Relaxed));
+        if spare.fetch_add(bytes, Relaxed).saturating_add(bytes) > self.max_spare {
+            self.reserved.release(spare.swap(0, Relaxed));
         }
     }
 
@@ -220,13 +202,23 @@ impl<'a> EvalBudget<'a> {
         Ok(merged)
     }
 
-    pub fn limit(&self) -> usize {
-        self.limit
+    /// Returns the account, which also has what the request's readers hold.
+    pub fn account(&self) -> &QueryMemory {
+        self.reserved.account()
     }
 
+    /// See [`QueryMemory::limit`].
+    pub fn limit(&self) -> usize {
+        ByteSize(self.account().limit()).as_usize()
+    }
+
+    /// Returns the bytes that were charged through this budget.
     pub fn used(&self) -> usize {
-        let spare: usize = self.slots.iter().map(|slot| slot.spare.load(Relaxed)).sum();
-        self.reserved.load(Relaxed).saturating_sub(spare)
+        self.reserved.bytes().saturating_sub(self.spare_bytes())
+    }
+
+    fn spare_bytes(&self) -> usize {
+        self.slots.iter().map(|slot| slot.spare.load(Relaxed)).sum()
     }
 
     /// The maximum number of bytes charged at a time, accurate to some KiB.
@@ -237,19 +229,14 @@ impl<'a> EvalBudget<'a> {
 
 impl Drop for EvalBudget<'_> {
     fn drop(&mut self) {
-        let rest = self.reserved.load(Relaxed).saturating_sub(self.answer_bytes.load(Relaxed));
-        self.unreserve(rest);
+        self.reserved.leave_charged(self.answer_bytes.load(Relaxed));
     }
-}
-
-fn shared_memory_error(error: MemoryError) -> EvalError {
-    EvalError::Source(SourceError::new(error.reason(), error.to_string()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{ByteSize, MemoryPool, Reason};
+    use model::{MemoryPool, Reason};
 
     #[test]
     fn charges_count_towards_the_memory_of_all_queries() {
@@ -257,7 +244,8 @@ mod tests {
         let memory = pool.new_query();
         let other = pool.new_query();
         other.charge(4 << 20).expect("there is room");
-        let budget = EvalBudget::new(1 << 30, &|| false).with_shared_memory(Some(&memory));
+        let budget = EvalBudget::with_account(&memory, &|| false);
+        assert_eq!(budget.limit(), 10 << 20);
         assert_eq!(budget.charge(5 << 20), Ok(()));
         let busy = budget.charge(2 << 20).expect_err("the other query holds it");
         assert_eq!(busy.reason(), Reason::Unavailable);
@@ -297,7 +285,7 @@ mod tests {
             }
         });
         let used = LIMIT - 4 * 64 * 64;
-        assert!(budget.used() == used && budget.peak() > used - 8 * MIN_MAX_SPARE_BYTES[1] && budget.peak() <= LIMIT);
+        assert!(budget.used() == used && budget.peak() > used - 8 * MAX_SPARE_BYTES && budget.peak() <= LIMIT);
         assert_eq!(budget.charge(LIMIT - used), Ok(()));
         assert!(budget.charge(1).is_err());
         budget.release(LIMIT);

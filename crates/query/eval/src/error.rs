@@ -1,7 +1,7 @@
 //! The errors of query evaluation.
 
 use crate::source::SourceError;
-use model::Reason;
+use model::{MemoryError, Reason};
 
 /// An evaluation error. The text is shown to the user.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
@@ -20,10 +20,8 @@ pub enum EvalError {
     Unsupported(String),
     #[error("the query was cancelled or took longer than its deadline")]
     Cancelled,
-    #[error(
-        "the query needs more than {limit} bytes of memory (limits.query_memory is {limit}); narrow its selectors, its time range or its number of steps"
-    )]
-    Memory { limit: usize },
+    #[error(transparent)]
+    Memory(#[from] MemoryError),
     #[error("exceeded maximum resolution of {} points per timeseries. Try decreasing the query resolution (?step=XX)", format_thousands(*limit))]
     Steps { limit: u64 },
     #[error(transparent)]
@@ -50,9 +48,15 @@ impl EvalError {
                 Reason::Unprocessable
             }
             EvalError::Cancelled => Reason::Timeout,
-            EvalError::Memory { .. } => Reason::OverLimit,
+            EvalError::Memory(error) => error.reason(),
             EvalError::Source(error) => error.reason,
         }
+    }
+}
+
+impl From<MemoryError> for SourceError {
+    fn from(error: MemoryError) -> SourceError {
+        SourceError::new(error.reason(), error.to_string())
     }
 }
 

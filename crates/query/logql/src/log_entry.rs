@@ -4,8 +4,6 @@ use model::Labels;
 
 /// Approximate memory of an entry in addition to its strings, in bytes.
 const ENTRY_BYTES: usize = 256;
-/// The response text needs as much memory as the lines themselves.
-const ANSWER_COPIES: usize = 2;
 
 /// Lines with the same labels, in the order of the query.
 #[derive(Debug, Clone, PartialEq)]
@@ -28,9 +26,9 @@ impl StreamEntries {
         })
     }
 
-    /// Returns the bytes of shared memory that [`select_entries`](crate::select_entries) has left charged for these lines.
+    /// Returns the bytes that [`select_entries`](crate::select_entries) has left charged for these lines.
     pub fn charged_bytes(&self) -> usize {
-        ANSWER_COPIES * self.entries.iter().map(|entry| entry.memory_bytes(&self.labels)).sum::<usize>()
+        self.entries.iter().map(|entry| entry.memory_bytes(&self.labels)).sum()
     }
 }
 
@@ -50,7 +48,8 @@ pub struct LogEntry {
 }
 
 impl LogEntry {
-    pub(crate) fn memory_bytes(&self, all_labels: &Labels) -> usize {
+    /// Returns the approximate size in memory, with the labels of its result stream.
+    pub fn memory_bytes(&self, all_labels: &Labels) -> usize {
         let labels = [all_labels, &self.structured_metadata, &self.parsed].map(|labels| labels.packed().len());
         let empty_fields = self.empty_fields.iter().map(|name| size_of::<String>() + name.len());
         ENTRY_BYTES + self.line.len() + empty_fields.chain(labels).sum::<usize>()

@@ -5,7 +5,7 @@ use crate::log_entry::StreamEntries;
 use eval::budget::EvalBudget;
 use eval::threads::SpareThreads;
 use log_columns::ScanStats;
-use model::QueryMemory;
+use model::{ByteSize, QueryMemory};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,10 +29,8 @@ pub struct LinePreview {
 /// Limits of one query, and how to cancel it.
 #[derive(Clone)]
 pub struct LogqlOptions {
-    /// Memory that the evaluation may use, in bytes.
-    pub max_memory: usize,
-    /// The pool that this memory is taken from, if queries share one.
-    pub shared_memory: Option<Arc<QueryMemory>>,
+    /// The account of the request. Each answer stays charged to it.
+    pub memory: Arc<QueryMemory>,
     /// Maximum number of series in the result of an aggregation. Series that an outer aggregation consumes one by one
     /// are limited only by memory.
     pub max_series: usize,
@@ -63,15 +61,14 @@ impl LogqlOptions {
     }
 
     pub(crate) fn new_budget(&self) -> EvalBudget<'_> {
-        EvalBudget::new(self.max_memory, &*self.is_cancelled).with_shared_memory(self.shared_memory.as_deref())
+        EvalBudget::with_account(&self.memory, &*self.is_cancelled)
     }
 }
 
 impl Default for LogqlOptions {
     fn default() -> LogqlOptions {
         LogqlOptions {
-            max_memory: 256 << 20,
-            shared_memory: None,
+            memory: QueryMemory::with_limit(ByteSize::mib(256)),
             max_series: 100_000,
             max_steps: 11_000,
             is_cancelled: Arc::new(|| false),
@@ -89,7 +86,7 @@ impl Default for LogqlOptions {
 impl fmt::Debug for LogqlOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("LogqlOptions")
-            .field("max_memory", &self.max_memory)
+            .field("memory", &self.memory)
             .field("max_series", &self.max_series)
             .field("max_steps", &self.max_steps)
             .field("now", &self.now)

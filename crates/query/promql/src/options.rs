@@ -3,7 +3,7 @@
 use crate::sample_stats::SampleStats;
 use eval::budget::EvalBudget;
 use eval::threads::SpareThreads;
-use model::QueryMemory;
+use model::{ByteSize, QueryMemory};
 use std::{fmt, sync::Arc, time::Duration};
 
 /// Options and limits of an evaluation. The defaults are those of Prometheus.
@@ -20,10 +20,8 @@ pub struct PromqlOptions {
     pub delayed_name_removal: bool,
     /// Use the start times of samples to detect counter resets.
     pub start_timestamps: bool,
-    /// The memory limit of a query in bytes (`limits.query_memory`).
-    pub max_memory: usize,
-    /// The memory pool that all queries share, if there is one.
-    pub shared_memory: Option<Arc<QueryMemory>>,
+    /// The account of the request. Each answer stays charged to it.
+    pub memory: Arc<QueryMemory>,
     /// The maximum number of steps of a range query.
     pub max_steps: u64,
     /// The text of the query. Aggregations can be pushed down only if it is set.
@@ -38,7 +36,7 @@ pub struct PromqlOptions {
 
 impl PromqlOptions {
     pub(crate) fn new_budget(&self) -> EvalBudget<'_> {
-        EvalBudget::new(self.max_memory, &*self.is_cancelled).with_shared_memory(self.shared_memory.as_deref())
+        EvalBudget::with_account(&self.memory, &*self.is_cancelled)
     }
 }
 
@@ -50,8 +48,7 @@ impl Default for PromqlOptions {
             experimental: false,
             delayed_name_removal: false,
             start_timestamps: true,
-            max_memory: 1 << 30,
-            shared_memory: None,
+            memory: QueryMemory::with_limit(ByteSize::mib(1024)),
             max_steps: 11_000,
             query_text: None,
             spare_threads: Arc::new(|| None),
@@ -69,7 +66,7 @@ impl fmt::Debug for PromqlOptions {
             .field("experimental", &self.experimental)
             .field("delayed_name_removal", &self.delayed_name_removal)
             .field("start_timestamps", &self.start_timestamps)
-            .field("max_memory", &self.max_memory)
+            .field("memory", &self.memory)
             .field("max_steps", &self.max_steps)
             .finish_non_exhaustive()
     }

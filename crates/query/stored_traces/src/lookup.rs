@@ -4,14 +4,13 @@
 
 mod distinct_spans;
 
-use crate::budget::HeldBytes;
 use crate::error::{ReadResult, column_error, traceql_error};
 use crate::scan::joined_fragments::{ChosenFragments, JoinedFragments, count_trace_spans};
 use crate::scan::part_set::{MAX_BATCH_GROUPS, PartSet, SpanGroupId};
 use crate::source::TraceSource;
 use distinct_spans::{distinct_rows, find_shared_ids};
 use eval::source::SourceError;
-use model::TimeRange;
+use model::{MemoryReservation, TimeRange};
 use spans::{OtlpWriter, SharedSpanIds, SpanTable, SpanTree, TraceId};
 use traceql::SpansetPipeline;
 
@@ -47,7 +46,7 @@ pub struct FoundTrace<'s> {
     /// The rows of a large trace.
     stored: Vec<(SpanGroupId, Vec<u32>)>,
     shared_ids: SharedSpanIds,
-    memory: HeldBytes,
+    memory: MemoryReservation,
 }
 
 /// Reads all spans of the trace, so an unreadable object fails this call and not a half-written answer. `range` only
@@ -110,7 +109,7 @@ impl<'s> FoundTrace<'s> {
                 for rows in rows.chunks(MAX_PIECE_SPANS) {
                     let piece = self.encode_rows(&writer, rows);
                     let memory = self.parts.new_charge();
-                    memory.add(piece.len())?;
+                    memory.add(piece.len()).map_err(SourceError::from)?;
                     visit(piece)?;
                 }
             }
@@ -139,7 +138,7 @@ impl<'s> FoundTrace<'s> {
         let writer = OtlpWriter::new(&joined.table).map_err(column_error)?.separating(&self.shared_ids);
         self.encoded = self.encode_rows(&writer, &rows);
         self.otlp_bytes = self.encoded.len();
-        self.memory.add(self.otlp_bytes)
+        Ok(self.memory.add(self.otlp_bytes)?)
     }
 
     fn read_large(

@@ -2,13 +2,12 @@
 
 pub(crate) mod trace_match;
 
-use crate::budget::HeldBytes;
 use crate::error::{ReadResult, column_error, traceql_error};
 use crate::scan::part_set::{PartSet, TraceScanStats};
 use crate::scan::whole_traces::WholeTraceScan;
 use crate::source::TraceSource;
 use eval::source::SourceError;
-use model::{TimeRange, lock};
+use model::{MemoryReservation, TimeRange, lock};
 use spans::{SpanTable, TraceId};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Mutex, PoisonError};
@@ -52,7 +51,7 @@ struct NewestTraces<'s> {
     parts: &'s PartSet<'s>,
     pipeline: &'s SpansetPipeline,
     options: &'s TraceSearchOptions,
-    found: Mutex<BTreeMap<(i64, TraceId), (TraceMatch, HeldBytes)>>,
+    found: Mutex<BTreeMap<(i64, TraceId), (TraceMatch, MemoryReservation)>>,
 }
 
 impl NewestTraces<'_> {
@@ -94,7 +93,9 @@ impl NewestTraces<'_> {
 
     fn finish(self) -> Vec<TraceMatch> {
         let found = self.found.into_inner().unwrap_or_else(PoisonError::into_inner);
-        found.values().for_each(|(_, memory)| memory.keep_for_answer());
+        for (_, memory) in found.values() {
+            memory.leave_charged(memory.bytes());
+        }
         // A trace that is longer than the maximum duration can be found in pieces.
         let mut ids = HashSet::new();
         found.into_values().rev().map(|(trace, _)| trace).filter(|trace| ids.insert(trace.summary.id)).collect()

@@ -10,6 +10,11 @@ use spans::TraceId;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// A thread may keep one span open for this many bytes of the query's memory limit. Several threads share the limit.
+const LIMIT_BYTES_PER_OPEN_SPAN: u64 = 1 << 10;
+const MIN_OPEN_SPANS: u64 = 1 << 12;
+const MAX_OPEN_SPANS: u64 = 1 << 18;
+
 /// The spans that one query can read.
 pub trait TraceSource: Sync {
     /// Opens the parts that have the spans which overlap a range, and maybe others. No part repeats the rows of another.
@@ -31,7 +36,9 @@ pub trait TraceSource: Sync {
     fn spare_threads(&self) -> &SpareThreads;
 
     fn join_limits(&self) -> TraceJoinLimits {
-        TraceJoinLimits { open_spans: 1 << 18, copied_spans: 1 << 16 }
+        let affordable = self.budget().account().limit() / LIMIT_BYTES_PER_OPEN_SPAN;
+        let open_spans = affordable.clamp(MIN_OPEN_SPANS, MAX_OPEN_SPANS) as usize;
+        TraceJoinLimits { open_spans, copied_spans: open_spans / 4 }
     }
 }
 

@@ -287,6 +287,16 @@ impl HeadPages {
         self.log_index
     }
 
+    /// The lowest log index that the next page can have, if pages are in log order. `None` at the end.
+    pub fn next_log_index(&self) -> Option<u64> {
+        if self.ready.is_empty() { self.pending.front().map(|next| next.batch.index) } else { Some(self.log_index) }
+    }
+
+    /// The inflated sizes of the batches that remain to be read, in bytes.
+    pub fn unread_batch_sizes(&self) -> impl Iterator<Item = usize> {
+        self.pending.iter().map(|pending| pending.batch.body_len as usize)
+    }
+
     fn read_batch(
         &mut self,
         streams: &TenantStreams,

@@ -53,7 +53,7 @@ pub struct QueryResources {
     pub is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
     /// Lends idle threads.
     pub idle_threads: Arc<ReserveThread>,
-    /// The query's share of the memory pool.
+    /// The account of the request, or of this part of it if the querier is another process.
     pub memory: Arc<model::QueryMemory>,
 }
 

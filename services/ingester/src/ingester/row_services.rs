@@ -4,8 +4,9 @@ use super::{Ingester, IngesterShared};
 use crate::append;
 use crate::error::{IngesterError, bad_request};
 use crate::select::{self, SelectMessages};
-use model::{ByteSize, Matcher, TenantId, TimeRange};
+use model::{ByteSize, Matcher, QueryMemory, TenantId, TimeRange};
 use signals::{LocalReader, ShardQuery};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tonic::{Request, Response, Status};
 use transport::v1::StopPhase;
@@ -31,7 +32,20 @@ impl Ingester {
         append::append_entry(&shard, request.entry, limits, control, compute, zstd_readers, guests).await
     }
 
-    async fn select(&self, request: v1::SelectRequest, reader: Option<LocalReader>) -> Result<SelectMessages, Status> {
+    /// A querier in this process passes the account of its request. For any other, the answer gets one of its own.
+    fn find_account(&self, request: &Request<v1::SelectRequest>) -> Arc<QueryMemory> {
+        if let Some(account) = request.extensions().get::<Arc<QueryMemory>>() {
+            return account.clone();
+        }
+        let account = self.inner.compute.memory().new_query();
+        account.restrict(ByteSize(request.get_ref().max_bytes));
+        account
+    }
+
+    async fn select(&self, request: Request<v1::SelectRequest>) -> Result<SelectMessages, Status> {
+        let memory = self.find_account(&request);
+        let (_, mut extensions, request) = request.into_parts();
+        let reader: Option<LocalReader> = extensions.remove();
         let kind = request.kind();
         let parts = request.parts();
         let shard = rows::decode_shard(request.shard).map_err(bad_request)?;
@@ -59,7 +73,8 @@ impl Ingester {
         let shard = inner.shards.find(shard)?;
         inner.head_reads.fetch_add(1, Ordering::Relaxed);
         let messages =
-            select::select_from_head(&shard, query, reader, &inner.read_permits, &inner.compute, &inner.guests).await;
+            select::select_from_head(&shard, query, reader, memory, &inner.read_permits, &inner.compute, &inner.guests)
+                .await;
         messages.map_err(Status::from)
     }
 
@@ -91,8 +106,7 @@ impl v1::read_server::Read for Ingester {
     type SelectStream = SelectMessages;
 
     async fn select(&self, request: Request<v1::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
-        let (_, mut extensions, request) = request.into_parts();
-        Ingester::select(self, request, extensions.remove()).await.map(Response::new)
+        Ingester::select(self, request).await.map(Response::new)
     }
 
     async fn read_part(&self, request: Request<v1::ReadPartRequest>) -> Result<Response<v1::ReadPartReply>, Status> {

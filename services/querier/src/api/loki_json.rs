@@ -161,12 +161,12 @@ fn write_categories(out: &mut String, entry: &LogEntry) {
 /// direction.
 pub fn group_by_stream(found: Vec<StreamEntries>, order: LogDirection) -> Vec<StreamEntries> {
     let mut streams: BTreeMap<Labels, StreamEntries> = BTreeMap::new();
-    for stream in found {
-        for entry in &stream.entries {
-            let labels = stream.stream_labels(entry);
+    for mut stream in found {
+        for entry in std::mem::take(&mut stream.entries) {
+            let labels = stream.stream_labels(&entry);
             let known = streams.entry(labels.clone());
             let known = known.or_insert_with(|| StreamEntries { labels, entries: Vec::new() });
-            known.entries.push(entry.clone());
+            known.entries.push(entry);
         }
     }
 

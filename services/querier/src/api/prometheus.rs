@@ -72,8 +72,7 @@ pub fn query_options(context: &QueryContext, text: &str, lookback: Option<i64>) 
     let mut options = promql::PromqlOptions {
         experimental: limits.promql_experimental,
         delayed_name_removal: limits.delayed_name_removal,
-        max_memory: limits.query_memory.as_usize(),
-        shared_memory: Some(context.memory.clone()),
+        memory: context.memory.clone(),
         is_cancelled: context.cancelled.clone(),
         query_text: Some(text.into()),
         spare_threads: context.spare_threads.clone(),

@@ -75,7 +75,7 @@ pub struct HeadQuery<'a> {
     pub parts: PartUse,
     /// Whether the query does not use the text of lines.
     pub times_only: bool,
-    /// That of the running query, if there is one.
+    /// That of the running query, if there is one. A leader in this process charges its account.
     pub budget: Option<&'a Arc<ReadBudget>>,
     /// Whether the query may leave the answer unread while it waits for the heads of other tenants.
     pub has_other_tenants: bool,
@@ -320,6 +320,9 @@ impl ShardHeads {
         let call = |link: ServiceLink| {
             let mut client = ReadClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
             let mut request = tonic::Request::new(request.clone());
+            if let Some(budget) = query.budget {
+                request.extensions_mut().insert(budget.account().clone());
+            }
             if let Some(reader) = &reader {
                 request.extensions_mut().insert(reader.clone());
             }

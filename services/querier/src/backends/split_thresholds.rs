@@ -1,6 +1,5 @@
 //! How much work a query must have before it is divided.
 
-use model::ByteSize;
 use std::time::Duration;
 
 /// With less work than this for each, another thread or querier costs more than it saves. Tests lower the thresholds,
@@ -10,8 +9,6 @@ pub struct SplitThresholds {
     pub rows_per_peer: u64,
     pub rows_per_thread: u64,
     pub samples_per_partition: u64,
-    /// What the objects of a time slice of metrics may take.
-    pub bytes_per_slice: u64,
     /// The least number of objects in a time slice of logs.
     pub objects_per_slice: usize,
     /// How long a search for lines reads objects before other queriers take part.
@@ -20,20 +17,12 @@ pub struct SplitThresholds {
     pub hedge_after: Duration,
 }
 
-impl SplitThresholds {
-    /// Returns the thresholds for a process with this `memory.limit`, of which queries can always use an eighth.
-    pub fn for_memory(limit: ByteSize) -> SplitThresholds {
-        SplitThresholds { bytes_per_slice: limit.0 / 8, ..SplitThresholds::default() }
-    }
-}
-
 impl Default for SplitThresholds {
     fn default() -> SplitThresholds {
         SplitThresholds {
             rows_per_peer: 1 << 18,
             rows_per_thread: 1 << 15,
             samples_per_partition: 200_000,
-            bytes_per_slice: u64::MAX,
             objects_per_slice: 16,
             share_search_after: Duration::from_millis(150),
             hedge_after: Duration::from_millis(50),

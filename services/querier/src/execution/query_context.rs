@@ -29,7 +29,7 @@ pub struct QueryContext {
     pub cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
     /// Lends another thread if one is idle.
     pub spare_threads: Arc<eval::threads::SpareThreads>,
-    /// The query's share of the memory that all queries share.
+    /// The account of the request, which `budget` charges too.
     pub memory: Arc<QueryMemory>,
 }
 

@@ -1,5 +1,5 @@
-//! Links queries to their HTTP request: its kind and origin, the cost of parsing, and the memory of the answer, which
-//! stays charged until the response is sent.
+//! Links queries to their HTTP request: its kind and origin, the cost of parsing, and the memory account, which
+//! stays open until the response is sent.
 
 use crate::error::QueryError;
 use axum::body::Body;
@@ -8,8 +8,8 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use http_body_util::BodyExt;
-use model::{QueryMemory, RegexBudget, lock};
-use std::sync::{Arc, Mutex};
+use model::{MemoryPool, QueryMemory, RegexBudget, lock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 /// The kinds of requests, which have separate read permits. Long queries of a tenant therefore do not delay its rules,
 /// or the label lists in its users' query editors.
@@ -39,18 +39,16 @@ pub struct RequestOrigin {
 struct RequestScope {
     origin: Mutex<Arc<RequestOrigin>>,
     kind: RequestKind,
-    answer_memory: AnswerMemory,
     regexes: Mutex<RegexBudget>,
-    /// What the gate has charged for the request.
-    request_memory: Option<Arc<QueryMemory>>,
+    /// The account that the gate has opened for the request.
+    gate_account: Option<Arc<QueryMemory>>,
+    /// The account of a request that the gate does not limit, such as a ruler's.
+    own_account: Arc<OnceLock<Arc<QueryMemory>>>,
 }
 
 /// A syntax tree and its copy take at most this much for each byte of a query, until the parser's limits end it.
 const TREE_BYTES_PER_BYTE: usize = 128;
 const MAX_TREE_BYTES: usize = 8 << 20;
-
-/// The charged memory of answers within a request.
-type AnswerMemory = Arc<Mutex<Vec<Arc<QueryMemory>>>>;
 
 tokio::task_local! {
     static SCOPE: RequestScope;
@@ -84,30 +82,38 @@ pub fn parse_in_scope<T>(
         let before = regexes.used();
         let parsed = parse(&mut regexes)?;
         let parsed_bytes = regexes.used().0 - before.0 + MAX_TREE_BYTES.min(bytes * TREE_BYTES_PER_BYTE) as u64;
-        scope.request_memory.iter().try_for_each(|memory| memory.charge(parsed_bytes))?;
+        if let Some(account) = &scope.gate_account {
+            account.charge(parsed_bytes)?;
+        }
         Ok(parsed)
     })
 }
 
-/// Keeps the memory of an answer charged until the response is sent. Outside of a request, it is released at once.
-pub fn hold_answer_memory(memory: Arc<QueryMemory>) {
-    let _ = SCOPE.try_with(|scope| lock(&scope.answer_memory).push(memory));
+/// Returns the account of the current request in `pool`. Outside of a request, each call opens a new one.
+pub fn request_account(pool: &Arc<MemoryPool>) -> Arc<QueryMemory> {
+    let in_scope = SCOPE.try_with(|scope| match &scope.gate_account {
+        Some(account) if account.belongs_to(pool) => account.clone(),
+        _ => scope.own_account.get_or_init(|| pool.new_query()).clone(),
+    });
+    in_scope.unwrap_or_else(|_| pool.new_query())
 }
 
 /// Handles a request in its own scope.
 pub async fn run_in_scope(request: Request, next: Next) -> Response {
-    let kind = classify_request(request.uri().path(), request.headers());
-    let answers = AnswerMemory::default();
+    let own_account = Arc::new(OnceLock::new());
     let scope = RequestScope {
         origin: Mutex::default(),
-        kind,
-        answer_memory: answers.clone(),
+        kind: classify_request(request.uri().path(), request.headers()),
         regexes: Mutex::default(),
-        request_memory: request.extensions().get().cloned(),
+        gate_account: request.extensions().get().cloned(),
+        own_account: own_account.clone(),
     };
     let response = SCOPE.scope(scope, next.run(request)).await;
-    let held = std::mem::take(&mut *lock(&answers));
-    if held.iter().all(|memory| memory.held() == 0) { response } else { hold_until_sent(held, response) }
+
+    match own_account.get() {
+        Some(account) if account.held() > 0 => hold_until_sent(account.clone(), response),
+        _ => response,
+    }
 }
 
 /// Keeps `held` until the body was sent or dropped.
@@ -146,7 +152,7 @@ fn header_contains(value: &HeaderValue, text: &str) -> bool {
 mod tests {
     use super::*;
     use axum::{Router, middleware::from_fn, routing::get};
-    use model::{ByteSize, MemoryPool};
+    use model::ByteSize;
     use tower::ServiceExt;
 
     #[test]
@@ -170,13 +176,26 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn queries_charge_the_account_of_the_gate_if_it_is_in_their_pool() {
+        let pool = MemoryPool::new(ByteSize(100), ByteSize(200));
+        for (gate_account, want) in [(pool.new_query(), 60), (MemoryPool::unlimited().new_query(), 0)] {
+            let of = pool.clone();
+            let answer = async move || request_account(&of).charge(60).expect("there is room");
+            let routes: Router = Router::new().route("/", get(answer)).layer(from_fn(run_in_scope));
+            let mut request = Request::new(Body::empty());
+            request.extensions_mut().insert(gate_account.clone());
+
+            let _response = routes.oneshot(request).await.expect("an answer");
+            assert_eq!((gate_account.held(), pool.held()), (want, ByteSize(60)));
+        }
+    }
+
+    #[tokio::test]
     async fn answer_memory_is_held_until_the_response_is_sent() {
         let pool = MemoryPool::new(ByteSize(100), ByteSize(200));
         let of = pool.clone();
         let answer = async move || {
-            let memory = of.new_query();
-            memory.charge(60).expect("there is room");
-            hold_answer_memory(memory);
+            request_account(&of).charge(60).expect("there is room");
             "an answer"
         };
         let routes: Router = Router::new().route("/", get(answer)).layer(from_fn(run_in_scope));

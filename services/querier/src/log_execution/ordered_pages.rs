@@ -50,19 +50,6 @@ pub fn empty_scan<'a>() -> PageIter<'a> {
     Box::new(std::iter::empty())
 }
 
-/// Returns the pages of one scan of a search as the engine gets them. A tail learns of all that are read.
-pub fn present_scan(
-    scope: &UnitScope,
-    mut pages: PageIter<'static>,
-    search: &SearchOptions,
-    observers: &ReadObservers,
-) -> PageIter<'static> {
-    if let Some(start) = &observers.tail_start {
-        pages = start.record_pages(pages, scope.store_limit(search.limit));
-    }
-    observers.present_pages(scope, pages)
-}
-
 impl OrderedPages {
     /// `objects` must be in the order of the search. `rows` are those of any of its tenants.
     pub fn new(
@@ -196,7 +183,7 @@ impl OrderedPages {
                 && let Some(scan) = first.next_scan(self.search.limit)?
             {
                 first.has_scans = true;
-                return Ok(Some(present_scan(&first.object.scope, scan, &self.search, &self.observers)));
+                return Ok(Some(self.observers.present_pages(&first.object.scope, scan)));
             }
 
             self.readahead_groups = first.pages.prefetch_groups();

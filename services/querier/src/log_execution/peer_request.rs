@@ -121,7 +121,7 @@ fn row_group_request(scope: &UnitScope, units: &[ScanUnit], task: Vec<u8>) -> Lo
         min_time: scope.range.min,
         max_time: scope.range.max,
         task: task.into(),
-        max_bytes: rows.budget.limit(),
+        max_bytes: rows.budget.tenant_limit(),
         max_read: rows.budget.remaining_read(),
     }
 }
@@ -138,7 +138,7 @@ fn object_request<'o>(
         min_time: scope.range.min,
         max_time: scope.range.max,
         task: task.into(),
-        max_bytes: rows.budget.limit(),
+        max_bytes: rows.budget.tenant_limit(),
         max_read: rows.budget.remaining_read(),
         ..SearchTaskRequest::default()
     }

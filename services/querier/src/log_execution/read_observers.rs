@@ -1,7 +1,6 @@
 //! What a request learns from its reads while they run.
 
 use crate::log_plan::scan_plan::{ScanUnit, UnitScope, UnitSource};
-use crate::log_rows::tail_start::TailStart;
 use crate::read_control::read_counters::ReadCounters;
 use eval::source::{PageIter, RowProducer, SourceError};
 use model::{LogPage, TenantId, lock};
@@ -20,8 +19,6 @@ pub struct ReadObservers {
     pub searched: Option<SearchedFraction>,
     /// Set for an explanation.
     pub units: Option<Arc<UnitSummary>>,
-    /// Set by tails: records where they must continue.
-    pub tail_start: Option<Arc<TailStart>>,
     /// Where units run that are not sent to another member.
     pub place: UnitPlace,
 }

@@ -2,7 +2,7 @@
 
 use crate::error::QueryError;
 use crate::log_execution::batch_scheduler::{BatchScheduler, SharedSearch};
-use crate::log_execution::ordered_pages::{OrderedPages, empty_scan, present_scan};
+use crate::log_execution::ordered_pages::{OrderedPages, empty_scan};
 use crate::log_execution::read_observers::{ReadObservers, SourceKind};
 use crate::log_plan::index_pruning::prune_searched_objects;
 use crate::log_plan::search_order::{ScopedObject, SearchPlan};
@@ -23,7 +23,7 @@ pub fn run_search<'a>(
     let mut heads: Vec<Result<PageIter<'a>, SourceError>> = Vec::new();
     for (scope, lines) in head_lines {
         observers.record(&scope, SourceKind::Heads, lines.head_count, observers.place);
-        heads.push(Ok(present_scan(&scope, lines.pages, &options, observers)));
+        heads.push(Ok(observers.present_pages(&scope, lines.pages)));
     }
     let Some(tenant) = objects.first().map(|first| first.scope.tenant.clone()) else {
         return Ok(Box::new(heads.into_iter()));

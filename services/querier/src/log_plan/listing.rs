@@ -10,7 +10,6 @@ use crate::log_plan::scan_plan::{HeadLines, ObjectSet, ScanPlan, ScanUnit, UnitS
 use crate::log_plan::tenant_scan::TenantScan;
 use crate::log_rows::head_pages::head_pages;
 use crate::log_rows::pending_object::PendingObject;
-use crate::log_rows::tail_start::TailStart;
 use crate::pushdown::head_pushdown::{HeadAnswer, collect_head_answers};
 use crate::rows::head_replies::HeadReplies;
 use crate::rows::tenant_reads::MAX_PARALLEL_TENANTS;
@@ -34,21 +33,15 @@ pub fn list_for_scan(tenants: Vec<TenantScan>, task: Option<&[u8]>, needs_lines:
 pub fn list_for_search(
     tenants: Vec<TenantScan>,
     search: &SearchOptions,
-    tail_start: Option<&TailStart>,
 ) -> Result<Vec<(UnitScope, ObjectSet)>, QueryError> {
-    // A tail continues after the log index of the view, and parts may reach beyond it.
-    let parts = if tail_start.is_some() { PartUse::Unspecified } else { PartUse::Existing };
     let snapshots = ask_tenants(tenants, async |tenant| {
-        let snapshot = take_search_snapshot(&tenant, search, parts).await?;
+        let snapshot = take_search_snapshot(&tenant, search).await?;
         Ok((tenant, snapshot))
     })?;
 
     let deadline = Instant::now() + logql::PARALLEL_SEARCH_AFTER;
     let mut listed = Vec::with_capacity(snapshots.len());
     for (tenant, mut snapshot) in snapshots {
-        if let Some(start) = tail_start {
-            start.set_positions(snapshot.log_positions());
-        }
         if search.direction == LogDirection::Backward {
             // The heads come first. If they take long, a second thread should search the objects meanwhile, and the
             // engine starts one only between two scans.
@@ -88,14 +81,11 @@ fn stream_lines(heads: HeadReplies, cutoff: Option<TimeCutoff>) -> HeadLines {
     HeadLines { head_count: heads.heads.len(), pages: head_pages(heads, cutoff) }
 }
 
-async fn take_search_snapshot(
-    tenant: &TenantScan,
-    search: &SearchOptions,
-    parts: PartUse,
-) -> Result<RowSnapshot, QueryError> {
+async fn take_search_snapshot(tenant: &TenantScan, search: &SearchOptions) -> Result<RowSnapshot, QueryError> {
     // Heads return their lines in order only if they have a limit.
     let newest = search.direction == LogDirection::Backward;
-    let unlimited = HeadQuery { limit: Some(usize::MAX), newest, parts, ..head_query(tenant, SelectKind::Rows) };
+    let unlimited =
+        HeadQuery { limit: Some(usize::MAX), newest, parts: PartUse::Existing, ..head_query(tenant, SelectKind::Rows) };
 
     if search.limit.is_some() && !tenant.labeler.filters_streams() {
         let snapshot = tenant.rows.wait_for_snapshot(&HeadQuery { limit: search.limit, ..unlimited }).await?;

@@ -128,7 +128,7 @@ pub fn share_with_peers(
             start: Some(packed(from)),
             end: before.map(packed),
             task: Bytes::copy_from_slice(task),
-            max_bytes: rows.budget.limit(),
+            max_bytes: rows.budget.tenant_limit(),
             max_read: rows.budget.remaining_read(),
         };
         remote.push(PeerPartition { peer: name, link, request });

@@ -60,7 +60,7 @@ pub fn find_slice_end(tenants: &[SlicedTenant<'_>], range: TimeRange) -> Result<
     let [first, _, ..] = &objects[..] else { return Ok(range.max) };
 
     let TenantRows { backends, budget, .. } = first.tenant.rows;
-    let max_bytes = backends.splits.bytes_per_slice.min(budget.limit() / MEMORY_LIMIT_DIVISOR);
+    let max_bytes = budget.limit() / MEMORY_LIMIT_DIVISOR;
     let needs_io =
         |object: &SlicedObject<'_>| !backends.object_readers.has_metrics(object.name, &object.tenant.rows.tenant);
     let mut slice_bytes = 0;

@@ -257,8 +257,11 @@ fn an_answer_from_cached_days_respects_the_memory_limit() {
     let store = steady_store(6);
     let results = new_cache(1 << 20);
     let expr = promql::parse("m").expect("a query");
-    let ask = |max_memory| {
-        let options = PromqlOptions { max_memory, ..PromqlOptions::default() };
+    let ask = |limit| {
+        let options = PromqlOptions {
+            memory: model::QueryMemory::with_limit(model::ByteSize(limit)),
+            ..PromqlOptions::default()
+        };
         let start = DAY_MS;
         let end = 5 * DAY_MS - 1;
         let step = HOUR / 2;
@@ -269,8 +272,8 @@ fn an_answer_from_cached_days_respects_the_memory_limit() {
             .map(|answered| answered.cached_steps)
     };
     assert_eq!((ask(1 << 20), ask(1 << 20)), (Ok(0), Ok(192)));
-    let error = ask(2000).expect_err("too large");
-    assert!(error.text.contains("limits.query_memory is 2000"), "{}", error.text);
+    let error = ask(2048).expect_err("too large");
+    assert!(error.text.contains("limits.query_memory is 2 KiB"), "{}", error.text);
 }
 
 #[test]

@@ -11,7 +11,9 @@ use transport::v1::PushdownEnd;
 use transport::v1::select_reply::Reply;
 
 /// The maximum bytes of lines that a leader may return unevaluated. With more, all lines are read.
-const MAX_UNEVALUATED_BYTES: usize = 16 << 20;
+const MAX_UNEVALUATED_BYTES: u64 = 16 << 20;
+/// They also take at most one part in this many of the query's memory.
+const MEMORY_LIMIT_DIVISOR: u64 = 8;
 
 /// The answer of one leader.
 pub struct HeadAnswer {
@@ -65,7 +67,7 @@ async fn read_head_answer(mut head: HeadStream, budget: &ReadBudget) -> Result<O
                 let page = decode_head_page(head.shard, message)?;
                 budget.hold(page.memory_bytes())?;
                 unevaluated_bytes += page.memory_bytes();
-                if unevaluated_bytes > MAX_UNEVALUATED_BYTES {
+                if unevaluated_bytes as u64 > MAX_UNEVALUATED_BYTES.min(budget.limit() / MEMORY_LIMIT_DIVISOR) {
                     return Ok(None);
                 }
                 unevaluated.push(page);

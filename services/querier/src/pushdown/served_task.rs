@@ -9,7 +9,7 @@ use eval::EvalError;
 use eval::threads::SpareThreads;
 use log_columns::ScanCounts;
 use logql::LogqlOptions;
-use model::{ByteSize, Signal, TenantId};
+use model::{Signal, TenantId};
 use promql::PromqlOptions;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -44,8 +44,7 @@ impl ServedTask<'_> {
 
     pub fn logql_options(&self) -> LogqlOptions {
         LogqlOptions {
-            max_memory: ByteSize(self.budget.limit()).as_usize(),
-            shared_memory: self.budget.shared_memory(),
+            memory: self.budget.account().clone(),
             is_cancelled: self.budget.cancellation(),
             spare_threads: self.spare_threads.clone(),
             ..LogqlOptions::default()
@@ -54,8 +53,7 @@ impl ServedTask<'_> {
 
     pub fn promql_options(&self) -> PromqlOptions {
         PromqlOptions {
-            max_memory: ByteSize(self.budget.limit()).as_usize(),
-            shared_memory: self.budget.shared_memory(),
+            memory: self.budget.account().clone(),
             is_cancelled: self.budget.cancellation(),
             spare_threads: self.spare_threads.clone(),
             ..PromqlOptions::default()

@@ -4,7 +4,7 @@ use crate::error::QueryError;
 use block::PartSections;
 use bytes::Bytes;
 use eval::budget::EvalBudget;
-use model::{ByteSize, QueryMemory, Reason};
+use model::{ByteSize, MemoryReservation, QueryMemory, Reason};
 use objects::ReadCosts;
 use std::ops::Range;
 use std::pin::pin;
@@ -17,62 +17,66 @@ const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Shared by all readers of one query.
 pub struct ReadBudget {
-    max_held: ByteSize,
-    held: AtomicU64,
+    /// What is held until the query ends.
+    held: MemoryReservation,
     /// The maximum number of bytes to read, and how many were read.
     max_read: ByteSize,
     read: AtomicU64,
     /// Requests to the object store.
     tally: Arc<ReadCosts>,
     cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
-    /// The query's share of the memory that all queries share, if there is one.
-    memory: Option<Arc<QueryMemory>>,
 }
 
 impl ReadBudget {
-    /// `limit` is the maximum number of bytes to hold, `most` the maximum to read.
-    pub fn new(limit: ByteSize, most: ByteSize, cancelled: Arc<dyn Fn() -> bool + Send + Sync>) -> Arc<ReadBudget> {
-        ReadBudget::with_shared_memory(None, limit, most, cancelled)
+    /// Creates a budget that charges the account of a request.
+    pub fn with_account(
+        account: &Arc<QueryMemory>,
+        max_read: ByteSize,
+        cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
+    ) -> Arc<ReadBudget> {
+        let held = MemoryReservation::new(account);
+        Arc::new(ReadBudget { held, max_read, read: AtomicU64::new(0), tally: Arc::default(), cancelled })
     }
 
-    /// Like `new`, but held bytes also count against the memory that all queries share.
-    pub fn with_shared_memory(
-        memory: Option<Arc<QueryMemory>>,
+    /// Creates a budget with an account of its own, for reads outside of requests.
+    pub fn new(
         max_held: ByteSize,
         max_read: ByteSize,
         cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
     ) -> Arc<ReadBudget> {
-        let held = AtomicU64::new(0);
-        let read = AtomicU64::new(0);
-        let tally = Arc::default();
-        Arc::new(ReadBudget { max_held, held, max_read, read, tally, cancelled, memory })
+        ReadBudget::with_account(&QueryMemory::with_limit(max_held), max_read, cancelled)
     }
 
-    /// Returns a budget with the same limits for a part of the query, which also ends when `is_obsolete`. The caller
+    /// Returns a budget with the same account for a part of the query, which also ends when `is_obsolete`. The caller
     /// adds its costs to this one.
     pub fn for_task(&self, is_obsolete: impl Fn() -> bool + Send + Sync + 'static) -> Arc<ReadBudget> {
         let cancelled = self.cancelled.clone();
         let cancelled = Arc::new(move || cancelled() || is_obsolete());
-        ReadBudget::with_shared_memory(self.memory.clone(), self.max_held, ByteSize(self.remaining_read()), cancelled)
+        ReadBudget::with_account(self.account(), ByteSize(self.remaining_read()), cancelled)
     }
 
     pub fn cancellation(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
         self.cancelled.clone()
     }
 
-    pub fn shared_memory(&self) -> Option<Arc<QueryMemory>> {
-        self.memory.clone()
+    pub fn account(&self) -> &Arc<QueryMemory> {
+        self.held.account()
     }
 
-    /// Returns the maximum number of bytes to hold.
+    /// Returns the bytes that the request can hold in this process. See [`QueryMemory::limit`].
     pub fn limit(&self) -> u64 {
-        self.max_held.0
+        self.account().limit()
     }
 
-    /// Returns the number of bytes held now.
+    /// Returns the bytes that a task of the request may hold on another member.
+    pub fn tenant_limit(&self) -> u64 {
+        self.account().tenant_limit().0
+    }
+
+    /// Returns the number of bytes that the request holds now.
     #[cfg(test)]
     pub fn used(&self) -> u64 {
-        self.held.load(Relaxed)
+        self.account().held()
     }
 
     /// Returns the number of bytes read.
@@ -131,38 +135,17 @@ impl ReadBudget {
 
     /// Charges bytes that are held until the query ends.
     pub fn hold(&self, bytes: usize) -> Result<(), QueryError> {
-        let used = self.held.fetch_add(bytes as u64, Relaxed).saturating_add(bytes as u64);
-        if used <= self.max_held.0 {
-            let taken = self.memory.as_ref().map_or(Ok(()), |memory| memory.charge(bytes as u64));
-            return taken.map_err(|error| {
-                self.held.fetch_sub(bytes as u64, Relaxed);
-                error.into()
-            });
-        }
-        self.held.fetch_sub(bytes as u64, Relaxed);
-        let text = format!(
-            "the query holds more than {} of recent rows, labels and pages (limits.query_memory): narrow its selectors or its time \
-             range",
-            self.max_held
-        );
-        Err(QueryError::new(Reason::Unprocessable, text))
+        Ok(self.held.add(bytes)?)
     }
 
-    /// Releases bytes that [`Self::hold`] has charged.
-    pub fn release(&self, bytes: u64) {
-        self.held.fetch_sub(bytes, Relaxed);
-        self.memory.iter().for_each(|memory| memory.release(bytes));
-    }
-
-    /// Returns a budget with the same limit for the working memory of an engine.
+    /// Returns the budget for the working memory of an engine.
     pub fn eval_budget(&self) -> EvalBudget<'_> {
-        let limit = usize::try_from(self.limit()).unwrap_or(usize::MAX);
-        EvalBudget::new(limit, &*self.cancelled).with_shared_memory(self.memory.as_deref())
+        EvalBudget::with_account(self.account(), &*self.cancelled)
     }
 
     /// Returns an empty charge, for bytes that are released before the query ends.
     pub fn charge(self: &Arc<ReadBudget>) -> MemoryCharge {
-        MemoryCharge { budget: self.clone(), bytes: 0 }
+        MemoryCharge { budget: self.clone(), held: MemoryReservation::new(self.account()) }
     }
 
     /// Checks the budget before each item. After an error, nothing more is read.
@@ -183,13 +166,6 @@ impl ReadBudget {
                 }
             }
         })
-    }
-}
-
-impl Drop for ReadBudget {
-    fn drop(&mut self) {
-        let used = *self.held.get_mut();
-        self.memory.iter().for_each(|memory| memory.release(used));
     }
 }
 
@@ -224,14 +200,12 @@ impl PartSections for TrackedSections {
 /// Bytes that are charged until this is dropped.
 pub struct MemoryCharge {
     budget: Arc<ReadBudget>,
-    bytes: u64,
+    held: MemoryReservation,
 }
 
 impl MemoryCharge {
     pub fn add(&mut self, bytes: usize) -> Result<(), QueryError> {
-        self.budget.hold(bytes)?;
-        self.bytes += bytes as u64;
-        Ok(())
+        Ok(self.held.add(bytes)?)
     }
 
     pub fn budget(&self) -> &ReadBudget {
@@ -245,18 +219,12 @@ impl MemoryCharge {
 
     /// Changes the number of charged bytes.
     pub fn resize(&mut self, bytes: usize) -> Result<(), QueryError> {
-        if bytes as u64 == self.bytes {
-            return Ok(());
-        }
-        let less = self.bytes.saturating_sub(bytes as u64);
-        self.bytes -= less;
-        self.budget.release(less);
-        self.add(bytes.saturating_sub(self.bytes as usize))
+        Ok(self.held.resize(bytes)?)
     }
 
     /// Releases all bytes.
     pub fn release(&mut self) {
-        self.budget.release(std::mem::take(&mut self.bytes));
+        self.held.release(usize::MAX);
     }
 
     /// Keeps the charge until this and all other users of it are dropped.
@@ -264,12 +232,6 @@ impl MemoryCharge {
         items.inspect(move |_| {
             let _held = &self;
         })
-    }
-}
-
-impl Drop for MemoryCharge {
-    fn drop(&mut self) {
-        self.release();
     }
 }
 
@@ -296,17 +258,19 @@ mod tests {
     }
 
     #[test]
-    fn a_charge_can_be_resized() {
+    fn readers_tasks_and_engines_share_one_limit() {
         let budget = ReadBudget::new(ByteSize(100), ByteSize(u64::MAX), Arc::new(|| false));
-        let mut one = budget.charge();
-        let mut other = budget.charge();
-        one.resize(60).expect("there is room");
-        assert!(other.resize(41).is_err());
-        one.resize(10).expect("less");
-        other.resize(90).expect("there is room now");
-        assert!(one.resize(11).is_err());
-        other.release();
-        drop(one);
+        let task = budget.for_task(|| false);
+        let engine = budget.eval_budget();
+        let mut charge = budget.charge();
+        task.hold(30).expect("there is room");
+        engine.charge(30).expect("there is room");
+        charge.resize(40).expect("there is room");
+        assert!(task.hold(1).is_err() && engine.charge(1).is_err() && charge.resize(41).is_err());
+
+        drop((task, engine));
+        charge.resize(100).expect("there is room now");
+        charge.release();
         assert_eq!(budget.used(), 0);
     }
 

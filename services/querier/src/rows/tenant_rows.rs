@@ -22,8 +22,8 @@ use crate::rows::retention_filter::RetentionFilter;
 use control::catalog::{Catalog, StaleHead};
 use control::deletes::DeleteRequest;
 use delete_filter::HiddenRows;
-use model::{CompactCollect, Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
-use std::collections::{BTreeMap, HashMap};
+use model::{Matcher, Reason, Signal, TenantId, TimeRange};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tenancy::TenantLimits;
@@ -81,14 +81,6 @@ impl RowSnapshot {
         self.part_times.get(name).copied().unwrap_or_else(|| stored_times(&self.catalog, name, tenant))
     }
 
-    /// Returns the log index of each shard up to which the snapshot has the tenant's rows.
-    pub fn log_positions(&self) -> BTreeMap<ShardId, u64> {
-        let mut positions: BTreeMap<_, _> =
-            self.catalog.shards().map(|(shard, entry)| (shard, entry.through)).compact_collect();
-        positions.extend(self.heads.heads.iter().map(|head| (head.shard, head.applied)));
-        positions
-    }
-
     /// Returns the time of a tenant's newest row in segments and blocks.
     pub fn newest_stored_time(&self, tenant: &TenantId) -> Option<i64> {
         let stored = self.objects.iter().filter(|name| !self.part_times.contains_key(*name));
@@ -120,7 +112,7 @@ impl TenantRows {
         HeadQuery {
             matchers,
             range,
-            max_bytes: self.budget.limit(),
+            max_bytes: self.budget.tenant_limit(),
             budget: Some(&self.budget),
             has_other_tenants: self.has_other_tenants,
             ..HeadQuery::new(&self.tenant, self.signal, kind)

@@ -51,7 +51,7 @@ pub fn load_ending_counts(
         loaded = load_span_counts(rows, &parts)?;
     }
 
-    if (loaded.thinned_ends.iter().sum::<usize>() * QUERY_BYTES_PER_END) as u64 <= rows.limits.query_memory.0 {
+    if (loaded.thinned_ends.iter().sum::<usize>() * QUERY_BYTES_PER_END) as u64 <= rows.budget.limit() {
         for (position, part) in parts.iter().enumerate().filter(|(position, _)| loaded.thinned_ends[*position] > 0) {
             rows.budget.check()?;
             loaded.counts[position] = read_counts(rows, part)?.counts;

@@ -146,7 +146,10 @@ fn limits_apply_to_cached_series() {
     let ask = |second, options| evaluate(&world.lines(), text, steps_from(second), &options).map(|all| all.len());
     assert_eq!(ask(110, caching()), Ok(1_000));
     assert_eq!(ask(110, LogqlOptions { max_series: 999, ..caching() }), Err(LogqlError::TooManySeries { limit: 999 }));
-    assert!(ask(110, LogqlOptions { max_memory: 100_000, ..caching() }).is_err());
+    assert!(
+        ask(110, LogqlOptions { memory: model::QueryMemory::with_limit(model::ByteSize(100_000)), ..caching() })
+            .is_err()
+    );
     // Series of intervals before the range do not count.
     assert_eq!(ask(120, LogqlOptions { max_series: 900, ..caching() }), Ok(900));
 }
@@ -154,8 +157,8 @@ fn limits_apply_to_cached_series() {
 #[test]
 fn a_query_with_little_memory_caches_nothing() {
     let world = flushed_world();
-    let options = LogqlOptions { max_memory: 4_000, ..caching() };
-    let read = || lines_read(world.scope(), BY_LEVEL, steps_from(110), &options);
+    let options = || LogqlOptions { memory: model::QueryMemory::with_limit(model::ByteSize(4_000)), ..caching() };
+    let read = || lines_read(world.scope(), BY_LEVEL, steps_from(110), &options());
     assert_eq!([read(), read()], [1_000; 2]);
 }
 

@@ -45,8 +45,8 @@ fn lines_that_parts_and_pending_batches_repeat_count_once() {
     let _within = RUNTIME.enter();
     let rows = world.lines();
     let mut lines = 0;
-    let add = |_: &Labels, counts: &[(i64, u64)]| lines += counts.iter().map(|(_, count)| *count as i64).sum::<i64>();
-    line_counts::count_lines(&rows, &[], TimeRange::ALL, None, add).expect("counts");
+    let add = |_: &Labels, sums: &[eval::source::RowSum]| lines += sums.iter().map(|sum| sum.rows as i64).sum::<i64>();
+    line_counts::count_lines(&rows, &[], TimeRange::ALL, None, line_counts::LineMeasure::Lines, add).expect("counts");
     assert_eq!(lines, LINES);
     let expr = logql::parse(r#"sum(count_over_time({app=~".+"} | json | size > 0 [1h]))"#).expect("a query");
     let counted = logql::evaluate_range(&rows, &expr, LINES * SECOND, LINES * SECOND, SECOND, &Default::default());

@@ -41,7 +41,6 @@ fn assert_too_large_at_once(world: &TestWorld, matchers: &[Matcher]) {
 fn a_series_that_exceeds_the_memory_limit_is_read_in_slices() {
     let _within = RUNTIME.enter();
     let world = world_with_days(&["only".to_owned()], 288);
-    let options = promql::PromqlOptions { max_memory: MEMORY_LIMIT.as_usize(), ..promql::PromqlOptions::default() };
     for (text, first_day, want) in [
         ("rate(m[1h])", 1, 1.0),
         ("sum(m) - time()", 1, 0.0),
@@ -52,7 +51,9 @@ fn a_series_that_exceeds_the_memory_limit_is_read_in_slices() {
         ("quantile_over_time(0.5, sum(rate(m[1h]))[40d:6h])", DAYS, 1.0),
     ] {
         let expr = promql::parse(text).expect("a query");
-        let answer = promql::range(&limited_reader(&world), &expr, first_day * DAY_MS, DAYS * DAY_MS, DAY_MS, &options);
+        let reader = limited_reader(&world);
+        let options = promql::PromqlOptions { memory: reader.rows().budget.account().clone(), ..Default::default() };
+        let answer = promql::range(&reader, &expr, first_day * DAY_MS, DAYS * DAY_MS, DAY_MS, &options);
         let points = collect_points(answer.expect(text).value);
         assert_eq!(points.len() as i64, DAYS - first_day + 1, "{text}");
         assert!(points.values().all(|value| (value - want).abs() < 1e-9), "{text}: {points:?}");

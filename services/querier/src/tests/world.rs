@@ -47,7 +47,6 @@ const SMALL_SPLITS: SplitThresholds = SplitThresholds {
     rows_per_peer: 8,
     rows_per_thread: 4,
     samples_per_partition: 20,
-    bytes_per_slice: u64::MAX,
     objects_per_slice: 4,
     share_search_after: Duration::ZERO,
     hedge_after: Duration::MAX,

@@ -8,7 +8,7 @@ use eval::source::{LineSelection, MemorySeries, PageIter, PageSource, SeriesIter
 use eval::value::{QueryValue, SampleValue};
 use logql::LogqlExpr;
 use model::rows::HistogramSample;
-use model::{Labels, LogPage, Matcher, RuleLanguage, SeriesSamples, TimeRange};
+use model::{Labels, LogPage, Matcher, QueryMemory, RuleLanguage, SeriesSamples, TimeRange};
 use promql::{PromqlExpr, PromqlOptions};
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
@@ -42,7 +42,10 @@ impl MemoryRows {
                 self.parsed_promql.insert(query.to_owned(), promql::parse(query).map_err(RulerError::invalid)?);
             }
             let expr = &self.parsed_promql[query];
-            promql::evaluate_instant(self, expr, at, &self.options).map_err(RulerError::invalid)?.value
+            // Each evaluation is a request of its own.
+            let memory = QueryMemory::with_limit(self.options.memory.tenant_limit());
+            let options = PromqlOptions { memory, ..self.options.clone() };
+            promql::evaluate_instant(self, expr, at, &options).map_err(RulerError::invalid)?.value
         };
         let recorded = |value: &SampleValue| match value {
             SampleValue::Float(value) => RecordedValue::Float(*value),

@@ -39,7 +39,7 @@ pub(super) async fn read_body(
 pub(super) fn charge_answer(response: &Response, memory: &QueryMemory) -> Result<(), MemoryError> {
     let Some(bytes) = response.body().size_hint().exact() else { return Ok(()) };
     memory.release(memory.held().saturating_sub(bytes));
-    memory.charge(bytes - memory.held())
+    memory.charge(bytes.saturating_sub(memory.held()))
 }
 
 /// Keeps `held` until the whole answer has been written to the socket, or the client is gone.

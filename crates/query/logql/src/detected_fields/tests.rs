@@ -70,7 +70,8 @@ fn only_what_a_filter_finds_is_offered() {
 #[test]
 fn detected_fields_count_towards_the_memory_of_the_query() {
     let line = Vec::from_iter((0..2000).map(|number| format!("k{number}=1"))).join(" ");
-    let options = LogqlOptions { max_memory: 1 << 20, ..LogqlOptions::default() };
+    let options =
+        LogqlOptions { memory: model::QueryMemory::with_limit(model::ByteSize(1 << 20)), ..LogqlOptions::default() };
     let error = detect_fields(&[stream_of(&[&line])], &options).expect_err("too many fields");
     assert!(error.to_string().contains("limits.query_memory"), "{error}");
 }

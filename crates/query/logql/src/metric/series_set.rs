@@ -195,7 +195,7 @@ impl SampleCollector<'_> {
         self.limit == SeriesLimit::Sketch
             && set.keys.len() > 1
             && set.table_bytes > self.budget.limit() / MIN_SKETCH_FRACTION
-            && self.budget.used() > self.budget.limit() / 2
+            && self.budget.account().held() > self.budget.account().limit() / 2
     }
 
     /// Drops the lighter half of at least two series.

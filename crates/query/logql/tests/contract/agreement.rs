@@ -113,10 +113,15 @@ fn split_rows(rows: &[Row]) -> SplitPageSource {
 /// Evaluates a task as a member with these rows would.
 fn run_task(rows: &Memory, task: &[u8]) -> Result<PartialResult, LogqlError> {
     let mut partial = PartialResult::default();
-    evaluate_task(rows, task, &LogqlOptions { max_memory: 1 << 24, ..LogqlOptions::default() }, &mut |message| {
-        partial.messages.push(message);
-        Ok(())
-    })?;
+    evaluate_task(
+        rows,
+        task,
+        &LogqlOptions { memory: model::QueryMemory::with_limit(model::ByteSize(1 << 24)), ..LogqlOptions::default() },
+        &mut |message| {
+            partial.messages.push(message);
+            Ok(())
+        },
+    )?;
     Ok(partial)
 }
 

@@ -305,17 +305,22 @@ fn exceeded_limits_are_errors() {
         |options: LogqlOptions| evaluate_instant(&source(), &many, 60 * SECOND, &options).expect_err("over a limit");
     let error = run(LogqlOptions { max_series: 5, ..LogqlOptions::default() });
     assert_eq!((error.to_string().contains("more than 5 series"), error.reason()), (true, Reason::OverLimit));
-    let error = run(LogqlOptions { max_memory: 500, ..LogqlOptions::default() });
-    assert_eq!((error.to_string().contains("limits.query_memory is 500"), error.reason()), (true, Reason::OverLimit));
+    let error =
+        run(LogqlOptions { memory: model::QueryMemory::with_limit(model::ByteSize(500)), ..LogqlOptions::default() });
+    assert_eq!(
+        (error.to_string().contains("limits.query_memory is 500"), error.reason()),
+        (true, Reason::Unprocessable)
+    );
     let error = run(LogqlOptions { is_cancelled: Arc::new(|| true), ..LogqlOptions::default() });
     assert_eq!((error.clone(), error.reason()), (LogqlError::Eval(EvalError::Cancelled), Reason::Timeout));
     let error = evaluate_range(&source(), &many, 0, i64::MAX, 1, &LogqlOptions::default()).expect_err("too many steps");
     assert_eq!(error, LogqlError::Eval(EvalError::Steps { limit: 11_000 }));
     let lines = parse(r#"{app=~".+"}"#).expect("a good query");
-    let options = LogqlOptions { max_memory: 300, ..LogqlOptions::default() };
+    let options =
+        LogqlOptions { memory: model::QueryMemory::with_limit(model::ByteSize(300)), ..LogqlOptions::default() };
     let error =
         select_entries(&source(), &lines, 0, i64::MAX, 100, LogDirection::Forward, &options).expect_err("over a limit");
-    assert_eq!(error.reason(), Reason::OverLimit);
+    assert_eq!(error.reason(), Reason::Unprocessable);
 }
 
 #[test]

@@ -258,12 +258,13 @@ fn memory_is_limited_and_streaming_needs_little() {
     let series: Vec<String> = (0..1000).map(|i| format!("m{{i=\"{i}\"}} 0+1x20")).collect();
     let series: Vec<&str> = series.iter().map(String::as_str).collect();
     let source = parse_series(&series);
-    let options = PromqlOptions { max_memory: 30_000, ..PromqlOptions::default() };
+    let options =
+        PromqlOptions { memory: model::QueryMemory::with_limit(model::ByteSize(30 << 10)), ..PromqlOptions::default() };
     let run = |query: &str| range(&source, &parse(query).expect("a query"), 0, source.last, 60_000, &options);
     assert_eq!(run("sum(rate(m[5m]))").map(|a| format_answer(&a.value).len()), Ok(1));
     let error = run("rate(m[5m])").expect_err("a thousand series do not fit");
-    assert_eq!(error.reason(), Reason::OverLimit);
-    assert!(error.to_string().contains("limits.query_memory is 30000"), "{error}");
+    assert_eq!(error.reason(), Reason::Unprocessable);
+    assert!(error.to_string().contains("limits.query_memory is 30 KiB"), "{error}");
     // A subquery with far more steps than fit into memory.
     assert!(matches!(run("max_over_time(vector(1)[1y:1ms])"), Err(EvalError::Memory { .. })));
 }

@@ -1,8 +1,8 @@
 //! Finds the spans of a trace that are equal or share an id, with one row group open at a time.
 
-use crate::budget::HeldBytes;
 use crate::error::{ReadResult, column_error};
 use crate::scan::part_set::{PartSet, SpanGroupId};
+use model::MemoryReservation;
 use spans::{NumberField, OtlpWriter, SharedSpanIds, SpanTable, TraceId};
 use std::collections::HashSet;
 use std::hash::{BuildHasher, RandomState};
@@ -54,7 +54,7 @@ pub(super) fn find_shared_ids(
     groups: &[SpanGroupId],
     id: TraceId,
     spans: usize,
-    memory: &HeldBytes,
+    memory: &MemoryReservation,
 ) -> ReadResult<SharedSpanIds> {
     let all_ids = parts.new_charge();
     all_ids.add(spans * size_of::<i64>())?;

@@ -4,9 +4,9 @@
 use super::TracePart;
 use super::readahead::SectionReadahead;
 use super::row_group::ChargedRowGroup;
-use crate::budget::HeldBytes;
 use crate::cache::PartRow;
 use crate::error::{ReadResult, column_error};
+use model::MemoryReservation;
 use spans::{ColumnResult, NumberField, OtlpWriter, SpanColumns, SpanTable};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,13 +46,13 @@ impl PartPair<'_> {
     }
 
     pub fn find_repeats(&self, shared: SharedTraces) -> ReadResult<Vec<PartRow>> {
-        let memory = HeldBytes::new(&self.0[1].scope.budget);
+        let memory = MemoryReservation::new(self.0[1].scope.budget.account());
         let mut suspects = Vec::new();
         self.visit_groups(Vec::from_iter(shared), |group, table, traces| {
             traces.sort_unstable();
             let spans = hash_times(group, table, traces).map_err(column_error)?;
             suspects.extend_from_slice(&spans);
-            memory.add(size_of_val(&*spans))
+            Ok(memory.add(size_of_val(&*spans))?)
         })?;
 
         for hash_more in [hash_ids, hash_contents] {

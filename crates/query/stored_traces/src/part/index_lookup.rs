@@ -1,8 +1,8 @@
 //! Looks up traces in the trace index of a part: few ids in their buckets, many in the whole index.
 
 use super::TracePart;
-use crate::budget::HeldBytes;
 use crate::error::ReadResult;
+use model::MemoryReservation;
 use spans::TraceId;
 use std::sync::Arc;
 use traces::TraceIndex;
@@ -58,7 +58,7 @@ impl TracePart {
         if let Some(index) = self.cached_index() {
             wanted.find_in(&index, found);
         } else if self.needs_whole_index(wanted) {
-            wanted.find_in(&*self.whole_index(&HeldBytes::new(&self.scope.budget))?, found);
+            wanted.find_in(&*self.whole_index(&MemoryReservation::new(self.scope.budget.account()))?, found);
         } else {
             let pairs = self.reader.find_traces(wanted.ids).map_err(|error| self.read_error(error))?;
             pairs.into_iter().for_each(|(position, group)| found(position, group));
@@ -66,7 +66,7 @@ impl TracePart {
         Ok(())
     }
 
-    pub(super) fn whole_index(&self, memory: &HeldBytes) -> ReadResult<Arc<TraceIndex>> {
+    pub(super) fn whole_index(&self, memory: &MemoryReservation) -> ReadResult<Arc<TraceIndex>> {
         if let Some(index) = self.cached_index() {
             return Ok(index);
         }

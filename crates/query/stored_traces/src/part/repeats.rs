@@ -6,11 +6,10 @@
 use super::TracePart;
 use super::equal_spans::{PartPair, SharedTraces};
 use super::index_lookup::WantedTraces;
-use crate::budget::HeldBytes;
 use crate::cache::{FoundRepeats, PartRow, RepeatedRows};
 use crate::error::{ReadResult, column_error};
 use eval::source::SourceError;
-use model::{CompactSort, TimeRange};
+use model::{CompactSort, MemoryReservation, TimeRange};
 use spans::{SpanTable, TraceId};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
@@ -37,7 +36,7 @@ pub fn hide_repeats(parts: &[Arc<TracePart>], found: &[Arc<FoundRepeats>]) -> Re
         }
         repeats.sort_unstable();
         repeats.dedup();
-        part.scope.budget.hold(size_of_val(&*repeats))?;
+        part.scope.budget.account().charge(size_of_val(&*repeats) as u64)?;
         Ok(Arc::new(TracePart { repeats, ..TracePart::clone(part) }))
     };
     parts.iter().map(hide).collect()
@@ -105,7 +104,7 @@ impl TracePart {
     fn divided_traces(&self) -> ReadResult<SharedTraces> {
         let mut shared = SharedTraces::new();
         if self.row_groups().len() > 1 {
-            let memory = HeldBytes::new(&self.scope.budget);
+            let memory = MemoryReservation::new(self.scope.budget.account());
             let index = self.whole_index(&memory)?;
             for (first, second) in index.entries().zip(index.entries().skip(1)).filter(|(a, b)| a.0 == b.0) {
                 for (hash, group) in [first, second] {
@@ -117,7 +116,7 @@ impl TracePart {
     }
 
     fn compare_with(self: &Arc<Self>, older: &[&Arc<TracePart>]) -> ReadResult<Vec<RepeatedRows>> {
-        let memory = HeldBytes::new(&self.scope.budget);
+        let memory = MemoryReservation::new(self.scope.budget.account());
         let fragments = self.fragments_near(older, &memory)?;
         let ids: Vec<TraceId> = fragments.iter().map(|fragment| fragment.id).collect();
         let reaching = |part: &TracePart| &ids[..fragments.partition_point(|own| own.times.min <= part.starts.max)];
@@ -148,7 +147,7 @@ impl TracePart {
     fn fragments_near(
         self: &Arc<Self>,
         others: &[&Arc<TracePart>],
-        memory: &HeldBytes,
+        memory: &MemoryReservation,
     ) -> ReadResult<Vec<PlacedFragment>> {
         let groups = (0..).zip(self.row_groups());
         let near = groups.filter(|(_, meta)| others.iter().any(|other| other.starts.overlaps(meta.starts)));
@@ -158,7 +157,7 @@ impl TracePart {
             |(_, group), table, _| {
                 let own = table.fragments().map_err(column_error)?;
                 fragments.extend(own.iter().map(|own| PlacedFragment { id: own.id, times: own.times, group }));
-                memory.add(own.len() * (size_of::<PlacedFragment>() + size_of::<TraceId>()))
+                Ok(memory.add(own.len() * (size_of::<PlacedFragment>() + size_of::<TraceId>()))?)
             },
         )?;
         fragments.sort_by_key(|fragment| fragment.times.min);

@@ -2,8 +2,8 @@
 
 use super::TracePart;
 use super::readahead::SectionReadahead;
-use crate::budget::HeldBytes;
 use crate::error::ReadResult;
+use model::MemoryReservation;
 use spans::{
     AttributeColumn, AttributeKey, AttributeShapes, ColumnResult, DictionaryColumn, NumberField, RowLevel,
     SpanColumnError, SpanColumns, SpanTable, SpanTree, TextField, TraceFragment,
@@ -16,7 +16,7 @@ pub(super) struct ChargedRowGroup {
     part: Arc<TracePart>,
     group: usize,
     spans: Arc<StoredSpans>,
-    memory: HeldBytes,
+    memory: MemoryReservation,
     /// What the cache had when this was opened. It is not charged.
     cached_bytes: usize,
     readahead: Arc<SectionReadahead>,
@@ -36,7 +36,7 @@ impl ChargedRowGroup {
                 part.reader.row_group(group).map_err(|error| part.read_error(error))?
             }
         };
-        let memory = HeldBytes::new(&part.scope.budget);
+        let memory = MemoryReservation::new(part.scope.budget.account());
         memory.add(spans.memory_bytes().saturating_sub(cached_bytes))?;
         Ok(ChargedRowGroup { part, group, spans, memory, cached_bytes, readahead, read_sections: AtomicU8::new(0) })
     }
@@ -58,7 +58,7 @@ impl ChargedRowGroup {
             self.readahead.count_read(section);
         }
         self.part.scope.budget.check()?;
-        self.memory.add(growth)
+        Ok(self.memory.add(growth)?)
     }
 }
 

@@ -1,10 +1,9 @@
 //! Makes one table of the fragments that some traces have in several row groups.
 
 use super::part_set::{MAX_BATCH_GROUPS, PartSet, SpanGroupId};
-use crate::budget::HeldBytes;
 use crate::error::{ReadResult, column_error};
 use eval::source::SourceError;
-use model::Reason;
+use model::{MemoryReservation, Reason};
 use spans::{GatheredSpans, OtlpWriter, SpanBatch, SpanColumns, SpanRun, SpanTable, TraceFragment, TraceId};
 use std::sync::Arc;
 
@@ -22,7 +21,7 @@ pub(crate) struct ChosenFragments {
 
 pub(crate) struct JoinedFragments {
     pub table: GatheredSpans,
-    _memory: HeldBytes,
+    _memory: MemoryReservation,
 }
 
 impl JoinedFragments {

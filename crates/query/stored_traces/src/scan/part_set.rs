@@ -1,6 +1,6 @@
 //! The parts that one scan reads, and the threads that read them.
 
-use crate::budget::{HeldBytes, TraceBudget};
+use crate::budget::TraceBudget;
 use crate::error::ReadResult;
 use crate::part::TracePart;
 use crate::part::index_lookup::WantedTraces;
@@ -9,7 +9,7 @@ use crate::source::{TraceJoinLimits, TraceSource};
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::run_parallel;
-use model::{CompactSort, TimeRange, lock};
+use model::{CompactSort, MemoryReservation, TimeRange, lock};
 use spans::{SpanTable, TraceId};
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
@@ -104,8 +104,8 @@ impl<'s> PartSet<'s> {
         widen(range, self.source.max_trace_duration())
     }
 
-    pub fn new_charge(&self) -> HeldBytes {
-        HeldBytes::new(&self.budget)
+    pub fn new_charge(&self) -> MemoryReservation {
+        MemoryReservation::new(self.budget.account())
     }
 
     pub fn stats(&self) -> TraceScanStats {

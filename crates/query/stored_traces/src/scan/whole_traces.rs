@@ -8,9 +8,8 @@
 
 use super::join_plan::{JoinBatch, LocatedTrace, plan_joins};
 use super::part_set::{BATCH_GROWTH, MAX_BATCH_GROUPS, PartSet, SpanGroupId};
-use crate::budget::HeldBytes;
 use crate::error::{ReadResult, column_error, traceql_error};
-use model::{TimeRange, lock};
+use model::{MemoryReservation, TimeRange, lock};
 use spans::{NumberField, SpanTable, TraceFragment, TraceId};
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -56,7 +55,7 @@ pub(crate) struct WholeTraceScan<'s> {
     has_candidates: bool,
     /// The fragments that were joined with others. One that has no other near it is found only once anyway.
     joined: HashSet<(TraceId, SpanGroupId)>,
-    joined_memory: HeldBytes,
+    joined_memory: MemoryReservation,
 }
 
 impl<'s> WholeTraceScan<'s> {

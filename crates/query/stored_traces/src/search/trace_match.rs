@@ -1,9 +1,8 @@
 //! What a search shows of a trace.
 
-use crate::budget::HeldBytes;
 use eval::EvalError;
 use eval::budget::EvalBudget;
-use model::TimeRange;
+use model::{MemoryReservation, TimeRange};
 use spans::{
     ColumnResult, NumberField, RowLevel, SERVICE_NAME, SharedSpanIds, SpanId, SpanKind, SpanStatus, SpanTable,
     SpanTree, TextField, TraceFragment, TraceId,
@@ -100,7 +99,7 @@ impl<'t> TraceDescriber<'t> {
         traces: &[&[Spanset]],
         shown: usize,
         budget: &EvalBudget<'_>,
-        memory: &HeldBytes,
+        memory: &MemoryReservation,
     ) -> TraceqlResult<TraceDescriber<'t>> {
         let spansets = traces.iter().copied().flatten();
         let shown_rows: Vec<u32> = spansets.flat_map(|spanset| spanset.rows.iter().take(shown)).copied().collect();
@@ -113,7 +112,7 @@ impl<'t> TraceDescriber<'t> {
         for service in services {
             budget.check_cancelled()?;
             let name = if service == FieldValue::Nil { String::new() } else { service.to_value().to_text() };
-            memory.add(name.len()).map_err(EvalError::Source)?;
+            memory.add(name.len()).map_err(EvalError::Memory)?;
             service_names.push(name);
         }
         Ok(TraceDescriber { table, spans, shown, service_names, service_codes: codes.into_iter() })
@@ -168,7 +167,7 @@ fn describe_spans(
     pipeline: &SpansetPipeline,
     rows: &[u32],
     budget: &EvalBudget<'_>,
-    memory: &HeldBytes,
+    memory: &MemoryReservation,
 ) -> TraceqlResult<Vec<MatchedSpan>> {
     let ids = table.numbers(NumberField::SpanId)?;
     let names = table.texts(TextField::Name)?;
@@ -178,7 +177,7 @@ fn describe_spans(
     let spans = || rows.iter().map(|row| *row as usize);
     let span_bytes = spans().map(|row| size_of::<MatchedSpan>() + names.bytes_at(row).len());
     let bytes = span_bytes.chain(attributes.iter().map(|shown| attribute_bytes(shown))).sum();
-    memory.add(bytes).map_err(EvalError::Source)?;
+    memory.add(bytes).map_err(EvalError::Memory)?;
 
     let kinds = table.numbers(NumberField::Kind)?;
     let parents = &table.tree()?.parents;

@@ -80,7 +80,7 @@ fn a_long_service_name_is_charged_for_each_trace_and_not_for_each_span() {
         let in_trace = |id: u64| span(u128::from(id) % traces + 1, id, 0, "root", id as i64);
         let spans = Vec::from_iter((1..=40).map(|id| in_trace(id).in_service(&services[id as usize % 2])));
         let source = MemoryTraces::new(&[vec![spans]]);
-        source.budget.max_held.store(1 << 20, Relaxed);
+        source.budget.account.restrict(ByteSize(1 << 20));
         let options = TraceSearchOptions { range: TimeRange::ALL, limit: 100, spans_per_spanset: 3 };
         assert_eq!(ouro_stored_traces::search(&source, &pipeline("{}"), &options).is_ok(), fits, "{traces}");
     }
@@ -95,11 +95,11 @@ fn a_large_trace_is_read_with_less_memory_than_its_size() {
         (0..40u64).map(|group| (50 * group + 1..=50 * group + 51).map(long_span).collect()).collect();
     let mut source = MemoryTraces::new(&[groups]);
     source.limits.copied_spans = 100;
-    source.budget.max_held.store(MAX_HELD, Relaxed);
+    source.budget.account.restrict(ByteSize(MAX_HELD as u64));
     let trace = ouro_stored_traces::find_trace(&source, TraceId(1), TimeRange::ALL, None).expect("reads");
     assert_eq!((trace.spans, trace.total_spans), (2001, 2001));
     assert!(whole_otlp(trace).len() > 3 * MAX_HELD);
-    assert_eq!(source.budget.held.load(Relaxed), 0);
+    assert_eq!(source.budget.account.held(), 0);
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn threads_visit_each_span_once_and_release_their_memory() {
     source.spare_threads = Box::new(|| Some(Box::new(())));
     for query in [r#"{name="child"}"#, "{} > {}"] {
         assert_eq!(count_spans(&source, query), Ok(10 * GROUPS), "{query}");
-        assert_eq!(source.budget.held.load(Relaxed), 0, "{query}");
+        assert_eq!(source.budget.account.held(), 0, "{query}");
     }
 }
 
@@ -119,9 +119,9 @@ fn a_failed_query_says_why_and_releases_its_memory() {
         prepare(&source);
         let error = count_spans(&source, "{} > {}").expect_err("fails");
         assert_eq!((error.reason, error.object.as_deref()), (reason, object), "{error}");
-        assert_eq!(source.budget.held.load(Relaxed), 0, "{error}");
+        assert_eq!(source.budget.account.held(), 0, "{error}");
     };
     check(&|source| source.budget.is_cancelled.store(true, Relaxed), Reason::Timeout, None);
-    check(&|source| source.budget.max_held.store(20_000, Relaxed), Reason::Unprocessable, None);
+    check(&|source| source.budget.account.restrict(ByteSize(20_000)), Reason::Unprocessable, None);
     check(&|source| source.budget.is_damaged.store(true, Relaxed), Reason::Internal, Some("part-4"));
 }

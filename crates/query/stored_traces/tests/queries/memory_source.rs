@@ -7,7 +7,7 @@ use delete_filter::HiddenSpans;
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::SpareThreads;
-use model::{ByteSize, Reason, TenantId, TimeRange};
+use model::{ByteSize, QueryMemory, Reason, TenantId, TimeRange};
 use objects::ReadCosts;
 use ouro_stored_traces::{TraceBudget, TraceCache, TraceJoinLimits, TracePart, TracePartScope, TraceSource};
 use spans::fixture::{PlainSpan, table_of};
@@ -20,11 +20,8 @@ use traces::{TracePartReader, TracePartWriter, TraceStoreSettings, encode_row_gr
 /// The spans of each row group.
 pub type PartSpans = Vec<Vec<PlainSpan>>;
 
-#[derive(Default)]
 pub struct CountingBudget {
-    pub held: AtomicUsize,
-    /// 0 is unlimited.
-    pub max_held: AtomicUsize,
+    pub account: Arc<QueryMemory>,
     pub is_cancelled: AtomicBool,
     pub reads: AtomicUsize,
     pub is_damaged: AtomicBool,
@@ -35,16 +32,8 @@ impl TraceBudget for CountingBudget {
         if self.is_cancelled.load(Relaxed) { Err(SourceError::new(Reason::Timeout, "cancelled")) } else { Ok(()) }
     }
 
-    fn hold(&self, bytes: usize) -> Result<(), SourceError> {
-        if (1..self.held.load(Relaxed) + bytes).contains(&self.max_held.load(Relaxed)) {
-            return Err(SourceError::new(Reason::Unprocessable, "too much memory"));
-        }
-        self.held.fetch_add(bytes, Relaxed);
-        Ok(())
-    }
-
-    fn release(&self, bytes: usize) {
-        self.held.fetch_sub(bytes, Relaxed);
+    fn account(&self) -> &Arc<QueryMemory> {
+        &self.account
     }
 }
 
@@ -82,7 +71,12 @@ pub struct MemoryTraces {
 
 impl MemoryTraces {
     pub fn new(parts: &[PartSpans]) -> MemoryTraces {
-        let budget = Arc::<CountingBudget>::default();
+        let budget = Arc::new(CountingBudget {
+            account: QueryMemory::with_limit(ByteSize(u64::MAX)),
+            is_cancelled: AtomicBool::new(false),
+            reads: AtomicUsize::new(0),
+            is_damaged: AtomicBool::new(false),
+        });
         let settings = TraceStoreSettings { verify: false, ..TraceStoreSettings::default() };
         let encode = |groups: &PartSpans| {
             let mut writer = TracePartWriter::new();
@@ -133,7 +127,7 @@ impl TraceSource for MemoryTraces {
     }
 
     fn eval_budget(&self) -> EvalBudget<'_> {
-        EvalBudget::new(usize::MAX, &|| false)
+        EvalBudget::with_account(&self.budget.account, &|| false)
     }
 
     fn spare_threads(&self) -> &SpareThreads {

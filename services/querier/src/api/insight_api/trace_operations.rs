@@ -21,13 +21,12 @@ pub fn report_operations(context: &QueryContext, range: TimeRange, service: Opti
     let analyzed = newest_range(row_groups, range, MAX_ANALYZED_SPANS);
     let is_estimated = context.traces.check_sampling(&parts, analyzed)?;
     let analysis = Mutex::new(OperationAnalysis::new(analyzed, service.map(str::to_owned)));
-    let budget = context.traces.budget();
     let add_traces = |_: &mut (), table: &dyn SpanTable, positions: &[usize]| {
         let fragments = table.fragments().map_err(column_error)?;
         let mut analysis = lock(&analysis);
         let bytes_before = analysis.memory_bytes();
         analysis.add_traces(table, positions.iter().map(|position| &fragments[*position])).map_err(column_error)?;
-        budget.hold(analysis.memory_bytes() - bytes_before)
+        Ok(context.budget.hold(analysis.memory_bytes() - bytes_before)?)
     };
     stored_traces::visit_traces(&context.traces, None, analyzed, || (), add_traces)?;
     let analysis = analysis.into_inner().unwrap_or_else(PoisonError::into_inner);

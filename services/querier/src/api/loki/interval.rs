@@ -25,8 +25,9 @@ pub fn entries_at_interval(
     loop {
         let look = limit.max(MIN_LINES_PER_READ);
         let mut found: Vec<(Labels, LogEntry)> = Vec::new();
-        for StreamEntries { labels, entries } in logql::select_entries(source, expr, start, end, look, order, options)?
-        {
+        let streams = logql::select_entries(source, expr, start, end, look, order, options)?;
+        let mut skipped_bytes: usize = streams.iter().map(StreamEntries::charged_bytes).sum();
+        for StreamEntries { labels, entries } in streams {
             found.extend(entries.into_iter().map(|entry| (labels.clone(), entry)));
         }
         let is_last = found.len() < look;
@@ -39,12 +40,15 @@ pub fn entries_at_interval(
                 LogDirection::Forward => start = entry.time_ns.saturating_add(interval),
                 LogDirection::Backward => end = entry.time_ns.saturating_sub(interval).saturating_add(1),
             }
+            skipped_bytes -= entry.memory_bytes(&labels);
             taken.entry(labels).or_default().push(entry);
             count += 1;
             if count == limit {
                 break;
             }
         }
+        options.memory.release(skipped_bytes as u64);
+
         if is_last || count == limit {
             let streams = taken.into_iter().map(|(labels, entries)| StreamEntries { labels, entries });
             return Ok(streams.collect());
@@ -83,5 +87,10 @@ mod tests {
         check(LogDirection::Backward, (0, 5000), 2, 10, &[4999, 4989]);
         check(LogDirection::Forward, (7, 12), 100, 1, &[7, 8, 9, 10, 11]);
         check(LogDirection::Forward, (6000, 7000), 100, 1, &[]);
+
+        let options = LogqlOptions::default();
+        let found = entries_at_interval(&source, &expr, (0, 5000), 9, LogDirection::Forward, 1500, &options);
+        let found_bytes: usize = found.expect("lines").iter().map(StreamEntries::charged_bytes).sum();
+        assert_eq!(options.memory.held(), found_bytes as u64, "skipped lines are released");
     }
 }

@@ -183,8 +183,7 @@ pub fn parse_logql(text: &str) -> Result<logql::LogqlExpr, QueryError> {
 
 pub fn query_options(context: &QueryContext) -> logql::LogqlOptions {
     logql::LogqlOptions {
-        max_memory: context.limits.query_memory.as_usize(),
-        shared_memory: Some(context.memory.clone()),
+        memory: context.memory.clone(),
         is_cancelled: context.cancelled.clone(),
         spare_threads: context.spare_threads.clone(),
         scan_stats: context.scan_stats.clone(),

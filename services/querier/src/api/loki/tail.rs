@@ -22,7 +22,7 @@ use std::time::Duration;
 use tenancy::{RequestCaller, TenantRight};
 use tokio::time::{Instant, sleep, timeout};
 
-/// The pause between two polls for new lines, unless more are known to be available.
+/// The pause between two polls for new lines.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest `delay_for`, in seconds.
 const MAX_DELAY_SECONDS: u64 = 5;
@@ -45,8 +45,6 @@ struct TailSession {
     poll_interval: Duration,
     categorize: bool,
     stopping: StopSignal,
-    /// Lines to send before polling.
-    first_batch: Option<TailBatch>,
 }
 
 pub async fn tail(upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>, request: ApiRequest) -> Response {
@@ -91,7 +89,7 @@ async fn begin_session(request: &LokiRequest) -> Result<TailSession, QueryError>
     check_query_range(limits, start, now.max(start))?;
     let limit = request.limit(admitted.limits().max_log_rows)?;
     let tenant = admitted.tenant().clone();
-    let (tail, first) = LogTail::begin(
+    let tail = LogTail::begin(
         request.querier.state.executor.clone(),
         &request.querier.state.tails,
         admitted,
@@ -107,18 +105,21 @@ async fn begin_session(request: &LokiRequest) -> Result<TailSession, QueryError>
         poll_interval,
         categorize: request.wants_categorized_labels(),
         stopping,
-        first_batch: Some(first),
     })
 }
 
 impl TailSession {
     /// Returns the next lines, or an empty batch if none arrive for `most`. Returns `None` when the process stops.
     async fn next_batch(&mut self, most: Duration) -> Option<Result<TailBatch, QueryError>> {
-        if let Some(first) = self.first_batch.take().filter(|first| !first.is_empty()) {
-            return Some(Ok(first));
-        }
         let begun = Instant::now();
         loop {
+            if let Some(batch) = self.tail.take_batch() {
+                return Some(Ok(batch));
+            }
+            if begun.elapsed() >= most {
+                return Some(Ok(TailBatch::default()));
+            }
+
             tokio::select! {
                 () = self.stopping.wait() => return None,
                 () = sleep(self.poll_interval) => {}
@@ -126,9 +127,8 @@ impl TailSession {
             if let Err(error) = self.caller.recheck(&self.tenant, TenantRight::Read) {
                 return Some(Err(error.into()));
             }
-            match self.tail.next_batch().await {
-                Ok(batch) if batch.is_empty() && begun.elapsed() < most => {}
-                batch => return Some(batch),
+            if let Err(error) = self.tail.poll().await {
+                return Some(Err(error));
             }
         }
     }
@@ -220,7 +220,7 @@ fn encode_lines(batch: TailBatch, is_json: bool) -> String {
     let _ = match (batch.dropped, is_json) {
         (0, _) => Ok(()),
         (count, true) => writeln!(out, "{{\"dropped\":{count}}}"),
-        (count, false) => writeln!(out, "# {count} lines were dropped because the client read too slowly"),
+        (count, false) => writeln!(out, "# {count} lines were dropped because they arrived faster than they were read"),
     };
     let streams = &batch.streams;
     let mut rows: Vec<_> = streams.iter().flat_map(|s| s.entries.iter().map(|entry| (&s.labels, entry))).collect();

@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use stored_logs::rollup::{RollupSection, decode_summary};
 
-/// [`SummaryRequest::max_folded_bytes`] is limited to this part of `limits.query_memory`.
+/// [`SummaryRequest::max_folded_bytes`] is limited to this part of the query's memory.
 const MEMORY_DIVISOR: u64 = 4;
 const FULL_SUMMARY: RollupSection = RollupSection::Summary(SummaryDetail::Full);
 

@@ -87,7 +87,10 @@ fn streamed_series_give_the_results_of_columns() {
 #[test]
 fn a_short_value_takes_less_than_100_bytes() {
     let (source, counts) = source(200, 1 << 30);
-    let options = LogqlOptions { max_memory: 100 * counts.len(), ..LogqlOptions::default() };
+    let options = LogqlOptions {
+        memory: model::QueryMemory::with_limit(model::ByteSize(100 * counts.len() as u64)),
+        ..LogqlOptions::default()
+    };
     let all = evaluate(&source, &format!("count({COUNTS})"), 0, &options).expect("it fits");
     assert_eq!(all[0].1.last(), Some(&(60_000, counts.len() as f64)));
 }
@@ -97,7 +100,11 @@ fn approx_topk_finds_frequent_values_where_topk_lacks_memory() {
     let (source, counts) = source(500, 1 << 30);
     for is_parallel in [false, true] {
         let spare_threads = Arc::new(move || is_parallel.then(|| Box::new(()) as Box<dyn Send>));
-        let options = LogqlOptions { max_memory: 300_000, spare_threads, ..LogqlOptions::default() };
+        let options = LogqlOptions {
+            memory: model::QueryMemory::with_limit(model::ByteSize(300_000)),
+            spare_threads,
+            ..LogqlOptions::default()
+        };
         assert!(evaluate(&source, &format!("topk(3, {COUNTS})"), 60, &options).is_err());
         let sums = r#"approx_topk(3, sum by (path) (sum_over_time({app="a"} | logfmt | unwrap v [1m])))"#;
         assert!(evaluate(&source, sums, 60, &options).is_err(), "samples may be negative");

@@ -25,7 +25,7 @@ pub fn run_peer_task(series: Vec<SeriesSamples>, task: &[u8]) -> Result<Vec<Vec<
     evaluate_task(
         &PeerSeries(series),
         task,
-        &PromqlOptions { max_memory: 1 << 24, ..PromqlOptions::default() },
+        &PromqlOptions { memory: model::QueryMemory::with_limit(model::ByteSize(1 << 24)), ..PromqlOptions::default() },
         &mut |message| {
             messages.push(message);
             Ok(())

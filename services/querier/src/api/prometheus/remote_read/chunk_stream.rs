@@ -8,6 +8,7 @@ use crate::error::QueryError;
 use crate::execution::QueryOptions;
 use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::querier::Querier;
+use crate::read_control::read_budget::MemoryCharge;
 use axum::body::{Body, Bytes};
 use encoding::protobuf::{put_bytes, put_uint};
 use encoding::varint::put_varint;
@@ -86,7 +87,8 @@ fn answer_query(
     send: SendFrame<'_>,
 ) -> Result<(), QueryError> {
     let order = SeriesOrder::detect(context, query)?;
-    let mut waiting = PendingSeries { series: BTreeMap::new(), size: 0, last_sent: None, query_number };
+    let mut waiting =
+        PendingSeries { series: BTreeMap::new(), memory: context.budget.charge(), last_sent: None, query_number };
     let mut metric = String::new();
     let stored = context.metrics.without_span_series();
     for series in select_series(&stored, &query.matchers, query.range)? {
@@ -99,14 +101,9 @@ fn answer_query(
             waiting.flush(send)?;
             metric = labels.metric_name().to_owned();
         }
-        waiting.add(labels, encode_chunks(&series, query.range));
+        waiting.add(labels, encode_chunks(&series, query.range))?;
         if !order.must_buffer(&metric) {
             waiting.flush(send)?;
-        } else if waiting.size as u64 > context.limits.query_memory.0 {
-            let limit = context.limits.query_memory;
-            let text =
-                format!("remote read must sort more than {limit} of series (limits.query_memory): narrow its matchers");
-            return Err(QueryError::new(Reason::OverLimit, text));
         }
     }
     waiting.flush(send)
@@ -146,21 +143,20 @@ impl SeriesOrder {
 /// Encoded series that wait until no series can come before them.
 struct PendingSeries {
     series: BTreeMap<Labels, Vec<Vec<u8>>>,
-    /// The bytes of these series.
-    size: usize,
+    memory: MemoryCharge,
     /// The labels of the last series that was sent.
     last_sent: Option<Labels>,
     query_number: u64,
 }
 
 impl PendingSeries {
-    fn add(&mut self, labels: Labels, chunks: Vec<Vec<u8>>) {
-        self.size += labels.packed().len() + 64 + chunks.iter().map(|chunk| chunk.len() + 24).sum::<usize>();
+    fn add(&mut self, labels: Labels, chunks: Vec<Vec<u8>>) -> Result<(), QueryError> {
+        self.memory.add(labels.packed().len() + 64 + chunks.iter().map(|chunk| chunk.len() + 24).sum::<usize>())?;
         self.series.insert(labels, chunks);
+        Ok(())
     }
 
     fn flush(&mut self, send: SendFrame<'_>) -> Result<(), QueryError> {
-        self.size = 0;
         for (labels, chunks) in std::mem::take(&mut self.series) {
             if self.last_sent.as_ref().is_some_and(|last| *last >= labels) {
                 let text = format!("series {labels} was added while the response was being sent: retry the request");
@@ -169,6 +165,7 @@ impl PendingSeries {
             send_series(&labels, &chunks, self.query_number, send)?;
             self.last_sent = Some(labels);
         }
+        self.memory.release();
         Ok(())
     }
 }

@@ -20,21 +20,12 @@ pub fn answer_samples(context: &QueryContext, queries: &[RemoteReadQuery]) -> Re
 
 fn encode_result(context: &QueryContext, query: &RemoteReadQuery) -> Result<Vec<u8>, QueryError> {
     let mut series = Vec::new();
-    let mut size = 0;
     let stored = context.metrics.without_span_series();
     for one in select_series(&stored, &query.matchers, query.range)? {
         if (context.cancelled)() {
             return Err(QueryError::new(Reason::Timeout, "the query was cancelled"));
         }
         let one = one?;
-        size += one.memory_bytes();
-        let limit = context.limits.query_memory;
-        if size as u64 > limit.0 {
-            let text = format!(
-                "the remote read response is larger than {limit} (limits.query_memory): narrow its matchers or time range"
-            );
-            return Err(QueryError::new(Reason::OverLimit, text));
-        }
         let message = encode_series(&one, query.range);
         // It is copied into the result and into the response, and then compressed.
         context.reserve_answer(3 * message.len())?;
