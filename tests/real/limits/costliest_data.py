@@ -2,6 +2,7 @@
 
 Each kind has a function that stores it, and one that reads it.
 With a `divisor` of 1, rows and documents are as large and as many as their limits allow.
+Labels always have their largest size, because that costs much memory and little time.
 """
 
 import json
@@ -16,6 +17,7 @@ from queries.streamed import snappy
 
 OURO = "/api/v1/ouro/"
 LINE_BYTES = 256 << 10
+LABEL_BYTES = 4096
 # It takes six bytes in JSON.
 ESCAPED = "\x01"
 TRACE_ID = b"\x07" * 16
@@ -60,11 +62,13 @@ def store_lines(divisor: int) -> Iterator[WorstRequest]:
     nested = {"x" * size(LINE_BYTES // 2, divisor): {f"k{number}": 1 for number in range(size(10_000, divisor))}}
     yield push({"app": "nested"}, [[at, json.dumps(nested)]])
 
-    labels = {"app": "errors"} | {f"l{number}": ESCAPED * size(4096, divisor) for number in range(38)}
+    labels = {"app": "errors"} | {f"l{number}": ESCAPED * LABEL_BYTES for number in range(38)}
     yield push(labels, ([at, f"A{word(number)}Error: {word(number)}"] for number in share(5000, divisor)))
+    # As a stream each, these take more memory than the server has.
+    yield push(labels | {"app": "labels"}, ([at, str(number)] for number in range(1200)))
     for number in share(2000, divisor):
         releases: Iterator[list[object]] = ([str(int(at) + n), "a", {"service_version": str(n)}] for n in range(100))
-        yield push({"app": str(number).ljust(size(4096, divisor), "x")}, releases)
+        yield push({"app": str(number).ljust(LABEL_BYTES, "x")}, releases)
 
 
 def read_lines() -> Iterator[WorstRequest]:
@@ -78,6 +82,8 @@ def read_lines() -> Iterator[WorstRequest]:
         yield replace(parsed, headers={"X-Loki-Response-Encoding-Flags": "categorize-labels"})
     yield read("wide lines", ["/loki/api/v1/query"], RANGE | {"query": 'count_over_time({app="wide"}|json [5m])'})
     yield read("wide lines", [OURO + "event"], {"stream": '{app="wide"}', "time_ns": str(STORED_AT * 10**9)})
+    streams = {"query": '{app="labels"} | label_format line=`{{__line__}}`', "limit": "5000"}
+    yield read("a stream with long labels for each line", ["/loki/api/v1/query_range"], RANGE | streams)
     yield read("all errors and releases", under(OURO, "errors overview changes"), RANGE | {"limit": "5000"})
     lists = under("/loki/api/v1/", "series labels label/{name}/values detected_labels index/stats index/volume index/volume_range")
     yield read("all streams", lists, RANGE | dict.fromkeys(["query", "match[]"], '{app=~".+"}'), name="app")
@@ -86,7 +92,7 @@ def read_lines() -> Iterator[WorstRequest]:
 def store_series(divisor: int) -> Iterator[WorstRequest]:
     sample = proto(2, b"\x09" + struct.pack("<d", 1) + proto(2, STORED_AT * 1000))
     for number in share(500, divisor):
-        value = str(number).ljust(size(4096, divisor), ESCAPED).encode()
+        value = str(number).ljust(LABEL_BYTES, ESCAPED).encode()
         labels = label(b"__name__", b"long") + b"".join(label(b"l%02d" % name, value) for name in range(39))
         yield store("POST", "/api/v1/push", snappy(proto(1, labels + sample)), PROTOBUF)
 

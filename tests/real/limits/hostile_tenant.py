@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""One tenant stores the costliest data, and sends the costliest requests to every route of a server with `memory.limit: 1GiB`.
+"""One tenant stores the costliest data, and sends the costliest requests to every route of a server with little memory.
 
 The test fails for a route without such a request, unless the route refuses tenants.
-The server must stay below that limit, take another tenant's pushes all the time, and name the limit of each refusal.
+The server must stay below `memory.limit`, take another tenant's pushes all the time, and name the limit of each refusal.
+It may be busy while copies of a request run, but must answer or finally refuse the request when it comes alone.
 Times are printed and not judged. For figures, run a release build with --full.
 """
 
@@ -29,11 +30,13 @@ from harness import Failed, Story
 from limits import costliest_data, worst_requests
 from limits.worst_requests import JSON, MIB, WorstRequest
 
-MEMORY_LIMIT = 1024 * MIB
+# How long a request may be told to try again after its copies have ended.
+RETRY_SECONDS = 10
 
 
 @dataclass
 class Scale:
+    memory_limit: int
     push_bytes: int
     copies: int
     listing_copies: int
@@ -43,17 +46,33 @@ class Scale:
     data_divisor: int
 
 
-QUICK = Scale(push_bytes=2 * MIB, copies=2, listing_copies=2, connections=50, inhibitions=5, data_divisor=500)
-FULL = Scale(push_bytes=100 * MIB, copies=8, listing_copies=64, connections=3000, inhibitions=500, data_divisor=1)
+QUICK = Scale(memory_limit=512 * MIB, push_bytes=2 * MIB, copies=2, listing_copies=2, connections=50, inhibitions=5, data_divisor=100)
+FULL = Scale(memory_limit=1024 * MIB, push_bytes=100 * MIB, copies=8, listing_copies=64, connections=3000, inhibitions=500, data_divisor=1)
+
+
+@dataclass
+class Answer:
+    status: int
+    text: str
+
+    def is_timeout(self) -> bool:
+        return self.status in (503, 504) and "(limits." in self.text and "took longer" in self.text
+
+    def is_busy(self) -> bool:
+        return self.status in (429, 503) and not self.is_timeout()
+
+    def is_over_memory(self) -> bool:
+        return 400 <= self.status < 500 and ("(memory.limit" in self.text or "(limits.query_memory" in self.text)
 
 
 class Server:
     """A server with the tenants `hostile` and `neighbour`."""
 
-    def __init__(self, story: Story, push_bytes: int) -> None:
+    def __init__(self, story: Story, scale: Scale) -> None:
+        self.memory_limit = scale.memory_limit
         self.admin = subprocess.run([story.ouro_path, "tokens", "generate"], capture_output=True, text=True).stdout.strip()
         settings = {"access": {"mode": "tokens", "tokens": {"root": {"file": str(story.write("admin", self.admin)), "admin": True}}},
-                    "memory": {"limit": MEMORY_LIMIT}, "limits": {"deletion": True, "max_push_inflated": push_bytes}}
+                    "memory": {"limit": scale.memory_limit}, "limits": {"deletion": True, "max_push_inflated": scale.push_bytes}}
         self.ouro = story.ouro("--config", story.write("ouro.yaml", json.dumps(settings)))
         self.hostile = self.create_token("hostile")
         self.neighbour = self.create_token("neighbour")
@@ -95,11 +114,23 @@ class Server:
     def cpu_seconds(self) -> float:
         return sum(map(int, self.read_proc("stat").split()[13:15])) / os.sysconf("SC_CLK_TCK")
 
+    def read_memory_bytes(self, field: str) -> int:
+        """Leaves out the pages of the program, which the kernel can drop."""
+        kib = {name: int(size) for name, size in re.findall(r"(\w+):\s+(\d+) kB", self.read_proc("status"))}
+        return (kib[field] - kib["RssFile"]) << 10
+
     def take_peak_bytes(self) -> int:
         """Returns the most memory that the process has held since the last call."""
-        [kib] = re.findall(r"VmHWM:\s+(\d+)", self.read_proc("status"))
+        peak = self.read_memory_bytes("VmHWM")
+        self.wait_until_released()
         Path(f"/proc/{self.ouro.child.process.pid}/clear_refs").write_text("5")
-        return int(kib) << 10
+        return peak
+
+    def wait_until_released(self) -> None:
+        """The allocator keeps freed memory for a second. It must not count for the next request."""
+        deadline = time.monotonic() + 2
+        while self.read_memory_bytes("VmRSS") > self.memory_limit // 2 and time.monotonic() < deadline:
+            time.sleep(0.05)
 
 
 @contextlib.contextmanager
@@ -129,34 +160,56 @@ def observe(server: Server, name: str, requests: int) -> Iterator[None]:
     cpu_ms = (server.cpu_seconds() - cpu_before) * 1000 / requests
     peak = server.take_peak_bytes()
     print(f"{cpu_ms:10.0f} {neighbour.result() * 1000:13.0f} {peak // MIB:9}  {name}", flush=True)
-    if peak > MEMORY_LIMIT:
+    if peak > server.memory_limit:
         raise Failed(f"{name}: the server held {peak // MIB} MiB")
 
 
-def send(server: Server, request: WorstRequest, route: str) -> int:
+def send(server: Server, request: WorstRequest, route: str) -> Answer:
     path = re.sub(r"\{\*?(\w+)\}", lambda name: request.path.get(name[1], name[1]), route)
     target = path + "?" + urllib.parse.urlencode(request.query, safe="{}`,!~\\[]()")
     status, text = server.call(server.hostile, request.method, target, request.body, request.headers)
-    is_busy = status in (429, 503) or (status == 504 and "(limits." in text)
-    if request.refusal:
-        is_right = is_busy or (400 <= status < 500 and request.refusal in text)
+    answer = Answer(status, text)
+    if answer.is_busy():
+        is_right = True
+    elif request.is_ordinary:
+        is_right = status < 300
+    elif answer.is_timeout():
+        is_right = True
+    elif request.refusal:
+        is_right = 400 <= status < 500 and request.refusal in text
     elif request.is_valid:
-        is_right = is_busy or status < 300 or (status < 500 and ("(limits." in text or "(memory.limit" in text))
+        is_right = status < 300 or answer.is_over_memory() or (status < 500 and "(limits." in text)
     else:
-        is_right = status < 300 if request.is_ordinary else is_busy or status < 500
+        is_right = status < 500
     if not is_right:
         raise Failed(f"{request.name}: {request.method} {route} answered {status}: {text[:300]}")
-    return status
+    return answer
 
 
-def flood(server: Server, request: WorstRequest, scale: Scale) -> None:
+def send_until_answered(server: Server, request: WorstRequest, route: str) -> Answer:
+    """Retries as a client would. No other request of the tenant may be running."""
+    deadline = time.monotonic() + RETRY_SECONDS
+    while (answer := send(server, request, route)).is_busy():
+        if time.monotonic() > deadline or "the queries of this server hold" in answer.text:
+            raise Failed(f"{request.name}: {request.method} {route} is told to try again when it is alone: {answer.text[:300]}")
+        # A full head refuses pushes until it is flushed.
+        server.call(server.admin, "POST", "/flush")
+        time.sleep(0.2)
+    return answer
+
+
+def flood(server: Server, request: WorstRequest, scale: Scale) -> list[Answer]:
+    """Returns the final answer of each route."""
     copies = scale.listing_copies if request.is_listing else scale.copies
     routes = [request.routes[0]] * copies + request.routes[1:]
     label = f"{request.method} {request.routes[0]}: {request.name}" + (" (refused)" if request.refusal else "")
     with observe(server, label, len(routes)), ThreadPoolExecutor(min(len(routes), 64)) as pool:
-        statuses = set(pool.map(lambda route: send(server, request, route), routes))
-        if statuses <= {429, 503} and request.refusal:
-            raise Failed(f"{label}: the server was always busy")
+        answers = list(pool.map(lambda route: send(server, request, route), routes))
+        final = dict(zip(routes, answers, strict=True))
+        for route in {route for route, answer in zip(routes, answers, strict=True) if answer.is_busy()}:
+            server.wait_until_released()
+            final[route] = send_until_answered(server, request, route)
+        return list(final.values())
 
 
 def send_fillers(server: Server, routes: list[str]) -> None:
@@ -198,17 +251,14 @@ def find_uncovered(server: Server, routes: list[str], requests: list[WorstReques
     for route in routes:
         methods = server.list_methods(route)
         is_covered = any((method, route) in covered for method in methods)
-        if not is_covered and any(send(server, worst_requests.filler([route], method), route) != 403 for method in methods):
+        if not is_covered and any(send(server, worst_requests.filler([route], method), route).status != 403 for method in methods):
             yield route
 
 
 def store_data(server: Server, scale: Scale) -> None:
     with observe(server, "storing the costliest data", 1):
         for request in costliest_data.store_all(scale.data_divisor):
-            if send(server, request, request.routes[0]) >= 300:
-                # A full head refuses pushes until it is flushed.
-                server.call(server.admin, "POST", "/flush")
-                send(server, replace(request, is_valid=False, is_ordinary=True), request.routes[0])
+            send_until_answered(server, replace(request, is_ordinary=True), request.routes[0])
 
 
 def main() -> None:
@@ -219,7 +269,7 @@ def main() -> None:
     scale = FULL if options.full else QUICK
 
     with Story("hostile-tenant", __doc__) as story:
-        server = Server(story, scale.push_bytes)
+        server = Server(story, scale)
         server.push(server.hostile, 2000)
         table = worst_requests.list_routes()
         requests = list_requests(server, scale)
@@ -230,9 +280,15 @@ def main() -> None:
         routes = [route for route, callers in table.items() if callers != "admin"]
         send_fillers(server, routes)
         store_data(server, scale)
+        valid_answers = []
         for request in requests:
             if re.search(options.only, f"{request.routes} {request.name}"):
-                flood(server, request, scale)
+                answers = flood(server, request, scale)
+                valid_answers += answers if request.is_valid else []
+        if not options.only:
+            statuses = [answer.status for answer in valid_answers]
+            story.check("the stored data reaches the limit of memory", any(answer.is_over_memory() for answer in valid_answers), statuses)
+            story.check("most reads of it are answered", sum(status < 300 for status in statuses) > len(statuses) / 2, statuses)
 
         if options.full:
             # Now the routes also answer with all that the tenant has stored, which takes many times as long.

@@ -123,6 +123,8 @@ def queries() -> Iterator[WorstRequest]:
     yield post("a line that grows", logql[:1], query='{app="a"}|line_format `{{$a := repeat 900000 "x"}}{{regexReplaceAll "" $a $a}}`')
     growing = '{app="a"}|line_format `{{repeat 1000000 "\\x01"}}`'
     yield post("lines that grow", logql[:1], query=growing, limit="150")
+    # It never fits, whether its own text or its lines take the last of the memory.
+    yield post("lines that grow, in a long query", logql[:1], "(memory.limit", query=growing + " " * 100_000, limit="2000")
     yield WorstRequest("lines that grow", "GET", ["/loki/api/v1/tail"], {"query": growing, "limit": "2000"})
     labels = '{app="a"}|label_format a=`{{repeat 1000000 "x"}}`'
     yield post("a line of many labels", logql[:1], query=labels + "|line_format `" + "{{.a}}" * 20_000 + "`", limit="10")
