@@ -23,7 +23,13 @@ pub enum PeriodIndexKind {
 impl DerivedKind for PeriodIndexKind {
     fn profile(&self) -> DerivedProfile {
         let reads_whole_sources = matches!(self, PeriodIndexKind::Logs);
-        DerivedProfile { name: PERIOD_INDEX_KIND, reads_whole_sources, is_prompt: false, max_bytes: MAX_INDEX_BYTES }
+        DerivedProfile {
+            name: PERIOD_INDEX_KIND,
+            replaces: &[],
+            reads_whole_sources,
+            is_prompt: false,
+            max_bytes: MAX_INDEX_BYTES,
+        }
     }
 
     fn build(&self, sources: DerivedSources<'_>, scratch: &Path, out: &mut dyn Write) -> Result<(), SignalError> {

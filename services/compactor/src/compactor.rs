@@ -61,8 +61,10 @@ impl Compactor {
     pub fn run(self, stopping: StopSignal) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let merger = self.merger.clone();
-            let short_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Short);
-            let long_jobs = DerivedLoop::new(merger.clone(), self.counts.clone(), JobLength::Long);
+            let short_jobs =
+                DerivedLoop::new(merger.clone(), self.directory.clone(), self.counts.clone(), JobLength::Short);
+            let long_jobs =
+                DerivedLoop::new(merger.clone(), self.directory.clone(), self.counts.clone(), JobLength::Long);
             let backups = self.backups.clone();
             tokio::select! {
                 () = Box::pin(short_jobs.run()) => {}

@@ -8,7 +8,9 @@ use signals::{DerivedInput, DerivedKind, DerivedProfile, DerivedSources, SignalE
 use std::io::Write;
 use std::ops::Range;
 use std::path::Path;
-use stored_logs::rollup::{ROLLUP_KIND, RollupDirectory, RollupSection, RollupSource, RollupWriter};
+use stored_logs::rollup::{
+    READABLE_ROLLUP_KINDS, ROLLUP_KIND, RollupDirectory, RollupSection, RollupSource, RollupWriter,
+};
 
 const MAX_ROLLUP_BYTES: u64 = 2 << 30;
 /// A merge reads at least this much of a section at a time.
@@ -18,7 +20,13 @@ pub struct RollupKind;
 
 impl DerivedKind for RollupKind {
     fn profile(&self) -> DerivedProfile {
-        DerivedProfile { name: ROLLUP_KIND, reads_whole_sources: true, is_prompt: true, max_bytes: MAX_ROLLUP_BYTES }
+        DerivedProfile {
+            name: ROLLUP_KIND,
+            replaces: &READABLE_ROLLUP_KINDS[1..],
+            reads_whole_sources: true,
+            is_prompt: true,
+            max_bytes: MAX_ROLLUP_BYTES,
+        }
     }
 
     fn build(&self, sources: DerivedSources<'_>, _: &Path, out: &mut dyn Write) -> Result<(), SignalError> {

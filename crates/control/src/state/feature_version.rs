@@ -54,8 +54,10 @@ impl FeatureVersion {
     pub const APPLIED_RETENTION: FeatureVersion = FeatureVersion(8);
     /// Compactors read the retention ledger from numbered objects.
     pub const VERSIONED_LEDGER: FeatureVersion = FeatureVersion(8);
-    /// Leaders and queriers can label and hide rows for the LogQL task of another member.
+    /// Leaders and queriers can label and hide rows for the task of another member.
     pub const TASK_ENVELOPES: FeatureVersion = FeatureVersion(8);
+    /// No compactor writes the rollups that a newer kind replaces.
+    pub const REPLACED_ROLLUPS: FeatureVersion = FeatureVersion(8);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(8);
 

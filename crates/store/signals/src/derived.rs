@@ -15,6 +15,8 @@ use std::sync::Arc;
 pub struct DerivedProfile {
     /// Lowercase letters and digits, unique within the signal. Another format needs another name.
     pub name: &'static str,
+    /// Older kinds. Their objects are removed once this kind describes all their sources.
+    pub replaces: &'static [&'static str],
     /// Whether a build reads most of each source, which is then copied from the bucket in large requests.
     pub reads_whole_sources: bool,
     /// Whether each source gets an object at once. That suits a kind that is cheap to build and to merge.

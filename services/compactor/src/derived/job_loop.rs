@@ -4,7 +4,7 @@
 //! is rewritten without such sources after `compactor.interval`, or else removed.
 
 use super::job::{DerivedJob, JobLength, leased_object};
-use super::planner::DerivedPlanner;
+use super::planner::{DerivedPlanner, find_replaced};
 use super::removal::{check_derived, remove_derived};
 use super::writer::write_object;
 use crate::counters::CompactorCounters;
@@ -14,6 +14,8 @@ use crate::lease::{self, HeldLease, LeaseResult};
 use crate::merger::BlockMerger;
 use crate::peer_merges::PeerMerges;
 use control::catalog::{Catalog, CatalogCommand, CatalogReply, DerivedEntry};
+use control::state::FeatureVersion;
+use mesh::ShardDirectory;
 use model::Signal;
 use model::clock::unix_millis;
 use signals::DerivedKind;
@@ -36,6 +38,7 @@ enum DerivedStep {
 
 pub struct DerivedLoop {
     merger: Arc<BlockMerger>,
+    directory: ShardDirectory,
     counters: Arc<CompactorCounters>,
     length: JobLength,
     kinds: Vec<(Signal, Arc<dyn DerivedKind>)>,
@@ -50,7 +53,12 @@ pub struct DerivedLoop {
 }
 
 impl DerivedLoop {
-    pub fn new(merger: Arc<BlockMerger>, counters: Arc<CompactorCounters>, length: JobLength) -> DerivedLoop {
+    pub fn new(
+        merger: Arc<BlockMerger>,
+        directory: ShardDirectory,
+        counters: Arc<CompactorCounters>,
+        length: JobLength,
+    ) -> DerivedLoop {
         let mut kinds = Vec::new();
         for signal in merger.signals.iter() {
             kinds.extend(signal.derived_kinds().into_iter().map(|kind| (signal.profile().signal, kind)));
@@ -59,6 +67,7 @@ impl DerivedLoop {
 
         DerivedLoop {
             merger,
+            directory,
             counters,
             length,
             kinds,
@@ -115,7 +124,7 @@ impl DerivedLoop {
                     let has_large_tenant = catalog.all_derived_objects().next().is_some();
                     self.watched_version =
                         (self.length == JobLength::Short && has_large_tenant).then(|| catalog.version());
-                    return Ok(());
+                    return self.remove_replaced(&catalog).await;
                 }
                 Some(DerivedStep::Remove(entry)) => self.catalog_version = remove_derived(&merger, &entry).await?,
                 Some(DerivedStep::Write(job)) => {
@@ -130,6 +139,21 @@ impl DerivedLoop {
                 }
             }
         }
+    }
+
+    async fn remove_replaced(&mut self, catalog: &Catalog) -> Result<(), CompactorError> {
+        if self.length != JobLength::Long {
+            return Ok(());
+        }
+        let replaced = find_replaced(catalog, &self.kinds);
+        // An older compactor would write them again, and an older querier reads no others.
+        if replaced.is_empty() || self.directory.feature_version().await < FeatureVersion::REPLACED_ROLLUPS {
+            return Ok(());
+        }
+        for entry in replaced {
+            self.catalog_version = remove_derived(&self.merger, &entry).await?;
+        }
+        Ok(())
     }
 
     fn plan_step(&mut self, catalog: &Catalog) -> Option<DerivedStep> {

@@ -58,6 +58,27 @@ pub struct DerivedPlanner<'a> {
     pub outdated: &'a [Arc<DerivedEntry>],
 }
 
+/// Returns the objects of older kinds that queries no longer need, because a newer kind describes all their sources.
+pub fn find_replaced(catalog: &Catalog, kinds: &[(Signal, Arc<dyn DerivedKind>)]) -> Vec<Arc<DerivedEntry>> {
+    let mut replaced = Vec::new();
+    for (signal, kind) in kinds {
+        let profile = kind.profile();
+        let of_signal = || catalog.all_derived_objects().filter(|entry| entry.signal == *signal);
+        let mut older: Vec<_> = of_signal().filter(|entry| profile.replaces.contains(&entry.kind.as_str())).collect();
+        if older.is_empty() {
+            continue;
+        }
+
+        let mut described = HashSet::new();
+        for entry in of_signal().filter(|entry| entry.kind == profile.name) {
+            described.extend(entry.sources.iter().map(|source| (&entry.tenant, source)));
+        }
+        older.retain(|entry| entry.sources.iter().all(|source| described.contains(&(&entry.tenant, source))));
+        replaced.extend(older.into_iter().cloned());
+    }
+    replaced
+}
+
 impl<'a> DerivedPlanner<'a> {
     /// Returns the next job: first for outdated objects, which may describe deleted rows, then for the newest sources.
     pub fn next_job(&self) -> Option<DerivedJob> {

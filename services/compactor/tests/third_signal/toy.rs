@@ -176,7 +176,7 @@ struct ToyIndex;
 
 impl DerivedKind for ToyIndex {
     fn profile(&self) -> DerivedProfile {
-        DerivedProfile { name: "words", reads_whole_sources: true, is_prompt: false, max_bytes: 1 << 20 }
+        DerivedProfile { name: "words", replaces: &[], reads_whole_sources: true, is_prompt: false, max_bytes: 1 << 20 }
     }
 
     fn build(&self, sources: DerivedSources<'_>, _: &Path, out: &mut dyn Write) -> Result<(), SignalError> {

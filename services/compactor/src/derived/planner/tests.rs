@@ -19,6 +19,7 @@ impl DerivedKind for PlannedKind {
     fn profile(&self) -> DerivedProfile {
         DerivedProfile {
             name: "planned",
+            replaces: &["former"],
             reads_whole_sources: true,
             is_prompt: self.is_prompt,
             max_bytes: MAX_OBJECT_BYTES,
@@ -114,6 +115,10 @@ impl PlannedBucket {
         while let Some(job) = test_planner(&self.catalog, &self.settings, self.now, &Arc::default()).next_job() {
             self.merge(&job.inputs);
         }
+        self.derive_all();
+    }
+
+    fn derive_all(&mut self) {
         while let Some(job) = self.next_job(&HashSet::new()) {
             let bytes = self.stored_bytes(&job.sources);
             self.read_bytes += if job.inputs.is_empty() { bytes } else { 0 };
@@ -154,6 +159,24 @@ fn three_terabytes_a_day_leave_few_objects_and_a_short_tail() {
     assert!(matches!(bucket.count_reads(), (2..=4, 0)), "{:?}", bucket.count_reads());
     assert!(bucket.read_bytes <= 2 * FLUSHES * SEGMENT_BYTES);
     assert!(bucket.written_bytes <= FLUSHES * SEGMENT_BYTES, "each entry is written at most eight times");
+}
+
+#[test]
+fn an_older_kind_is_replaced_once_the_newer_one_has_all_its_sources() {
+    let mut bucket = PlannedBucket { is_prompt: true, ..PlannedBucket::new() };
+    bucket.flush(300 << 20);
+    let job = bucket.next_job(&HashSet::new()).expect("a build");
+    for kind in ["former", "later"] {
+        let name = ObjectName::derived(&job.scope.tenant, Signal::Logs, kind, bucket.catalog.version());
+        let entry = DerivedEntry { kind: kind.to_owned(), ..job.to_entry(&bucket.catalog, name.to_string(), 1, 0) };
+        bucket.apply(CatalogCommand::ReplaceDerived { epoch: 1, removed: Vec::new(), added: Some(entry) });
+    }
+    let kinds = [(Signal::Logs, job.scope.kind)];
+    assert!(find_replaced(&bucket.catalog, &kinds).is_empty());
+
+    bucket.derive_all();
+    let replaced = find_replaced(&bucket.catalog, &kinds);
+    assert_eq!(Vec::from_iter(replaced.iter().map(|entry| entry.kind.as_str())), ["former"]);
 }
 
 #[test]
