@@ -88,9 +88,7 @@ pub(crate) fn read_token(line: &str, start: usize) -> LogfmtToken<'_> {
 fn read_token_of(line: &str, is_ascii: bool, start: usize) -> LogfmtToken<'_> {
     match parse_pair(line, is_ascii, start) {
         Ok((key, value, end)) => LogfmtToken { pair: Some((key, value)), fault: None, end },
-        Err(PairError { position, message, pair, end }) => {
-            LogfmtToken { pair, fault: Some((position, message)), end: token_end(line.as_bytes(), end) }
-        }
+        Err(PairError { position, message, pair, end }) => LogfmtToken { pair, fault: Some((position, message)), end },
     }
 }
 
@@ -101,7 +99,7 @@ struct PairError<'l> {
     message: Option<&'static str>,
     /// The pair, if it can be read in spite of the fault.
     pair: Option<(&'l str, Cow<'l, str>)>,
-    /// The next pair starts after the first white space from here.
+    /// Where the search for the next pair starts.
     end: usize,
 }
 
@@ -137,7 +135,7 @@ fn token_end(bytes: &[u8], from: usize) -> usize {
 #[inline(always)]
 fn parse_pair(line: &str, is_ascii: bool, start: usize) -> Result<(&str, Cow<'_, str>, usize), PairError<'_>> {
     let bytes = line.as_bytes();
-    let no_pair = |position, message| PairError { position, message, pair: None, end: start };
+    let no_pair = |position, message| PairError { position, message, pair: None, end: token_end(bytes, start) };
     let repair = |value| if is_ascii { value } else { replace_invalid_chars(value) };
     let at = word_end(bytes, start);
     let key = &line[start..at];
