@@ -45,7 +45,7 @@ impl SplitMatchers {
     }
 }
 
-fn add_tenant_label(labels: &Labels, tenant: &TenantId) -> Labels {
+pub fn add_tenant_label(labels: &Labels, tenant: &TenantId) -> Labels {
     let original = labels.get(TENANT_LABEL).or_else(|| labels.get(ORIGINAL_TENANT_LABEL)).unwrap_or_default();
     let before = labels.iter().take_while(|(name, _)| *name < TENANT_LABEL);
     let between = labels.iter().filter(|(name, _)| TENANT_LABEL < *name && *name < ORIGINAL_TENANT_LABEL);

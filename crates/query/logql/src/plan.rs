@@ -102,23 +102,19 @@ impl LogPlan {
         })
     }
 
-    /// Returns how many of the first stages certainly do not read the label with the tenant. Rows get that label after
-    /// the store has read them.
-    fn stages_before_tenant_label(&self) -> usize {
-        let ignores_tenant = |(stage, step): &(&PipelineStage, &PipelineStep)| {
-            let mut labels = Vec::new();
-            step.collect_labels(&mut labels)
-                && !labels.iter().any(|name| name.contains(TENANT_LABEL))
-                && !may_compare_tenant(stage)
-        };
-        self.stages.iter().zip(self.pipeline.steps()).take_while(ignores_tenant).count()
+    fn may_read_tenant_label(&self) -> bool {
+        let mut labels = Vec::new();
+        let knows_all_labels = self.pipeline.steps().iter().all(|step| step.collect_labels(&mut labels));
+        !knows_all_labels
+            || labels.iter().any(|name| name.contains(TENANT_LABEL))
+            || self.stages.iter().any(may_compare_tenant)
     }
 
     /// Returns the stages up to the last filter, with the labels that these read. `None` if there is no filter.
     pub(crate) fn filter_program(&self) -> Option<ColumnProgram> {
         let mut labels = Vec::new();
         let mut last_filter = None;
-        for (at, step) in self.pipeline.steps()[..self.stages_before_tenant_label()].iter().enumerate() {
+        for (at, step) in self.pipeline.steps().iter().enumerate() {
             step.collect_labels(&mut labels);
             if step.filters_lines() || matches!(step, PipelineStep::Label(_)) {
                 last_filter = Some((at, labels.len()));
@@ -145,8 +141,8 @@ impl LogPlan {
             hints: self.scan_hints(options),
             ..LineSelection::all()
         };
-        let depends_on_tenant_label = log.matchers.iter().any(|matcher| matcher.name.contains(TENANT_LABEL))
-            || self.stages_before_tenant_label() < self.stages.len();
+        let depends_on_tenant_label =
+            log.matchers.iter().any(|matcher| matcher.name.contains(TENANT_LABEL)) || self.may_read_tenant_label();
         LogRead { selection, needs_levels: options.needs_levels, depends_on_tenant_label }
     }
 
@@ -231,9 +227,12 @@ fn passes_every_line(stage: &PipelineStage) -> bool {
     })
 }
 
-/// Whether the stage is a `where` whose field may be the label with the tenant.
+/// Whether the stage is a `where` whose field may be the label with the tenant. It ignores case and punctuation.
 fn may_compare_tenant(stage: &PipelineStage) -> bool {
-    matches!(stage, PipelineStage::Where(filter) if filter.alternatives.iter().any(|text| text.contains(TENANT_LABEL)))
+    let names_tenant = |text: &String| {
+        text.replace(|c: char| !c.is_ascii_alphanumeric(), "_").to_ascii_lowercase().contains(TENANT_LABEL)
+    };
+    matches!(stage, PipelineStage::Where(filter) if filter.alternatives.iter().any(names_tenant))
 }
 
 fn changes_line(stage: &PipelineStage) -> bool {

@@ -1,11 +1,12 @@
 //! Labels that are not stored: rows get them while they are read, on whichever member that is.
 
 use eval::source::{RowBatch, RowSink, SummedRows};
-use eval::tenant_label::{SplitMatchers, TENANT_LABEL};
-use log_columns::{CountedLabels, LineSelection, RowView};
+use eval::tenant_label::{SplitMatchers, TENANT_LABEL, add_tenant_label};
+use log_columns::{CountedLabels, LineSelection, RowFilterFactory, RowView};
 use model::{Labels, LogPage, StreamRowCounts, TenantId};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use wire::discover::DETECTED_LEVEL;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -51,6 +52,7 @@ impl RowLabeler {
             stored.matchers = matchers.insert(SplitMatchers::new(&selection.matchers)).stored.clone();
             stored.hints.counted_labels = stored.hints.counted_labels.map(without_tenant_label);
             stored.hints.summed_labels = stored.hints.summed_labels.map(without_tenant_label);
+            stored.hints.filter = stored.hints.filter.map(|new_filter| show_tenant_to(new_filter, tenant.clone()));
         }
         (RowLabeler { added, tenant, matchers }, stored)
     }
@@ -97,6 +99,18 @@ impl RowLabeler {
         };
         flow.unwrap_or(ControlFlow::Continue(()))
     }
+}
+
+/// Returns a filter for the store's rows that sees them with their tenant.
+fn show_tenant_to(new_filter: RowFilterFactory, tenant: TenantId) -> RowFilterFactory {
+    Arc::new(move || {
+        let mut filter = new_filter();
+        let tenant = tenant.clone();
+        Box::new(move |rows| {
+            let labels = add_tenant_label(rows.labels(), &tenant);
+            filter(&mut RowView::with_labels(rows, labels))
+        })
+    })
 }
 
 /// All rows of a tenant have the same value, so stored counts and sums need not keep it apart.

@@ -6,6 +6,7 @@ use crate::field_filter::required_value;
 use crate::line_filter::required_literals;
 use crate::regex_analysis::RequiredLiterals;
 use crate::term_search::{DETECTED_LEVEL, literals_of_term};
+use eval::tenant_label::ORIGINAL_TENANT_LABEL;
 use line_reading::{CLASSIFIED_LABELS, WILDCARD};
 use log_columns::{RequiredText, TextCondition};
 use model::{MatchOp, Matcher};
@@ -66,7 +67,8 @@ fn to_condition(literals: &RequiredLiterals, is_label: bool) -> Option<TextCondi
 impl<'s> LabelSources<'s> {
     /// Errors and the labels that queriers add are not stored.
     fn is_stored(&self, name: &str) -> bool {
-        !self.computed.contains_key(name) && !name.starts_with("__") && !name.starts_with(DETECTED_LEVEL)
+        let is_added = name.starts_with("__") || name.starts_with(DETECTED_LEVEL) || name == ORIGINAL_TENANT_LABEL;
+        !is_added && !self.computed.contains_key(name)
     }
 
     fn add_format(&mut self, LabelFormat { name, value }: &'s LabelFormat) {

@@ -22,7 +22,7 @@ const END: i64 = 100 * SECOND;
 const NOW_MS: i64 = 100_000;
 
 /// `TENANT` stands for the label with the tenant. A tenant alone is asked without the parts in `«»`.
-const QUERIES: [&str; 16] = [
+const QUERIES: [&str; 17] = [
     r#"sum(count_over_time({app=~".+"}[20s]))"#,
     r#"count_over_time({app=~".+"}[20s])"#,
     r#"sum by (app«, TENANT») (bytes_over_time({app=~".+"}[20s]))"#,
@@ -37,16 +37,15 @@ const QUERIES: [&str; 16] = [
     r#"{app=~".+"} |= "5xx""#,
     r#"{app="api"} | json | status="500" | detected_level!="debug""#,
     r#"{app=~".+"«, TENANT!="beta"»} |= "404""#,
+    r#"{app="api"} «| TENANT=~"acme|empty"» | json | status="500""#,
     r#"{app="web"} «| label_format owner=TENANT | owner="beta"»"#,
-    r#"{app="text"} «| where "TENANT=acme"»"#,
+    r#"{app="text"} «| where "__Tenant-ID__=acme"»"#,
 ];
 const ALL_LINES: usize = 10_000;
 
-/// Returns a query, and its form for a tenant alone.
-fn parse_query(text: &str) -> (LogqlExpr, LogqlExpr) {
-    let parts = || text.split(['«', '»']);
-    let parse = |text: String| logql::parse(&text.replace("TENANT", TENANT_LABEL)).expect(&text);
-    (parse(parts().collect()), parse(parts().step_by(2).collect()))
+fn parse_query(text: &str, tenant_count: usize) -> LogqlExpr {
+    let text: String = text.split(['«', '»']).step_by(if tenant_count == 1 { 2 } else { 1 }).collect();
+    logql::parse(&text.replace("TENANT", TENANT_LABEL)).expect(&text)
 }
 
 fn tenant_id(name: &str) -> TenantId {
@@ -122,7 +121,7 @@ fn evaluate(source: &dyn LogSource, expr: &LogqlExpr, limit: usize, options: &Lo
     Answer::Points(points.into_iter().map(|(key, value)| (key, format!("{value:.6}"))).collect())
 }
 
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
 struct Work {
     lines_built: u64,
     bytes_read: u64,
@@ -259,7 +258,7 @@ impl Scene {
         if !self.has_duplicates || features.peers.is_empty() {
             return Work::default();
         }
-        Work { lines_built: 0, ..self.plain_work(&features.tenants, &parse_query(QUERIES[0]).1) }
+        Work { lines_built: 0, ..self.plain_work(&features.tenants, &parse_query(QUERIES[0], 1)) }
     }
 
     /// Hiding rows may read the row groups of their times, and build the lines that a request's filter must see.
@@ -295,29 +294,28 @@ fn check_seed(seed: u8) -> Vec<UnitDescription> {
         TestDelete { times: TimeRange::new(start, start + 9 * SECOND), text }
     });
     let queries: [_; QUERIES_PER_SEED] =
-        std::array::from_fn(|at| parse_query(QUERIES[(usize::from(seed) + at * 5) % QUERIES.len()]));
+        std::array::from_fn(|at| QUERIES[(usize::from(seed) + at * 5) % QUERIES.len()]);
 
     scene.derive_objects(PERIOD_INDEX_KIND);
     let has_rollups = chance.choose(2) == 0;
-    // A rollup cannot answer for an object with hidden rows, which then costs what it does without one.
     let hides_rows = delete.is_some() || features.shorter_retention.is_some();
     let unavoidable = scene.work_of_hiding(&features, delete).plus(scene.work_of_sharing(&features));
-    let mut allowed = [unavoidable; QUERIES_PER_SEED];
-    for is_derived in [false, true] {
-        if is_derived && has_rollups {
-            scene.derive_objects(stored_logs::rollup::ROLLUP_KIND);
-        }
-        if is_derived || (hides_rows && has_rollups) {
-            for ((_, alone), allowed) in queries.iter().zip(&mut allowed) {
-                *allowed = allowed.plus(scene.plain_work(&features.tenants, alone));
-            }
+    let measure = |scene: &mut Scene| queries.map(|query| scene.plain_work(&features.tenants, &parse_query(query, 1)));
+    let mut plain_work = measure(&mut scene);
+    if has_rollups {
+        scene.derive_objects(stored_logs::rollup::ROLLUP_KIND);
+        for (work, summed) in plain_work.iter_mut().zip(measure(&mut scene)) {
+            // Hidden rows make a query read a rollup again, source by source, and their objects as if they had none.
+            *work = if hides_rows && summed != *work { work.plus(summed).plus(summed) } else { summed };
         }
     }
+    let allowed = plain_work.map(|work| work.plus(unavoidable));
     if let Some(delete) = delete {
         scene.request_delete(delete);
     }
 
-    for ((expr, _), allowed) in queries.iter().zip(allowed) {
+    for (query, allowed) in queries.iter().zip(allowed) {
+        let expr = &parse_query(query, features.tenants.len());
         let case = format!("seed {seed}: {expr} with {features:?} and {delete:?}");
         let plain = scene.plain_rows(&features, expr.names_level());
         scene.restart(&features);
