@@ -33,9 +33,12 @@ use crate::log_plan::scan_plan::ScanPlan;
 pub fn apply_scan_rules(plan: ScanPlan) -> Result<ScanPlan, QueryError> {
     let plan = plan.rewrite_objects(&rollup_sums::use_rollups)?;
     let plan = plan.rewrite_objects(&index_pruning::prune_object_set)?;
-    if time_slices::has_many_objects(&plan) {
-        // The thread that reads a slice opens it.
-        return Ok(plan.rewrite(time_slices::cut_into_slices));
+    if !time_slices::has_many_objects(&plan) {
+        return opening::open_objects(plan);
     }
-    opening::open_objects(plan)
+
+    // Each other slice is opened by the thread that reads it.
+    let plan = plan.rewrite(time_slices::cut_into_slices);
+    let indivisible = time_slices::find_indivisible_slices(&plan);
+    opening::open_objects_at(plan, &indivisible)
 }

@@ -197,7 +197,8 @@ impl OrderedPages {
 impl OpenedObject {
     fn next_scan(&mut self, limit: Option<usize>) -> Result<Option<PageIter<'static>>, QueryError> {
         let ScopedObject { scope, object } = &self.object;
-        let (name, ordinal) = (object.name.clone(), object.ordinal);
+        let name = object.name.clone();
+        let ordinal = object.ordinal;
         let number_page = move |page: Result<LogPage, LogStoreError>| -> Result<LogPage, SourceError> {
             let page = page.map_err(in_object(&name))?;
             Ok(LogPage { receive_order: (ordinal, page.receive_order.1), ..page })

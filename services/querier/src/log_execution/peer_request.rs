@@ -95,7 +95,8 @@ impl PeerRequest {
 
 /// A request has one tenant and one range.
 fn fit_one_request(before: &ScanUnit, next: &ScanUnit) -> bool {
-    let (range, next_range) = (before.scope.range, next.scope.range);
+    let range = before.scope.range;
+    let next_range = next.scope.range;
     before.scope.has_same_tenant(&next.scope)
         && match (&before.source, &next.source) {
             (UnitSource::RowGroups(_), UnitSource::RowGroups(_)) => range == next_range,

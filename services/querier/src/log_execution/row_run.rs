@@ -77,7 +77,8 @@ fn start_unit(ScanUnit { scope, source }: ScanUnit, observers: &ReadObservers) -
         UnitSource::HeadLines(lines) => RunStep::Rows(produce_pages(observers.present_pages(&scope, lines.pages))),
         UnitSource::CachedResult { partial, .. } => RunStep::CachedPartial { partial, within: scope.range },
         UnitSource::RollupSums(runs) => {
-            let (own_scope, own_observers) = (scope.clone(), observers.clone());
+            let own_scope = scope.clone();
+            let own_observers = observers.clone();
             let rows = Box::new(move |sink: RowSink<'_>| read_sums(&own_scope, &runs, &own_observers, sink));
             RunStep::Rows(observers.present_rows(&scope, rows))
         }

@@ -7,6 +7,7 @@ use crate::log_rows::duplicate_rows::StoredStreams;
 use crate::log_rows::pending_object::PendingObject;
 use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
 use crate::read_control::read_budget::MemoryCharge;
+use std::collections::HashSet;
 use std::sync::Arc;
 
 /// Readers of this size fit into their cache, so only the rest counts as memory of the query.
@@ -15,9 +16,16 @@ const OBJECTS_PER_CHARGE: usize = 128;
 
 /// Replaces all unopened objects by their row groups, and the lines of heads by those that no object has. Blocks.
 pub fn open_objects(plan: ScanPlan) -> Result<ScanPlan, QueryError> {
-    let uncharged_bytes = UNCHARGED_READER_BYTES / plan.object_sets().count().max(1);
-    let opened = plan.rewrite_objects(&|scope, set| open_object_set(&scope, set, uncharged_bytes))?;
-    Ok(opened.rewrite(confine_hidden_rows))
+    let all = plan.units.iter().enumerate().filter(|(_, unit)| unit.object_set().is_some());
+    let positions = all.map(|(position, _)| position).collect();
+    open_objects_at(plan, &positions)
+}
+
+/// Like [`open_objects`], for the units at some positions.
+pub fn open_objects_at(plan: ScanPlan, positions: &HashSet<usize>) -> Result<ScanPlan, QueryError> {
+    let uncharged_bytes = UNCHARGED_READER_BYTES / positions.len().max(1);
+    let open = |scope, set| open_object_set(&scope, set, uncharged_bytes);
+    Ok(plan.rewrite_chosen_objects(&|position| positions.contains(&position), &open)?.rewrite(confine_hidden_rows))
 }
 
 /// Opens row groups of which another querier has found that they repeat no rows. Blocks.

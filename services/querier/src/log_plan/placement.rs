@@ -92,7 +92,7 @@ fn needs_envelope(scope: &UnitScope) -> bool {
 
 fn has_only_stored_rows(unit: &ScanUnit) -> bool {
     match &unit.source {
-        UnitSource::Objects(set) => set.head_lines.is_none() && set.objects.iter().all(|own| is_stored(&own.name)),
+        UnitSource::Objects(set) => set.is_stored(),
         UnitSource::RowGroups(scan) => scan.duplicates.is_none() && is_stored(&scan.groups.name),
         UnitSource::HeadLines(_)
         | UnitSource::HeadResults(_)
@@ -104,7 +104,7 @@ fn has_only_stored_rows(unit: &ScanUnit) -> bool {
 /// In rows. Heads have few lines outside of row groups, and rollups few sums.
 fn estimate_work(unit: &ScanUnit) -> u64 {
     match &unit.source {
-        UnitSource::Objects(set) => set.objects.iter().map(|object| unit.scope.estimate_rows(object)).sum(),
+        UnitSource::Objects(set) => unit.scope.estimate_set_rows(set),
         UnitSource::RowGroups(scan) => scan.groups.row_count(),
         UnitSource::CachedResult { partial, .. } => partial.len() as u64 / PARTIAL_BYTES_PER_ROW,
         UnitSource::HeadLines(_) | UnitSource::HeadResults(_) | UnitSource::RollupSums(_) => 0,

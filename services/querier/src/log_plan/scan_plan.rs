@@ -3,7 +3,7 @@
 use crate::error::QueryError;
 use crate::log_plan::tenant_scan::TenantScan;
 use crate::log_rows::duplicate_rows::{DuplicateRows, UnopenedObjects};
-use crate::log_rows::pending_object::PendingObject;
+use crate::log_rows::pending_object::{PendingObject, is_stored};
 use crate::log_rows::rollups::source_runs::SourceRun;
 use crate::log_rows::row_group_ranges::RowGroupRange;
 use crate::read_control::parallel_reads::map_on_threads;
@@ -86,6 +86,12 @@ pub struct RowGroupScan {
 /// A rule for unopened objects. It may block.
 type ObjectRule<'r> = &'r (dyn Fn(UnitScope, ObjectSet) -> Result<Vec<ScanUnit>, QueryError> + Sync);
 
+/// A unit that a rule takes on one of several threads.
+struct UnitSlot {
+    is_chosen: bool,
+    unit: Mutex<Option<ScanUnit>>,
+}
+
 impl ScanPlan {
     /// Returns the rows of any of its tenants, for what a query shares: the backends and the budget.
     pub fn any_rows(&self) -> Option<&TenantRows> {
@@ -103,10 +109,20 @@ impl ScanPlan {
 
     /// Like [`Self::rewrite`], for units of unopened objects. Those that may wait for the object store get threads.
     pub fn rewrite_objects(self, rule: ObjectRule<'_>) -> Result<ScanPlan, QueryError> {
-        let slots: Vec<_> = self.units.into_iter().map(|unit| Mutex::new(Some(unit))).collect();
-        let needs_io = |slot: &Mutex<Option<ScanUnit>>| lock(slot).as_ref().is_some_and(ScanUnit::needs_io);
-        let rewritten = map_on_threads(MAX_WAITING_UNITS, &slots, needs_io, |slot| match lock(slot).take() {
-            Some(ScanUnit { scope, source: UnitSource::Objects(set) }) => rule(scope, set),
+        self.rewrite_chosen_objects(&|_| true, rule)
+    }
+
+    /// Like [`Self::rewrite_objects`], for the units at some positions.
+    pub fn rewrite_chosen_objects(
+        self,
+        is_chosen: &dyn Fn(usize) -> bool,
+        rule: ObjectRule<'_>,
+    ) -> Result<ScanPlan, QueryError> {
+        let to_slot = |(position, unit)| UnitSlot { is_chosen: is_chosen(position), unit: Mutex::new(Some(unit)) };
+        let slots: Vec<UnitSlot> = self.units.into_iter().enumerate().map(to_slot).collect();
+        let needs_io = |slot: &UnitSlot| slot.is_chosen && lock(&slot.unit).as_ref().is_some_and(ScanUnit::needs_io);
+        let rewritten = map_on_threads(MAX_WAITING_UNITS, &slots, needs_io, |slot| match lock(&slot.unit).take() {
+            Some(ScanUnit { scope, source: UnitSource::Objects(set) }) if slot.is_chosen => rule(scope, set),
             other => Ok(Vec::from_iter(other)),
         })?;
         Ok(ScanPlan { units: rewritten.into_iter().flatten().collect() })
@@ -171,9 +187,18 @@ impl UnitScope {
     pub fn estimate_rows(&self, object: &PendingObject) -> u64 {
         object.estimate_rows(&self.tenant.rows, &self.tenant.catalog)
     }
+
+    pub fn estimate_set_rows(&self, set: &ObjectSet) -> u64 {
+        set.objects.iter().map(|object| self.estimate_rows(object)).sum()
+    }
 }
 
 impl ObjectSet {
+    /// Whether another querier can read all its rows.
+    pub fn is_stored(&self) -> bool {
+        self.head_lines.is_none() && self.objects.iter().all(|object| is_stored(&object.name))
+    }
+
     pub fn new(objects: Vec<PendingObject>) -> ObjectSet {
         ObjectSet { objects, head_lines: None, moved: UnopenedObjects::default() }
     }

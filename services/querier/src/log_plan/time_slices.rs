@@ -7,6 +7,7 @@ use crate::log_plan::scan_plan::{ObjectSet, ScanPlan, ScanUnit, UnitSource};
 use crate::log_rows::pending_object::PendingObject;
 use model::{CompactSort, TimeRange};
 use std::cmp::Reverse;
+use std::collections::HashSet;
 
 /// A plan with objects for fewer slices opens all of them at once, which divides its work more evenly.
 const MIN_SLICES: usize = 16;
@@ -15,7 +16,34 @@ const OBJECTS_PER_CROSSED: usize = 4;
 
 pub fn has_many_objects(plan: &ScanPlan) -> bool {
     let count: usize = plan.object_sets().map(|set| set.objects.len()).sum();
-    plan.any_rows().is_some_and(|rows| count >= MIN_SLICES * rows.backends.splits.objects_per_slice)
+    count >= max_open_objects(plan)
+}
+
+fn max_open_objects(plan: &ScanPlan) -> usize {
+    plan.any_rows().map_or(usize::MAX, |rows| MIN_SLICES * rows.backends.splits.objects_per_slice)
+}
+
+/// Returns the positions of the slices that must be opened to be shared: the large ones, and those with rows of heads,
+/// which no other querier can read. The largest come first, until they have as many objects as a plan opens at once.
+pub fn find_indivisible_slices(plan: &ScanPlan) -> HashSet<usize> {
+    let mut slices = Vec::new();
+    for (position, unit) in plan.units.iter().enumerate() {
+        slices.extend(unit.object_set().map(|set| (unit.scope.estimate_set_rows(set), position, set)));
+    }
+    let large_rows = 2 * slices.iter().map(|(rows, ..)| rows).sum::<u64>() / MIN_SLICES as u64;
+    slices.retain(|(rows, _, set)| *rows > large_rows || !set.is_stored());
+    slices.compact_sort_by_key(|(rows, position, _)| (Reverse(*rows), *position));
+
+    let mut positions = HashSet::new();
+    let mut open_objects = 0;
+    for (_, position, set) in slices {
+        if open_objects >= max_open_objects(plan) {
+            break;
+        }
+        positions.insert(position);
+        open_objects += set.objects.len();
+    }
+    positions
 }
 
 /// Returns the slices of unopened objects, oldest first. The lines of heads go with the newest.

@@ -111,6 +111,28 @@ fn a_long_count_is_divided_by_time_and_counts_repeated_lines_once() {
 }
 
 #[test]
+fn objects_that_cannot_be_cut_by_time_are_shared_by_row_group() {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let row = |at: i64| Row { stream: 0, time: at * SECOND, line: format!("row {at}"), trace: None };
+    let rows: Vec<Row> = (1..=400).map(row).collect();
+    // Each of 80 segments spans nearly all the time. The last rows stay in the head.
+    for first in 0..80 {
+        append_lines(&world, 0, &Vec::from_iter(rows[..390].iter().skip(first).step_by(80)));
+        world.write_segment(0);
+        world.drop_flushed(0);
+    }
+    append_lines(&world, 0, &Vec::from_iter(&rows[390..]));
+    world.encode_parts(0);
+    world.add_queriers(&[true, true]);
+    let _within = RUNTIME.enter();
+
+    let expr = logql::parse(r#"sum(count_over_time({app="api"} |= "row" [400s]))"#).expect("a query");
+    let counts = logql::evaluate_range(&world.lines(), &expr, 400 * SECOND, 400 * SECOND, SECOND, &Default::default());
+    assert_eq!(Vec::from_iter(collect_points(counts.expect("counts")).into_values()), [400.0]);
+    assert_eq!(world.peer_task_counts(), (2, 0));
+}
+
+#[test]
 fn a_single_large_object_is_divided() {
     let (world, memory) = many_objects();
     world.merge_objects(0, OBJECTS as usize, u64::MAX);
