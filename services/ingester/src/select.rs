@@ -27,6 +27,8 @@ pub const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_QUEUED_MESSAGES: usize = 8;
 /// Replies are packed until they have this many bytes, because each message wakes the reader's threads.
 const MIN_MESSAGE_BYTES: usize = 64 << 10;
+/// An answer is collected only while its request holds at most one part in this many of its memory.
+const COLLECTED_MEMORY_DIVISOR: u64 = 4;
 
 type SelectMessage = Result<v1::SelectReply, Status>;
 pub type SelectMessages = BoxStream<'static, SelectMessage>;
@@ -130,15 +132,16 @@ impl HeadAnswer {
         }
     }
 
-    /// Computes all messages on this thread. Each is charged until it is read. Returns `None` if there is
-    /// no room for them.
+    /// Computes all messages on this thread. Each is charged until it is read. Returns `None` if they would
+    /// leave the query too little memory.
     fn collect(&self, resources: &QueryResources) -> Option<SelectMessages> {
         let unread = MemoryReservation::new(&resources.memory);
+        let max_held = resources.memory.limit() / COLLECTED_MEMORY_DIVISOR;
         let mut all = Vec::new();
         let mut has_room = true;
         self.send(resources, |message| {
             let bytes = message.as_ref().map_or(0, Message::encoded_len);
-            has_room &= unread.add(bytes).is_ok();
+            has_room &= resources.memory.held() + bytes as u64 <= max_held && unread.add(bytes).is_ok();
             all.push((message, bytes));
             has_room && !(resources.is_cancelled)()
         });
@@ -235,7 +238,7 @@ fn limit_exceeded(query: &ShardQuery, limit: &str) -> Status {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{MemoryPool, TenantId, TimeRange};
+    use model::{TenantId, TimeRange};
     use signals::{EmitReply, SignalError, SignalProfile};
 
     /// Answers with four replies of 1 MiB.
@@ -264,7 +267,7 @@ mod tests {
         }
     }
 
-    fn collect_large_answer(pool: &Arc<MemoryPool>, is_cancelled: bool) -> Option<SelectMessages> {
+    fn collect_large_answer(account: &Arc<QueryMemory>, is_cancelled: bool) -> Option<SelectMessages> {
         let query = ShardQuery {
             tenant: TenantId::anonymous(),
             kind: v1::SelectKind::Rows,
@@ -281,18 +284,18 @@ mod tests {
             parts: v1::PartUse::Unspecified,
             times_only: false,
         };
-        let resources = query_resources(Arc::new(move || is_cancelled), pool.new_query(), &ComputePools::inline());
+        let resources = query_resources(Arc::new(move || is_cancelled), account.clone(), &ComputePools::inline());
         HeadAnswer::new(v1::HeadPosition::default(), Box::new(LargeView), query).collect(&resources)
     }
 
     #[tokio::test]
     async fn a_collected_answer_is_charged_until_it_is_read_and_is_never_cut_short() {
-        let pool = MemoryPool::new(ByteSize::mib(6), ByteSize::mib(12));
-        let mut messages = collect_large_answer(&pool, false).expect("there is room");
-        assert!(collect_large_answer(&pool, false).is_none(), "there is no room for two");
-        assert_eq!((messages.by_ref().count().await, pool.held()), (5, ByteSize(0)));
+        let account = QueryMemory::with_limit(ByteSize::mib(24));
+        let mut messages = collect_large_answer(&account, false).expect("there is room");
+        assert!(collect_large_answer(&account, false).is_none(), "two would take a third of the memory");
+        assert_eq!((messages.by_ref().count().await, account.held()), (5, 0));
 
-        let cancelled: Vec<_> = collect_large_answer(&pool, true).expect("an answer").collect().await;
+        let cancelled: Vec<_> = collect_large_answer(&account, true).expect("an answer").collect().await;
         assert!(matches!(cancelled[..], [Err(_)]));
     }
 

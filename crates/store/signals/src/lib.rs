@@ -23,7 +23,8 @@ pub use erased::{DecodedBatch, FrozenHead, HeadView, MergedParts, RegisteredSign
 pub use error::SignalError;
 pub use head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};
 pub use query::{
-    EmitReply, HeadReply, LocalReader, QueryResources, ShardQuery, ValueEmitter, emit_labels, emit_tenants,
+    CompleteAnswer, EmitReply, HeadReply, LocalReader, QueryResources, ShardQuery, ValueEmitter, emit_labels,
+    emit_tenants,
 };
 pub use registry::SignalRegistry;
 pub use store::{SignalProfile, SignalStore};

@@ -44,6 +44,10 @@ pub struct LocalReader {
     pub is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
 }
 
+/// An extension of a response within this process: all its messages exist, so the leader waits for no reader.
+#[derive(Clone, Copy)]
+pub struct CompleteAnswer;
+
 /// Reserves one more thread if one is idle, until the returned value is dropped.
 type ReserveThread = dyn Fn() -> Option<Box<dyn Send>> + Send + Sync;
 

@@ -4,8 +4,9 @@ use super::{Ingester, IngesterShared};
 use crate::append;
 use crate::error::{IngesterError, bad_request};
 use crate::select::{self, SelectMessages};
+use futures::Stream;
 use model::{ByteSize, Matcher, QueryMemory, TenantId, TimeRange};
-use signals::{LocalReader, ShardQuery};
+use signals::{CompleteAnswer, LocalReader, ShardQuery};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tonic::{Request, Response, Status};
@@ -106,7 +107,11 @@ impl v1::read_server::Read for Ingester {
     type SelectStream = SelectMessages;
 
     async fn select(&self, request: Request<v1::SelectRequest>) -> Result<Response<Self::SelectStream>, Status> {
-        Ingester::select(self, request).await.map(Response::new)
+        let mut response = Response::new(Ingester::select(self, request).await?);
+        if let (_, Some(_)) = response.get_ref().size_hint() {
+            response.extensions_mut().insert(CompleteAnswer);
+        }
+        Ok(response)
     }
 
     async fn read_part(&self, request: Request<v1::ReadPartRequest>) -> Result<Response<v1::ReadPartReply>, Status> {

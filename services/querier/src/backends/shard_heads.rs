@@ -15,7 +15,7 @@ use mesh::ShardDirectory;
 use model::{CompactCollect, LogPage, Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
 use quick_cache::sync::Cache;
 use shard_selection::ShardSelection;
-use signals::LocalReader;
+use signals::{CompleteAnswer, LocalReader};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -316,7 +316,6 @@ impl ShardHeads {
             times_only: query.times_only,
         };
         let reader = if self.are_remote() { None } else { query.local_reader() };
-        let is_collected = reader.as_ref().is_some_and(|reader| reader.reads_whole_answer);
         let call = |link: ServiceLink| {
             let mut client = ReadClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
             let mut request = tonic::Request::new(request.clone());
@@ -327,13 +326,13 @@ impl ShardHeads {
                 request.extensions_mut().insert(reader.clone());
             }
             async move {
-                let mut messages = client.select(request).await?.into_inner();
+                let (_, mut messages, extensions) = client.select(request).await?.into_parts();
                 let first = tokio::time::timeout(BUSY_LEADER_DELAY, messages.message()).await.ok().transpose()?;
-                Ok((first, messages))
+                Ok((first, messages, extensions.get::<CompleteAnswer>().is_some()))
             }
         };
         let span = telemetry::child_span!("read head", %shard);
-        let (first, mut messages) =
+        let (first, mut messages, is_complete) =
             self.directory.call_leader(shard, Instant::now() + timeout, call).instrument(span).await?;
         let first = match first {
             Some(message) => message,
@@ -349,9 +348,7 @@ impl ShardHeads {
         let HeadPosition { flushed, version: catalog_version, applied, parts, shard_count, tenant_shards } = position;
         let parts = parts.iter().map(|part| ListedPart::decode(shard, query.tenant, part)).collect::<Result<_, _>>()?;
         let messages = match query.budget {
-            Some(budget) if query.has_other_tenants && !is_collected => {
-                HeadMessages::relayed(messages, budget.charge())
-            }
+            Some(budget) if query.has_other_tenants && !is_complete => HeadMessages::relayed(messages, budget.charge()),
             _ => HeadMessages::direct(messages),
         };
         let buffered = Vec::new().into_iter();

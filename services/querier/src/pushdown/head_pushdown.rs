@@ -5,15 +5,15 @@ use crate::error::QueryError;
 use crate::read_control::read_budget::ReadBudget;
 use crate::rows::tenant_rows::TenantRows;
 use eval::source::PartialResult;
-use model::{LogPage, Reason};
+use model::{LogPage, MemoryReservation, Reason};
 use std::collections::HashSet;
 use transport::v1::PushdownEnd;
 use transport::v1::select_reply::Reply;
 
 /// The maximum bytes of lines that a leader may return unevaluated. With more, all lines are read.
 const MAX_UNEVALUATED_BYTES: u64 = 16 << 20;
-/// They also take at most one part in this many of the query's memory.
-const MEMORY_LIMIT_DIVISOR: u64 = 8;
+/// All lines are also read once the request holds one part in this many of its memory, for all heads and tenants.
+const MEMORY_LIMIT_DIVISOR: u64 = 4;
 
 /// The answer of one leader.
 pub struct HeadAnswer {
@@ -22,6 +22,7 @@ pub struct HeadAnswer {
     series: Vec<u64>,
     /// The lines that it did not evaluate.
     pub lines: Vec<LogPage>,
+    memory: MemoryReservation,
 }
 
 /// Collects the answers of all leaders. Returns `None` if the caller must read the rows instead.
@@ -41,7 +42,17 @@ pub async fn collect_head_answers(
             Err(error) => rows.partial.skip_shard(shard, error)?,
         }
     }
-    Ok((!have_common_series(&all)).then_some(all))
+    if have_common_series(&all) {
+        return Ok(None);
+    }
+
+    // Only answers that are used stay charged until the query ends.
+    for answer in &all {
+        let bytes = answer.memory.bytes();
+        answer.memory.release(bytes);
+        rows.budget.hold(bytes)?;
+    }
+    Ok(Some(all))
 }
 
 /// A series or stream that has changed its shard is in two heads, and so may be the rows of a retried push.
@@ -53,6 +64,7 @@ fn have_common_series(answers: &[HeadAnswer]) -> bool {
 
 /// Returns `None` if the answer has too many lines, or is incomplete because the leader runs an older version.
 async fn read_head_answer(mut head: HeadStream, budget: &ReadBudget) -> Result<Option<HeadAnswer>, QueryError> {
+    let memory = MemoryReservation::new(budget.account());
     let mut messages = Vec::new();
     let mut unevaluated = Vec::new();
     let mut unevaluated_bytes = 0;
@@ -60,21 +72,22 @@ async fn read_head_answer(mut head: HeadStream, budget: &ReadBudget) -> Result<O
         budget.check()?;
         match head.next_reply().await? {
             Some(Reply::Encoded(message)) => {
-                budget.hold(message.len())?;
+                memory.add(message.len())?;
                 messages.push(message.into());
             }
             Some(Reply::Logs(message)) => {
                 let page = decode_head_page(head.shard, message)?;
-                budget.hold(page.memory_bytes())?;
+                memory.add(page.memory_bytes())?;
                 unevaluated_bytes += page.memory_bytes();
-                if unevaluated_bytes as u64 > MAX_UNEVALUATED_BYTES.min(budget.limit() / MEMORY_LIMIT_DIVISOR) {
+                let holds_much = budget.account().held() > budget.limit() / MEMORY_LIMIT_DIVISOR;
+                if holds_much || unevaluated_bytes as u64 > MAX_UNEVALUATED_BYTES {
                     return Ok(None);
                 }
                 unevaluated.push(page);
             }
             Some(Reply::PushdownEnd(PushdownEnd { series, pages, lines, bytes })) => {
                 let partial = PartialResult { messages, pages, lines, bytes, ..PartialResult::default() };
-                return Ok(Some(HeadAnswer { partial, series, lines: unevaluated }));
+                return Ok(Some(HeadAnswer { partial, series, lines: unevaluated, memory }));
             }
             _ => return Ok(None),
         }
