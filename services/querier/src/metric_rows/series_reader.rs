@@ -82,8 +82,13 @@ impl SeriesReader {
     pub fn plan_task(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<SeriesPlan, QueryError> {
         match self.push_down(selection, task)? {
             Some(plan) => Ok(plan),
-            None => Ok(SeriesPlan { local: Some(self.open_series(selection)?), ..SeriesPlan::default() }),
+            None => self.plan_locally(selection),
         }
+    }
+
+    /// Like [`Self::plan_task`], for a task that no other member gets.
+    pub fn plan_locally(&self, selection: &SampleSelection<'_>) -> Result<SeriesPlan, QueryError> {
+        Ok(SeriesPlan { local: Some(self.open_series(selection)?), ..SeriesPlan::default() })
     }
 
     fn push_down(&self, selection: &SampleSelection<'_>, task: &[u8]) -> Result<Option<SeriesPlan>, QueryError> {

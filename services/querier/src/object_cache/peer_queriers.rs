@@ -76,7 +76,8 @@ impl PeerQueriers {
         asked.map(|member| (member.name.clone(), mesh.link(member))).collect()
     }
 
-    /// Whether all members, ingesters too, can decode a task within an envelope (`stored_logs::task_envelope`).
+    /// Whether all members, ingesters too, can decode tasks that add labels: `stored_logs::task_envelope` and
+    /// `promql::label_task`.
     pub fn all_open_envelopes(&self) -> bool {
         let Some(mesh) = &self.mesh else { return true };
         let members = mesh.members().borrow().clone();
