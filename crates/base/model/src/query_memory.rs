@@ -147,10 +147,9 @@ impl QueryMemory {
         self.tenant_limit().0.min(self.pool.limit().0)
     }
 
-    /// Returns how many more bytes the request can hold now, beside all others.
-    pub fn available(&self) -> u64 {
-        let in_pool = self.pool.limit().0.saturating_sub(self.pool.held().0);
-        self.tenant_limit().0.saturating_sub(self.held()).min(in_pool)
+    /// Returns the bytes of the pool that no request holds now.
+    pub fn free_in_pool(&self) -> u64 {
+        self.pool.limit().0.saturating_sub(self.pool.held().0)
     }
 
     /// Charges `bytes` until they are released or the request ends.
@@ -314,7 +313,7 @@ mod tests {
             let query = pool.new_query();
             query.restrict(ByteSize::mib(tenant_mib));
             query.restrict(ByteSize::mib(1000));
-            assert_eq!((query.limit(), query.available()), (limit_mib << 20, limit_mib << 20));
+            assert_eq!((query.limit(), query.free_in_pool()), (limit_mib << 20, 100 << 20));
 
             query.charge(limit_mib << 20).expect("exactly the limit");
             for error in [query.charge(1), query.charge(1 << 40), query.check_fits_alone(1)] {

@@ -3,7 +3,8 @@
 use super::pushdown;
 use crate::error::BuiltinSignalError;
 use eval::EvalError;
-use model::{ByteSize, MemoryError, MemoryReservation, QueryMemory};
+use eval::source::SourceError;
+use model::{ByteSize, MemoryReservation, QueryMemory, Reason};
 use signals::{EmitReply, HeadReply, QueryResources, ShardQuery, ValueEmitter, emit_labels, emit_tenants};
 use std::sync::Arc;
 use transport::{rows, v1};
@@ -75,7 +76,7 @@ fn emit_new_rows(
 ) -> Result<(), BuiltinSignalError> {
     let mut pages = view.pages_after(&query.tenant, &line_selection(query), query.after_index);
     let max_bytes = MAX_TAIL_BYTES.min(ByteSize(resources.memory.limit()).as_usize() / TAIL_MEMORY_DIVISOR);
-    let _memory = reserve_for_tail(&pages, max_bytes, &resources.memory).map_err(EvalError::Memory)?;
+    let _memory = reserve_for_tail(&pages, max_bytes, &resources.memory).map_err(EvalError::Source)?;
 
     let mut sent = 0;
     let mut through = query.after_index;
@@ -101,7 +102,7 @@ fn reserve_for_tail(
     pages: &logs::HeadPages,
     max_bytes: usize,
     account: &Arc<QueryMemory>,
-) -> Result<MemoryReservation, MemoryError> {
+) -> Result<MemoryReservation, SourceError> {
     let largest_batch = pages.unread_batch_sizes().max().unwrap_or(0);
     let answer_bytes = pages.unread_batch_sizes().sum::<usize>().min(max_bytes + largest_batch);
     // A batch cannot be divided. If it is too large for the limit, one tail at a time reads it.
@@ -109,7 +110,8 @@ fn reserve_for_tail(
     let bytes = (BATCH_COPIES * largest_batch + answer_bytes).min(affordable);
 
     let memory = MemoryReservation::new(account);
-    memory.add(2 * bytes)?;
+    // Whoever holds the memory, be it another shard for the same tail, a later poll asks for less or finds more.
+    memory.add(2 * bytes).map_err(|error| SourceError::new(Reason::Unavailable, error.to_string()))?;
     memory.release(bytes);
     Ok(memory)
 }
@@ -118,7 +120,7 @@ fn reserve_for_tail(
 mod tests {
     use super::*;
     use bytes::Bytes;
-    use model::{BatchId, MemoryPool, Reason, TenantId, TimeRange};
+    use model::{BatchId, MemoryPool, TenantId, TimeRange};
     use signals::SignalError;
     use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
 

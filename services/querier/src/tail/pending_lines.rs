@@ -12,6 +12,8 @@ const MAX_PENDING_LINES: usize = 10_000;
 const FREE_MEMORY_DIVISOR: usize = 16;
 const MIN_PENDING_BYTES: usize = 256 << 10;
 const MAX_PENDING_BYTES: usize = 16 << 20;
+/// They also take at most one part in this many of `limits.query_memory`, which leaves room for the next poll.
+const LIMIT_DIVISOR: usize = 4;
 /// A batch ends at this size, because a connection keeps a buffer as large as its largest message.
 const MAX_BATCH_BYTES: usize = 512 << 10;
 /// How many dropped lines are listed, and how large their labels may be together.
@@ -154,8 +156,10 @@ impl PendingLines {
     fn sort_and_trim(&mut self) {
         self.lines.make_contiguous().sort_by_key(|(_, entry)| (entry.time_ns, entry.position));
 
-        let free_bytes = ByteSize(self.memory.account().available()).as_usize().saturating_add(self.memory.bytes());
-        let max_bytes = (free_bytes / FREE_MEMORY_DIVISOR).clamp(MIN_PENDING_BYTES, MAX_PENDING_BYTES);
+        let account = self.memory.account();
+        let free_bytes = ByteSize(account.free_in_pool()).as_usize().saturating_add(self.memory.bytes());
+        let allowed_bytes = (free_bytes / FREE_MEMORY_DIVISOR).min(account.tenant_limit().as_usize() / LIMIT_DIVISOR);
+        let max_bytes = allowed_bytes.clamp(MIN_PENDING_BYTES, MAX_PENDING_BYTES);
         while self.lines.len() > MAX_PENDING_LINES || (self.lines.len() > 1 && self.bytes > max_bytes) {
             self.drop_oldest();
         }
@@ -204,6 +208,13 @@ mod tests {
         let (times, first) = take_all(&mut lines);
         assert_eq!((first.dropped, first.dropped_entries.len()), (1500, MAX_LISTED_DROPS));
         assert_eq!((times.len(), times.iter().min()), (MAX_PENDING_LINES, Some(&750)));
+    }
+
+    #[test]
+    fn lines_take_a_quarter_of_a_low_limit() {
+        let mut lines = PendingLines::new(&QueryMemory::with_limit(ByteSize::mib(8)));
+        lines.add(stream_entries("a", 0..100, &"x".repeat(100_000)));
+        assert_eq!(take_all(&mut lines).0.len(), 20);
     }
 
     #[test]

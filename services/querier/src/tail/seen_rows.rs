@@ -170,10 +170,10 @@ impl SeenRows {
         self.fingerprints.shrink_to(2 * self.fingerprints.len());
     }
 
-    /// Returns false if no run can be forgotten. A split run stays, because a count could not replace it.
+    /// Returns false if there is no run. Split runs go last, because their rows may later be counted as dropped.
     fn forget_oldest_run(&mut self, passed: &Catalog) -> bool {
         let oldest = self.runs.iter().position(|run| run.entries.is_none_or(|entries| !entries.is_split(passed)));
-        let Some(run) = oldest.and_then(|position| self.runs.remove(position)) else { return false };
+        let Some(run) = self.runs.remove(oldest.unwrap_or(0)) else { return false };
         for fingerprint in &run.fingerprints {
             self.fingerprints.remove(fingerprint);
         }

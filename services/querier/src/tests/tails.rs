@@ -1,10 +1,10 @@
 //! A tail returns each new line once or counts it as dropped, however late it is and wherever it is stored. All tails
 //! stay within the memory of the process.
 
-use super::{RUNTIME, Row, SECOND, STREAMS, TestWorld, append_lines, seeded_choices};
+use super::{RUNTIME, Row, SECOND, STREAMS, TestWorld, append_lines, append_tenant_lines, seeded_choices};
 use crate::querier::Querier;
 use crate::tail::{LogTail, TailRequest};
-use model::{ByteSize, Signal};
+use model::{ByteSize, Signal, TenantId};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -153,11 +153,14 @@ fn the_tails_of_all_tenants_share_the_memory_of_the_process() {
     let pool = querier.executor().compute.memory().clone();
     pool.set_limit(POOL);
 
-    // The shards of a test world give each tenant the same rows. All tails together get 12 MB, and no client reads.
-    let mut tails: Vec<LogTail> =
-        (0..12).map(|number| begin_tail(&querier, &format!("tenant-{}", number % 3))).collect();
+    // All tails together get 12 MB, and no client reads.
+    let tenants = ["a", "b", "c"];
+    let mut tails: Vec<LogTail> = tenants.repeat(4).iter().map(|tenant| begin_tail(&querier, tenant)).collect();
     let row = |at| Row { stream: 0, time: at as i64, line: format!("row {at} {}", "x".repeat(10_000)), trace: None };
-    append_lines(&world, 0, &Vec::from_iter(&Vec::from_iter((0..LINES).map(row))));
+    let rows = Vec::from_iter((0..LINES).map(row));
+    for tenant in tenants {
+        append_tenant_lines(&world, TenantId::new(tenant).expect("a name"), 0, &Vec::from_iter(&rows));
+    }
     for tail in &mut tails {
         RUNTIME.block_on(tail.poll()).expect("goes on");
         assert!(pool.held() <= POOL, "{}", pool.held());
