@@ -6,7 +6,7 @@ equally.
 
 BEFORE and AFTER are executables. --corpus has the files of `loadtest corpus logs` and `metrics`. The queries are those of
 compare.py. Each build flushes its own data, and both run on the same core. Prints the mean CPU ms of the server
-without the first run.
+without the first run, for the tenant alone and with an empty second tenant.
 """
 import argparse
 import os
@@ -23,6 +23,7 @@ from ouro import Ouro
 
 # The API of the queries, the path for pushes, and the path before that of each query.
 KINDS = {"logs": ("loki", "/loki/api/v1/push", ""), "metrics": ("prometheus", "/api/v1/push", "/prometheus")}
+TENANTS = ["anonymous", "anonymous|empty"]
 
 
 def load(binary, folder, corpus, path):
@@ -32,7 +33,8 @@ def load(binary, folder, corpus, path):
     ouro.stop()
 
 
-def spent(ouro, path):
+def spent(ouro, tenants, path):
+    ouro.headers["X-Scope-OrgID"] = tenants
     before = ouro.cpu()
     ouro.send(path)
     return (ouro.cpu() - before) * 1e3
@@ -59,11 +61,12 @@ def main():
             os.sched_setaffinity(0, {max(cores)})
             both = [Ouro(binary, data) for binary, data in zip(binaries, folders)]
             os.sched_setaffinity(0, cores)
-            print(f"{kind:24}{'before':>9}{'after':>9}  CPU ms")
+            print(f"{kind:24}{'before':>9}{'after':>9}{'before, two':>13}{'after, two':>13}  CPU ms")
             for title, path in corpus.queries(api, args.queries):
-                runs = [[spent(ouro, prefix + path) for ouro in both] for _ in range(args.runs + 1)][1:]
-                before, after = (statistics.mean(times) for times in zip(*runs))
-                print(f"{title:24}{before:9.1f}{after:9.1f}", flush=True)
+                turns = [(ouro, tenants) for tenants in TENANTS for ouro in both]
+                runs = [[spent(ouro, tenants, prefix + path) for ouro, tenants in turns] for _ in range(args.runs + 1)][1:]
+                before, after, before_two, after_two = (statistics.mean(times) for times in zip(*runs))
+                print(f"{title:24}{before:9.1f}{after:9.1f}{before_two:13.1f}{after_two:13.1f}", flush=True)
             for ouro in both:
                 ouro.stop()
 
