@@ -1,3 +1,5 @@
+//! Finds service names and levels in labels and lines.
+
 use super::*;
 use tenancy::DiscoverySettings;
 

@@ -1,3 +1,5 @@
+//! Detects the fields of JSON and logfmt lines.
+
 use super::*;
 
 fn stream_of(lines: &[&str]) -> StreamEntries {
