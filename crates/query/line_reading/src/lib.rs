@@ -34,6 +34,7 @@ mod text_search;
 mod word_map;
 
 pub use classifier::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS, stored_values};
+pub use detected_level::level_in_line;
 pub use event::fold_event;
 pub use format_table::{TitleMeaning, is_client_fault, is_host_refusal};
 pub use json_slots::JsonSlots;

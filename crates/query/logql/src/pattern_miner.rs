@@ -14,6 +14,7 @@ use line_reading::WILDCARD;
 use model::CompactSort;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The least fraction of words that a line shares with its pattern.
 pub const MIN_SIMILARITY: f64 = 0.6;
@@ -56,25 +57,35 @@ struct LineLayout {
 #[derive(Debug)]
 struct PatternCandidate {
     words: Vec<String>,
+    /// A line is compared with many candidates, by these hashes of the words.
+    hashes: Vec<u32>,
     counts: BTreeMap<i64, u64>,
 }
 
 impl PatternCandidate {
-    fn shared_words(&self, words: &[&str]) -> usize {
-        self.words.iter().zip(words).filter(|(a, b)| a == *b).count()
+    fn shared_words(&self, hashes: &[u32]) -> u32 {
+        self.hashes.iter().zip(hashes).map(|(own, other)| u32::from(own == other)).sum()
     }
 
     fn mask_other_words(&mut self, words: &[&str]) {
-        for (known, word) in self.words.iter_mut().zip(words) {
-            if known != word {
+        for ((known, hash), word) in self.words.iter_mut().zip(&mut self.hashes).zip(words) {
+            if known != word && known != WILDCARD {
                 WILDCARD.clone_into(known);
+                *hash = hash_word(WILDCARD);
             }
         }
     }
 
     fn text(&self, spacing: &str) -> String {
-        let words = self.words.iter().map(String::as_str).chain([""]);
-        spacing.split(WORD_MARK).zip(words).flat_map(|(space, word)| [space, word]).collect()
+        let mut words = self.words.iter();
+        let mut text = String::with_capacity(spacing.len() + self.words.iter().map(String::len).sum::<usize>());
+        for character in spacing.chars() {
+            match character {
+                WORD_MARK => text.extend(words.next().map(String::as_str)),
+                space => text.push(space),
+            }
+        }
+        text
     }
 }
 
@@ -91,11 +102,12 @@ impl PatternMiner {
     pub fn learn(&mut self, level: &str, line: &str) -> Option<usize> {
         let (spacing, words) = split_words(line);
         let layout = LineLayout { level: level.to_owned(), spacing };
+        let hashes: Vec<u32> = words.iter().map(|word| hash_word(word)).collect();
 
         let alike = self.by_layout.get(&layout).into_iter().flatten();
-        let best = alike.map(|index| (self.candidates[*index].shared_words(&words), *index)).max();
+        let best = alike.map(|index| (self.candidates[*index].shared_words(&hashes), *index)).max();
         if let Some((shared, index)) = best
-            && shared as f64 >= MIN_SIMILARITY * words.len() as f64
+            && f64::from(shared) >= MIN_SIMILARITY * words.len() as f64
         {
             self.candidates[index].mask_other_words(&words);
             return Some(index);
@@ -106,7 +118,7 @@ impl PatternMiner {
             return None;
         }
         let words = words.into_iter().map(str::to_owned).collect();
-        self.candidates.push(PatternCandidate { words, counts: BTreeMap::new() });
+        self.candidates.push(PatternCandidate { words, hashes, counts: BTreeMap::new() });
         self.by_layout.entry(layout).or_default().push(index);
         Some(index)
     }
@@ -163,7 +175,12 @@ fn split_words(line: &str) -> (String, Vec<&str>) {
 }
 
 fn is_variable(word: &str) -> bool {
-    word.len() > MAX_WORD_BYTES || word.bytes().any(|byte| byte.is_ascii_digit()) || has_capture(word)
+    let is_telling = |byte: u8| byte.is_ascii_digit() || (byte == b'<' && has_capture(word));
+    word.len() > MAX_WORD_BYTES || word.bytes().any(is_telling)
+}
+
+fn hash_word(word: &str) -> u32 {
+    xxh3_64(word.as_bytes()) as u32
 }
 
 #[cfg(test)]

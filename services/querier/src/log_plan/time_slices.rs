@@ -100,7 +100,9 @@ impl TimeSlice {
         }
         slices.push(current);
 
-        slices.iter_mut().for_each(|slice| slice.objects.compact_sort_by_key(|object| object.ordinal));
+        for slice in &mut slices {
+            slice.objects.compact_sort_by_key(|object| object.ordinal);
+        }
         *self = slices.remove(0);
         slices
     }

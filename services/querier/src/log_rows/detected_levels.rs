@@ -1,9 +1,11 @@
 //! Detects the levels of the lines that a log query returns, which are fewer than those that it reads.
 
+use line_reading::level_in_line;
 use logql::StreamEntries;
 use logql::ast::{LogqlExpr, PipelineStage};
 use tenancy::DiscoverySettings;
 use wire::discover::{DETECTED_LEVEL, LevelDetector};
+use wire::levels::{LogLevel, UNKNOWN_LEVEL};
 
 /// Whether a query returns lines and labels unchanged, so that levels can be detected in its result.
 pub fn can_add_after_query(expr: &LogqlExpr) -> bool {
@@ -31,14 +33,24 @@ pub fn add_to_entries(stream: &mut StreamEntries, discover: &DiscoverySettings) 
         return;
     }
     for entry in &mut stream.entries {
-        let mut level = LevelDetector::new(&discover.level_fields);
+        if entry.parsed.get(DETECTED_LEVEL).is_some() {
+            continue;
+        }
+        let mut detector = LevelDetector::new(&discover.level_fields);
         // The parsed labels are among those of the stream, in the same order.
         let mut parsed = entry.parsed.iter().peekable();
-        let own = stream.labels.iter().filter(|(name, _)| parsed.next_if(|(other, _)| other == name).is_none());
-        own.for_each(|(name, value)| level.add_field(name, value));
-        if entry.parsed.get(DETECTED_LEVEL).is_none()
-            && let Some(level) = level.detect(&entry.line)
-        {
+        for (name, value) in &stream.labels {
+            if parsed.next_if(|(other, _)| *other == name).is_none() {
+                detector.add_field(name, value);
+            }
+        }
+
+        let level = if detector.is_decided() {
+            detector.detect(&entry.line)
+        } else {
+            Some(level_in_line(&entry.line, &discover.level_fields).map_or(UNKNOWN_LEVEL, LogLevel::name))
+        };
+        if let Some(level) = level {
             entry.structured_metadata = entry.structured_metadata.with(DETECTED_LEVEL, level);
         }
     }
