@@ -59,7 +59,8 @@ class Answer:
         return self.status in (503, 504) and "(limits." in self.text and "took longer" in self.text
 
     def is_busy(self) -> bool:
-        return self.status in (429, 503) and not self.is_timeout()
+        """Too many failed sign-ins are the caller's own doing."""
+        return self.status in (429, 503) and not self.is_timeout() and "(access.max_failures_per_minute)" not in self.text
 
     def is_over_memory(self) -> bool:
         return 400 <= self.status < 500 and ("(memory.limit" in self.text or "(limits.query_memory" in self.text)
