@@ -231,6 +231,15 @@ impl RowTable<'_> {
     fn add_extracted(&mut self, fields: &NamedColumns) -> Result<(), BatchStop> {
         for (name, values) in fields.0.iter().filter(|(_, values)| !values.is_absent()) {
             let is_in_stream = self.batch.labels().get(name).is_some();
+            if !is_in_stream && self.label(name).is_absent() {
+                // Most fields are new labels. Unlike a merge, this compiles to vector instructions.
+                let mark = |new: RowCell| {
+                    if new.is_absent() { RowCell::ABSENT } else { new.with_origin(Some(LabelOrigin::Extracted)) }
+                };
+                self.put_label(name, values.map(mark));
+                continue;
+            }
+
             let is_taken = |old: RowCell| is_in_stream || old.is_from(LabelOrigin::Metadata);
             let renamed = extracted_name(name);
             if self.tracked.contains(&renamed) && (is_in_stream || !self.label(name).is_absent()) {
