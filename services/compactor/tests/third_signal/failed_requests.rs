@@ -81,7 +81,7 @@ async fn run_trial(fixture: &SweepFixture, story: Story, words: &[&str], fault: 
     let checked = async {
         let StoryEnd::Running(process, compactor) = story(&trial).await else { return };
         trial.faults.heal();
-        trial.wait_for_janitor(&process).await;
+        trial.check_rebuilt_catalog(&process).await;
         check_nothing_lost(&process, &compactor, words).await;
         process.stop().await;
     };
@@ -100,15 +100,28 @@ async fn check_nothing_lost(process: &ToyProcess, compactor: &Compactor, words: 
     let snapshot = String::from_utf8_lossy(&snapshot);
     assert!(snapshot.contains(KEPT_GROUP) && !snapshot.contains(REMOVED_GROUP), "{snapshot}");
 
-    let rebuilt = integrity::rebuild_catalog(&process.store).await.expect("rebuilt");
-    assert_eq!(rebuilt.faults, [""; 0]);
-    assert!(rebuilt.catalog.blocks().eq(process.catalog().blocks()));
     let copy = integrity::part_copies::read_part_copy(&process.store, &AnyPart::new(CredentialState::default())).await;
     let credentials = copy.expect("read").expect("a copy").value().downcast::<CredentialState>().expect("its type");
     assert_eq!(Vec::from_iter(credentials.groups.keys()), [KEPT_GROUP]);
 }
 
 impl Trial<'_> {
+    /// The compactor goes on, and may still merge blocks. So only a rebuild during which it did nothing is compared.
+    async fn check_rebuilt_catalog(&self, process: &ToyProcess) {
+        let is_compared = async || {
+            self.wait_for_janitor(process).await;
+            let catalog = process.catalog();
+            let rebuilt = integrity::rebuild_catalog(&process.store).await.expect("rebuilt");
+            let was_idle = catalog.merge_leases().is_empty() && process.catalog().version() == catalog.version();
+            if was_idle {
+                assert_eq!(rebuilt.faults, [""; 0]);
+                assert_eq!(Vec::from_iter(rebuilt.catalog.blocks()), Vec::from_iter(catalog.blocks()));
+            }
+            was_idle
+        };
+        wait_until("the compactor is idle during a rebuild", is_compared).await;
+    }
+
     /// Waits until all segments are merged, and the bucket has only the objects and a current copy of the catalog.
     async fn wait_for_janitor(&self, process: &ToyProcess) {
         let store = self.healthy_store.get().expect("the process was started");
