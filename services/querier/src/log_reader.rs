@@ -109,7 +109,10 @@ impl SignalReader for LogReader {
         range: TimeRange,
         values: &mut LabelValues<'_>,
     ) -> Result<(), QueryError> {
-        object.iter_series(matchers, range).try_for_each(|labels| values.add_from_labels(labels))
+        for labels in object.iter_series(matchers, range) {
+            values.add_from_labels(labels)?;
+        }
+        Ok(())
     }
 
     fn visit_visible_series(

@@ -132,7 +132,8 @@ mod tests {
             for time in 0..200 {
                 let count = |objects: &[PendingObject]| objects.iter().filter(|own| own.times.contains(time)).count();
                 let found = slices.iter().filter(|slice| slice.range.contains(time)).map(|slice| count(&slice.objects));
-                prop_assert_eq!(Vec::from_iter(found), Vec::from_iter(range.contains(time).then(|| count(&all))));
+                let want = if range.contains(time) { vec![count(&all)] } else { Vec::new() };
+                prop_assert_eq!(Vec::from_iter(found), want);
             }
         }
     }

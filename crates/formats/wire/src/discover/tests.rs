@@ -8,7 +8,9 @@ fn levels_are_detected() {
     let fields = DiscoverySettings::default().level_fields;
     let check = |seen: &[(&str, &str)], line: &str, want: Option<&str>| {
         let mut level = LevelDetector::new(&fields);
-        seen.iter().for_each(|(name, value)| level.add_field(name, value));
+        for (name, value) in seen {
+            level.add_field(name, value);
+        }
         assert_eq!(level.detect(line), want, "{seen:?} {line:?}");
     };
     for (line, want) in [
