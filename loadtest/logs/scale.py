@@ -230,7 +230,7 @@ def load_data(bucket: ScaleBucket, gb: float, days: float) -> Json:
 def describe_objects(catalog: Json) -> None:
     sources = {*catalog["segments"], *catalog["blocks"]}
     print(f"{len(catalog['segments']):,} segments, {len(catalog['blocks']):,} blocks")
-    for kind in ("index", "rollup3"):
+    for kind in ("index2", "rollup3"):
         entries = [entry for entry in catalog["derived"].values() if entry["kind"] == kind]
         uncovered = sources.difference(*(entry["sources"] for entry in entries))
         print(f"{kind}: {len(entries)} objects, {sum(entry['bytes'] for entry in entries) / 1e6:,.0f} MB; {len(uncovered)} sources have none")
@@ -239,7 +239,7 @@ def describe_objects(catalog: Json) -> None:
 def print_costs(costs: Figures, medians: dict[str, Figures], catalog: Json) -> None:
     derived = costs["INDEX_BYTES_PER_GB"] + costs["ROLLUP_BYTES_PER_GB"]
     print(f"derived objects are {derived / (derived + costs['BUCKET_BYTES.logs']):.1%} of the stored bytes of real blocks")
-    indexes = sum(entry["kind"] == "index" for entry in catalog["derived"].values())
+    indexes = sum(entry["kind"] == "index2" for entry in catalog["derived"].values())
     of_queries = {"SEARCH_CPU_SECONDS_PER_INDEX": medians["a UUID, all days"]["CPU s"] / max(indexes, 1),
                   "HOME_CPU_SECONDS": medians["Home, last hour"]["CPU s"]}
     print("costs for `ouro plan`; those of the compactor and the bucket are for a GB of real lines:")

@@ -101,7 +101,7 @@ def add_stand_in(bucket: ScaleBucket, data: Json, days: float) -> Json:
             name = f"blocks/{TENANT}/logs/{2**32 + len(blocks):016x}.index.drv"
             (bucket.objects / name).hardlink_to(index)
             catalog["derived"][name] = {
-                "name": name, "tenant": TENANT, "signal": "logs", "kind": "index", "level": 1, "bytes": index.stat().st_size, "checksum": 0,
+                "name": name, "tenant": TENANT, "signal": "logs", "kind": "index2", "level": 1, "bytes": index.stat().st_size, "checksum": 0,
                 "min": blocks[0]["min"], "max": blocks[count - 1]["max"], "sources": [block["name"] for block in blocks[:count]],
             }
             del blocks[:count]
@@ -120,7 +120,7 @@ def compact_and_measure(bucket: ScaleBucket, gb: float) -> dict[str, float]:
         raise LoadtestError("the compactor has not merged all segments")
     totals = {"MERGE_CPU_SECONDS.logs": merge_cpu, "DERIVE_CPU_SECONDS_PER_GB": derive_cpu}
     totals["BUCKET_BYTES.logs"] = sum(block["bytes"] for block in catalog["blocks"].values())
-    for name, kind in (("INDEX", "index"), ("ROLLUP", "rollup3")):
+    for name, kind in (("INDEX", "index2"), ("ROLLUP", "rollup3")):
         totals[f"{name}_BYTES_PER_GB"] = sum(entry["bytes"] for entry in catalog["derived"].values() if entry["kind"] == kind)
     return {name: total / gb for name, total in totals.items()}
 

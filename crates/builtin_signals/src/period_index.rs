@@ -22,11 +22,11 @@ pub enum PeriodIndexKind {
 
 impl DerivedKind for PeriodIndexKind {
     fn profile(&self) -> DerivedProfile {
-        let reads_whole_sources = matches!(self, PeriodIndexKind::Logs);
+        let is_logs = matches!(self, PeriodIndexKind::Logs);
         DerivedProfile {
-            name: PERIOD_INDEX_KIND,
-            replaces: &[],
-            reads_whole_sources,
+            name: if is_logs { logs::LOG_INDEX_KIND } else { PERIOD_INDEX_KIND },
+            replaces: if is_logs { &[PERIOD_INDEX_KIND] } else { &[] },
+            reads_whole_sources: is_logs,
             is_prompt: false,
             max_bytes: MAX_INDEX_BYTES,
         }
@@ -71,7 +71,9 @@ fn add_logs(builder: &mut PeriodIndexBuilder<'_>, part: Arc<dyn PartSections>) -
     let groups = reader.group_row_counts().count();
     builder.begin_source(groups);
     for group in 0..groups {
-        logs::period_keys(&reader, group)?.into_iter().try_for_each(|key| builder.add(key, group))?;
+        for key in reader.period_keys(group)? {
+            builder.add(key, group)?;
+        }
     }
     Ok(())
 }

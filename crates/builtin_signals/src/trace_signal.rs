@@ -53,7 +53,7 @@ impl SignalStore for TraceSignal {
     }
 
     fn new_head(&self, context: &HeadContext) -> TraceShardHead {
-        let HeadContext { limits, pool, wake_part_worker } = context.clone();
+        let HeadContext { limits, pool, wake_part_worker, .. } = context.clone();
         let encoder = SpanEncoder { settings: self.0.clone(), pool, counter: Box::new(TenantSpanCounter(limits)) };
         TraceShardHead { spans: TraceHead::new(encoder), wake_part_worker }
     }

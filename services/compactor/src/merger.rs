@@ -14,6 +14,7 @@ use block::{BlockError, BlockMeta, PartSections, SegmentReader, TenantPart};
 use bytes::Bytes;
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, ObjectName, RowPlace};
 use control::deletes::DeleteRequest;
+use control::state::FeatureVersion;
 use integrity::LoadedObject;
 use integrity::loss_marker::{LossMarker, MARKER_SERIAL_BIT};
 use model::{CompactCollect, TenantId, TimeRange};
@@ -190,6 +191,7 @@ impl BlockMerger {
             inputs: inputs.clone(),
             tenant: tenant.clone(),
             limits,
+            feature_version: self.directory.feature_version().await,
             sampling_neighbours,
             range: TimeRange::new(oldest, i64::MAX),
             deletes: without.iter().chain(&passed).cloned().collect(),
@@ -308,6 +310,7 @@ struct TenantMerge {
     inputs: Arc<Vec<SegmentReader>>,
     tenant: TenantId,
     limits: Arc<TenantLimits>,
+    feature_version: FeatureVersion,
     sampling_neighbours: Option<Vec<Arc<dyn PartSections>>>,
     /// The times within the tenant's retention.
     range: TimeRange,
@@ -318,7 +321,17 @@ struct TenantMerge {
 impl TenantMerge {
     /// Opens the tenant's parts of the inputs. Blocks.
     fn begin(self, scratch: &Path) -> Result<MergedParts, CompactorError> {
-        let TenantMerge { signal, inputs, tenant, limits, sampling_neighbours, range, deletes, settings } = self;
+        let TenantMerge {
+            signal,
+            inputs,
+            tenant,
+            limits,
+            feature_version,
+            sampling_neighbours,
+            range,
+            deletes,
+            settings,
+        } = self;
         let entries: Vec<_> = inputs.iter().filter_map(|input| input.directory().part(&tenant)).collect();
         let raw_bytes: u64 = entries.iter().map(|part| part.raw_bytes).sum();
         let stored_bytes = entries.iter().flat_map(|part| &part.sections).map(|section| section.len).sum();
@@ -330,6 +343,7 @@ impl TenantMerge {
         let request = MergeRequest {
             tenant: &tenant,
             limits: &limits,
+            feature_version,
             range,
             deletes: &deletes,
             part_bytes,

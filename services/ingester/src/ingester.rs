@@ -187,6 +187,8 @@ impl Ingester {
             wakeups: wakeups.clone(),
         };
         let wake_part_worker = Arc::new(move || wakeups.notify_one());
+        let watched = control.clone();
+        let feature_version = Arc::new(move || watched.feature_version());
         let supervisor = ShardSupervisor {
             host: host.clone(),
             me,
@@ -198,7 +200,7 @@ impl Ingester {
             },
             node: node.clone(),
             signals: signals.clone(),
-            head_context: HeadContext { limits: limits.clone(), pool: pool.clone(), wake_part_worker },
+            head_context: HeadContext { limits: limits.clone(), pool: pool.clone(), wake_part_worker, feature_version },
             shards: shards.clone(),
         };
         node.spawn_until_stop("ingester: parts of heads", worker.run());

@@ -33,7 +33,6 @@ mod world;
 use crate::log_reader::LogReader;
 use crate::rows::signal_reader::SignalReader;
 use crate::tail::{LogTail, TailRequest};
-use block::period_index::PERIOD_INDEX_KIND;
 use encoding::protobuf::{put_bytes, put_double, put_uint};
 use eval::source::{LogDirection, LogSource, MemorySeries, RowBatch, SeriesIter, SeriesSource, SourceError};
 use eval::value::{QueryValue, SampleValue};
@@ -73,7 +72,7 @@ impl TestChoices {
     /// Randomly encodes parts of heads, flushes shards, completely or up to the catalog entry only, and merges and
     /// indexes objects.
     fn flush_and_merge(&mut self, world: &TestWorld, shards: u32) {
-        self.flush_and_derive(world, shards, &[PERIOD_INDEX_KIND, stored_logs::rollup::ROLLUP_KIND]);
+        self.flush_and_derive(world, shards, &[logs::LOG_INDEX_KIND, stored_logs::rollup::ROLLUP_KIND]);
     }
 
     fn flush_and_derive(&mut self, world: &TestWorld, shards: u32, kinds: &[&str]) {
@@ -304,7 +303,7 @@ fn follow_tail(world: &TestWorld, shards: u32, rows: &[Row], history: usize, cha
             append_lines(world, again.stream as u32 % shards, &[&again, &again]);
         }
         // Tails read no rollups.
-        chance.flush_and_derive(world, shards, &[PERIOD_INDEX_KIND]);
+        chance.flush_and_derive(world, shards, &[logs::LOG_INDEX_KIND]);
         if let Some(tail) = tail.as_mut().filter(|_| chance.choose(3) == 0) {
             poll(tail);
         }

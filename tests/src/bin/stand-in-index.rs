@@ -15,7 +15,7 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::PathBuf;
 
-/// The keys of ids are below this (`logs::period_keys`).
+/// The keys of ids are below this (`logs::search_keys`).
 const ID_KEYS: u64 = 1 << 40;
 
 #[derive(Parser)]
@@ -79,10 +79,7 @@ fn write_index(sample: &SegmentReader, args: &StandInArgs) -> anyhow::Result<()>
 fn count_keys(reader: &LogPartReader) -> anyhow::Result<KeyCounts> {
     let mut counts = KeyCounts::default();
     for group in 0..reader.group_count() {
-        let mut keys = logs::period_keys(reader, group)?;
-        keys.sort_unstable();
-        keys.dedup();
-        for key in keys {
+        for key in reader.period_keys(group)? {
             if key < ID_KEYS {
                 counts.ids += 1;
             } else {

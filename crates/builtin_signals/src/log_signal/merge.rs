@@ -5,6 +5,7 @@ use block::TenantPart;
 use delete_filter::HiddenRows;
 use logs::{LogMerge, LogPartReader, LogStoreSettings};
 use signals::MergeRequest;
+use std::sync::Arc;
 
 pub struct CheckedLogMerge {
     merge: LogMerge,
@@ -21,9 +22,10 @@ impl CheckedLogMerge {
     ) -> Result<CheckedLogMerge, BuiltinSignalError> {
         let hidden = HiddenRows::from_requests(request.deletes.iter().map(|request| &**request))?;
         let mut merge = LogMerge::new(request.tenant.clone(), inputs, request.range, request.part_bytes, settings)?
-            .with_annotator(stored_logs::new_annotator);
+            .with_annotator(stored_logs::new_annotator)
+            .with_format(super::log_format(request.feature_version));
         if !hidden.is_empty() {
-            merge = merge.with_filter(Box::new(move |page| hidden.remove_hidden(page)));
+            merge = merge.with_filter(Arc::new(move |page| hidden.remove_hidden(page)));
         }
         Ok(CheckedLogMerge { merge, expected_rows: request.expected_rows, merged_rows: 0 })
     }

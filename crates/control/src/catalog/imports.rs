@@ -36,6 +36,9 @@ pub struct ImportStatus {
     pub oldest_time: i64,
     /// `limits.discover.service_name`, so that imported streams get the same labels as pushed ones.
     pub service_name_labels: Vec<String>,
+    /// Whether all members read the newest format of logs. Older compactors do not say so.
+    #[serde(default)]
+    pub reads_log_columns: bool,
 }
 
 impl ImportStatus {

@@ -58,6 +58,8 @@ impl FeatureVersion {
     pub const TASK_ENVELOPES: FeatureVersion = FeatureVersion(8);
     /// No compactor writes the rollups that a newer kind replaces.
     pub const REPLACED_ROLLUPS: FeatureVersion = FeatureVersion(8);
+    /// Logs are written in version 6 of their format, which older members cannot read.
+    pub const LOG_COLUMNS: FeatureVersion = FeatureVersion(8);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(8);
 

@@ -85,6 +85,8 @@ pub struct FieldFilterExpr {
 pub struct SearchTerm {
     pub text: String,
     pub is_excluded: bool,
+    /// Set for all terms of `search words`. They match only where they are not a part of a longer word or number.
+    pub is_whole: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

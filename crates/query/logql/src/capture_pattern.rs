@@ -102,6 +102,17 @@ impl CapturePattern {
         })
     }
 
+    /// The names of the captures whose values may be a part of a longer word, number or UUID of the line.
+    pub(crate) fn undelimited_names(&self) -> impl Iterator<Item = &str> {
+        let is_delimiter = |byte: u8| byte.is_ascii() && !byte.is_ascii_alphanumeric() && !matches!(byte, b'.' | b'-');
+        self.parts.iter().enumerate().filter_map(move |(at, part)| {
+            let PatternPart::Capture(Some(name)) = part else { return None };
+            let before = self.parts[..at].last().and_then(PatternPart::literal).and_then(|text| text.bytes().last());
+            let after = self.parts.get(at + 1).and_then(PatternPart::literal).and_then(|text| text.bytes().next());
+            if before.into_iter().chain(after).all(is_delimiter) { None } else { Some(name.as_str()) }
+        })
+    }
+
     /// Returns whether the pattern matches the line up to its end, with at least one character for each capture. A
     /// leading literal may match anywhere in the line.
     pub(crate) fn matches_line(&self, line: &str) -> bool {

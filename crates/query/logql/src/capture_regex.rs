@@ -11,6 +11,8 @@ mod program;
 pub(crate) use matcher::{Decided, MatchSubject, Undecided};
 pub(crate) use program::{ByteClass, ByteRun, MatchStart};
 
+use crate::regex_analysis::{RequiredLiterals, matched_bytes};
+use crate::search_profile::SearchProfile;
 use model::GoRegex;
 use program::RegexProgram;
 use std::ops::Range;
@@ -24,12 +26,34 @@ pub(crate) struct CaptureRegex {
     groups: Vec<(usize, String)>,
     /// `None` if only the general engine can run the expression.
     program: OnceLock<Option<Box<RegexProgram>>>,
+    profile: OnceLock<SearchProfile>,
 }
 
 impl CaptureRegex {
     pub(crate) fn new(pattern: &str, regex: GoRegex) -> CaptureRegex {
         let groups = regex.named_groups().map(|(number, name)| (number, name.to_owned())).collect();
-        CaptureRegex { pattern: pattern.to_owned(), regex, groups, program: OnceLock::new() }
+        CaptureRegex { pattern: pattern.to_owned(), regex, groups, program: OnceLock::new(), profile: OnceLock::new() }
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.groups.iter().map(|(_, name)| name.as_str())
+    }
+
+    pub(crate) fn profile(&self) -> &SearchProfile {
+        self.profile.get_or_init(|| {
+            SearchProfile::new(matched_bytes(&self.pattern), &RequiredLiterals::of_regex(&self.pattern), false)
+        })
+    }
+
+    /// Returns the text of the first group with a name, if the line matches.
+    pub(crate) fn capture<'l>(&self, line: &'l str, name: &str) -> Option<&'l str> {
+        let mut found = None;
+        self.captures(line, |own, text| {
+            if own == name {
+                found.get_or_insert(text);
+            }
+        });
+        found
     }
 
     /// Calls `found` with the name and the text of each group, if the line matches.

@@ -4,15 +4,16 @@
 //! literals with the slots of stored columns between them (`forms`). The line begins as the form of its template.
 //!
 //! A stage that reads the line first looks at its form, once for each row group. With the shapes of the slots, that
-//! usually tells which part of the form a field is (`form_parsers`), or in which parts a match can be (`line_search`).
+//! usually tells which part of the form a field is (`form_parsers`), or in which parts a match can be (`search_plan`).
 //! If it does not, a parser reads the slot that decides (`narrowing`), or else builds the lines of those rows
 //! (`parsers`). Stages that read labels run once for each distinct combination of values (`label_steps`). Filters
-//! shrink the list of selected rows. A `line_format` without functions joins forms into new ones (`concatenation`).
+//! on one stored value test each entry of its dictionary once (`value_filter`). Filters shrink the list of selected rows. A `line_format` without functions joins forms into new ones (`concatenation`).
 //!
 //! `pipeline` defines what stages mean. Rows that an operator cannot handle exactly are *deferred* to it.
 
 mod awaited_field;
 mod concatenation;
+mod form_captures;
 mod form_parsers;
 mod form_subject;
 mod forms;
@@ -21,7 +22,9 @@ mod line_search;
 mod metadata;
 mod narrowing;
 mod parsers;
+mod search_plan;
 mod table;
+mod value_filter;
 
 pub(crate) use table::{BatchStop, RowGroups, RowTable};
 
@@ -62,9 +65,10 @@ pub(crate) struct ColumnRunner {
 struct GroupAnalysis {
     forms: GroupForms,
     metadata: metadata::MetadataTemplates,
-    searches: line_search::FormSearches,
+    searches: search_plan::FormSearches,
     /// For each step.
     parsed: Vec<parsers::ParsedForms>,
+    matchers: value_filter::MatcherSearches,
 }
 
 impl ColumnRunner {
@@ -96,7 +100,7 @@ impl ColumnRunner {
             self.group = GroupAnalysis::default();
             self.group.parsed.resize_with(awaited.len(), Default::default);
         }
-        let GroupAnalysis { forms, metadata, searches, parsed } = &mut self.group;
+        let GroupAnalysis { forms, metadata, searches, parsed, matchers } = &mut self.group;
         let mut table = RowTable::new(batch, rows, forms, tracked, &*self.is_cancelled);
 
         // Labels are loaded only for the rows that pass the leading line filters.
@@ -116,7 +120,7 @@ impl ColumnRunner {
                     table.parse_lines(parser, pipeline, parsed, awaited.as_ref(), searches)?
                 }
                 PipelineStep::Classify => table.classify_lines(pipeline)?,
-                PipelineStep::Label(filter) => table.filter_labels(filter)?,
+                PipelineStep::Label(filter) => table.filter_labels(filter, matchers)?,
                 PipelineStep::LabelFormat(formats) => table.format_labels(formats, pipeline.now())?,
                 PipelineStep::LineFormat(template) => table.format_lines(template, pipeline.now())?,
                 PipelineStep::Drop(labels) => table.drop_labels(labels)?,

@@ -103,7 +103,7 @@ impl Display for PipelineStage {
                 write!(f, "| where {}{}", if filter.is_excluded { "-" } else { "" }, conditions.join(" or "))
             }
             PipelineStage::Search(terms) => {
-                f.write_str("| search")?;
+                f.write_str(if terms.iter().any(|term| term.is_whole) { "| search words" } else { "| search" })?;
                 terms.iter().try_for_each(|term| write!(f, " {term}"))
             }
         }

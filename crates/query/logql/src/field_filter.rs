@@ -30,7 +30,8 @@ impl FieldFilter {
         // JSON may escape what stands between words.
         let words = required_value(expr).unwrap_or_default().split(|c: char| !c.is_ascii_alphanumeric());
         let longest = words.max_by_key(|word| word.len()).filter(|word| !word.is_empty());
-        let prefilter = longest.map(|word| TermSearch::new(&[SearchTerm { text: word.into(), is_excluded: false }]));
+        let prefilter = longest
+            .map(|word| TermSearch::new(&[SearchTerm { text: word.into(), is_excluded: false, is_whole: false }]));
         Ok(FieldFilter { alternatives, is_excluded: expr.is_excluded, prefilter: prefilter.transpose()? })
     }
 

@@ -78,7 +78,8 @@ impl CompiledLineFilter {
                 _ => None,
             });
             let alphabet = alphabets.try_fold(ByteSet::default(), |all, own| Some(all.union(own?)));
-            SearchProfile::new(alphabet, &required_literals(&self.source))
+            let is_literal = matches!(self.alternatives[..], [LineMatcher::Contains(_)]);
+            SearchProfile::new(alphabet, &required_literals(&self.source), is_literal)
         })
     }
 

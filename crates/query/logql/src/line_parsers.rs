@@ -10,6 +10,7 @@ use crate::row::EXTRACTED_SUFFIX;
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// The field that replaces the line. No label has this name.
 pub(crate) const NEW_LINE: &str = "new line";
@@ -24,7 +25,7 @@ pub(crate) enum LineParser {
     JsonPaths(Vec<String>, Vec<Vec<json::JsonPathStep>>),
     /// With the keys to extract, or none for all.
     Logfmt(logfmt::LogfmtMode, Vec<LabelExtraction>),
-    Regexp(CaptureRegex),
+    Regexp(Arc<CaptureRegex>),
     Pattern(CapturePattern),
     /// Also gives the field [`NEW_LINE`].
     Unpack,

@@ -186,7 +186,7 @@ impl PipelineStep {
                 PipelineStep::Parse(LineParser::Logfmt(mode, extractions.clone()))
             }
             PipelineStage::Regexp(text) => PipelineStep::Parse(LineParser::Regexp(
-                compile_named_captures(text, regexes).map_err(|why| format!("invalid regexp parser: {why}"))?,
+                compile_named_captures(text, regexes).map_err(|why| format!("invalid regexp parser: {why}"))?.into(),
             )),
             PipelineStage::Pattern(text) => PipelineStep::Parse(LineParser::Pattern(
                 CapturePattern::for_parser(text).map_err(|why| format!("invalid pattern parser: {why}"))?,

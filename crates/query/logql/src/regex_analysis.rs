@@ -103,6 +103,15 @@ impl RequiredLiterals {
         }
     }
 
+    /// Returns lists of up to `limit` literals. Every match has one of each list.
+    pub(crate) fn all_alternatives(&self, limit: usize) -> Vec<Vec<RequiredLiteral>> {
+        match self {
+            RequiredLiterals::All(parts) => parts.iter().flat_map(|part| part.all_alternatives(limit)).collect(),
+            RequiredLiterals::Any(parts) if parts.len() == 1 => parts[0].all_alternatives(limit),
+            _ => Vec::from_iter(self.best_alternatives(limit)),
+        }
+    }
+
     /// Returns up to `limit` literals of which every match has one, such that the shortest is as long as possible.
     pub(crate) fn best_alternatives(&self, limit: usize) -> Option<Vec<RequiredLiteral>> {
         match self {

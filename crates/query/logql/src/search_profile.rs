@@ -3,16 +3,24 @@
 use crate::regex_analysis::{RequiredLiteral, RequiredLiterals};
 use log_columns::{ByteSet, ValueShape};
 use memchr::memmem::Finder;
+use std::cmp::Reverse;
+use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Each takes a pass over the texts.
 const MAX_NEEDLES: usize = 12;
+const MAX_WORD_SEARCHES: usize = 3;
 /// These bytes are next to the values in most lines.
 const DELIMITERS: ByteSet = ByteSet::BLANKS.union(ByteSet::of(b"\"'()[]{}<>=,;|:"));
 /// In any case, a regular expression takes these characters for ASCII letters.
 pub(crate) const LETTER_VARIANTS: [(char, char); 2] = [('k', '\u{212a}'), ('s', 'ſ')];
 
 static NEXT_ID: AtomicUsize = AtomicUsize::new(0);
+
+/// See [`log_columns::ValueSearch::id`].
+pub(crate) fn new_search_id() -> usize {
+    NEXT_ID.fetch_add(1, Ordering::Relaxed)
+}
 
 #[derive(Debug)]
 pub(crate) struct SearchProfile {
@@ -21,8 +29,11 @@ pub(crate) struct SearchProfile {
     pub alphabet: Option<ByteSet>,
     /// Every match has one of them. Empty if none are known.
     pub needles: Vec<SearchNeedle>,
-    /// A search for words of the needles, if matches can span several values. It finds the rows that are worth a test.
-    pub words: Option<Box<SearchProfile>>,
+    /// Whether a text matches exactly if it has the only needle.
+    pub is_literal: bool,
+    /// Searches for words that every match has, if matches can span several values. They find the rows that are worth
+    /// a test. The longest words come first.
+    pub words: Vec<SearchProfile>,
 }
 
 #[derive(Debug, Clone)]
@@ -38,8 +49,33 @@ pub(crate) struct SearchNeedle {
 pub(crate) type MatchedPrefixes = u64;
 
 impl SearchProfile {
-    pub(crate) fn new(alphabet: Option<ByteSet>, required: &RequiredLiterals) -> SearchProfile {
-        let mut literals = required.best_alternatives(MAX_NEEDLES).unwrap_or_default();
+    /// `is_literal`: a text matches exactly if it has the required literal.
+    pub(crate) fn new(alphabet: Option<ByteSet>, required: &RequiredLiterals, is_literal: bool) -> SearchProfile {
+        let literals =
+            SearchProfile::with_variants(alphabet, required.best_alternatives(MAX_NEEDLES).unwrap_or_default());
+        let mut profile = SearchProfile::of_literals(alphabet, &literals);
+        profile.is_literal = is_literal && literals.len() == 1;
+        if alphabet.is_some_and(|alphabet| !alphabet.intersects(DELIMITERS)) {
+            return profile;
+        }
+
+        let mut choices: Vec<Vec<RequiredLiteral>> = Vec::new();
+        for literals in required.all_alternatives(MAX_NEEDLES) {
+            choices.extend(
+                SearchProfile::with_variants(alphabet, literals).iter().map(longest_word).collect::<Option<Vec<_>>>(),
+            );
+        }
+        choices.retain(|words| !words.is_empty());
+        choices.sort_by_key(|words| Reverse(words.iter().map(|word| word.text.len()).min()));
+        for words in choices.iter().take(MAX_WORD_SEARCHES) {
+            let bytes = words.iter().fold(ByteSet::default(), |all, word| all.union(ByteSet::of(word.text.as_bytes())));
+            profile.words.push(SearchProfile::of_literals(Some(bytes.in_both_cases()), words));
+        }
+        profile
+    }
+
+    /// Adds the characters that can stand for letters of the literals.
+    fn with_variants(alphabet: Option<ByteSet>, mut literals: Vec<RequiredLiteral>) -> Vec<RequiredLiteral> {
         for (letter, variant) in LETTER_VARIANTS {
             let is_possible = alphabet.is_none_or(|alphabet| alphabet.intersects(ByteSet::NON_ASCII));
             if is_possible
@@ -50,19 +86,21 @@ impl SearchProfile {
                 literals.push(RequiredLiteral { text: variant.into(), ignores_case: false });
             }
         }
-
-        let spans_values = alphabet.is_none_or(|alphabet| alphabet.intersects(DELIMITERS));
-        let words: Option<Vec<_>> = literals.iter().map(longest_word).collect();
-        let words = words.filter(|words| spans_values && !words.is_empty()).map(|words| {
-            let bytes = words.iter().fold(ByteSet::default(), |all, word| all.union(ByteSet::of(word.text.as_bytes())));
-            Box::new(SearchProfile::of_literals(Some(bytes.in_both_cases()), &words))
-        });
-        SearchProfile { words, ..SearchProfile::of_literals(alphabet, &literals) }
+        literals
     }
 
     fn of_literals(alphabet: Option<ByteSet>, literals: &[RequiredLiteral]) -> SearchProfile {
         let needles = literals.iter().map(|literal| SearchNeedle::new(&literal.text, literal.ignores_case)).collect();
-        SearchProfile { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), alphabet, needles, words: None }
+        SearchProfile { id: new_search_id(), alphabet, needles, is_literal: false, words: Vec::new() }
+    }
+
+    /// Returns a search for a part of the only needle, or without a needle if that part is empty or splits a character.
+    pub(crate) fn of_part(&self, part: Range<usize>) -> SearchProfile {
+        let needle = &self.needles[0];
+        let text =
+            needle.bytes().get(part).and_then(|bytes| str::from_utf8(bytes).ok()).filter(|text| !text.is_empty());
+        let literal = text.map(|text| RequiredLiteral { text: text.to_owned(), ignores_case: needle.ignores_case });
+        SearchProfile::of_literals(None, literal.as_slice())
     }
 
     /// Returns the ascending offsets of all needles in a text, or `None` if there are no needles.
@@ -87,10 +125,7 @@ impl SearchProfile {
     }
 
     pub(crate) fn has_needle(&self, text: &str) -> bool {
-        self.needles.iter().any(|needle| match needle.ignores_case {
-            true => needle.finder.find(&text.as_bytes().to_ascii_lowercase()).is_some(),
-            false => needle.finder.find(text.as_bytes()).is_some(),
-        })
+        self.needles.iter().any(|needle| needle.is_in(text.as_bytes()))
     }
 }
 
@@ -114,6 +149,18 @@ impl SearchNeedle {
 
     pub(crate) fn bytes(&self) -> &[u8] {
         self.finder.needle()
+    }
+
+    pub(crate) fn is_in(&self, text: &[u8]) -> bool {
+        match self.ignores_case {
+            true => self.finder.find(&text.to_ascii_lowercase()).is_some(),
+            false => self.finder.find(text).is_some(),
+        }
+    }
+
+    /// Whether a text equals a range of the needle.
+    pub(crate) fn has_at(&self, range: Range<usize>, text: &[u8]) -> bool {
+        if self.ignores_case { self.bytes()[range].eq_ignore_ascii_case(text) } else { self.bytes()[range] == *text }
     }
 
     /// Does not ignore the case.
@@ -145,13 +192,18 @@ impl SearchNeedle {
         }
         let possible: u64 = needle.iter().zip(0..).map(|(byte, at)| u64::from(bytes.contains(*byte)) << at).sum();
 
-        let mut after = if shape.can_be_empty { matched } else { 0 };
-        for _ in 0..needle.len().min(shape.max_len.into()) {
+        let mut after = if shape.can_be_empty() { matched } else { 0 };
+        let complete = 1 << (needle.len() - 1);
+        let steps = needle.len().min(shape.max_len.into());
+        for len in 1..=steps {
             let next = (matched << 1 | 1) & possible;
-            after |= next;
-            if std::mem::replace(&mut matched, next) == next {
+            // After the last step, longer values leave the same prefixes.
+            let is_last = next == matched || len == steps;
+            after |= if is_last || len >= shape.min_len.into() { next } else { next & complete };
+            if is_last {
                 break;
             }
+            matched = next;
         }
         after
     }

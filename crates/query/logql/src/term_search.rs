@@ -4,7 +4,7 @@ use crate::ast::SearchTerm;
 use crate::line_filter::rows_containing;
 use crate::regex_analysis::RequiredLiterals;
 use crate::search_profile::SearchProfile;
-use log_columns::ByteSet;
+use log_columns::{ByteSet, TextEnds, is_word_character};
 use memchr::memmem::Finder;
 use model::{Labels, LogPage};
 use std::net::Ipv4Addr;
@@ -18,6 +18,10 @@ const MAX_SEARCH_TERMS: usize = 64;
 pub(crate) const DETECTED_LEVEL: &str = "detected_level";
 /// OpenTelemetry splits the line `KeyError: 'id'` into this attribute and another.
 pub(crate) const EXCEPTION_TYPE: &str = "exception_type";
+
+/// The bytes that decide whether a term is a whole word.
+const WORD_BYTES: ByteSet =
+    ByteSet::of(b"0123456789.ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz").union(ByteSet::NON_ASCII);
 
 /// Has one bit for each term.
 type TermSet = u64;
@@ -40,6 +44,7 @@ pub(crate) struct CompiledTerm {
     parts: Vec<Finder<'static>>,
     /// Whether it is an IPv4 address. A search for 10.0.0.1 must not find 10.0.0.17.
     is_address: bool,
+    is_whole: bool,
 }
 
 impl TermSearch {
@@ -74,7 +79,7 @@ impl TermSearch {
     fn find_terms(&self, texts: &[&str], buffer: &mut String) -> TermSet {
         buffer.clear();
         texts.iter().for_each(|text| push_lowercase(text, self.is_ascii, buffer));
-        let found = self.terms.iter().enumerate().filter(|(_, term)| term.is_in(buffer.as_bytes()));
+        let found = self.terms.iter().enumerate().filter(|(_, term)| term.is_in(buffer));
         found.map(|(at, _)| 1 << at).sum()
     }
 
@@ -96,7 +101,7 @@ impl TermSearch {
 }
 
 impl CompiledTerm {
-    fn new(SearchTerm { text, is_excluded }: &SearchTerm) -> CompiledTerm {
+    fn new(SearchTerm { text, is_excluded, is_whole }: &SearchTerm) -> CompiledTerm {
         let mut lowercase = String::new();
         push_lowercase(text, false, &mut lowercase);
         let parts = lowercase.split(WILDCARD).filter(|part| !part.is_empty());
@@ -106,17 +111,20 @@ impl CompiledTerm {
             profile: OnceLock::new(),
             parts: parts.map(|part| Finder::new(part).into_owned()).collect(),
             is_address: text.parse::<Ipv4Addr>().is_ok(),
+            is_whole: *is_whole,
         }
     }
 
     pub(crate) fn profile(&self) -> &SearchProfile {
         self.profile.get_or_init(|| {
             let alphabet = match &self.parts[..] {
+                [only] if self.is_whole => ByteSet::of(only.needle()).in_both_cases().union(WORD_BYTES),
                 [_] if self.is_address => ByteSet::DIGITS.union(ByteSet::of(b".")),
                 [only] => ByteSet::of(only.needle()).in_both_cases(),
                 _ => ByteSet::ALL,
             };
-            SearchProfile::new(Some(alphabet), &literals_of_term(&self.text))
+            let is_literal = self.parts.len() == 1 && self.text.is_ascii() && !self.is_whole && !self.is_address;
+            SearchProfile::new(Some(alphabet), &literals_of_term(&self.text), is_literal)
         })
     }
 
@@ -128,14 +136,18 @@ impl CompiledTerm {
     pub(crate) fn is_in_text(&self, text: &str) -> bool {
         let mut lowercase = String::new();
         push_lowercase(text, self.text.is_ascii(), &mut lowercase);
-        self.is_in(lowercase.as_bytes())
+        self.is_in(&lowercase)
     }
 
     pub(crate) fn is_in_metadata(&self, metadata: &Labels) -> bool {
         searched_values(metadata).any(|texts| self.is_in_text(&texts.concat()))
     }
 
-    fn is_in(&self, text: &[u8]) -> bool {
+    fn is_in(&self, text: &str) -> bool {
+        if self.is_whole {
+            return self.parts.iter().try_fold(0, |from, part| find_whole(part, text, from)).is_some();
+        }
+        let text = text.as_bytes();
         if let [address] = self.parts.as_slice()
             && self.is_address
         {
@@ -149,7 +161,32 @@ impl CompiledTerm {
     }
 }
 
-pub(crate) fn literals_of_term(text: &str) -> RequiredLiterals {
+/// Returns the end of the first match from an offset on that splits no word, and no number with a full stop.
+fn find_whole(part: &Finder<'_>, text: &str, mut from: usize) -> Option<usize> {
+    let bytes = text.as_bytes();
+    loop {
+        let start = from + part.find(bytes.get(from..)?)?;
+        let end = start + part.needle().len();
+        let continues_word =
+            |before: &str, after: &str| before.ends_with(is_word_character) && after.starts_with(is_word_character);
+        let is_joint =
+            |stop: usize| matches!(bytes.get(stop.wrapping_sub(1)..), Some([b'0'..=b'9', b'.', b'0'..=b'9', ..]));
+        let splits_at =
+            |at: usize| continues_word(&text[..at], &text[at..]) || is_joint(at) || is_joint(at.wrapping_sub(1));
+        if !splits_at(start) && !splits_at(end) {
+            return Some(end);
+        }
+        from = start + 1;
+    }
+}
+
+/// Returns the texts that a row with a term has, and what touches them.
+pub(crate) fn texts_of_term(term: &SearchTerm) -> impl Iterator<Item = (&str, TextEnds)> {
+    let ends = if term.is_whole { TextEnds::Words } else { TextEnds::Open };
+    term.text.split(WILDCARD).map(move |part| (part, ends))
+}
+
+fn literals_of_term(text: &str) -> RequiredLiterals {
     RequiredLiterals::All(text.split(WILDCARD).map(|part| RequiredLiterals::of_text(part, true)).collect())
 }
 
@@ -185,9 +222,10 @@ mod tests {
         #[test]
         fn every_row_that_passes_is_a_candidate(
             terms in prop::collection::vec((TEXT, any::<bool>()), 1..3),
+            is_whole: bool,
             rows in prop::collection::vec((TEXT, prop::option::of(TEXT)), 0..12),
         ) {
-            let terms: Vec<_> = terms.into_iter().map(|(text, is_excluded)| SearchTerm { text, is_excluded }).collect();
+            let terms: Vec<_> = terms.into_iter().map(|(text, is_excluded)| SearchTerm { text, is_excluded, is_whole }).collect();
             let search = TermSearch::new(&terms).expect("a few terms");
             let mut page = LogPage::new(Labels::empty());
             for (line, value) in rows {
@@ -202,7 +240,7 @@ mod tests {
 
     #[test]
     fn the_number_of_terms_is_limited() {
-        let terms = vec![SearchTerm { text: "a".into(), is_excluded: false }; MAX_SEARCH_TERMS + 1];
+        let terms = vec![SearchTerm { text: "a".into(), is_excluded: false, is_whole: false }; MAX_SEARCH_TERMS + 1];
         assert!(TermSearch::new(&terms[1..]).expect("within the limit").keeps("A", None));
         assert_eq!(TermSearch::new(&terms).err().as_deref(), Some("search has 65 terms; the limit is 64"));
     }

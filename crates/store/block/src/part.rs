@@ -42,6 +42,14 @@ pub trait ObjectSource: Send + Sync {
     /// Announces that a range will be read soon. Starts a slow read now. Does not block.
     fn prefetch(&self, _: Range<u64>) {}
 
+    /// Like `read`, for a range that is always read as a whole. A cache fetches nothing around it.
+    fn read_exactly(&self, range: Range<u64>) -> Result<Bytes, objects::ObjectStorageError> {
+        self.read(range)
+    }
+
+    /// Like `prefetch`, before a call of `read_exactly`.
+    fn prefetch_exactly(&self, _: Range<u64>) {}
+
     /// The same object, whose reads are added to `tally`.
     fn with_costs(self: Arc<Self>, tally: &Arc<ReadCosts>) -> Arc<dyn ObjectSource>;
 }
@@ -91,6 +99,14 @@ pub trait PartSections: Send + Sync {
 
     /// See [`ObjectSource::prefetch`].
     fn prefetch(&self, _kind: u8, _: Range<u64>) {}
+
+    /// See [`ObjectSource::read_exactly`].
+    fn read_exactly(&self, kind: u8, range: Range<u64>) -> Result<Bytes, BlockError> {
+        self.read(kind, range)
+    }
+
+    /// See [`ObjectSource::prefetch_exactly`].
+    fn prefetch_exactly(&self, _kind: u8, _: Range<u64>) {}
 
     /// See [`ObjectSource::with_costs`].
     fn with_costs(self: Arc<Self>, tally: &Arc<ReadCosts>) -> Arc<dyn PartSections>;

@@ -20,7 +20,8 @@ pub use merge::merge_indexes;
 pub use reader::PeriodIndex;
 pub use writer::PeriodIndexWriter;
 
-/// The kind of these objects in the catalog. Other bytes or other keys need another name.
+/// The kind of these objects in the catalog for traces, and for the former keys of logs. Other bytes or other keys need
+/// another name.
 pub const PERIOD_INDEX_KIND: &str = "index";
 
 #[cfg(test)]

@@ -170,15 +170,32 @@ struct ObjectSections {
     sections: Arc<[SectionEntry]>,
 }
 
-impl PartSections for ObjectSections {
-    fn read(&self, kind: u8, range: Range<u64>) -> Result<Bytes, BlockError> {
+impl ObjectSections {
+    /// Converts a range of a section to one of the object.
+    fn locate(&self, kind: u8, range: Range<u64>) -> Result<Range<u64>, BlockError> {
         let section = self.sections.iter().find(|s| s.kind == kind);
         let len = section.map_or(0, |s| s.len);
         match section {
             Some(section) if range.start <= range.end && range.end <= len => {
-                Ok(self.object.read(section.offset + range.start..section.offset + range.end)?)
+                Ok(section.offset + range.start..section.offset + range.end)
             }
             _ => Err(BlockError::Range { kind, start: range.start, end: range.end, len }),
+        }
+    }
+}
+
+impl PartSections for ObjectSections {
+    fn read(&self, kind: u8, range: Range<u64>) -> Result<Bytes, BlockError> {
+        Ok(self.object.read(self.locate(kind, range)?)?)
+    }
+
+    fn read_exactly(&self, kind: u8, range: Range<u64>) -> Result<Bytes, BlockError> {
+        Ok(self.object.read_exactly(self.locate(kind, range)?)?)
+    }
+
+    fn prefetch_exactly(&self, kind: u8, range: Range<u64>) {
+        if let Ok(range) = self.locate(kind, range) {
+            self.object.prefetch_exactly(range);
         }
     }
 

@@ -11,11 +11,15 @@ mod row_view;
 mod scan_hints;
 mod scan_stats;
 mod stored_rows;
+mod used_columns;
 mod value_shape;
 
 pub use line_selection::LineSelection;
 pub use row_view::RowView;
-pub use scan_hints::{CountedLabels, RequiredText, RowFilter, RowFilterFactory, ScanHints, TextCondition};
+pub use scan_hints::{
+    CountedLabels, RequiredText, RowFilter, RowFilterFactory, ScanHints, TextCondition, TextEnds, is_word_character,
+};
 pub use scan_stats::{ScanCounts, ScanStats};
 pub use stored_rows::{ColumnId, LineTemplate, ReadFailed, RowClasses, StoredRows, TextColumn, ValueSearch};
+pub use used_columns::UsedColumns;
 pub use value_shape::{ByteSet, ValueShape, ValueShapeBuilder};

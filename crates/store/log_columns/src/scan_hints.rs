@@ -2,6 +2,7 @@
 
 use crate::scan_stats::ScanStats;
 use crate::stored_rows::{ReadFailed, StoredRows};
+use crate::used_columns::UsedColumns;
 use std::fmt;
 use std::sync::Arc;
 
@@ -18,6 +19,8 @@ pub struct ScanHints {
     /// classes. It then accepts such sums instead of rows.
     pub summed_labels: Option<CountedLabels>,
     pub stats: Arc<ScanStats>,
+    /// The store fills this, and prefetches these columns of later row groups.
+    pub used_columns: Arc<UsedColumns>,
 }
 
 /// The names of the labels, or `None` for all.
@@ -48,10 +51,29 @@ pub enum TextCondition {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequiredText {
     pub text: String,
-    /// No letter, digit or dash touches it.
-    pub is_whole: bool,
+    pub ends: TextEnds,
     /// It may be within the value of a stream label instead.
     pub may_be_in_stream: bool,
+}
+
+/// What is known about the characters before and after a text.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TextEnds {
+    Open,
+    /// Neither end lies between two [word characters](is_word_character), or at a full stop between two digits.
+    Words,
+    /// Like `Words`, and no dash follows it, as with the value of a field.
+    Value,
+}
+
+/// Letters, digits, and all characters beyond ASCII except common punctuation. Stored keys depend on this.
+pub fn is_word_character(letter: char) -> bool {
+    match letter {
+        '\0'..='\u{7f}' => letter.is_ascii_alphanumeric(),
+        'ª' | 'µ' | 'º' => true,
+        '\u{80}'..='\u{bf}' | '\u{2000}'..='\u{206f}' | '\u{3000}'..='\u{3003}' | char::REPLACEMENT_CHARACTER => false,
+        _ => true,
+    }
 }
 
 impl TextCondition {

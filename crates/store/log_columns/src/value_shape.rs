@@ -56,9 +56,12 @@ impl ByteSet {
 pub struct ValueShape {
     /// Includes all bytes of all values.
     pub bytes: ByteSet,
+    /// Every value has each of these. They are spaces or ASCII punctuation.
+    pub common_bytes: ByteSet,
+    /// No value is shorter.
+    pub min_len: u8,
     /// No value is longer. The highest number stands for any length.
     pub max_len: u8,
-    pub can_be_empty: bool,
     /// Between quotes, each value is one string: it escapes its own quotes, and not the closing one.
     pub fits_in_quotes: bool,
     /// Each value is a number, `true`, `false`, `null` or an array of JSON.
@@ -70,8 +73,9 @@ pub struct ValueShape {
 impl ValueShape {
     pub const UNKNOWN: ValueShape = ValueShape {
         bytes: ByteSet::ALL,
+        common_bytes: ByteSet(0),
+        min_len: 0,
         max_len: u8::MAX,
-        can_be_empty: true,
         fits_in_quotes: false,
         is_json_value: false,
         fits_in_braces: false,
@@ -83,12 +87,18 @@ impl ValueShape {
         builder.finish()
     }
 
+    #[inline]
+    pub fn can_be_empty(&self) -> bool {
+        self.min_len == 0
+    }
+
     /// Returns the shape of the values of both.
     pub fn union(self, other: ValueShape) -> ValueShape {
         ValueShape {
             bytes: self.bytes.union(other.bytes),
+            common_bytes: ByteSet(self.common_bytes.0 & other.common_bytes.0),
+            min_len: self.min_len.min(other.min_len),
             max_len: self.max_len.max(other.max_len),
-            can_be_empty: self.can_be_empty || other.can_be_empty,
             fits_in_quotes: self.fits_in_quotes && other.fits_in_quotes,
             is_json_value: self.is_json_value && other.is_json_value,
             fits_in_braces: self.fits_in_braces && other.fits_in_braces,
@@ -98,6 +108,8 @@ impl ValueShape {
 
 pub struct ValueShapeBuilder {
     is_seen: [bool; 256],
+    /// `None` before the first value.
+    common_bytes: Option<Vec<u8>>,
     shape: ValueShape,
 }
 
@@ -106,13 +118,14 @@ impl Default for ValueShapeBuilder {
         let bytes = ByteSet::default();
         let shape = ValueShape {
             bytes,
+            common_bytes: ByteSet(0),
+            min_len: u8::MAX,
             max_len: 0,
-            can_be_empty: false,
             fits_in_quotes: true,
             is_json_value: true,
             fits_in_braces: true,
         };
-        ValueShapeBuilder { is_seen: [false; 256], shape }
+        ValueShapeBuilder { is_seen: [false; 256], common_bytes: None, shape }
     }
 }
 
@@ -122,9 +135,15 @@ impl ValueShapeBuilder {
             self.is_seen[usize::from(*byte)] = true;
         }
 
+        match &mut self.common_bytes {
+            Some(bytes) => bytes.retain(|byte| value.contains(byte)),
+            None => self.common_bytes = Some(first_delimiters(value)),
+        }
+
         let shape = &mut self.shape;
-        shape.max_len = shape.max_len.max(u8::try_from(value.len()).unwrap_or(u8::MAX));
-        shape.can_be_empty |= value.is_empty();
+        let len = u8::try_from(value.len()).unwrap_or(u8::MAX);
+        shape.min_len = shape.min_len.min(len);
+        shape.max_len = shape.max_len.max(len);
         shape.is_json_value = shape.is_json_value && is_json_value(value);
         shape.fits_in_braces = shape.fits_in_braces && fits_in_braces(value);
         if self.is_seen[usize::from(b'"')] || self.is_seen[usize::from(b'\\')] {
@@ -136,8 +155,21 @@ impl ValueShapeBuilder {
         let (ascii, others) = self.is_seen.split_at(127);
         let bits =
             ascii.iter().rfold(u128::from(others.contains(&true)), |bits, is_seen| bits << 1 | u128::from(*is_seen));
-        ValueShape { bytes: ByteSet(bits), ..self.shape }
+        let common_bytes = ByteSet::of(&self.common_bytes.unwrap_or_default());
+        ValueShape { bytes: ByteSet(bits), common_bytes, ..self.shape }
     }
+}
+
+/// Returns the first few distinct ones. Each costs a search in every further value.
+fn first_delimiters(value: &[u8]) -> Vec<u8> {
+    const MAX_DELIMITERS: usize = 4;
+    let mut found = Vec::new();
+    for byte in value {
+        if (*byte == b' ' || byte.is_ascii_punctuation()) && found.len() < MAX_DELIMITERS && !found.contains(byte) {
+            found.push(*byte);
+        }
+    }
+    found
 }
 
 fn fits_in_quotes(value: &[u8]) -> bool {

@@ -7,6 +7,7 @@ pub mod id_pool;
 mod indexed_texts;
 pub mod relation;
 pub mod shape;
+mod shared_texts;
 mod text_arena;
 pub mod text_list;
 mod typed_values;
@@ -14,7 +15,7 @@ mod typed_values;
 pub use text_arena::TextSpan;
 
 use crate::error::LogStoreError;
-use crate::search_index::SearchIndexBuilder;
+use crate::search_keys::{KeyCollector, Stripes};
 use crate::short_text::are_equal;
 use block::codecs::frame::FrameCompressor;
 use block::codecs::ints;
@@ -29,8 +30,10 @@ use typed_values::{TypedValues, detect_form};
 
 pub const KIND_CONSTANT: u8 = 0;
 pub const KIND_TYPED: u8 = 1;
-pub const KIND_DICTIONARY: u8 = 2;
+/// Up to version 5.
+pub const KIND_SMALL_DICTIONARY: u8 = 2;
 pub const KIND_TEXTS: u8 = 3;
+pub const KIND_DICTIONARY: u8 = 4;
 
 /// Collects and encodes the values of a column. Buffers are reused for the next row group.
 #[derive(Default)]
@@ -52,8 +55,11 @@ pub struct ColumnEncoder {
 /// What the columns of a row group share.
 #[derive(Default)]
 pub struct SharedBuffers {
-    /// `None` if the row group gets no search index.
-    pub index: Option<SearchIndexBuilder>,
+    /// `None` if the row group gets no keys.
+    pub keys: Option<KeyCollector>,
+    pub page_count: usize,
+    /// Whether the format can store them.
+    pub has_dictionaries: bool,
     pub scratch: Vec<u8>,
     distinct: TextDictionary,
 }
@@ -72,14 +78,17 @@ enum ColumnState {
 /// An encoded column.
 pub struct EncodedColumn {
     pub descriptor: Vec<u8>,
-    /// The packed entries of a dictionary.
-    pub dictionary: Option<Vec<u8>>,
+    /// The sealed chunks of its dictionary, if it has one.
+    pub dictionary: Vec<u8>,
     /// One per page, or none.
     pub pages: Vec<Vec<u8>>,
 }
 
-/// A dictionary below this size is kept even if most values are distinct.
-const SMALL_DICTIONARY_LEN: usize = 256;
+/// Paths, users and addresses have long tails, so their first thousands of values are mostly distinct. Only after this
+/// many does a column show whether looking them up is worth its time.
+const MIN_JUDGED_VALUES: usize = 8192;
+/// A dictionary of this size must save at least half of the values, because it doubles their memory.
+const LARGE_DICTIONARY_BYTES: usize = 6 << 20;
 
 impl ColumnEncoder {
     pub fn clear(&mut self) {
@@ -117,10 +126,13 @@ impl ColumnEncoder {
         shared: &mut SharedBuffers,
         compressor: &mut FrameCompressor,
     ) -> Result<(), LogStoreError> {
+        let SharedBuffers { keys, page_count, has_dictionaries, scratch, distinct } = shared;
+        if self.state == ColumnState::Dictionary && (!*has_dictionaries || self.has_poor_dictionary()) {
+            self.convert_to_texts();
+        }
         if self.state != ColumnState::Texts {
             return Ok(());
         }
-        let SharedBuffers { index, scratch, distinct } = shared;
         let packed_values = self.page_ends[..self.text_pages.len()].last().copied().unwrap_or(0);
         let mut start = 0;
         for page in self.text_pages.len()..self.page_ends.len() {
@@ -132,8 +144,10 @@ impl ColumnEncoder {
             }
 
             let texts = text_list::pack_page(values, distinct, compressor, scratch, &mut self.text_pages[page])?;
-            if let Some(index) = index {
-                texts.iter().for_each(|text| index.add_text(text, Some(page)));
+            if let Some(keys) = keys {
+                for text in &texts {
+                    keys.add_text(text, Stripes::of_page(page, *page_count));
+                }
             }
             if self.text_shape != Some(ValueShape::UNKNOWN) {
                 self.text_shape = self.text_shape.into_iter().chain([ValueShape::of(texts)]).reduce(ValueShape::union);
@@ -222,19 +236,20 @@ impl ColumnEncoder {
             self.codes.push(code);
         }
         self.typed.clear();
-        self.abandon_poor_dictionary();
     }
 
     fn extend_dictionary(&mut self, raw: &[u8], spans: &[TextSpan]) {
         self.codes.extend(spans.iter().map(|span| self.dictionary.intern(&raw[span.0 as usize..span.1 as usize])));
-        self.abandon_poor_dictionary();
     }
 
-    fn abandon_poor_dictionary(&mut self) {
-        let entries = self.dictionary.len();
-        if entries < SMALL_DICTIONARY_LEN || entries * 3 <= self.codes.len() {
-            return;
-        }
+    fn has_poor_dictionary(&self) -> bool {
+        let repeats = self.codes.len() - self.dictionary.len();
+        let is_large = self.dictionary.text_bytes() >= LARGE_DICTIONARY_BYTES;
+        self.codes.len() >= MIN_JUDGED_VALUES && repeats < self.codes.len() / 16
+            || is_large && repeats < self.codes.len() / 2
+    }
+
+    fn convert_to_texts(&mut self) {
         self.state = ColumnState::Texts;
         for code in &self.codes {
             self.text_values.push(self.dictionary.get(*code));
@@ -267,13 +282,15 @@ impl ColumnEncoder {
             ColumnState::Empty | ColumnState::Constant => {
                 let mut descriptor = vec![KIND_CONSTANT];
                 varint::put_bytes(&mut descriptor, &self.constant);
-                Ok(EncodedColumn { descriptor, dictionary: None, pages: Vec::new() })
+                Ok(EncodedColumn { descriptor, dictionary: Vec::new(), pages: Vec::new() })
             }
             ColumnState::Typed(form) => self.encode_typed(form, relations),
             ColumnState::Dictionary => self.encode_dictionary(compressor, scratch),
-            ColumnState::Texts => {
-                Ok(EncodedColumn { descriptor: vec![KIND_TEXTS], dictionary: None, pages: self.text_pages.clone() })
-            }
+            ColumnState::Texts => Ok(EncodedColumn {
+                descriptor: vec![KIND_TEXTS],
+                dictionary: Vec::new(),
+                pages: self.text_pages.clone(),
+            }),
         }
     }
 
@@ -335,26 +352,7 @@ impl ColumnEncoder {
         if pages.iter().all(Vec::is_empty) {
             pages.clear();
         }
-        Ok(EncodedColumn { descriptor, dictionary: None, pages })
-    }
-
-    fn encode_dictionary(
-        &self,
-        compressor: &mut FrameCompressor,
-        scratch: &mut Vec<u8>,
-    ) -> Result<EncodedColumn, LogStoreError> {
-        // Frequent entries get small numbers.
-        let mut counts = vec![0u32; self.dictionary.len()];
-        self.codes.iter().for_each(|code| counts[*code as usize] += 1);
-        let (order, ranks) = dictionary::rank_by_frequency(&counts);
-        let codes: Vec<i64> = self.codes.iter().map(|code| ranks[*code as usize]).collect();
-        let encoded = ints::encode(&codes, &self.page_ends)?;
-        let mut descriptor = vec![KIND_DICTIONARY];
-        varint::put_varint(&mut descriptor, order.len() as u64);
-        varint::put_bytes(&mut descriptor, &encoded.descriptor);
-        let mut dictionary = Vec::new();
-        text_list::pack(order.iter().map(|code| self.dictionary.get(*code)), compressor, scratch, &mut dictionary)?;
-        Ok(EncodedColumn { descriptor, dictionary: Some(dictionary), pages: encoded.pages })
+        Ok(EncodedColumn { descriptor, dictionary: Vec::new(), pages })
     }
 }
 
@@ -388,13 +386,16 @@ mod tests {
         for spans in spans.chunks(20) {
             column.extend(raw.as_bytes(), spans, &mut pool);
         }
+        column.end_page(1);
+        let mut shared = SharedBuffers { has_dictionaries: true, ..SharedBuffers::default() };
+        column.pack_texts(&mut shared, &mut FrameCompressor::new().expect("a context")).expect("packs");
         column.state
     }
 
     #[test]
     fn column_kinds_are_detected() {
         let check = |make: fn(u64) -> String, want: ColumnState| {
-            let values: Vec<String> = (0..1000).map(|n| make(n * 7919 % 1000)).collect();
+            let values: Vec<String> = (0..9000).map(|n| make(n * 7919 % 9000)).collect();
             assert_eq!(state_of(&values), want, "{}", values[1]);
         };
         check(|_| "same".into(), ColumnState::Constant);
@@ -406,8 +407,9 @@ mod tests {
         check(|n| format!("{:08x}-17b5-42bc-9a51-3cd422cab7a1", n * 99_991), ColumnState::Typed(ValueForm::Uuid));
         check(|n| ["GET", "POST", "PUT"][n as usize % 3].into(), ColumnState::Dictionary);
         check(|n| format!("/a/{}/{}", n, n * n), ColumnState::Texts);
+        check(|n| format!("/a/{}/{}", n % 8000, n % 8000 * 7), ColumnState::Dictionary);
         check(|n| if n == 5 { "-".into() } else { n.to_string() }, ColumnState::Typed(ValueForm::Int));
-        check(|n| if n % 9 == 5 { "x".repeat(n as usize % 5) } else { n.to_string() }, ColumnState::Texts);
+        check(|n| if n % 9 == 5 { "x".repeat(n as usize % 5) } else { n.to_string() }, ColumnState::Dictionary);
         check(|n| format!("req{:04x}", n * 48271 % 65536), ColumnState::Texts);
         check(|n| format!("req_{:04x}", n * 48271 % 65536), ColumnState::Typed(ValueForm::Hex(4)));
     }

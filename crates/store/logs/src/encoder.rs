@@ -2,17 +2,20 @@
 
 use crate::annotator::{AnnotatorFactory, MAX_UNSUMMARIZED_ROWS, RowAnnotator};
 use crate::error::LogStoreError;
+use crate::format::LogFormat;
 use crate::group_rows::GroupRows;
 use crate::head::{EncodedBatches, TenantBatches};
-use crate::index::{DATA_SECTION, INDEX_SECTION, LogPartIndex, PerSection, ROW_GROUP_SECTIONS, RowGroupEntry};
+use crate::index::{
+    DATA_SECTION, GroupBody, INDEX_SECTION, LogPartIndex, PerSection, ROW_GROUP_SECTIONS, RowGroupEntry,
+};
 use crate::reader::LogPartReader;
-use crate::row_group::{self, EncoderBuffers, SectionBuffers};
+use crate::row_group::{self, EncoderBuffers, GroupFormat, SectionBuffers};
 use crate::settings::LogStoreSettings;
 use crate::sorted_streams::SortedStreams;
 use crate::summary_section::SummarySectionBuilder;
 use block::codecs::frame::FrameCompressor;
 use block::{MemorySections, TenantPart};
-use model::{Labels, PackedLabels, TenantId, TimeRange, lock};
+use model::{LabelSets, TenantId, TimeRange, lock};
 use std::sync::{Arc, Mutex};
 
 /// Buffers and learned templates, reused for every row group and tenant of a flush or merge.
@@ -79,22 +82,24 @@ impl LogEncoder {
         &mut self,
         batches: &TenantBatches,
         settings: &LogStoreSettings,
+        format: LogFormat,
         annotator: Option<AnnotatorFactory>,
     ) -> Result<TenantPart, LogStoreError> {
         let all = batches.slice(0..batches.len());
         let bytes: u64 = all.clone().map(|batch| u64::from(batch.body_len)).sum();
         let streams = SortedStreams::of_batches(&batches.streams, all)?;
-        let mut builder = LogPartBuilder::with_streams(settings, annotator, &streams);
-        // A vector that grows by doubling is copied and briefly held twice. Reserved pages that are never touched cost
-        // nothing.
-        builder.sections.get_mut(DATA_SECTION).reserve((bytes / TYPICAL_COMPRESSION_RATIO) as usize);
+        let mut builder = LogPartBuilder::new(settings, format, annotator, streams.labels());
+        builder.reserve(bytes / TYPICAL_COMPRESSION_RATIO);
         let parts = {
             let mut progress = batches.progress();
             progress.is_flushed = true;
             progress.parts.clone()
         };
         for group in batches.groups() {
-            match parts.find(&group) {
+            match parts
+                .find(&group)
+                .filter(|encoded| encoded.entry.as_ref().is_none_or(|entry| has_format(entry, format)))
+            {
                 Some(encoded) => builder.copy_row_group(encoded, &streams),
                 None => {
                     self.rows.load_batches(batches.slice(group), &batches.streams, &streams)?;
@@ -104,6 +109,10 @@ impl LogEncoder {
         }
         builder.finish(&batches.tenant, self)
     }
+}
+
+fn has_format(entry: &RowGroupEntry, format: LogFormat) -> bool {
+    matches!(entry.body, GroupBody::Columns { .. }) == (format == LogFormat::Columns)
 }
 
 /// A part that is being encoded.
@@ -117,8 +126,15 @@ pub struct LogPartBuilder {
 }
 
 impl LogPartBuilder {
-    pub fn new(settings: &LogStoreSettings, annotator: Option<AnnotatorFactory>) -> LogPartBuilder {
-        let index = LogPartIndex { page_rows: settings.page_rows.max(1), ..LogPartIndex::default() };
+    /// `streams` are sorted.
+    pub fn new(
+        settings: &LogStoreSettings,
+        format: LogFormat,
+        annotator: Option<AnnotatorFactory>,
+        streams: Arc<LabelSets>,
+    ) -> LogPartBuilder {
+        let page_rows = settings.page_rows.max(1);
+        let index = LogPartIndex { version: format.version(), page_rows, streams, ..LogPartIndex::default() };
         LogPartBuilder {
             index,
             sections: SectionBuffers::default(),
@@ -129,33 +145,9 @@ impl LogPartBuilder {
         }
     }
 
-    pub fn with_streams(
-        settings: &LogStoreSettings,
-        annotator: Option<AnnotatorFactory>,
-        streams: &SortedStreams,
-    ) -> LogPartBuilder {
-        let mut builder = LogPartBuilder::new(settings, annotator);
-        builder.index.streams = streams.labels();
-        builder
-    }
-
     /// Keeps the summary even if the part is small, because a flush may copy it into a larger one.
     pub fn for_head(self) -> LogPartBuilder {
         LogPartBuilder { is_head_part: true, ..self }
-    }
-
-    /// Returns the number of a stream. It must sort after all streams added before, or be the last of them.
-    pub fn add_stream(&mut self, labels: &Labels) -> Result<u32, LogStoreError> {
-        let labels = labels.as_packed();
-        if self.index.streams.last() != Some(labels) && !Arc::make_mut(&mut self.index.streams).push(labels) {
-            return Err(LogStoreError::label_sets_too_large());
-        }
-        Ok(self.index.streams.len() as u32 - 1)
-    }
-
-    /// Returns the labels of a stream by its number.
-    pub fn labels(&self, stream: u32) -> Option<PackedLabels<'_>> {
-        self.index.streams.get(stream as usize)
     }
 
     /// Encodes the encoder's rows as a row group, if there are any.
@@ -165,22 +157,21 @@ impl LogPartBuilder {
             return Ok(());
         }
         let lengths = self.sections.lengths();
-        let group = row_group::encode_row_group(
+        let mut group = row_group::encode_row_group(
             rows,
             &self.index.streams,
-            self.index.page_rows,
+            GroupFormat { format: self.index.format(), page_rows: self.index.page_rows },
             buffers,
             compressor,
             self.annotator.as_deref_mut(),
             &mut self.sections,
         )?;
+        group.checksum = self.sections.checksum_since(&lengths);
         let summary = self.annotator.as_mut().and_then(|annotator| annotator.take_summary());
         self.summaries.add_group(group.rows, summary.as_deref(), compressor)?;
 
         if self.verify {
-            let page_rows = self.index.page_rows;
-            let streams = self.index.streams.clone();
-            let index = LogPartIndex { page_rows, streams, groups: vec![group.clone()], ..LogPartIndex::default() };
+            let index = LogPartIndex { streams: self.index.streams.clone(), groups: vec![group.clone()], ..self.index };
             LogPartReader::from_index(index, Arc::new(self.sections.copy_since(&lengths)), lengths)
                 .compare_rows(rows)?;
         }
@@ -197,6 +188,61 @@ impl LogPartBuilder {
             self.index.groups.push(entry.with_streams(|id| streams.known_rank(id)));
             self.summaries.copy_group(entry.rows, &encoded.part);
         }
+    }
+
+    /// Appends a row group of a stored part with the same format and pages. `streams` has the new number of each of that
+    /// part's streams. Returns false, and appends nothing, if its bytes are damaged.
+    pub fn copy_stored_group(
+        &mut self,
+        reader: &LogPartReader,
+        group: usize,
+        streams: &[u32],
+        encoder: &mut LogEncoder,
+    ) -> Result<bool, LogStoreError> {
+        let entry = &reader.index().groups[group];
+        let lengths = self.sections.lengths();
+        for kind in ROW_GROUP_SECTIONS {
+            self.sections.get_mut(kind).extend_from_slice(&reader.read_section(kind, entry.extent(kind))?);
+        }
+        let version = self.annotator.as_ref().map(|annotator| annotator.summary_version());
+        let summary = match version.map(|version| reader.summary_columns(group, version)).transpose() {
+            Ok(summary) if self.sections.checksum_since(&lengths) == entry.checksum => summary.flatten(),
+            Ok(_) | Err(LogStoreError::Corrupt { .. }) => {
+                drop(self.sections.split_off(lengths));
+                return Ok(false);
+            }
+            Err(error) => return Err(error),
+        };
+        self.summaries.add_group(entry.rows, summary.as_deref(), &mut encoder.compressor)?;
+        self.index.groups.push(entry.with_streams(|stream| streams[stream as usize]));
+        Ok(true)
+    }
+
+    /// Reserves memory for DATA. A vector that grows by doubling is copied and briefly held twice, while reserved pages
+    /// that are never touched cost nothing.
+    pub fn reserve(&mut self, data_bytes: u64) {
+        self.sections.get_mut(DATA_SECTION).reserve(data_bytes as usize);
+    }
+
+    /// Records that no two row groups have the same row, and removes the streams that none has.
+    pub fn finish_merge(mut self, tenant: &TenantId, encoder: &mut LogEncoder) -> Result<TenantPart, LogStoreError> {
+        let mut numbers = vec![None; self.index.streams.len()];
+        for run in self.index.groups.iter().flat_map(|group| &group.runs) {
+            numbers[run.stream as usize] = Some(0);
+        }
+        let mut streams = LabelSets::default();
+        for (labels, number) in self.index.streams.iter().zip(&mut numbers).filter(|(_, number)| number.is_some()) {
+            *number = Some(streams.len() as u32);
+            if !streams.push(labels) {
+                return Err(LogStoreError::label_sets_too_large());
+            }
+        }
+        for run in self.index.groups.iter_mut().flat_map(|group| &mut group.runs) {
+            run.stream = numbers[run.stream as usize].unwrap_or(0);
+        }
+        self.index.streams = Arc::new(streams);
+        self.index.is_merged = true;
+        self.finish(tenant, encoder)
     }
 
     pub fn last_group(&self) -> Option<&RowGroupEntry> {
@@ -234,6 +280,12 @@ impl LogPartBuilder {
 }
 
 impl SectionBuffers {
+    /// Returns the checksum of what was appended since `lengths` was taken.
+    fn checksum_since(&self, lengths: &PerSection<u64>) -> u32 {
+        let tails = ROW_GROUP_SECTIONS.map(|kind| &self.get(kind)[*lengths.get(kind) as usize..]);
+        tails.into_iter().fold(0, crc32c::crc32c_append)
+    }
+
     /// Copies what was appended since `lengths` was taken.
     fn copy_since(&self, lengths: &PerSection<u64>) -> MemorySections {
         let tail = |kind: u8| (kind, self.get(kind)[*lengths.get(kind) as usize..].to_vec().into());

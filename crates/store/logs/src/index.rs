@@ -1,9 +1,9 @@
 //! The index of one tenant's part: its streams, and the position of each row group.
 
 use crate::error::LogStoreError;
+use crate::format::LogFormat;
 use crate::group_rows::GroupRun;
 use crate::row_counts::CountInterval;
-use crate::search_index::IndexContents;
 use block::codecs::frame::{self, FrameCompressor};
 use encoding::cursor::ByteCursor;
 use encoding::varint;
@@ -15,7 +15,6 @@ use std::sync::Arc;
 pub const INDEX_SECTION: u8 = 1;
 pub const TIMES_SECTION: u8 = 2;
 pub const DATA_SECTION: u8 = 3;
-pub const FILTERS_SECTION: u8 = 4;
 pub const IDS_SECTION: u8 = 5;
 pub const COUNTS_SECTION: u8 = 6;
 pub const SEARCH_SECTION: u8 = 8;
@@ -24,10 +23,9 @@ pub const METADATA_COUNTS_SECTION: u8 = 10;
 pub const LENGTHS_SECTION: u8 = 11;
 
 /// The sections that contain data of every row group.
-pub const ROW_GROUP_SECTIONS: [u8; 9] = [
+pub const ROW_GROUP_SECTIONS: [u8; 8] = [
     TIMES_SECTION,
     DATA_SECTION,
-    FILTERS_SECTION,
     IDS_SECTION,
     COUNTS_SECTION,
     SEARCH_SECTION,
@@ -55,13 +53,16 @@ fn position_of(kind: u8) -> usize {
 }
 
 /// The newest format version. Version 1 has no row counts, version 2 has them per second only. Up to version 3, row
-/// counts are in TIMES and ids in DATA. Up to version 4, the ids are one frame.
-pub const FORMAT_VERSION: u8 = 5;
+/// counts are in TIMES and ids in DATA. Up to version 4, the ids are one frame. Up to version 5, a row group is
+/// stored page by page.
+pub const FORMAT_VERSION: u8 = LogFormat::Columns.version();
 
 #[derive(Debug, PartialEq)]
 pub struct LogPartIndex {
     pub version: u8,
     pub page_rows: u32,
+    /// Whether a merge wrote it. No two of its row groups then have the same row.
+    pub is_merged: bool,
     /// Sorted.
     pub streams: Arc<LabelSets>,
     pub groups: Vec<RowGroupEntry>,
@@ -74,21 +75,19 @@ pub struct RowGroupEntry {
     pub raw_bytes: u64,
     /// In the order of streams, each at most once.
     pub runs: Vec<GroupRun>,
-    /// DATA: templates and columns.
+    /// DATA: describes templates and columns.
     pub header: Range<u64>,
-    /// DATA: dictionaries; before version 4, the id pool comes first.
-    pub dictionaries: Range<u64>,
+    /// DATA: follows the header.
+    pub body: GroupBody,
     /// IDS: the id pool.
     pub ids: Range<u64>,
-    /// DATA: columns, one range per page.
-    pub pages: Vec<Range<u64>>,
     /// TIMES: one range per page.
     pub times: Vec<Range<u64>>,
-    /// FILTERS: only older releases wrote one.
-    pub filter: Range<u64>,
-    /// SEARCH: empty if there is no search index.
-    pub search_index: Range<u64>,
-    pub index_contents: IndexContents,
+    /// SEARCH: empty if there is no table of keys.
+    pub key_table: Range<u64>,
+    pub key_directory_len: u32,
+    /// Of all these ranges, in the order of [`ROW_GROUP_SECTIONS`]. It lets a merge copy them without decoding.
+    pub checksum: u32,
     /// CLASSES: empty if there are none.
     pub classes: Range<u64>,
     /// LENGTHS: empty if they are not stored.
@@ -99,17 +98,57 @@ pub struct RowGroupEntry {
     pub row_counts: [Range<u64>; CountInterval::ALL.len()],
 }
 
+#[derive(Debug, PartialEq, Clone)]
+pub enum GroupBody {
+    /// Before version 4, the id pool comes before the dictionaries.
+    Pages { dictionaries: Range<u64>, pages: Vec<Range<u64>> },
+    /// The template numbers of all channels, then each column.
+    Columns { templates: Range<u64>, columns: Range<u64> },
+}
+
+impl Default for GroupBody {
+    fn default() -> GroupBody {
+        GroupBody::Columns { templates: 0..0, columns: 0..0 }
+    }
+}
+
 impl RowGroupEntry {
     pub fn times(&self) -> TimeRange {
         self.runs.iter().fold(TimeRange::EMPTY, |all, run| all.union(run.times))
     }
 
-    /// The section and range of the search index, or else of the filter of words.
-    pub fn key_filter(&self) -> (u8, Range<u64>) {
-        if self.search_index.is_empty() {
-            (FILTERS_SECTION, self.filter.clone())
-        } else {
-            (SEARCH_SECTION, self.search_index.clone())
+    pub fn page_count(&self) -> usize {
+        self.times.len()
+    }
+
+    pub fn data_bytes(&self) -> u64 {
+        let extent = self.extent(DATA_SECTION);
+        extent.end - extent.start
+    }
+
+    /// The header, and what every reader of lines needs next.
+    pub fn front(&self) -> Range<u64> {
+        match &self.body {
+            GroupBody::Pages { dictionaries: next, .. } | GroupBody::Columns { templates: next, .. } => {
+                self.header.start..next.end
+            }
+        }
+    }
+
+    /// Returns all its bytes in a section, as they lie from version 4 on.
+    pub fn extent(&self, kind: u8) -> Range<u64> {
+        let span = |ranges: &[Range<u64>]| ranges.first().zip(ranges.last()).map_or(0..0, |(a, b)| a.start..b.end);
+        match (kind, &self.body) {
+            (DATA_SECTION, GroupBody::Pages { pages, .. }) => self.header.start..span(pages).end.max(self.front().end),
+            (DATA_SECTION, GroupBody::Columns { columns, .. }) => self.header.start..columns.end,
+            (TIMES_SECTION, _) => span(&self.times),
+            (IDS_SECTION, _) => self.ids.clone(),
+            (COUNTS_SECTION, _) if !self.counts_metadata => span(&self.row_counts),
+            (METADATA_COUNTS_SECTION, _) if self.counts_metadata => span(&self.row_counts),
+            (SEARCH_SECTION, _) => self.key_table.clone(),
+            (CLASSES_SECTION, _) => self.classes.clone(),
+            (LENGTHS_SECTION, _) => self.line_lengths.clone(),
+            _ => 0..0,
         }
     }
 
@@ -129,11 +168,21 @@ impl RowGroupEntry {
 
 impl Default for LogPartIndex {
     fn default() -> LogPartIndex {
-        LogPartIndex { version: FORMAT_VERSION, page_rows: 0, streams: Arc::default(), groups: Vec::new() }
+        LogPartIndex {
+            version: FORMAT_VERSION,
+            page_rows: 0,
+            is_merged: false,
+            streams: Arc::default(),
+            groups: Vec::new(),
+        }
     }
 }
 
 impl LogPartIndex {
+    pub fn format(&self) -> LogFormat {
+        LogFormat::of_version(self.version)
+    }
+
     /// Returns the section with the row counts.
     pub fn row_counts_section(&self, group: &RowGroupEntry) -> u8 {
         match self.version {
@@ -146,7 +195,7 @@ impl LogPartIndex {
     /// Approximate memory use in bytes.
     pub fn memory_bytes(&self) -> usize {
         let group_bytes = |group: &RowGroupEntry| {
-            let ranges = group.pages.len() + group.times.len();
+            let ranges = group.page_count() * if self.format() == LogFormat::Pages { 2 } else { 1 };
             size_of::<RowGroupEntry>() + size_of::<GroupRun>() * group.runs.len() + size_of::<Range<u64>>() * ranges
         };
         self.streams.allocated_bytes() + self.groups.iter().map(group_bytes).sum::<usize>()
@@ -156,19 +205,24 @@ impl LogPartIndex {
         let runs: usize = self.groups.iter().map(|group| group.runs.len()).sum();
         let mut body = Vec::with_capacity(self.streams.allocated_bytes() + runs * size_of::<GroupRun>());
         varint::put_varint(&mut body, self.page_rows.into());
+        if self.format() == LogFormat::Columns {
+            body.push(self.is_merged.into());
+        }
         varint::put_varint(&mut body, self.streams.len() as u64);
         self.streams.iter().for_each(|labels| varint::put_bytes(&mut body, labels.as_str().as_bytes()));
         varint::put_varint(&mut body, self.groups.len() as u64);
         for group in &self.groups {
             group.encode(&mut body);
         }
-        // Older releases stop reading here.
-        self.groups.iter().for_each(|group| group.encode_appendix(&mut body));
+        // The first releases with version 5 stop reading here.
+        for group in &self.groups {
+            group.encode_appendix(&mut body);
+        }
         for RowGroupEntry { line_lengths, .. } in &self.groups {
             varint::put_varint(&mut body, line_lengths.end - line_lengths.start);
         }
 
-        let mut out = vec![FORMAT_VERSION];
+        let mut out = vec![self.version];
         compressor.pack(&mut out, &body)?;
         frame::seal(&mut out, 0);
         Ok(out)
@@ -185,6 +239,7 @@ impl LogPartIndex {
         let page_rows = u32::try_from(cursor.read_varint()?).ok().filter(|rows| *rows > 0);
         let page_rows = page_rows.ok_or(LogStoreError::Corrupt { why: "pages have no rows" })?;
         let mut index = LogPartIndex { version, page_rows, ..LogPartIndex::default() };
+        index.is_merged = index.format() == LogFormat::Columns && cursor.read_u8()? != 0;
         // A vector that grows by doubling is briefly held twice. Reserved pages that are never touched cost nothing.
         let count = cursor.read_count(1)?;
         let mut streams = LabelSets::with_capacity(count, cursor.len());
@@ -236,25 +291,53 @@ impl RowGroupEntry {
             varint::put_varint(out, run.times.min.wrapping_sub(base) as u64);
             varint::put_varint(out, run.times.max.wrapping_sub(run.times.min) as u64);
         }
-        let lengths =
-            [&self.header, &self.dictionaries, &self.filter].into_iter().chain(&self.pages).chain(&self.times);
+        let mut put_len = |range: &Range<u64>| varint::put_varint(out, range.end - range.start);
+        put_len(&self.header);
+        match &self.body {
+            GroupBody::Pages { dictionaries, pages } => {
+                // The second is that of FILTERS.
+                for range in [dictionaries, &(0..0)].into_iter().chain(pages) {
+                    put_len(range);
+                }
+            }
+            GroupBody::Columns { templates, columns } => {
+                put_len(templates);
+                put_len(columns);
+            }
+        }
         let row_counts = if self.counts_metadata { Default::default() } else { self.row_counts.clone() };
-        let lengths = lengths.chain(&row_counts).chain([&self.ids]);
-        lengths.for_each(|range| varint::put_varint(out, range.end - range.start));
+        for range in self.times.iter().chain(&row_counts).chain([&self.ids]) {
+            put_len(range);
+        }
     }
 
     fn encode_appendix(&self, out: &mut Vec<u8>) {
-        out.extend(self.index_contents.to_bytes());
+        match self.body {
+            GroupBody::Pages { .. } => out.extend([0; 2]),
+            GroupBody::Columns { .. } => {
+                out.extend(self.checksum.to_le_bytes());
+                out.extend(self.key_directory_len.to_le_bytes());
+            }
+        }
         out.push(self.counts_metadata.into());
-        let row_counts = self.row_counts.iter().filter(|_| self.counts_metadata);
-        let lengths = [&self.search_index, &self.classes].into_iter().chain(row_counts);
-        lengths.for_each(|range| varint::put_varint(out, range.end - range.start));
+        let row_counts = if self.counts_metadata { &self.row_counts[..] } else { &[] };
+        for range in [&self.key_table, &self.classes].into_iter().chain(row_counts) {
+            varint::put_varint(out, range.end - range.start);
+        }
     }
 
     fn decode_appendix(&mut self, cursor: &mut ByteCursor<'_>, at: &mut PerSection<u64>) -> Result<(), LogStoreError> {
-        self.index_contents = IndexContents::from_bytes([cursor.read_u8()?, cursor.read_u8()?]);
+        let has_keys = matches!(self.body, GroupBody::Columns { .. });
+        if has_keys {
+            self.checksum = u32::from_le_bytes(cursor.read_array()?);
+            self.key_directory_len = u32::from_le_bytes(cursor.read_array()?);
+        } else {
+            cursor.read_slice(2)?;
+        }
         self.counts_metadata = cursor.read_u8()? != 0;
-        self.search_index = take_range(at.get_mut(SEARCH_SECTION), cursor)?;
+        // In version 5, the section has other keys, which are not read.
+        let search = take_range(at.get_mut(SEARCH_SECTION), cursor)?;
+        self.key_table = if has_keys { search } else { 0..0 };
         self.classes = take_range(at.get_mut(CLASSES_SECTION), cursor)?;
         for counts in self.row_counts.iter_mut().filter(|_| self.counts_metadata) {
             *counts = take_range(at.get_mut(METADATA_COUNTS_SECTION), cursor)?;
@@ -294,14 +377,21 @@ impl RowGroupEntry {
         if counted != u64::from(rows) {
             return Err(LogStoreError::corrupt("the rows of the streams in a row group do not add up"));
         }
-        group.header = take_range(at.get_mut(DATA_SECTION), cursor)?;
-        group.dictionaries = take_range(at.get_mut(DATA_SECTION), cursor)?;
-        group.filter = take_range(at.get_mut(FILTERS_SECTION), cursor)?;
         let pages = rows.div_ceil(page_rows) as usize;
         if pages > cursor.len() {
             return Err(LogStoreError::corrupt("a row group has more pages than the index can hold"));
         }
-        group.pages = (0..pages).map(|_| take_range(at.get_mut(DATA_SECTION), cursor)).collect::<Result<_, _>>()?;
+        let data = at.get_mut(DATA_SECTION);
+        group.header = take_range(data, cursor)?;
+        let next = take_range(data, cursor)?;
+        group.body = match index.format() {
+            LogFormat::Pages => {
+                let _filter_len = cursor.read_varint()?;
+                let pages = (0..pages).map(|_| take_range(data, cursor)).collect::<Result<_, _>>()?;
+                GroupBody::Pages { dictionaries: next, pages }
+            }
+            LogFormat::Columns => GroupBody::Columns { templates: next, columns: take_range(data, cursor)? },
+        };
         group.times = (0..pages).map(|_| take_range(at.get_mut(TIMES_SECTION), cursor)).collect::<Result<_, _>>()?;
         let counts_section = index.row_counts_section(&group);
         for marks in group.row_counts.iter_mut().take(usize::from(index.version).saturating_sub(1)) {
@@ -328,17 +418,16 @@ mod tests {
                 GroupRun { stream: 2, rows: 20, times: TimeRange::new(min + 3, i64::MAX) },
             ],
             header: from..from + 10,
-            dictionaries: from + 10..from + 10,
-            pages: (0..3).map(|n| from + 10 + n * 5..from + 15 + n * 5).collect(),
+            body: GroupBody::Columns { templates: from + 10..from + 15, columns: from + 15..from + 25 },
             times: (0..3).map(|n| from / 25 * 6 + n * 2..from / 25 * 6 + 2 + n * 2).collect(),
-            search_index: 0..0,
-            index_contents: IndexContents { kinds: 0x105, longest_hex_run: 32 },
+            key_table: from / 25 * 8..from / 25 * 8 + 8,
+            key_directory_len: 5,
+            checksum: 0x0102_0304,
             classes: 0..0,
             line_lengths: from..from + 25,
             counts_metadata: false,
             row_counts: [from / 25..from / 25 + 1, from / 25 + 1..from / 25 + 1],
             ids: from / 25 * 9..from / 25 * 9 + 9,
-            filter: from / 25 * 8..from / 25 * 8 + 8,
         };
         let mut streams = LabelSets::default();
         assert!(["a", "b", "c"].iter().all(|name| streams.push((&Labels::from_pairs([("app", *name)])).into())));
@@ -366,7 +455,7 @@ mod tests {
         let mut newer = encoded;
         newer[0] = FORMAT_VERSION + 1;
         let text = LogPartIndex::decode(&newer).expect_err("is newer").to_string();
-        assert_eq!(text, "the logs of this part have format version 6; this program reads up to 5 and must be updated");
+        assert_eq!(text, "the logs of this part have format version 7; this program reads up to 6 and must be updated");
     }
 
     #[test]
@@ -374,8 +463,10 @@ mod tests {
         // Two pages.
         let mut group = RowGroupEntry { rows: index().page_rows + 1, ..RowGroupEntry::default() };
         group.runs.push(GroupRun { stream: 0, rows: group.rows, times: TimeRange::new(1, 2) });
-        (group.header, group.pages, group.times) = (0..1, vec![1..2, 2..3], vec![0..1, 1..2]);
-        let index = LogPartIndex { groups: vec![group], ..index() };
+        group.header = 0..1;
+        group.body = GroupBody::Pages { dictionaries: 1..1, pages: vec![1..2, 2..3] };
+        group.times = vec![0..1, 1..2];
+        let index = LogPartIndex { version: 5, groups: vec![group], ..index() };
         let mut compressor = FrameCompressor::new().expect("a context");
         let encoded = index.encode(&mut compressor).expect("encodes");
         let body = frame::unpack(&frame::open(&encoded).expect("whole")[1..]).expect("unpacks");

@@ -3,8 +3,9 @@
 //!
 //! Most lines have the same template as one of the last lines, so the splitter compares a line with these first.
 //!
-//! Templates share columns: those of equal names always, and the others unless the template is frequent. Each column
-//! has a fixed cost in each page, which a few values would not pay for.
+//! Templates share columns. Slots of equal names always have one. Other slots have one with those that follow the same
+//! beginning of a line, if that is frequent. The rest are pooled by the kind of their values, because each column has a
+//! fixed cost in each page.
 
 mod json;
 pub mod template;
@@ -14,7 +15,7 @@ use crate::column::{ColumnEncoder, TextSpan, id_pool::IdPool};
 use hashbrown::HashMap;
 use json::NestedObjects;
 use template::{LearnedTemplate, SlotKind, TemplateDraft};
-use words::{TextSkeletons, mix_hash};
+use words::TextSkeletons;
 
 /// Splits the lines of one row group after the other. Keeps templates and buffers in between.
 pub struct LineSplitter {
@@ -34,6 +35,8 @@ pub struct LineSplitter {
     draft: TemplateDraft,
     spans: Vec<TextSpan>,
     // State of the current row group:
+    /// How many of the sampled lines have each beginning.
+    sampled_beginnings: HashMap<u64, u32>,
     epoch: u32,
     /// Templates in use, by their number in the row group. The first is `WHOLE_LINE`.
     group_templates: Vec<u32>,
@@ -55,7 +58,7 @@ pub const WHOLE_LINE: u32 = 0;
 const MAX_RECENT_TEMPLATES: usize = 6;
 /// With this many more misses than hits, a line is compared with the last template only.
 const MAX_RECENT_MISSES: u32 = 16;
-/// This many lines of a row group are sampled, and a template with `MIN_FREQUENT_SAMPLES` of them is frequent.
+/// This many lines of a row group are sampled, and a beginning with `MIN_FREQUENT_SAMPLES` of them is frequent.
 const SAMPLED_LINES: usize = 512;
 const MIN_FREQUENT_SAMPLES: u32 = 8;
 /// Until this many lines have had the same deeply nested objects, these stay whole.
@@ -85,6 +88,7 @@ impl LineSplitter {
             skipped: 0,
             draft: TemplateDraft::default(),
             spans: Vec::new(),
+            sampled_beginnings: HashMap::new(),
             epoch: 0,
             group_templates: Vec::new(),
             column_by_key: HashMap::new(),
@@ -137,6 +141,7 @@ impl LineSplitter {
         self.epoch += 1;
         self.group_templates.clear();
         self.column_by_key.clear();
+        self.sampled_beginnings.clear();
         self.columns[..self.column_count].iter_mut().for_each(ColumnEncoder::clear);
         self.column_count = 0;
         self.row_templates.clear();
@@ -148,7 +153,7 @@ impl LineSplitter {
         self.columns[0].store_as_texts();
     }
 
-    /// Finds the frequent templates among the lines of the row group, before they are added.
+    /// Finds the frequent beginnings among the lines of the row group, before they are added.
     pub fn sample_lines<'l>(&mut self, lines: impl ExactSizeIterator<Item = &'l [u8]>) {
         self.templates.iter_mut().for_each(|template| template.sampled = 0);
         let step = (lines.len() / SAMPLED_LINES).max(MIN_FREQUENT_SAMPLES as usize) | 1;
@@ -157,6 +162,11 @@ impl LineSplitter {
                 self.templates[at as usize].sampled += 1;
             }
             self.misses = 0;
+        }
+        for template in self.templates.iter().filter(|template| template.sampled > 0) {
+            for slot in template.slots.iter().filter(|slot| !slot.is_always_shared) {
+                *self.sampled_beginnings.entry(slot.beginning).or_default() += template.sampled;
+            }
         }
     }
 
@@ -231,6 +241,15 @@ impl LineSplitter {
 
     pub fn columns(&self) -> &[ColumnEncoder] {
         &self.columns[..self.column_count]
+    }
+
+    /// Returns a number for each column that is the same in other row groups.
+    pub fn column_names(&self) -> Vec<u16> {
+        let mut names = vec![0; self.column_count];
+        for (key, column) in &self.column_by_key {
+            names[*column as usize] = (key >> 48 ^ key) as u16;
+        }
+        names
     }
 
     pub fn columns_mut(&mut self) -> &mut [ColumnEncoder] {
@@ -329,8 +348,9 @@ impl LineSplitter {
         self.group_templates.push(at);
         template.columns.clear();
         for slot in &template.slots {
-            let is_shared = slot.is_always_shared || template.sampled < MIN_FREQUENT_SAMPLES;
-            let key = if is_shared { slot.key } else { mix_hash(slot.key, template.hash) };
+            let is_frequent =
+                self.sampled_beginnings.get(&slot.beginning).is_some_and(|lines| *lines >= MIN_FREQUENT_SAMPLES);
+            let key = if is_frequent { slot.beginning } else { slot.key };
             let active = &mut self.column_count;
             let columns = &mut self.columns;
             let pending = &mut self.pending_values;

@@ -1,54 +1,66 @@
-//! Merges several parts of a tenant into one. Rows are sorted by stream, then time, with ties in the order of the
-//! inputs. Of duplicate rows, the first one stays.
+//! Merges several parts of a tenant into few, without duplicates. Of equal rows, the first one stays.
 //!
-//! Every row group of every input is a sorted source. In memory are one page of lines for each source that is being
-//! read, the row group that is being filled, and the encoded part.
+//! Full row groups are copied with their keys, classes and summaries. The rows of the others are sorted together with
+//! those of their neighbours, and encoded again. Rows with equal stream and time stay in the order of the inputs.
+
+mod duplicates;
+mod sorted_rows;
 
 use crate::annotator::AnnotatorFactory;
 use crate::encoder::{LogEncoder, LogPartBuilder};
 use crate::error::LogStoreError;
-use crate::group_rows::LastRows;
-use crate::index::RowGroupEntry;
-use crate::reader::{LogPageIter, LogPartReader};
-use crate::selection::LineSelection;
+use crate::format::LogFormat;
+use crate::reader::{LayoutCache, LogPartReader};
 use crate::settings::LogStoreSettings;
 use block::TenantPart;
-use model::{Labels, LogPage, PackedLabels, TenantId, TimeRange};
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use duplicates::{DuplicateRows, find_duplicates};
+use model::{LabelSets, LogPage, PackedLabels, TenantId, TimeRange};
+use sorted_rows::SortedRows;
+use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// A part ends at this encoded size, however well its lines compress.
 const MAX_PART_BYTES: u64 = 128 << 20;
+/// A flushed row group with more streams is sorted once, so that a query for one stream reads few row groups.
+const MAX_COPIED_STREAMS: usize = 32;
+/// For the headers and dictionaries of the row groups that are read side by side.
+const LAYOUT_CACHE_BYTES: u64 = 16 << 20;
 
 /// Removes rows from a page before it is merged.
-pub type LogPageFilter = Box<dyn Fn(LogPage) -> LogPage + Send>;
+pub type LogPageFilter = Arc<dyn Fn(LogPage) -> LogPage + Send + Sync>;
 
 /// Merges parts and encodes the results one by one. Ends after an error.
 pub struct LogMerge {
     tenant: TenantId,
     settings: LogStoreSettings,
+    format: LogFormat,
     part_bytes: u64,
     range: TimeRange,
     filter: Option<LogPageFilter>,
     annotator: Option<AnnotatorFactory>,
-    sources: Vec<MergeSource>,
-    /// Sources by their next stream, smallest first, and the sources of the current stream by time.
-    by_stream: BinaryHeap<Reverse<(Labels, usize)>>,
-    by_time: BinaryHeap<Reverse<(i64, usize)>>,
-    stream: Option<Labels>,
-    /// The last stream of the previous row group, and its last rows.
-    last_rows: Option<(Labels, LastRows)>,
+    inputs: Vec<MergeInput>,
+    /// The sorted streams of all inputs.
+    streams: Arc<LabelSets>,
+    /// The row groups that are left. `None` until the first part is requested.
+    groups: Option<VecDeque<GroupId>>,
+    duplicate_rows: DuplicateRows,
+    /// The row groups that are being encoded again.
+    rewritten: Option<SortedRows>,
     duplicates: u64,
+    copied_rows: u64,
     encoder: Option<LogEncoder>,
 }
 
-/// A row group of an input.
-struct MergeSource {
+struct MergeInput {
     reader: LogPartReader,
+    /// The number of each of its streams among those of all inputs.
+    streams: Vec<u32>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct GroupId {
+    input: usize,
     group: usize,
-    pages: Option<LogPageIter>,
-    page: LogPage,
-    position: usize,
 }
 
 impl LogMerge {
@@ -61,34 +73,32 @@ impl LogMerge {
         part_bytes: u64,
         settings: &LogStoreSettings,
     ) -> Result<LogMerge, LogStoreError> {
-        let mut sources = Vec::new();
-        let mut by_stream = BinaryHeap::new();
-        for reader in inputs {
-            for (number, group) in reader.index().groups.iter().enumerate() {
-                if let Some(first) = first_stream(reader, group, range) {
-                    by_stream.push(Reverse((first, sources.len())));
-                    sources.push(MergeSource::new(reader.clone(), number));
-                }
-            }
-        }
+        let streams = join_streams(inputs)?;
+        let layouts = Arc::new(LayoutCache::new(LAYOUT_CACHE_BYTES));
+        let to_input = |reader: &LogPartReader| MergeInput {
+            reader: reader.clone().with_layout_cache(&layouts),
+            streams: reader.streams().iter().map(|labels| find_stream(&streams, labels)).collect(),
+        };
         Ok(LogMerge {
             tenant,
             settings: settings.clone(),
+            format: LogFormat::default(),
             part_bytes,
             range,
             filter: None,
             annotator: None,
-            sources,
-            by_stream,
-            by_time: BinaryHeap::new(),
-            stream: None,
-            last_rows: None,
+            inputs: inputs.iter().map(to_input).collect(),
+            streams: Arc::new(streams),
+            groups: None,
+            duplicate_rows: DuplicateRows::new(),
+            rewritten: None,
             duplicates: 0,
+            copied_rows: 0,
             encoder: Some(LogEncoder::acquire()?),
         })
     }
 
-    /// Passes every page through `filter` before it is merged.
+    /// Passes every page through `filter` before it is merged. No row group is copied then.
     pub fn with_filter(mut self, filter: LogPageFilter) -> LogMerge {
         self.filter = Some(filter);
         self
@@ -100,129 +110,127 @@ impl LogMerge {
         self
     }
 
-    /// Number of duplicate rows dropped so far.
+    /// Without this, the merge writes the newest format.
+    pub fn with_format(mut self, format: LogFormat) -> LogMerge {
+        self.format = format;
+        self
+    }
+
+    /// Number of duplicate rows dropped. It is complete after the last part.
     pub fn duplicates(&self) -> u64 {
         self.duplicates
     }
 
+    /// Number of rows so far that were not encoded again.
+    pub fn copied_rows(&self) -> u64 {
+        self.copied_rows
+    }
+
+    fn can_copy(&self, id: GroupId) -> bool {
+        let index = self.inputs[id.input].reader.index();
+        let entry = &index.groups[id.group];
+        let settings = &self.settings;
+        let has_format =
+            [index.format(), self.format] == [LogFormat::Columns; 2] && index.page_rows == settings.page_rows;
+        let is_full = entry.raw_bytes >= settings.row_group.0 / 2 || entry.rows >= settings.group_rows / 2;
+        let is_sorted = index.is_merged || entry.runs.len() <= MAX_COPIED_STREAMS;
+        let has_classes = self.annotator.is_none() || !entry.classes.is_empty();
+        let keeps_all_rows = self.filter.is_none()
+            && self.range.intersect(entry.times()) == entry.times()
+            && !self.duplicate_rows.contains_key(&id);
+        has_format && is_full && is_sorted && has_classes && keeps_all_rows
+    }
+
+    /// Returns the row groups that have rows within the range.
+    fn plan_groups(&mut self) -> Result<VecDeque<GroupId>, LogStoreError> {
+        let mut groups = VecDeque::new();
+        for (input, MergeInput { reader, .. }) in self.inputs.iter().enumerate() {
+            let entries = reader.index().groups.iter().enumerate();
+            let within = entries.filter(|(_, entry)| entry.runs.iter().any(|run| run.times.overlaps(self.range)));
+            groups.extend(within.map(|(group, _)| GroupId { input, group }));
+        }
+        // Rows that are all sorted together meet their duplicates anyway.
+        if groups.iter().any(|id| self.can_copy(*id)) {
+            self.duplicate_rows = find_duplicates(&self.inputs, self.streams.len())?;
+        }
+        Ok(groups)
+    }
+
     fn merge_part(&mut self, encoder: &mut LogEncoder) -> Result<Option<TenantPart>, LogStoreError> {
-        let mut building = LogPartBuilder::new(&self.settings, self.annotator);
-        let mut has_more = true;
-        while has_more && building.raw_bytes() < self.part_bytes && building.encoded_bytes() < MAX_PART_BYTES {
-            encoder.rows.clear();
-            has_more = self.load_row_group(encoder, &mut building)?;
-            self.drop_duplicates(encoder, &building);
-            building.add_row_group(encoder)?;
-        }
-        let part = building.finish(&self.tenant, encoder)?;
-        Ok((part.rows > 0).then_some(part))
-    }
-
-    /// Drops duplicates within the row group, and those of the last time in the row group before.
-    fn drop_duplicates(&mut self, encoder: &mut LogEncoder, building: &LogPartBuilder) {
-        let rows = &mut encoder.rows;
-        let first = rows.runs.first().and_then(|run| building.labels(run.stream));
-        let before = self.last_rows.take().filter(|(stream, _)| first == Some(stream.as_packed()));
-        let before = before.as_ref().map(|(_, rows)| rows);
-        // Must come first, because all rows of a time may be duplicates.
-        let last = rows.last_rows(before);
-        self.duplicates += rows.drop_duplicates(before) as u64;
-        self.last_rows = self.stream.clone().zip(last);
-    }
-
-    /// Fills a row group. Returns false if no rows are left after it.
-    fn load_row_group(
-        &mut self,
-        encoder: &mut LogEncoder,
-        building: &mut LogPartBuilder,
-    ) -> Result<bool, LogStoreError> {
-        let max_bytes = self.settings.row_group.as_usize();
-        let max_rows = self.settings.group_rows as usize;
-        while !encoder.rows.is_full(max_bytes, max_rows) {
-            let Some(Reverse((_, number))) = self.by_time.pop() else {
-                if self.next_stream()? {
-                    continue;
+        let mut groups = match self.groups.take() {
+            Some(groups) => groups,
+            None => self.plan_groups()?,
+        };
+        let mut part = LogPartBuilder::new(&self.settings, self.format, self.annotator, self.streams.clone());
+        part.reserve(self.estimate_data_bytes(&groups));
+        while part.raw_bytes() < self.part_bytes && part.encoded_bytes() < MAX_PART_BYTES {
+            if let Some(mut rows) = self.rewritten.take() {
+                match rows.load_row_group(&mut encoder.rows, &self.streams, &self.settings)? {
+                    true => self.rewritten = Some(rows),
+                    false => self.duplicates += rows.duplicates,
                 }
-                return Ok(false);
-            };
-            let Some(labels) = &self.stream else { return Ok(false) };
-            let source = &mut self.sources[number];
-            let end = source.end_before(number, self.by_time.peek().map(|Reverse(next)| *next));
-            let stream = building.add_stream(labels)?;
-            source.position +=
-                encoder.rows.append_page(stream, &source.page, source.position..end, max_bytes, max_rows);
-            self.requeue(number)?;
-        }
-        Ok(true)
-    }
+                part.add_row_group(encoder)?;
+                continue;
+            }
 
-    /// Starts the next stream. Returns false if there is none.
-    fn next_stream(&mut self) -> Result<bool, LogStoreError> {
-        let Some(Reverse((labels, _))) = self.by_stream.peek() else { return Ok(false) };
-        let labels = labels.clone();
-        if self.stream.as_ref().is_some_and(|last| *last >= labels) {
-            return Err(LogStoreError::corrupt("the streams of a part are not sorted"));
-        }
-        self.stream = Some(labels.clone());
-        while self.by_stream.peek().is_some_and(|Reverse((next, _))| *next == labels) {
-            let Some(Reverse((_, number))) = self.by_stream.pop() else { break };
-            self.requeue(number)?;
-        }
-        Ok(true)
-    }
-
-    /// Puts a source back into the queue of its next row.
-    fn requeue(&mut self, number: usize) -> Result<(), LogStoreError> {
-        let source = &mut self.sources[number];
-        if !source.load_page(self.range, self.filter.as_ref())? {
-            source.page = LogPage::new(Labels::empty());
-            source.pages = None;
-        } else if self.stream.as_ref() == Some(&source.page.labels) {
-            self.by_time.push(Reverse((source.page.times[source.position], number)));
-        } else {
-            self.by_stream.push(Reverse((source.page.labels.clone(), number)));
-        }
-        Ok(())
-    }
-}
-
-/// Returns the first stream of a row group that has rows within the range.
-fn first_stream(reader: &LogPartReader, group: &RowGroupEntry, range: TimeRange) -> Option<Labels> {
-    let run = group.runs.iter().find(|run| run.times.overlaps(range))?;
-    reader.streams().get(run.stream as usize).map(PackedLabels::to_labels)
-}
-
-impl MergeSource {
-    fn new(reader: LogPartReader, group: usize) -> MergeSource {
-        MergeSource { reader, group, pages: None, page: LogPage::new(Labels::empty()), position: 0 }
-    }
-
-    /// Loads the next page if needed. Returns false if no rows are left.
-    fn load_page(&mut self, range: TimeRange, filter: Option<&LogPageFilter>) -> Result<bool, LogStoreError> {
-        let pages = self.pages.get_or_insert_with(|| {
-            self.reader.group_pages(self.group, &LineSelection { range, ..LineSelection::all() })
-        });
-        while self.position >= self.page.len() {
-            match pages.next() {
-                Some(page) => {
-                    self.page = match filter {
-                        Some(filter) => filter(page?),
-                        None => page?,
-                    };
-                    self.position = 0;
-                }
-                None => return Ok(false),
+            let Some(next) = groups.pop_front() else { break };
+            let MergeInput { reader, streams } = &self.inputs[next.input];
+            if self.can_copy(next) && part.copy_stored_group(reader, next.group, streams, encoder)? {
+                self.copied_rows += u64::from(reader.index().groups[next.group].rows);
+            } else {
+                self.begin_rewrite(next, &mut groups);
             }
         }
-        Ok(true)
+
+        self.groups = Some(groups);
+        let part = part.finish_merge(&self.tenant, encoder)?;
+        Ok(if part.rows > 0 { Some(part) } else { None })
     }
 
-    /// Returns the end of the rows that come before the next row of all other sources. Includes at least one row.
-    fn end_before(&self, number: usize, other: Option<(i64, usize)>) -> usize {
-        let Some(other) = other else { return self.page.len() };
-        let before = self.page.times[self.position..].partition_point(|time| (*time, number) < other);
-        self.position + before.max(1)
+    fn estimate_data_bytes(&self, groups: &VecDeque<GroupId>) -> u64 {
+        let extents = groups.iter().map(|id| self.inputs[id.input].reader.index().groups[id.group].data_bytes());
+        extents.sum::<u64>().min(MAX_PART_BYTES + MAX_PART_BYTES / 8)
     }
+
+    /// Takes the row groups after `first` up to the next one that can be copied.
+    fn begin_rewrite(&mut self, first: GroupId, later: &mut VecDeque<GroupId>) {
+        let count = later.iter().take_while(|id| !self.can_copy(**id)).count();
+        let mut rows = SortedRows::new(self.range, self.filter.clone());
+        for id in [first].into_iter().chain(later.drain(..count)) {
+            rows.add_group(
+                &self.inputs[id.input].reader,
+                id.group,
+                self.duplicate_rows.remove(&id).unwrap_or_default(),
+            );
+        }
+        self.rewritten = Some(rows);
+    }
+}
+
+fn join_streams(inputs: &[LogPartReader]) -> Result<LabelSets, LogStoreError> {
+    let mut all: Vec<PackedLabels<'_>> = inputs.iter().flat_map(|reader| reader.streams().iter()).collect();
+    all.sort();
+    all.dedup();
+    let mut streams = LabelSets::default();
+    if all.into_iter().all(|labels| streams.push(labels)) {
+        Ok(streams)
+    } else {
+        Err(LogStoreError::label_sets_too_large())
+    }
+}
+
+/// Returns the position of a label set among sorted ones that include it.
+fn find_stream(streams: &LabelSets, labels: PackedLabels<'_>) -> u32 {
+    let mut candidates = 0..streams.len();
+    while !candidates.is_empty() {
+        let middle = candidates.start.midpoint(candidates.end);
+        if streams.get(middle) < Some(labels) {
+            candidates.start = middle + 1;
+        } else {
+            candidates.end = middle;
+        }
+    }
+    candidates.start as u32
 }
 
 impl Iterator for LogMerge {

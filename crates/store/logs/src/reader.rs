@@ -4,38 +4,40 @@ mod channel;
 mod column;
 mod column_values;
 mod damage;
-mod filter_lookup;
+mod dictionary;
+mod group_data;
+mod group_layout;
 mod group_schema;
 mod id_pool;
 mod index_search;
 mod layout_cache;
 mod lines;
 mod outdated_levels;
+mod page_region;
 mod pages;
 mod row_group;
 mod row_part;
 mod runs;
 mod search;
+mod sizes;
+mod stored_keys;
 mod summaries;
 
 use crate::error::LogStoreError;
 use crate::group_rows::GroupRows;
-use crate::index::{
-    CLASSES_SECTION, DATA_SECTION, IDS_SECTION, INDEX_SECTION, LENGTHS_SECTION, LogPartIndex, PerSection,
-    RowGroupEntry, TIMES_SECTION,
-};
+use crate::index::{INDEX_SECTION, LogPartIndex, PerSection, RowGroupEntry, TIMES_SECTION};
 use crate::row_counts::CountInterval;
 use crate::selection::{LineSelection, RowQuota};
 use block::PartSections;
 use block::codecs::frame;
 use block::codecs::ints;
 use bytes::Bytes;
-use filter_lookup::KnownFilters;
+use group_data::DataAccess;
 pub use layout_cache::LayoutCache;
 use layout_cache::PartLayouts;
 use model::{CompactSort, LabelSets, Labels, Matcher, PackedLabels, TimeCutoff, TimeRange};
 pub use pages::{LogPageIter, VisitedRows};
-use row_group::{ExpectedReads, RoundedTimes, RowGroupLayout, RowGroupReader};
+use row_group::RowGroupReader;
 pub use runs::{GroupTimes, StreamRun, StreamSpan};
 use std::ops::Range;
 use std::sync::Arc;
@@ -52,7 +54,6 @@ struct LogPartState {
     base: PerSection<u64>,
     /// Cache of the layouts of opened row groups.
     layouts: Option<PartLayouts>,
-    filters: Arc<KnownFilters>,
     /// The only row groups whose pages are returned, in ascending order. `None` for all.
     chosen_groups: Option<Arc<[u32]>>,
 }
@@ -69,7 +70,7 @@ impl LogPartReader {
         Ok(LogPartReader::from_index(index, sections, PerSection::default()))
     }
 
-    /// Uses a shared cache for the layouts of row groups.
+    /// Uses a shared cache for the layouts and dictionaries of row groups.
     pub fn with_layout_cache(self, cache: &Arc<LayoutCache>) -> LogPartReader {
         LogPartReader(Arc::new(LogPartState { layouts: Some(PartLayouts::new(cache)), ..LogPartState::clone(&self.0) }))
     }
@@ -96,20 +97,18 @@ impl LogPartReader {
         sections: Arc<dyn PartSections>,
         base: PerSection<u64>,
     ) -> LogPartReader {
-        let filters = Arc::new(KnownFilters::new(index.groups.len()));
         LogPartReader(Arc::new(LogPartState {
             sections,
             index: Arc::new(index),
             base,
             layouts: None,
-            filters,
             chosen_groups: None,
         }))
     }
 
     /// Approximate memory use in bytes.
     pub fn memory_bytes(&self) -> usize {
-        self.0.index.memory_bytes() + KnownFilters::max_memory_bytes(&self.0.index.groups)
+        self.0.index.memory_bytes()
     }
 
     /// All label sets, sorted.
@@ -159,6 +158,10 @@ impl LogPartReader {
 
     pub(crate) fn index(&self) -> &LogPartIndex {
         &self.0.index
+    }
+
+    pub(crate) fn read_section(&self, kind: u8, range: Range<u64>) -> Result<Bytes, LogStoreError> {
+        self.0.read(kind, range)
     }
 
     /// Returns the selected rows of one row group by stream, then time. Uses less memory, for callers that read many
@@ -276,13 +279,7 @@ impl LogPartState {
     }
 
     fn open_group(&self, group: usize) -> Result<RowGroupReader, LogStoreError> {
-        let meta = &self.index.groups[group];
-        let read = || RowGroupLayout::read(self, meta);
-        let layout = match &self.layouts {
-            Some(layouts) => layouts.get_or_read(group, read)?,
-            None => Arc::new(read()?),
-        };
-        RowGroupReader::new(self, group, layout)
+        RowGroupReader::open(self, group, DataAccess::Whole)
     }
 
     /// Announces a range that will be read.
@@ -292,42 +289,6 @@ impl LogPartState {
         }
         let base = *self.base.get(kind);
         self.sections.prefetch(kind, range.start.saturating_sub(base)..range.end.saturating_sub(base));
-    }
-
-    /// Announces that these rows of a row group will be read.
-    fn prefetch_rows(
-        &self,
-        number: usize,
-        rows: Range<u32>,
-        rounded: Option<RoundedTimes>,
-        ExpectedReads { columns, ids, classes, line_lengths }: ExpectedReads,
-    ) {
-        let group = &self.index.groups[number];
-        let pages = (rows.start / self.index.page_rows) as usize..rows.end.div_ceil(self.index.page_rows) as usize;
-        if !self.layouts.as_ref().is_some_and(|layouts| layouts.contains(number)) {
-            self.prefetch(DATA_SECTION, group.header.start..group.dictionaries.end);
-        }
-        if let Some(RoundedTimes::FromCounts(interval)) = rounded {
-            self.prefetch(self.index.row_counts_section(group), group.row_counts[interval as usize].clone());
-        }
-        if classes {
-            self.prefetch(CLASSES_SECTION, group.classes.clone());
-        }
-        if line_lengths {
-            self.prefetch(LENGTHS_SECTION, group.line_lengths.clone());
-        }
-        if ids {
-            self.prefetch(IDS_SECTION, group.ids.clone());
-        }
-        for (kind, ranges, _) in
-            [(TIMES_SECTION, &group.times, rounded.is_none()), (DATA_SECTION, &group.pages, columns)]
-                .into_iter()
-                .filter(|(.., wanted)| *wanted)
-        {
-            if let Some([first, .., last] | [first @ last]) = ranges.get(pages.clone()) {
-                self.prefetch(kind, first.start..last.end);
-            }
-        }
     }
 
     /// Replaces `times` with those of the first `count` of the `stored` rows of a page.
@@ -347,28 +308,5 @@ impl LogPartState {
     fn read_row_counts(&self, group: &RowGroupEntry, interval: CountInterval) -> Result<Vec<u8>, LogStoreError> {
         let frame = self.read(self.index.row_counts_section(group), group.row_counts[interval as usize].clone())?;
         Ok(frame::unpack(frame::open(&frame)?)?)
-    }
-
-    /// Reads the filter of a row group. Empty if there is none.
-    fn read_filter(&self, group: &RowGroupEntry) -> Result<Bytes, LogStoreError> {
-        let (section, range) = group.key_filter();
-        let frame = self.read(section, range)?;
-        if frame.is_empty() {
-            return Ok(frame);
-        }
-        let len = frame::open(&frame)?.len();
-        Ok(frame.slice(..len))
-    }
-}
-
-impl LogPartReader {
-    /// Returns the bytes that each kind of content takes, to analyse an encoding. Columns are named after the text
-    /// before their slot.
-    pub fn sizes(&self) -> Result<Vec<(String, u64)>, LogStoreError> {
-        let mut sizes = vec![("index".to_owned(), self.0.sections.len(INDEX_SECTION).unwrap_or(0))];
-        for group in 0..self.0.index.groups.len() {
-            sizes.extend(self.0.open_group(group)?.sizes(&self.0)?);
-        }
-        Ok(sizes)
     }
 }

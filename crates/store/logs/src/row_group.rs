@@ -1,16 +1,17 @@
 //! Encodes one row group: its times, the templates and columns of its lines and metadata, and what is derived from them.
 
 mod buffers;
+mod data_layout;
 
 pub use buffers::EncoderBuffers;
 
 use crate::annotator::RowAnnotator;
 use crate::column::EncodedColumn;
-use crate::column::form::ValueForm;
 use crate::column::id_pool::{IDS_PER_CHUNK, IdPool};
 use crate::column::relation::{self, NumberRelation, RelationCandidate};
 use crate::column::shape::write_shape;
 use crate::error::LogStoreError;
+use crate::format::LogFormat;
 use crate::group_rows::{GroupRows, LogRow};
 use crate::index::{
     CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, IDS_SECTION, LENGTHS_SECTION, METADATA_COUNTS_SECTION, PerSection,
@@ -20,10 +21,11 @@ use crate::line_splitter::LineSplitter;
 use crate::row_classes::encode_classes;
 use crate::row_counts::{self, CountInterval};
 use crate::row_numbers::write_row_numbers;
-use crate::search_index::SearchIndexBuilder;
+use crate::search_keys::{KeyCollector, Stripes, encode_key_table};
 use block::codecs::frame::{self, FrameCompressor};
 use block::codecs::ints;
 use buffers::MIN_COLUMNAR_BYTES;
+use data_layout::{write_column_table, write_columns, write_pages};
 use encoding::varint;
 use model::LabelSets;
 use std::collections::{BTreeSet, HashMap};
@@ -47,7 +49,7 @@ impl SectionBuffers {
     }
 
     /// Removes and returns what was appended since `lengths` was taken.
-    fn split_off(&mut self, lengths: PerSection<u64>) -> SectionBuffers {
+    pub fn split_off(&mut self, lengths: PerSection<u64>) -> SectionBuffers {
         PerSection(ROW_GROUP_SECTIONS.map(|kind| self.get_mut(kind).split_off(*lengths.get(kind) as usize)))
     }
 
@@ -56,18 +58,27 @@ impl SectionBuffers {
     }
 }
 
+/// How the row groups of a part are stored.
+#[derive(Clone, Copy)]
+pub struct GroupFormat {
+    pub format: LogFormat,
+    pub page_rows: u32,
+}
+
 /// The templates and columns of lines, or of structured metadata.
 struct EncodedChannel {
     /// The template number of each row.
     row_templates: ints::EncodedInts,
     columns: Vec<EncodedColumn>,
+    /// See [`log_columns::UsedColumns`].
+    column_names: Vec<u16>,
 }
 
-/// Encodes the rows and appends them to `out`. Small row groups have no columns, search index or classes.
+/// Encodes the rows and appends them to `out`. Small row groups have no columns, keys or classes.
 pub fn encode_row_group(
     rows: &GroupRows,
     streams: &LabelSets,
-    page_rows: u32,
+    stored: GroupFormat,
     buffers: &mut EncoderBuffers,
     compressor: &mut FrameCompressor,
     mut annotator: Option<&mut (dyn RowAnnotator + 'static)>,
@@ -75,13 +86,13 @@ pub fn encode_row_group(
 ) -> Result<RowGroupEntry, LogStoreError> {
     annotator.iter_mut().for_each(|annotator| annotator.begin_group());
     if rows.raw_bytes() < MIN_COLUMNAR_BYTES {
-        buffers.add_whole_rows(rows, page_rows, compressor)?;
-        return write_row_group(rows, page_rows, buffers, compressor, out);
+        buffers.add_whole_rows(rows, stored, compressor)?;
+        return write_row_group(rows, stored, buffers, compressor, out);
     }
 
-    let classes = buffers.split_rows(rows, streams, page_rows, compressor, annotator.as_deref_mut())?;
-    let mut group = write_smaller_form(rows, page_rows, buffers, compressor, out)?;
-    let ends = page_ends(group.rows, page_rows);
+    let classes = buffers.split_rows(rows, streams, stored, compressor, annotator.as_deref_mut())?;
+    let mut group = write_smaller_form(rows, stored, buffers, compressor, out)?;
+    let ends = page_ends(group.rows, stored.page_rows);
     if let Some(annotator) = annotator {
         group.classes = append_section(out.get_mut(CLASSES_SECTION), |out| {
             encode_classes(&annotator.take_classes(), &classes, &ends, compressor, out)
@@ -103,14 +114,14 @@ pub fn encode_row_group(
 /// Writes the split rows. If they are few, tries whole lines too, and keeps the smaller result.
 fn write_smaller_form(
     rows: &GroupRows,
-    page_rows: u32,
+    stored: GroupFormat,
     buffers: &mut EncoderBuffers,
     compressor: &mut FrameCompressor,
     out: &mut SectionBuffers,
 ) -> Result<RowGroupEntry, LogStoreError> {
     let before = out.lengths();
     let used = out.bytes();
-    let split = write_row_group(rows, page_rows, buffers, compressor, out)?;
+    let split = write_row_group(rows, stored, buffers, compressor, out)?;
     if split.raw_bytes >= MAX_TRY_BOTH_BYTES {
         return Ok(split);
     }
@@ -123,8 +134,8 @@ fn write_smaller_form(
         return Ok(split);
     }
     let split_sections = out.split_off(before);
-    buffers.add_whole_rows(rows, page_rows, compressor)?;
-    let whole = write_row_group(rows, page_rows, buffers, compressor, out)?;
+    buffers.add_whole_rows(rows, stored, compressor)?;
+    let whole = write_row_group(rows, stored, buffers, compressor, out)?;
     if out.bytes() - used < split_sections.bytes() {
         return Ok(whole);
     }
@@ -136,12 +147,12 @@ fn write_smaller_form(
 /// Encodes the rows that were added to the buffers.
 fn write_row_group(
     rows: &GroupRows,
-    page_rows: u32,
+    stored: GroupFormat,
     buffers: &mut EncoderBuffers,
     compressor: &mut FrameCompressor,
     out: &mut SectionBuffers,
 ) -> Result<RowGroupEntry, LogStoreError> {
-    let ends = page_ends(rows.rows.len() as u32, page_rows);
+    let ends = page_ends(rows.rows.len() as u32, stored.page_rows);
     let raw_bytes = rows.raw_bytes();
     let EncoderBuffers { line_splitter, metadata_splitter, pool, shared, listed_names } = buffers;
     let with_metadata = !rows.metadata.is_empty();
@@ -160,6 +171,7 @@ fn write_row_group(
         channels.push(EncodedChannel {
             row_templates: ints::encode(&ids, &ends)?,
             columns: columns.collect::<Result<_, _>>()?,
+            column_names: splitter.column_names(),
         });
     }
     let times: Vec<i64> = rows.rows.iter().map(|row| row.time).collect();
@@ -169,12 +181,15 @@ fn write_row_group(
         RowGroupEntry { rows: rows.rows.len() as u32, raw_bytes, runs: rows.runs.clone(), ..RowGroupEntry::default() };
     // A section that grows page by page is copied several times.
     let columns = channels.iter().flat_map(|channel| &channel.columns);
-    let bytes: usize = columns.flat_map(|column| column.pages.iter().chain(&column.dictionary)).map(Vec::len).sum();
+    let bytes: usize = columns.flat_map(|column| column.pages.iter().chain([&column.dictionary])).map(Vec::len).sum();
     out.get_mut(DATA_SECTION).reserve(bytes + bytes / 4);
     group.header = append_section(out.get_mut(DATA_SECTION), |out| {
         let mut header = build_header(&splitters, &channels, &times, pool);
+        if stored.format == LogFormat::Columns {
+            write_column_table(&channels, &mut header);
+        }
         if raw_bytes >= MIN_COLUMNAR_BYTES {
-            write_appendix(&splitters, listed_names.as_ref(), &mut header);
+            write_appendix(&splitters, listed_names.as_ref(), stored.format, &mut header);
         }
         compressor.pack(out, &header)?;
         frame::seal(out, 0);
@@ -190,19 +205,11 @@ fn write_row_group(
         }
         Ok(())
     })?;
-    group.dictionaries = append_section(out.get_mut(DATA_SECTION), |out| {
-        for dictionary in channels.iter().flat_map(|channel| &channel.columns).filter_map(|c| c.dictionary.as_ref()) {
-            let start = out.len();
-            out.extend_from_slice(dictionary);
-            frame::seal(out, start);
-        }
-        Ok(())
-    })?;
+    group.body = match stored.format {
+        LogFormat::Pages => write_pages(&channels, ends.len(), out.get_mut(DATA_SECTION)),
+        LogFormat::Columns => write_columns(&channels, out.get_mut(DATA_SECTION)),
+    };
     for page in 0..ends.len() {
-        group.pages.push(append_section(out.get_mut(DATA_SECTION), |out| {
-            write_page(page, &channels, out);
-            Ok(())
-        })?);
         group.times.push(append_section(out.get_mut(TIMES_SECTION), |out| {
             if let Some(bytes) = times.pages.get(page) {
                 out.extend_from_slice(bytes);
@@ -223,27 +230,46 @@ fn write_row_group(
             Ok(())
         })?;
     }
-    group.search_index = append_section(out.get_mut(SEARCH_SECTION), |out| {
-        if let Some(index) = shared.index.take()
-            && let Some((filter, contents)) = collect_keys(&splitters, pool, index).finish()
+    group.key_table = append_section(out.get_mut(SEARCH_SECTION), |out| {
+        if let Some(collector) = shared.keys.take()
+            && let Some(keys) = collect_keys(&splitters, pool, stored.page_rows, collector)
+            && let Some(table) = encode_key_table(keys)?
         {
-            group.index_contents = contents;
-            *out = filter;
-            frame::seal(out, 0);
+            group.key_directory_len = table.directory_len;
+            *out = table.bytes;
         }
         Ok(())
     })?;
     Ok(group)
 }
 
-fn collect_keys(splitters: &[&LineSplitter], pool: &IdPool, mut index: SearchIndexBuilder) -> SearchIndexBuilder {
-    let columns = || splitters.iter().flat_map(|splitter| splitter.columns());
-    index.add_pool(pool.ids(), columns().any(|column| column.has_form(ValueForm::Hex32)));
-    columns().for_each(|column| column.add_to_index(pool, &mut index));
-    for template in splitters.iter().flat_map(|splitter| splitter.templates()) {
-        template.literals().for_each(|literal| index.add_text(literal, None));
+fn collect_keys(
+    splitters: &[&LineSplitter],
+    pool: &IdPool,
+    page_rows: u32,
+    mut keys: KeyCollector,
+) -> Option<Vec<u64>> {
+    for splitter in splitters {
+        for column in splitter.columns() {
+            column.add_keys(pool, &mut keys);
+        }
+
+        let mut of_templates = vec![Stripes::NONE; splitter.templates().len()];
+        let pages = splitter.row_templates().chunks(page_rows as usize);
+        let page_count = pages.len();
+        for (page, templates) in pages.enumerate() {
+            let own = Stripes::of_page(page, page_count);
+            for template in templates {
+                of_templates[*template as usize] = of_templates[*template as usize].union(own);
+            }
+        }
+        for (template, stripes) in splitter.templates().zip(of_templates) {
+            for literal in template.literals() {
+                keys.add_text(literal, stripes);
+            }
+        }
     }
-    index
+    keys.finish()
 }
 
 fn page_ends(rows: u32, page_rows: u32) -> Vec<u32> {
@@ -314,10 +340,7 @@ fn build_header(
         varint::put_varint(&mut out, channel.columns.len() as u64);
         for column in &channel.columns {
             varint::put_bytes(&mut out, &column.descriptor);
-            varint::put_varint(
-                &mut out,
-                column.dictionary.as_ref().map_or(0, |d| d.len() + frame::CHECKSUM_BYTES) as u64,
-            );
+            varint::put_varint(&mut out, column.dictionary.len() as u64);
         }
         varint::put_bytes(&mut out, &channel.row_templates.descriptor);
         let templates = splitter.templates();
@@ -332,36 +355,14 @@ fn build_header(
 }
 
 /// Appends to the header what spares queries reading columns. Older releases ignore it.
-fn write_appendix(splitters: &[&LineSplitter], names: Option<&BTreeSet<String>>, out: &mut Vec<u8>) {
+fn write_appendix(splitters: &[&LineSplitter], names: Option<&BTreeSet<String>>, format: LogFormat, out: &mut Vec<u8>) {
     // The first column has whole lines.
     for column in splitters.iter().flat_map(|splitter| &splitter.columns()[1..]) {
-        write_shape(column.text_shape(), out);
+        write_shape(column.text_shape(), format, out);
     }
 
     let Some(names) = names else { return out.push(0) };
     out.push(1);
     varint::put_varint(out, names.len() as u64);
     names.iter().for_each(|name| varint::put_bytes(out, name.as_bytes()));
-}
-
-/// Writes a directory of lengths, then a frame for each column that has data in this page.
-fn write_page(page: usize, channels: &[EncodedChannel], out: &mut Vec<u8>) {
-    let mut directory = Vec::new();
-    let mut frames = Vec::new();
-    for channel in channels {
-        let pages =
-            [&channel.row_templates.pages].into_iter().chain(channel.columns.iter().map(|column| &column.pages));
-        for pages in pages {
-            let bytes = pages.get(page).map_or(&[][..], |bytes| bytes);
-            varint::put_varint(&mut directory, bytes.len() as u64);
-            if !bytes.is_empty() {
-                let start = frames.len();
-                frames.extend_from_slice(bytes);
-                frame::seal(&mut frames, start);
-            }
-        }
-    }
-    varint::put_bytes(out, &directory);
-    frame::seal(out, 0);
-    out.extend_from_slice(&frames);
 }

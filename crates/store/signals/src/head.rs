@@ -3,6 +3,7 @@
 use crate::error::SignalError;
 use block::HeadPartPool;
 use bytes::Bytes;
+use control::state::FeatureVersion;
 use std::io;
 use std::sync::Arc;
 use tenancy::LimitTable;
@@ -17,6 +18,8 @@ pub struct HeadContext {
     pub pool: Arc<HeadPartPool>,
     /// Makes the ingester ask for part tasks before the next tick.
     pub wake_part_worker: Arc<dyn Fn() + Send + Sync>,
+    /// Returns that of the cluster. Parts must be readable by all members that have it.
+    pub feature_version: Arc<dyn Fn() -> FeatureVersion + Send + Sync>,
 }
 
 /// Each call runs one step of encoding a head part, and returns whether there are more. Steps take turns with flushes.

@@ -40,7 +40,12 @@ fn open_replica(host: &RaftHost, me: NodeId, voters: &[NodeId], flush: &FlushSet
     let id = ShardId::new(Signal::Logs, 0);
     let signal = builtin_signals::default_registry().get(id.signal).expect("built in").clone();
     let pool = Arc::new(block::HeadPartPool::new(model::ByteSize::mib(64)));
-    let context = HeadContext { limits: Arc::default(), pool, wake_part_worker: Arc::new(|| ()) };
+    let context = HeadContext {
+        limits: Arc::default(),
+        pool,
+        wake_part_worker: Arc::new(|| ()),
+        feature_version: Arc::new(|| control::state::FeatureVersion::SUPPORTED),
+    };
     let shard = LocalShard::new(id, me, signal, &context, flush);
     host.open_group(id.group(), voters, Box::new(TestShardMachine(shard.clone()))).expect("a group");
     shard

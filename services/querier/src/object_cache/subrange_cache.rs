@@ -2,7 +2,7 @@
 //! object store. Parts of heads are read from memory, or from the leader that has them.
 //!
 //! Objects are read in aligned subranges, so that adjacent reads need one request. Sequential reads are detected and
-//! the next subranges are prefetched.
+//! the next subranges are prefetched. A column of a row group is read exactly, so the subranges at its ends are shorter.
 //!
 //! The ring over the live queriers assigns each object to one querier, which caches its subranges. Other queriers
 //! request them there, so each is read from the object store only once. If that querier is late or fails, or queriers

@@ -180,6 +180,15 @@ impl PartSections for TrackedSections {
         self.sections.read(kind, range)
     }
 
+    fn read_exactly(&self, kind: u8, range: Range<u64>) -> Result<Bytes, block::BlockError> {
+        self.budget.count_read(range.end.saturating_sub(range.start));
+        self.sections.read_exactly(kind, range)
+    }
+
+    fn prefetch_exactly(&self, kind: u8, range: Range<u64>) {
+        self.sections.prefetch_exactly(kind, range);
+    }
+
     fn len(&self, kind: u8) -> Option<u64> {
         self.sections.len(kind)
     }

@@ -5,6 +5,7 @@ use crate::read_control::parallel_reads::map_on_threads;
 use crate::rows::tenant_rows::TenantRows;
 use block::period_index::{KeyQuery, PERIOD_INDEX_KIND, PeriodIndex, PeriodIndexError};
 use control::catalog::{Catalog, DerivedEntry};
+use model::Signal;
 use std::collections::{HashMap, HashSet};
 
 /// A lookup waits for up to ten reads in a row, so those for a week of a large tenant must all run at once.
@@ -29,7 +30,8 @@ impl CandidateGroups {
         new_query: impl FnOnce() -> Option<KeyQuery>,
     ) -> Result<CandidateGroups, QueryError> {
         let mut candidates = CandidateGroups::default();
-        let mut indexes = catalog.derived_objects(&rows.tenant, rows.signal, PERIOD_INDEX_KIND).peekable();
+        let kind = if rows.signal == Signal::Logs { logs::LOG_INDEX_KIND } else { PERIOD_INDEX_KIND };
+        let mut indexes = catalog.derived_objects(&rows.tenant, rows.signal, kind).peekable();
         let Some(query) = indexes.peek().and_then(|_| new_query()) else { return Ok(candidates) };
 
         // The alias of a damaged object is the name of no source, so it is read whole.

@@ -22,7 +22,7 @@ fn indexed_logs() -> (TestWorld, Vec<Row>, String) {
         world.write_segment(0);
         world.drop_flushed(0);
         if segment == 2 {
-            index = world.derive_object(PERIOD_INDEX_KIND);
+            index = world.derive_object(logs::LOG_INDEX_KIND);
         }
     }
     (world, rows, index.expect("an index"))
@@ -80,7 +80,7 @@ fn a_search_that_ends_early_does_not_ask_for_older_objects() {
         world.write_segment(0);
         world.drop_flushed(0);
     }
-    world.derive_object(PERIOD_INDEX_KIND);
+    world.derive_object(logs::LOG_INDEX_KIND);
     assert_eq!(check(&world, &rows, r#"|= "older""#).objects_skipped, 2 * 65);
     assert_eq!(check(&world, &rows, r#"|= "newer""#).objects_skipped, 2 * 5);
 
@@ -104,7 +104,7 @@ fn a_label_filter_finds_the_labels_of_streams() {
     world.append(0, &batch_header(BodyFormat::LokiPush, 1, &body, times, streams), &body);
     world.write_segment(0);
     world.drop_flushed(0);
-    world.derive_object(PERIOD_INDEX_KIND);
+    world.derive_object(logs::LOG_INDEX_KIND);
 
     let _within = RUNTIME.enter();
     let expr = logql::parse(r#"{app="api"} | logfmt | pod="checkout""#).expect("a query");
@@ -131,7 +131,7 @@ fn a_lookup_opens_only_the_parts_of_its_trace() {
         world.write_segment(0);
         world.drop_flushed(0);
     }
-    world.derive_object(PERIOD_INDEX_KIND);
+    world.derive_object(logs::LOG_INDEX_KIND);
 
     let rows = TraceRows::new(&[world.scope()], world.scope().budget, Arc::new(|| None));
     for (id, count) in [(TraceId(7), 2), (TraceId(8), 1), (TraceId(1), 0)] {

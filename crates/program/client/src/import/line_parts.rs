@@ -4,7 +4,7 @@ use super::upload::WindowUpload;
 use crate::export::logs::{ByteArrayPairs, ExportedLine, LineSink};
 use bytes::Bytes;
 use futures::future::LocalBoxFuture;
-use logs::{LogHead, LogStoreSettings, StoredPayload};
+use logs::{LogFormat, LogHead, LogStoreSettings, StoredPayload};
 use model::{BatchId, Labels, TimeRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -78,7 +78,7 @@ impl<'u, 'a> LineParts<'u, 'a> {
             batch,
             batch_bytes: 0,
             batch_count: 0,
-            head: new_head(),
+            head: new_head(upload),
             part_bytes: 0,
             part_id: 0,
             last_time: 0,
@@ -132,7 +132,7 @@ impl<'u, 'a> LineParts<'u, 'a> {
             return Ok(());
         }
         self.apply_batch()?;
-        let head = std::mem::replace(&mut self.head, new_head());
+        let head = std::mem::replace(&mut self.head, new_head(self.upload));
         for part in head.freeze(self.batch_count).encode() {
             self.upload.add_part(part?, std::mem::take(&mut self.part_id)).await?;
         }
@@ -140,8 +140,10 @@ impl<'u, 'a> LineParts<'u, 'a> {
     }
 }
 
-fn new_head() -> LogHead {
-    LogHead::new(LogStoreSettings::default()).with_annotator(stored_logs::new_annotator)
+fn new_head(upload: &WindowUpload<'_>) -> LogHead {
+    let format = if upload.target.status.reads_log_columns { LogFormat::Columns } else { LogFormat::Pages };
+    let head = LogHead::new(LogStoreSettings::default()).with_annotator(stored_logs::new_annotator);
+    head.with_format(Arc::new(move || format))
 }
 
 fn new_stream(labels: &Labels, upload: &WindowUpload<'_>) -> BatchStream {

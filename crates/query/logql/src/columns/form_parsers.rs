@@ -3,14 +3,13 @@
 //! The parser runs over the text with its placeholders. The result holds for all lines if, by the shapes of the slots,
 //! no value can change how the text is divided.
 
+use super::form_captures::{find_captures, find_groups};
 use super::forms::{FormDecoder, FormSlot, TextForm};
-use crate::capture_pattern::CapturePattern;
 use crate::capture_regex::{Decided, Undecided};
 use crate::line_parsers::json::{self, JsonPathStep};
 use crate::line_parsers::logfmt::{self, LogfmtMode};
 use crate::line_parsers::{LineParser, span_in};
 use crate::row::{ERROR_DETAILS, sanitize_label_name};
-use crate::search_profile::SearchNeedle;
 use log_columns::ByteSet;
 use std::ops::Range;
 
@@ -43,13 +42,7 @@ pub(super) fn parse_form(parser: &LineParser, form: &TextForm, wanted: &WantedNa
             names
         })?,
         LineParser::Pattern(pattern) => find_captures(form, pattern, wanted)?,
-        LineParser::Regexp(regex) => {
-            let mut fields = Vec::new();
-            regex.find_groups(form, |name, range| {
-                fields.extend((wanted.contains)(name).then(|| (name.to_owned(), form.slice(range))));
-            })?;
-            fields
-        }
+        LineParser::Regexp(regex) => find_groups(form, regex, wanted)?,
     };
     // If the first value of a name can be absent, a later one may count.
     let is_repeated = |at: usize| fields[at + 1..].iter().any(|(name, _)| *name == fields[at].0);
@@ -68,7 +61,7 @@ fn is_never_json(form: &TextForm, parser: &LineParser) -> bool {
     let starts =
         ByteSet::BLANKS.union(ByteSet::of(if let LineParser::JsonPaths(..) = parser { b"{[\"" } else { b"{" }));
     match form.slots_in(&(0..1)) {
-        [slot] => !slot.shape.can_be_empty && !slot.shape.bytes.intersects(starts),
+        [slot] => !slot.shape.can_be_empty() && !slot.shape.bytes.intersects(starts),
         _ => !starts.contains(form.text.as_bytes()[0]),
     }
 }
@@ -220,7 +213,7 @@ fn find_pairs(form: &TextForm, mode: LogfmtMode, names_of: &mut dyn FnMut(&str) 
             let value =
                 token.pair.as_ref().and_then(|(_, value)| span_in(value, &form.text)).map(|span| form.slice(span));
             let is_unchanged = |value: &TextForm| {
-                value.only_slot().is_some_and(|slot| !slot.shape.can_be_empty)
+                value.only_slot().is_some_and(|slot| !slot.shape.can_be_empty())
                     && !value.may_have(ByteSet::of(b"\\=\x80"))
             };
             fields.push((name, value.filter(is_unchanged).unwrap_or(whole)));
@@ -253,39 +246,4 @@ fn certain_key<'f>(form: &'f TextForm, token: &Range<usize>, mode: LogfmtMode) -
         None => is_word(slot) && !value.contains('"') && (!mode.strict || lacks(slot, b"=")),
     };
     slots.iter().try_for_each(|slot| slot.require(is_certain(slot))).map(|()| Some(key))
-}
-
-fn find_captures(form: &TextForm, pattern: &CapturePattern, wanted: &WantedNames<'_>) -> Decided<FormFields> {
-    let len = form.text.len();
-    let is_literal_at = |literal: &str, start: usize| {
-        form.text.as_bytes()[start..].starts_with(literal.as_bytes())
-            && form.slots_in(&(start..start + literal.len())).is_empty()
-    };
-    let prefix = pattern.prefix();
-    if !is_literal_at(prefix, 0) {
-        let known = &form.text.as_bytes()[..form.slots[0].at];
-        let differs = known.iter().zip(prefix.bytes()).any(|(own, expected)| *own != expected);
-        return form.slots[0].require(differs).map(|()| Vec::new());
-    }
-
-    let captures: Vec<_> =
-        pattern.delimited_captures().map(|(name, end)| (name.filter(|name| (wanted.contains)(name)), end)).collect();
-    let needed = captures.iter().rposition(|(name, _)| name.is_some()).map_or(0, |last| last + 1);
-    let mut fields = Vec::new();
-    let mut start = prefix.len();
-    for (name, delimiter) in &captures[..needed] {
-        let next =
-            delimiter.and_then(|literal| form.first_possible_end(&SearchNeedle::new(literal, false), start..len));
-        let end = match next.zip(*delimiter) {
-            Some((next, literal)) => {
-                let end = next.checked_sub(literal.len()).filter(|end| *end >= start && is_literal_at(literal, *end));
-                end.ok_or_else(|| Undecided(form.slots_in(&(start..next)).last().map(|slot| slot.at)))?
-            }
-            None => len,
-        };
-        fields.extend(name.map(|name| (name.to_owned(), form.slice(start..end))));
-        let Some(next) = next else { break };
-        start = next;
-    }
-    Ok(fields)
 }

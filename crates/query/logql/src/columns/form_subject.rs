@@ -14,7 +14,7 @@ impl TextForm {
     /// Whether a literal may begin at a byte, or within the value that it stands for.
     fn may_begin_in(&self, at: usize, literal: &SearchNeedle) -> bool {
         let mut filled =
-            self.symbols(at..self.text.len()).filter(|(.., slot)| slot.is_none_or(|slot| !slot.shape.can_be_empty));
+            self.symbols(at..self.text.len()).filter(|(.., slot)| slot.is_none_or(|slot| !slot.shape.can_be_empty()));
         let end = filled.nth(literal.bytes().len() - 1).map_or(self.text.len(), |(last, ..)| last + 1);
         self.first_possible_end(literal, at..end).is_some()
     }
@@ -27,7 +27,7 @@ impl FormSlot {
 
     /// Whether each value begins and ends with a byte that is not in a set.
     fn interrupts(&self, set: ByteSet) -> bool {
-        !self.shape.can_be_empty && !self.shape.bytes.intersects(set)
+        !self.shape.can_be_empty() && !self.shape.bytes.intersects(set)
     }
 }
 
@@ -71,7 +71,7 @@ impl MatchSubject for TextForm {
                 Some(slot) => {
                     let is_member =
                         slot.has_only(set) && (run.is_exact || !slot.shape.bytes.intersects(ByteSet::NON_ASCII));
-                    let length_matters = run.counts_characters() || slot.shape.can_be_empty && at - start < run.min;
+                    let length_matters = run.counts_characters() || slot.shape.can_be_empty() && at - start < run.min;
                     slot.require(is_member && !length_matters)?;
                 }
             }

@@ -1,10 +1,11 @@
 //! Texts that are not built yet: literals with the slots of stored columns between them.
 
-use crate::capture_regex::{Decided, Undecided};
+use crate::capture_regex::{CaptureRegex, Decided, Undecided};
 use crate::line_parsers::json::JsonPathStep;
 use crate::search_profile::SearchNeedle;
 use hashbrown::HashMap;
 use log_columns::{ByteSet, ColumnId, StoredRows, ValueShape};
+use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -49,8 +50,30 @@ pub(super) enum FormDecoder {
     JsonPath(Vec<JsonPathStep>),
     /// The value of a whole pair. A malformed pair is no label.
     LogfmtPair { keeps_empty: bool },
+    /// What follows the first `after`, up to the next `before`. The text has these bytes.
+    Cut { after: Option<u8>, before: Option<u8> },
+    /// The group of this name in the first match.
+    Captured(SharedRegex, String),
     /// Nothing is known about the text. It is the stored line.
     Opaque,
+}
+
+/// Equal only to its clones.
+#[derive(Debug, Clone)]
+pub(super) struct SharedRegex(pub Arc<CaptureRegex>);
+
+impl PartialEq for SharedRegex {
+    fn eq(&self, other: &SharedRegex) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for SharedRegex {}
+
+impl Hash for SharedRegex {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        Arc::as_ptr(&self.0).hash(state);
+    }
 }
 
 impl TextForm {

@@ -1,6 +1,7 @@
 //! Stages that read labels. Each runs once for each distinct combination of the values that it reads.
 
 use super::table::{BatchStop, CellColumn, MAX_LABELS, RowCell, RowGroups, RowTable};
+use super::value_filter::MatcherSearches;
 use crate::label_filter::{CompiledLabelFilter, LABEL_FILTER_ERROR};
 use crate::pipeline::{LabelCondition, LabelFormatter, TEMPLATE_ERROR, decolorize, render_template};
 use crate::row::{ERROR, ERROR_DETAILS, MAX_ADDED_BYTES, PRESERVE_ERROR, PipelineRow, is_error};
@@ -37,11 +38,24 @@ impl RowTable<'_> {
         self.spread(&self.rows, &groups.of_rows, &cells)
     }
 
-    pub(crate) fn filter_labels(&mut self, filter: &CompiledLabelFilter) -> Result<(), BatchStop> {
+    pub(super) fn filter_labels(
+        &mut self,
+        filter: &CompiledLabelFilter,
+        searches: &mut MatcherSearches,
+    ) -> Result<(), BatchStop> {
         if let CompiledLabelFilter::And(left, right) = filter {
-            self.filter_labels(left)?;
-            return self.filter_labels(right);
+            self.filter_labels(left, searches)?;
+            return self.filter_labels(right, searches);
         }
+        if let CompiledLabelFilter::Text(matcher) = filter
+            && self.filter_stored_values(matcher, searches)?
+        {
+            return Ok(());
+        }
+        self.filter_label_texts(filter)
+    }
+
+    pub(crate) fn filter_label_texts(&mut self, filter: &CompiledLabelFilter) -> Result<(), BatchStop> {
         let mut names = vec![ERROR.to_owned()];
         filter.collect_labels(&mut names);
         let is_used = |name: &str| names.iter().any(|own| own == name);

@@ -1,113 +1,23 @@
 //! Line filters and `search`. They test only those parts of a form in which a match can be.
 
-use super::forms::{DenseCache, GroupForms, TextForm};
+use super::forms::DenseCache;
 use super::metadata::MetadataTemplates;
+use super::search_plan::{FormSearch, FormSearches, TextSearch};
 use super::table::{BatchStop, RowTable};
 use crate::field_filter::FieldFilter;
 use crate::line_filter::CompiledLineFilter;
-use crate::search_profile::SearchProfile;
 use crate::term_search::{DETECTED_LEVEL, EXCEPTION_TYPE, TermSearch};
-use hashbrown::HashMap;
-use log_columns::{ByteSet, ColumnId, ValueSearch, ValueShape};
+use log_columns::{ColumnId, ValueSearch};
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::Arc;
 
-/// By the id of a search, and the number of a form.
-pub(super) type FormSearches = HashMap<usize, DenseCache<Arc<FormSearch>>>;
+/// Once fewer than one row in this many is left, testing them costs less than a search for another word.
+const MAX_ROWS_PER_CANDIDATE: usize = 64;
 
-/// Where the lines of a form can match.
-#[derive(Default)]
-pub(super) struct FormSearch {
-    is_in_literal: bool,
-    needs_line: bool,
-    /// Values that are tested on their own.
-    columns: Vec<ColumnId>,
-    /// The forms of longer parts.
-    fragments: Vec<u32>,
-    /// The share of the form's slots that are in them.
-    built_share: f32,
-}
-
-#[derive(Clone, Copy)]
-struct TextSearch<'s> {
-    profile: &'s SearchProfile,
-    test: &'s dyn Fn(&str) -> bool,
-    is_cancelled: &'s dyn Fn() -> bool,
-}
-
-impl ValueSearch for TextSearch<'_> {
-    fn id(&self) -> usize {
-        self.profile.id
-    }
-
-    fn find_candidates(&self, values: &[u8]) -> Option<Vec<usize>> {
-        self.profile.find_needles(values)
-    }
-
-    fn may_match(&self, shape: &ValueShape) -> bool {
-        let needles = &self.profile.needles;
-        needles.is_empty() || needles.iter().any(|needle| needle.is_complete(needle.after_value(0, shape)))
-    }
-
-    fn min_digit_run(&self) -> usize {
-        let longest_run = |text: &[u8]| text.split(|byte| !byte.is_ascii_digit()).map(<[u8]>::len).max();
-        self.profile.needles.iter().filter_map(|needle| longest_run(needle.bytes())).min().unwrap_or(0)
-    }
-
-    fn matches(&self, value: &str) -> bool {
-        !(self.is_cancelled)() && (self.test)(value)
-    }
-}
-
-impl TextSearch<'_> {
-    fn may_be_in(self, form: &TextForm, range: Range<usize>) -> bool {
-        let needles = &self.profile.needles;
-        needles.is_empty() || needles.iter().any(|needle| form.first_possible_end(needle, range.clone()).is_some())
-    }
-
-    fn plan(self, number: u32, forms: &mut GroupForms) -> FormSearch {
-        let form = forms.get(number).clone();
-        let len = form.text.len();
-        let mut plan = FormSearch { needs_line: !form.is_plain(), ..FormSearch::default() };
-        if plan.needs_line {
-            return plan;
-        }
-
-        // A form has many short literal parts, so they are ruled out first.
-        let min_len = self.profile.needles.iter().map(|needle| needle.bytes().len()).min().unwrap_or(0);
-        let alphabet = self.profile.alphabet.unwrap_or(ByteSet::ALL);
-        let mut later_slots = &form.slots[..];
-        let mut slot_count = 0;
-        let mut start = 0;
-        for end in 0..=len {
-            let is_slot = later_slots.get(slot_count).is_some_and(|slot| slot.at == end);
-            slot_count += usize::from(is_slot);
-            if is_slot || form.text.as_bytes().get(end).is_some_and(|byte| alphabet.contains(*byte)) {
-                continue;
-            }
-
-            let part = std::mem::replace(&mut start, end + 1)..end;
-            let slots = later_slots.split_off(..std::mem::take(&mut slot_count)).unwrap_or_default();
-            let is_too_short = slots.is_empty() && part.len() < min_len.max(usize::from(end < len));
-            if is_too_short || !self.may_be_in(&form, part.clone()) {
-                continue;
-            }
-            match slots {
-                [] if self.matches(&form.text[part.clone()]) => {
-                    return FormSearch { is_in_literal: true, ..FormSearch::default() };
-                }
-                [] => {}
-                [slot] if part.len() == 1 => plan.columns.push(slot.column),
-                _ if part.len() == len => plan.needs_line = true,
-                slots => {
-                    plan.built_share += slots.len() as f32 / form.slots.len() as f32;
-                    plan.fragments.push(forms.add(form.slice(part)));
-                }
-            }
-        }
-        plan
-    }
+/// The group of each row, and the plan of each group.
+struct PlannedRows {
+    groups: Vec<u32>,
+    plans: Vec<Arc<FormSearch>>,
 }
 
 impl RowTable<'_> {
@@ -226,44 +136,59 @@ impl RowTable<'_> {
         mut rows: Vec<u32>,
         searches: &mut FormSearches,
     ) -> Result<Vec<bool>, BatchStop> {
-        if let Some(words) = &search.profile.words {
-            let found = self.test_lines(
-                TextSearch { profile: words, test: &|text| words.has_needle(text), ..search },
-                &rows,
-                searches,
-            )?;
+        let mut planned = self.plan_rows(search, &rows, searches)?;
+        for (number, words) in search.profile.words.iter().enumerate() {
+            let builds_texts = planned.plans.iter().any(|plan| plan.needs_line || !plan.fragments.is_empty());
+            if !builds_texts || number > 0 && rows.len() * MAX_ROWS_PER_CANDIDATE < self.len {
+                break;
+            }
+            let of_words = TextSearch { profile: words, test: &|text| words.has_needle(text), ..search };
+            let for_words = self.plan_rows(of_words, &rows, searches)?;
+            let found = self.test_lines(of_words, &rows, &for_words, searches)?;
             rows.retain(|row| found[*row as usize]);
+            planned = self.plan_rows(search, &rows, searches)?;
         }
-        self.test_lines(search, &rows, searches)
+        self.test_lines(search, &rows, &planned, searches)
     }
 
-    fn test_lines(
+    fn plan_rows(
         &mut self,
         search: TextSearch<'_>,
         rows: &[u32],
         searches: &mut FormSearches,
-    ) -> Result<Vec<bool>, BatchStop> {
+    ) -> Result<PlannedRows, BatchStop> {
         // Earlier searches have cost as much as building the lines, which serve all later ones.
         if self.built_fragments > self.len as f32 {
             self.built_lines(rows)?;
         }
         let (groups, forms) = self.group_by_line_form(rows, true)?;
         let known = searches.entry(search.id()).or_default();
-        let plan = |form: Option<u32>| match form {
-            Some(form) => known.get_or_insert_with(form, || Arc::new(search.plan(form, self.forms))).clone(),
-            None => Arc::new(FormSearch { needs_line: true, ..FormSearch::default() }),
-        };
-        let plans: Vec<Arc<FormSearch>> = forms.into_iter().map(plan).collect();
-        let planned_rows = || rows.iter().zip(&groups).map(|(row, group)| (*row, &*plans[*group as usize]));
+        let plans = forms.into_iter().map(|form| known.of_form(form, search, self.forms)).collect();
+        Ok(PlannedRows { groups, plans })
+    }
+
+    fn test_lines(
+        &mut self,
+        search: TextSearch<'_>,
+        rows: &[u32],
+        PlannedRows { groups, plans }: &PlannedRows,
+        searches: &mut FormSearches,
+    ) -> Result<Vec<bool>, BatchStop> {
+        let planned_rows = || rows.iter().zip(groups).map(|(row, group)| (*row, &*plans[*group as usize]));
 
         let mut found = vec![false; self.len];
         if plans.iter().any(|plan| plan.is_in_literal) {
             planned_rows().for_each(|(row, plan)| found[row as usize] = plan.is_in_literal);
         }
-        for column in distinct_columns(plans.iter().flat_map(|plan| plan.columns.iter().copied())) {
-            for row in self.batch.search_values(column, &search)? {
+        let mut columns: Vec<_> = plans.iter().flat_map(|plan| plan.columns.iter().copied()).collect();
+        columns.sort_unstable();
+        columns.dedup();
+        let known = searches.entry(search.id()).or_default();
+        for (column, context) in columns {
+            for row in known.with_context(search, context, |search| self.batch.search_values(column, search))? {
                 let at = if rows.len() == self.len { Ok(row as usize) } else { rows.binary_search(&row) };
-                found[row as usize] |= at.is_ok_and(|at| plans[groups[at] as usize].columns.contains(&column));
+                found[row as usize] |=
+                    at.is_ok_and(|at| plans[groups[at] as usize].columns.contains(&(column, context)));
             }
         }
         if plans.iter().all(|plan| !plan.needs_line && plan.fragments.is_empty()) {

@@ -3,8 +3,8 @@
 use super::awaited_field::AwaitedField;
 use super::form_parsers::{FormFields, WantedNames, parse_form};
 use super::forms::{DenseCache, FormDecoder};
-use super::line_search::FormSearches;
 use super::narrowing::FormGroups;
+use super::search_plan::FormSearches;
 use super::table::{
     BatchStop, CellColumn, GroupFields, LabelOrigin, NamedColumns, ParsedText, RowCell, RowTable, is_same_text,
 };
@@ -65,7 +65,7 @@ impl RowTable<'_> {
             }
             // Only the value tells whether these fields exist.
             self.build_cells(column, &rows, |form| {
-                !matches!(form.decoder, FormDecoder::Plain | FormDecoder::JsonString)
+                !matches!(form.decoder, FormDecoder::Plain | FormDecoder::JsonString | FormDecoder::Cut { .. })
             })?;
         }
         self.add_extracted(&fields)?;

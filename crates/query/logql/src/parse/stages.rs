@@ -162,10 +162,11 @@ impl LogqlParser<'_> {
 
     /// Parses `"a" "b c" -"d"`.
     fn search_terms(&mut self) -> LogqlParseResult<Vec<SearchTerm>> {
+        let is_whole = self.eat_stage_name("words");
         let mut terms = Vec::new();
         loop {
             let is_excluded = self.eat("-");
-            terms.push(SearchTerm { text: self.string()?, is_excluded });
+            terms.push(SearchTerm { text: self.string()?, is_excluded, is_whole });
             if !matches!(self.peek(), LogqlToken::Str(_) | LogqlToken::Sym("-")) {
                 return Ok(terms);
             }

@@ -2,13 +2,14 @@
 
 use super::{changes_line, may_compare_tenant};
 use crate::ast::{FormatValue, LabelFilterExpr, LabelFormat, PipelineStage};
+use crate::capture_pattern::CapturePattern;
 use crate::field_filter::required_value;
 use crate::line_filter::required_literals;
 use crate::regex_analysis::RequiredLiterals;
-use crate::term_search::{DETECTED_LEVEL, literals_of_term};
+use crate::term_search::{DETECTED_LEVEL, texts_of_term};
 use eval::tenant_label::ORIGINAL_TENANT_LABEL;
 use line_reading::{CLASSIFIED_LABELS, WILDCARD};
-use log_columns::{RequiredText, TextCondition};
+use log_columns::{RequiredText, TextCondition, TextEnds};
 use model::{MatchOp, Matcher};
 use std::collections::HashMap;
 
@@ -17,8 +18,10 @@ use std::collections::HashMap;
 struct LabelSources<'s> {
     /// Labels that stages compute. With a text, the label says whether the line contains it.
     computed: HashMap<&'s str, Option<&'s str>>,
-    /// Whether a parser may have cut a value out of a longer word.
+    /// Whether a regular expression may have cut any value out of a longer word.
     has_excerpts: bool,
+    /// The labels that a pattern may have cut out of one. The same holds for these names with a suffix.
+    excerpts: Vec<String>,
 }
 
 pub(super) fn find_condition(stages: &[PipelineStage]) -> Option<TextCondition> {
@@ -29,19 +32,21 @@ pub(super) fn find_condition(stages: &[PipelineStage]) -> Option<TextCondition> 
             PipelineStage::Line(filter) if filter.op.is_negative() => {}
             PipelineStage::Line(filter) => conditions.push(to_condition(&required_literals(filter), false)),
             PipelineStage::Search(terms) => {
-                let required = terms.iter().filter(|term| !term.is_excluded);
-                conditions.extend(required.map(|term| to_condition(&literals_of_term(&term.text), false)));
+                for term in terms.iter().filter(|term| !term.is_excluded) {
+                    conditions
+                        .push(TextCondition::all(texts_of_term(term).map(|(text, ends)| has_text(text, ends, false))));
+                }
             }
             PipelineStage::Where(_) if may_compare_tenant(stage) => {}
             PipelineStage::Where(filter) => {
                 let parts = required_value(filter).unwrap_or_default().split(WILDCARD);
-                conditions.extend(parts.map(|part| has_text(part, false, true)));
+                conditions.extend(parts.map(|part| has_text(part, TextEnds::Open, true)));
             }
             PipelineStage::Label(filter) => conditions.push(sources.of_filter(filter)),
             PipelineStage::LabelFormat(formats) => formats.iter().for_each(|format| sources.add_format(format)),
             PipelineStage::Classify => sources.computed.extend(CLASSIFIED_LABELS.map(|name| (name, None))),
             _ => {
-                sources.has_excerpts |= matches!(stage, PipelineStage::Pattern(_) | PipelineStage::Regexp(_));
+                sources.add_excerpts(stage);
                 // A parser may replace a label.
                 sources.computed.values_mut().for_each(|text| *text = None);
             }
@@ -50,15 +55,15 @@ pub(super) fn find_condition(stages: &[PipelineStage]) -> Option<TextCondition> 
     TextCondition::all(conditions)
 }
 
-fn has_text(text: &str, is_whole: bool, may_be_in_stream: bool) -> Option<TextCondition> {
-    (!text.is_empty()).then(|| TextCondition::Has(RequiredText { text: text.to_owned(), is_whole, may_be_in_stream }))
+fn has_text(text: &str, ends: TextEnds, may_be_in_stream: bool) -> Option<TextCondition> {
+    (!text.is_empty()).then(|| TextCondition::Has(RequiredText { text: text.to_owned(), ends, may_be_in_stream }))
 }
 
 fn to_condition(literals: &RequiredLiterals, is_label: bool) -> Option<TextCondition> {
     match literals {
         // The labels of streams are compared as they are.
         RequiredLiterals::One(literal) if literal.ignores_case && is_label => None,
-        RequiredLiterals::One(literal) => has_text(&literal.text, false, is_label),
+        RequiredLiterals::One(literal) => has_text(&literal.text, TextEnds::Open, is_label),
         RequiredLiterals::All(parts) => TextCondition::all(parts.iter().map(|part| to_condition(part, is_label))),
         RequiredLiterals::Any(parts) => TextCondition::any(parts.iter().map(|part| to_condition(part, is_label))),
     }
@@ -71,7 +76,26 @@ impl<'s> LabelSources<'s> {
         !is_added && !self.computed.contains_key(name)
     }
 
+    fn add_excerpts(&mut self, stage: &PipelineStage) {
+        match stage {
+            PipelineStage::Pattern(text) => match CapturePattern::for_parser(text) {
+                Ok(pattern) => self.excerpts.extend(pattern.undelimited_names().map(str::to_owned)),
+                Err(_) => self.has_excerpts = true,
+            },
+            PipelineStage::Regexp(_) => self.has_excerpts = true,
+            _ => {}
+        }
+    }
+
+    fn ends_of(&self, name: &str) -> TextEnds {
+        let is_excerpt = self.has_excerpts || self.excerpts.iter().any(|excerpt| name.starts_with(excerpt));
+        if is_excerpt { TextEnds::Open } else { TextEnds::Value }
+    }
+
     fn add_format(&mut self, LabelFormat { name, value }: &'s LabelFormat) {
+        if matches!(value, FormatValue::Rename(from) if self.ends_of(from) == TextEnds::Open) {
+            self.excerpts.push(name.clone());
+        }
         let tested = match value {
             FormatValue::Rename(from) if self.is_stored(from) && self.is_stored(name) => return,
             FormatValue::Rename(_) => None,
@@ -92,10 +116,13 @@ impl<'s> LabelSources<'s> {
     fn of_matcher(&self, matcher: &Matcher) -> Option<TextCondition> {
         if !self.is_stored(&matcher.name) {
             let text = (*self.computed.get(matcher.name.as_str())?)?;
-            return has_text(text, false, false).filter(|_| !matcher.matches("false") && !matcher.matches_absent());
+            return has_text(text, TextEnds::Open, false)
+                .filter(|_| !matcher.matches("false") && !matcher.matches_absent());
         }
         match matcher.values() {
-            Some(values) => TextCondition::any(values.iter().map(|value| has_text(value, !self.has_excerpts, true))),
+            Some(values) => {
+                TextCondition::any(values.iter().map(|value| has_text(value, self.ends_of(&matcher.name), true)))
+            }
             None if matcher.op == MatchOp::Regex => to_condition(&RequiredLiterals::of_regex(&matcher.value), true),
             None => None,
         }

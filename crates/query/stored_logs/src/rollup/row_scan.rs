@@ -26,7 +26,7 @@ const SERIES_BYTES: usize = 320;
 
 /// Returns the streams of a part, and its sums.
 pub fn scan_rows(reader: &LogPartReader) -> Result<(StreamList, SumTable), LogStoreError> {
-    let mut streams = list_streams(reader);
+    let mut streams = list_streams(reader)?;
     let mut metadata = MetadataNames::default();
     let mut compared_rows = HashSet::new();
     let mut table = SumTable::default();
@@ -79,32 +79,25 @@ impl MetadataNames {
 
 struct ScannedStream {
     extent: StreamExtent,
-    /// Its first and last time, and those that several of its row groups span.
-    shared_times: Vec<TimeRange>,
+    /// Its first and last time, and those of rows that several of its row groups have. Sorted.
+    shared_times: Vec<i64>,
 }
 
-fn list_streams(reader: &LogPartReader) -> HashMap<Labels, ScannedStream> {
-    let mut runs = vec![Vec::new(); reader.streams().len()];
-    for run in reader.runs(&reader.match_streams(&[]), TimeRange::ALL, 0..reader.group_count()) {
-        runs[run.stream as usize].push(run.times);
+fn list_streams(reader: &LogPartReader) -> Result<HashMap<Labels, ScannedStream>, LogStoreError> {
+    let mut repeated = vec![Vec::new(); reader.streams().len()];
+    for (stream, time) in reader.repeated_times()? {
+        repeated[stream as usize].push(time);
     }
-    let streams = reader.streams().iter().zip(runs).filter(|(_, runs)| !runs.is_empty());
-    streams.map(|(labels, runs)| (labels.to_labels(), ScannedStream::new(runs))).collect()
+    let mut streams = HashMap::new();
+    for (number, span) in reader.stream_spans(&reader.match_streams(&[]), TimeRange::ALL, 0..reader.group_count()) {
+        let Some(labels) = reader.streams().get(number as usize) else { continue };
+        let shared_times = [&[span.times.min], &repeated[number as usize][..], &[span.times.max]].concat();
+        streams.insert(labels.to_labels(), ScannedStream { extent: StreamExtent::new(span.times), shared_times });
+    }
+    Ok(streams)
 }
 
 impl ScannedStream {
-    fn new(mut runs: Vec<TimeRange>) -> ScannedStream {
-        runs.sort_unstable_by_key(|run| run.min);
-        let mut times = TimeRange::EMPTY;
-        let mut shared_times = Vec::new();
-        for run in runs {
-            shared_times.extend(Some(times.intersect(run)).filter(|shared| !shared.is_empty()));
-            times = times.union(run);
-        }
-        shared_times.extend([times.min, times.max].map(|time| TimeRange::new(time, time)));
-        ScannedStream { extent: StreamExtent::new(times), shared_times }
-    }
-
     /// Returns the rows of a batch that no earlier batch has.
     fn find_new_rows(
         &mut self,
@@ -114,7 +107,7 @@ impl ScannedStream {
         let extent = &mut self.extent;
         let mut rows: Vec<u32> = (0..batch.times().len() as u32).collect();
         let times = batch.times();
-        let is_shared = |row: &u32| self.shared_times.iter().any(|shared| shared.contains(times[*row as usize]));
+        let is_shared = |row: &u32| self.shared_times.binary_search(&times[*row as usize]).is_ok();
         let shared: Vec<u32> = rows.iter().copied().filter(is_shared).collect();
         extent.rows += rows.len() as u64;
         extent.may_repeat |= compared_rows.len() + shared.len() > MAX_COMPARED_ROWS;

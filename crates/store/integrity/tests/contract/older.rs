@@ -1,7 +1,7 @@
 //! Objects of older versions can be read.
 
 use block::SegmentReader;
-use block::period_index::{PERIOD_INDEX_KIND, PeriodIndex};
+use block::period_index::PeriodIndex;
 use logs::{LineSelection, LogPartReader};
 use model::{LogPage, Signal, TenantId};
 use ouro_integrity::{LoadedObject, verify_object};
@@ -44,7 +44,7 @@ fn logs_of_version_4_are_read() {
 #[test]
 fn older_logs_get_a_period_index() {
     let kinds = builtin_signals::default_registry().get(Signal::Logs).expect("a signal").derived_kinds();
-    let kind = kinds.iter().find(|kind| kind.profile().name == PERIOD_INDEX_KIND).expect("a kind");
+    let kind = kinds.iter().find(|kind| kind.profile().name == logs::LOG_INDEX_KIND).expect("a kind");
     let parts = [VERSION_3, VERSION_4].map(|data| {
         SegmentReader::open(test_object(data)).expect("opens").tenant_sections(&TenantId::anonymous()).expect("there")
     });

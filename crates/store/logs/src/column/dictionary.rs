@@ -27,6 +27,10 @@ impl TextDictionary {
         self.texts.len()
     }
 
+    pub fn text_bytes(&self) -> usize {
+        self.texts.text_bytes()
+    }
+
     #[inline]
     pub fn get(&self, number: u32) -> &[u8] {
         self.texts.get(number as usize)

@@ -6,7 +6,6 @@ mod address;
 mod digits;
 mod time;
 
-pub use address::inner_address_text;
 pub use time::{TimeCodec, TimeForm};
 
 use crate::short_text::append_first;

@@ -179,30 +179,6 @@ impl PackedIds {
         bytes[15] = four.last()? >> (2 * (position % 4)) & 3;
         Some(insert_fixed_bits(u128::from_le_bytes(bytes)))
     }
-
-    /// Returns the position of an id.
-    pub fn find(&self, id: u128) -> Option<usize> {
-        if self.packing == IdPacking::Plain {
-            let want = id.to_le_bytes();
-            return self.data.as_chunks::<16>().0.iter().position(|bytes| *bytes == want);
-        }
-        if id & FIXED_MASK != FIXED_BITS {
-            return None;
-        }
-        let want = remove_fixed_bits(id).to_le_bytes();
-        let head = u64::from_le_bytes(*want.first_chunk()?);
-        for (group, four) in self.data.chunks(61).enumerate() {
-            for (at, bytes) in four.chunks_exact(15).take(4).enumerate() {
-                if bytes.first_chunk().map(|b| u64::from_le_bytes(*b)) == Some(head) {
-                    let position = group * 4 + at;
-                    if self.get(position) == Some(id) {
-                        return Some(position);
-                    }
-                }
-            }
-        }
-        None
-    }
 }
 
 #[cfg(test)]
@@ -218,10 +194,8 @@ mod tests {
         let packed = PackedIds::new(out.clone().into(), packing, pool.ids().len()).expect("opens");
         for (id, position) in ids.iter().zip(positions) {
             assert_eq!(packed.get(position as usize), Some(*id));
-            assert_eq!(packed.find(*id), Some(position as usize));
         }
         assert_eq!(packed.get(pool.ids().len()), None);
-        assert_eq!(packed.find(0x1234), None);
         assert!(PackedIds::new(out.into(), packing, pool.ids().len() + 1).is_err());
     }
 

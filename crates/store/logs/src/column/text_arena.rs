@@ -25,6 +25,10 @@ impl TextArena {
         self.ends.len()
     }
 
+    pub fn text_bytes(&self) -> usize {
+        self.text.len()
+    }
+
     #[inline]
     pub fn get(&self, at: usize) -> &[u8] {
         let start = if at == 0 { 0 } else { self.ends[at - 1] as usize };

@@ -100,9 +100,9 @@ impl TextList {
         TextList::unpack(cursor.rest(), texts)
     }
 
-    /// Returns the memory that a list of `count` values takes, by its stated length.
-    pub fn unpacked_bytes(data: &[u8], count: usize) -> usize {
-        data.get(1..).map_or(0, frame::unpacked_len) + count * size_of::<(u32, u32)>()
+    /// The memory that it takes once its values are split.
+    pub fn memory_bytes(&self) -> usize {
+        size_of::<TextList>() + self.text.capacity() + self.count * size_of::<(u32, u32)>()
     }
 
     /// Reads `count` values that `pack` wrote.

@@ -39,7 +39,9 @@ pub struct LearnedSlot {
     pub kind: SlotKind,
     /// Slots with equal keys share a column. In a draft, it is a hash of the slot's name, or 0.
     pub key: u64,
-    /// Whether the slots of a frequent template share it too. Otherwise they have columns of their own.
+    /// A hash of the literals and the kinds of slots up to this one. 0 in a draft.
+    pub beginning: u64,
+    /// Whether slots with a frequent beginning share it too. Otherwise they have columns of their own.
     pub is_always_shared: bool,
 }
 
@@ -60,7 +62,7 @@ impl TemplateDraft {
 
     pub fn add_slot(&mut self, start: usize, end: usize, kind: SlotKind, key: u64) {
         let is_always_shared = key != 0 || kind == SlotKind::Time;
-        self.slots.push(((start as u32, end as u32), LearnedSlot { kind, key, is_always_shared }));
+        self.slots.push(((start as u32, end as u32), LearnedSlot { kind, key, beginning: 0, is_always_shared }));
     }
 
     pub fn len(&self) -> usize {
@@ -70,7 +72,13 @@ impl TemplateDraft {
     /// Returns the slots with keys that differ from each other. Those of a text also depend on the kind of their value.
     fn keyed_slots(&self, line: &[u8]) -> Vec<LearnedSlot> {
         let mut slots: Vec<LearnedSlot> = Vec::with_capacity(self.len());
+        let mut beginning = 0u64;
+        let mut literal_start = 0;
         for ((start, end), mut slot) in self.slots.iter().copied() {
+            beginning =
+                xxh3_64_with_seed(&line[literal_start..start as usize], beginning.wrapping_add(slot.kind as u64 + 1));
+            literal_start = end as usize;
+            slot.beginning = beginning;
             if self.first_json_slot.is_none_or(|first| slots.len() < first) {
                 slot.key = mix_hash(slot.key, classify_value(slot, &line[start as usize..end as usize]));
             }

@@ -1,7 +1,7 @@
 //! Finds the template of a text.
 //!
-//! Slots are the values of `key=value`, quoted strings, times, words with digits or slashes, and all lines after the
-//! first. Other words are literal, unless many texts differ only in them. A text may end with a JSON object.
+//! Slots are the values of `key=value`, quoted strings, times, words with digits or slashes, fields between `|`, and all
+//! lines after the first. Other words are literal, unless many texts differ only in them. A text may end with a JSON object.
 
 use super::json::{self, NestedObjects};
 use super::template::{LearnedSlot, SlotKind, TemplateDraft, WORD_DELIMITERS};
@@ -205,6 +205,7 @@ fn read_word(text: &[u8], word: std::ops::Range<usize>, kinds: u8, key: u64) -> 
     let slot = |kind, end: usize| TextWord { span: (word.start as u32, end as u32), kind: Some(kind), hash: key };
     let ends_word = |end: &usize| text.get(*end).is_none_or(|byte| WORD_DELIMITERS[usize::from(*byte)]);
     let is_in_list = matches!(text.get(word.end), Some(b',' | b';' | b')' | b']' | b'}' | b'>' | b'|' | b'\''));
+    let is_field = text[..word.start].ends_with(b"|") && text.get(word.end) == Some(&b'|');
 
     if kinds == DIGIT | LETTER
         && let Some(end) = SlotKind::Time.find_end(text, word.start).filter(ends_word)
@@ -212,9 +213,9 @@ fn read_word(text: &[u8], word: std::ops::Range<usize>, kinds: u8, key: u64) -> 
         slot(SlotKind::Time, end)
     } else if (key != 0 || text[word.start] == b'/') && !is_in_list {
         slot(SlotKind::Token, SlotKind::Token.find_end(text, word.end).unwrap_or(word.end))
-    } else if kinds == DIGIT {
+    } else if kinds == DIGIT && !is_field {
         slot(SlotKind::Number, word.end)
-    } else if kinds != LETTER || key != 0 {
+    } else if kinds != LETTER || key != 0 || is_field {
         slot(SlotKind::Word, word.end)
     } else {
         TextWord { span: (word.start as u32, word.end as u32), kind: None, hash: xxh3_64(&text[word.clone()]) }

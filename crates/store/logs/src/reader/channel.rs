@@ -4,11 +4,15 @@ mod line_building;
 
 use super::LogPartState;
 use super::column::ColumnReader;
-use super::row_group::{ChannelLayout, ChannelReader, PageRegion, StoredTemplate};
+use super::group_data::ColumnBytes;
+use super::group_layout::{ChannelLayout, StoredTemplate};
+use super::page_region::PageRegion;
+use super::row_group::ChannelReader;
 use crate::column::relation::{RelationTerm, TermSource, to_unit};
 use crate::error::LogStoreError;
 use block::codecs::frame;
 use block::codecs::ints;
+use bytes::Bytes;
 use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
@@ -32,10 +36,33 @@ pub struct PageChannel<'a> {
     times: Arc<Vec<i64>>,
     /// Where to read the exact times, if `times` are rounded.
     exact: Option<ExactTimes<'a>>,
-    pub region: PageRegion<'a>,
+    pub frames: PageFrames<'a>,
     pub bytes_decoded: u64,
-    /// The bounds of the frames: of the template numbers, then of each column.
-    frames: Vec<u64>,
+}
+
+/// Where the frames of a channel's page are.
+pub struct PageFrames<'a> {
+    pub inner: &'a LogPartState,
+    pub page: usize,
+    /// Up to version 5, the page and the bounds of the frames in it: of the template numbers, then of each column.
+    pub region: Option<(PageRegion<'a>, Vec<u64>)>,
+}
+
+impl PageFrames<'_> {
+    fn read_templates(&self, layout: &ChannelLayout) -> Result<Bytes, LogStoreError> {
+        if let Some((region, bounds)) = &self.region {
+            return region.read(bounds[0]..bounds[1]);
+        }
+        let range = layout.template_place.locate_pages(self.page..self.page + 1)?;
+        Ok(layout.template_pages.slice(range.start as usize..range.end as usize))
+    }
+
+    fn read_column(&self, column: usize, bytes: &ColumnBytes) -> Result<Bytes, LogStoreError> {
+        match &self.region {
+            Some((region, bounds)) => region.read(bounds[column + 1]..bounds[column + 2]),
+            None => bytes.read_page(self.page),
+        }
+    }
 }
 
 /// Returns how often each of `templates` numbers occurs.
@@ -56,16 +83,15 @@ fn count_templates(numbers: &[i64], templates: usize) -> Result<Vec<usize>, LogS
 }
 
 impl<'a> PageChannel<'a> {
-    /// Opens the first `until` of `count` rows. `frames` has the bounds of the channel's frames.
+    /// Opens the first `until` of `count` rows.
     pub fn open(
         (layout, channel): (&'a ChannelLayout, &'a mut ChannelReader),
         times: &Arc<Vec<i64>>,
         (count, until): (usize, usize),
         exact: Option<ExactTimes<'a>>,
-        region: PageRegion<'a>,
-        frames: Vec<u64>,
+        frames: PageFrames<'a>,
     ) -> Result<PageChannel<'a>, LogStoreError> {
-        let frame = region.read(frames[0]..frames[1])?;
+        let frame = frames.read_templates(layout)?;
         let data = if frame.is_empty() { &[][..] } else { frame::open(&frame)? };
         let data = if layout.row_templates.has_pages() { data } else { &[] };
         let mut numbers = Vec::new();
@@ -88,7 +114,9 @@ impl<'a> PageChannel<'a> {
             }
         }
         for (column, (stored, count)) in channel.columns.iter_mut().zip(&value_counts) {
-            column.iter_mut().for_each(|column| column.select_page(*stored, *count));
+            if let Some(column) = column {
+                column.select_page(frames.page, *stored, *count);
+            }
         }
         channel.was_opened = true;
         Ok(PageChannel {
@@ -102,7 +130,6 @@ impl<'a> PageChannel<'a> {
             times: times.clone(),
             exact,
             bytes_decoded: frame.len() as u64,
-            region,
             frames,
         })
     }
@@ -111,21 +138,23 @@ impl<'a> PageChannel<'a> {
     #[inline]
     pub fn reader(&mut self, column: usize) -> &mut ColumnReader {
         self.channel.columns[column].get_or_insert_with(|| {
-            let mut reader = Box::new(ColumnReader::new(&self.layout.columns[column], &self.channel.ids));
+            let bytes = ColumnBytes::new(&self.channel.data, &self.layout.places[column]);
+            let mut reader = Box::new(ColumnReader::new(&self.layout.columns[column], bytes, &self.channel.ids));
             let (stored, count) = self.value_counts[column];
-            reader.select_page(stored, count);
+            reader.select_page(self.frames.page, stored, count);
             reader
         })
     }
 
     /// Decodes the page of a column, without the terms of derived numbers.
     fn decode_column(&mut self, column: usize) -> Result<(), LogStoreError> {
-        let frame = self.frames[column + 1]..self.frames[column + 2];
-        let region = self.region.clone();
-        let mut bytes = 0;
-        self.reader(column).decode_page(|| region.read(frame).inspect(|frame| bytes = frame.len() as u64))?;
-        self.bytes_decoded += bytes;
-        Ok(())
+        self.reader(column);
+        let Some(reader) = &mut self.channel.columns[column] else { return Ok(()) };
+        reader.decode_page(|bytes| {
+            let frame = self.frames.read_column(column, bytes)?;
+            self.bytes_decoded += frame.len() as u64;
+            Ok(frame)
+        })
     }
 
     /// Decodes the page of a column, and of the columns that it is derived from.
@@ -137,7 +166,7 @@ impl<'a> PageChannel<'a> {
             match term.source {
                 TermSource::Time(unit) => {
                     if let Some(exact) = self.exact.take() {
-                        self.times = exact.read(self.times.len())?;
+                        self.times = exact.read()?;
                     }
                     let times = self.value_times(column, unit);
                     self.reader(column).add_term(part, times.into_iter(), term.negative)?;
@@ -158,7 +187,7 @@ impl<'a> PageChannel<'a> {
                 }
             }
         }
-        let inner = self.region.inner;
+        let inner = self.frames.inner;
         let reader = self.reader(column);
         if let Some(ids) = reader.id_pool() {
             ids.read_ids(inner, reader.numbers(0))?;
@@ -187,17 +216,8 @@ impl<'a> PageChannel<'a> {
         self.used_templates.iter().all(|template| uses[*template as usize] == 1)
     }
 
-    /// Whether the page has the pooled id at `position`.
-    pub fn has_id(&mut self, position: i64) -> Result<bool, LogStoreError> {
-        for (column, kind) in self.layout.columns.iter().enumerate() {
-            if self.value_counts[column].1 > 0 && kind.is_pooled() {
-                self.decode_column(column)?;
-                if self.reader(column).numbers(0).contains(&position) {
-                    return Ok(true);
-                }
-            }
-        }
-        Ok(false)
+    pub fn has_values(&self, column: usize) -> bool {
+        self.value_counts[column].1 > 0
     }
 
     /// Returns for each row and the end how many values of a column come before. `None` if each row has one.
@@ -270,12 +290,13 @@ pub struct ExactTimes<'a> {
     pub inner: &'a LogPartState,
     pub frame: Range<u64>,
     pub decoder: &'a ints::IntDecoder,
+    pub rows: usize,
 }
 
 impl ExactTimes<'_> {
-    fn read(self, count: usize) -> Result<Arc<Vec<i64>>, LogStoreError> {
+    fn read(self) -> Result<Arc<Vec<i64>>, LogStoreError> {
         let mut times = Vec::new();
-        self.inner.read_times(self.frame, self.decoder, (count, count), &mut times)?;
+        self.inner.read_times(self.frame, self.decoder, (self.rows, self.rows), &mut times)?;
         Ok(Arc::new(times))
     }
 }

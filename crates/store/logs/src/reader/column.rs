@@ -1,11 +1,13 @@
 //! A column of an opened row group, and one decoded page of it.
 
+use super::dictionary::{DictionaryLayout, DictionaryReader};
+use super::group_data::ColumnBytes;
 use super::id_pool::IdPoolReader;
 use crate::column::form::ValueForm;
 use crate::column::relation::{self, RelationTerm};
 use crate::column::shape::shape_of_form;
 use crate::column::text_list::TextList;
-use crate::column::{KIND_CONSTANT, KIND_DICTIONARY, KIND_TEXTS, KIND_TYPED};
+use crate::column::{KIND_CONSTANT, KIND_DICTIONARY, KIND_SMALL_DICTIONARY, KIND_TEXTS, KIND_TYPED};
 use crate::error::LogStoreError;
 use crate::short_text::append_range;
 use block::codecs::frame;
@@ -14,30 +16,22 @@ use bytes::Bytes;
 use encoding::cursor::ByteCursor;
 use hashbrown::HashMap;
 use log_columns::ValueShape;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 pub struct ColumnReader {
     pub(super) kind: Arc<ColumnKind>,
     id_pool: Arc<IdPoolReader>,
+    pub(super) bytes: ColumnBytes,
+    pub(super) dictionary: Option<DictionaryReader>,
     pub(super) page: PageValues,
-    /// For each search, flags for the entries of the dictionary up to the last matching one.
-    pub(super) found_entries: HashMap<usize, Vec<bool>>,
 }
 
 /// How the values of a column are stored. Shared between readers.
 pub enum ColumnKind {
     Constant(Vec<u8>),
     Typed(Box<TypedColumn>),
-    Dictionary(DictionaryReader),
+    Dictionary(Arc<DictionaryLayout>),
     Texts,
-}
-
-pub struct DictionaryReader {
-    packed: Vec<u8>,
-    pub(super) count: usize,
-    /// Unpacked on first use.
-    entries: OnceLock<TextList>,
-    codes: ints::IntDecoder,
 }
 
 pub struct TypedColumn {
@@ -52,6 +46,7 @@ pub struct TypedColumn {
 /// The decoded values of the current page.
 #[derive(Default)]
 pub(super) struct PageValues {
+    pub number: usize,
     frame: Bytes,
     /// Number of values in the page, and how many of them, from the first on, are needed.
     pub stored: usize,
@@ -70,9 +65,15 @@ pub(super) struct PageValues {
     pub found_rows: HashMap<usize, Vec<u32>>,
 }
 
+impl PageValues {
+    pub fn exception_texts(&self) -> impl Iterator<Item = &[u8]> {
+        self.exceptions.iter().map(|(_, range)| &self.frame[range.start as usize..range.end as usize])
+    }
+}
+
 impl ColumnKind {
-    /// Reads the descriptor of a column, with its dictionary if it has one.
-    pub fn read(descriptor: &[u8], dictionary: &[u8]) -> Result<ColumnKind, LogStoreError> {
+    /// Reads the descriptor of a column whose dictionary has `dictionary_len` bytes.
+    pub fn read(descriptor: &[u8], dictionary_len: u64) -> Result<ColumnKind, LogStoreError> {
         let mut cursor = ByteCursor::new(descriptor);
         Ok(match cursor.read_u8()? {
             KIND_CONSTANT => ColumnKind::Constant(cursor.read_bytes()?.to_vec()),
@@ -89,20 +90,18 @@ impl ColumnKind {
                 let numbers = numbers.collect::<Result<_, LogStoreError>>()?;
                 ColumnKind::Typed(Box::new(TypedColumn { form, prefix, suffix, has_exceptions, numbers }))
             }
-            KIND_DICTIONARY => {
-                // Every entry takes at least one byte once it is inflated.
-                let count = cursor.read_at_most(1 << 30)?;
-                let codes = ints::IntDecoder::new(cursor.read_bytes()?)?;
-                ColumnKind::Dictionary(DictionaryReader {
-                    packed: dictionary.to_vec(),
-                    count,
-                    entries: OnceLock::new(),
-                    codes,
-                })
+            KIND_DICTIONARY => ColumnKind::Dictionary(Arc::new(DictionaryLayout::read(&mut cursor)?)),
+            KIND_SMALL_DICTIONARY => {
+                ColumnKind::Dictionary(Arc::new(DictionaryLayout::read_small(&mut cursor, dictionary_len)?))
             }
             KIND_TEXTS => ColumnKind::Texts,
             _ => return Err(LogStoreError::corrupt("a column has an unknown encoding")),
         })
+    }
+
+    /// Whether its pages have values that the descriptor and the dictionary lack.
+    pub fn has_values_in_pages(&self) -> bool {
+        matches!(self, ColumnKind::Typed(_) | ColumnKind::Texts)
     }
 
     /// Returns whether the numbers are positions in the id pool.
@@ -110,7 +109,7 @@ impl ColumnKind {
         matches!(self, ColumnKind::Typed(typed) if typed.form.is_pooled())
     }
 
-    /// Approximate memory use in bytes, with everything unpacked.
+    /// Approximate memory use in bytes.
     pub fn memory_bytes(&self) -> usize {
         size_of::<ColumnKind>()
             + match self {
@@ -124,36 +123,23 @@ impl ColumnKind {
     }
 }
 
-impl DictionaryReader {
-    #[inline]
-    pub fn entries(&self) -> Result<&TextList, LogStoreError> {
-        self.entries.get().map_or_else(|| self.unpack_entries(), Ok)
-    }
-
-    #[cold]
-    fn unpack_entries(&self) -> Result<&TextList, LogStoreError> {
-        let entries = TextList::unpack(&self.packed, self.count)?;
-        Ok(self.entries.get_or_init(|| entries))
-    }
-
-    fn memory_bytes(&self) -> usize {
-        self.packed.len() + TextList::unpacked_bytes(&self.packed, self.count) + self.codes.memory_bytes()
-    }
-}
-
 impl ColumnReader {
-    pub fn new(kind: &Arc<ColumnKind>, ids: &Arc<IdPoolReader>) -> ColumnReader {
-        ColumnReader {
-            kind: kind.clone(),
-            id_pool: ids.clone(),
-            page: PageValues::default(),
-            found_entries: HashMap::new(),
-        }
+    pub fn new(kind: &Arc<ColumnKind>, bytes: ColumnBytes, ids: &Arc<IdPoolReader>) -> ColumnReader {
+        let dictionary = match &**kind {
+            ColumnKind::Dictionary(layout) => Some(DictionaryReader::new(layout)),
+            _ => None,
+        };
+        ColumnReader { kind: kind.clone(), id_pool: ids.clone(), bytes, dictionary, page: PageValues::default() }
     }
 
     /// Selects a page of `stored` values. The first `count` are read and decoded on first use.
-    pub fn select_page(&mut self, stored: usize, count: usize) {
-        (self.page.stored, self.page.count) = (stored, count);
+    pub fn select_page(&mut self, page: usize, stored: usize, count: usize) {
+        if let Some(dictionary) = &mut self.dictionary {
+            dictionary.select_page(page);
+        }
+        self.page.number = page;
+        self.page.stored = stored;
+        self.page.count = count;
         self.page.decoded = false;
         self.page.ready = false;
         self.page.row_starts.clear();
@@ -204,19 +190,22 @@ impl ColumnReader {
     }
 
     /// Reads and decodes the page unless that is done. Does not add the terms of derived numbers.
-    pub fn decode_page(&mut self, read: impl FnOnce() -> Result<Bytes, LogStoreError>) -> Result<(), LogStoreError> {
+    pub fn decode_page(
+        &mut self,
+        read: impl FnOnce(&ColumnBytes) -> Result<Bytes, LogStoreError>,
+    ) -> Result<(), LogStoreError> {
         if self.page.decoded {
             return Ok(());
         }
-        self.page.frame = read()?;
-        let PageValues { frame, stored, count, numbers, exceptions, texts, decoded, .. } = &mut self.page;
+        self.page.frame = read(&self.bytes)?;
+        let PageValues { number, frame, stored, count, numbers, exceptions, texts, decoded, .. } = &mut self.page;
         let data = if frame.is_empty() { &[][..] } else { frame::open(frame)? };
         match &*self.kind {
             ColumnKind::Constant(_) => {}
             ColumnKind::Typed(typed) => typed.decode(data, (*stored, *count), numbers, exceptions)?,
-            ColumnKind::Dictionary(DictionaryReader { codes, .. }) => {
-                let data = if codes.has_pages() { data } else { &[] };
-                codes.decode_prefix(data, *stored, *count, &mut numbers[0])?;
+            ColumnKind::Dictionary(dictionary) => {
+                dictionary.codes.decode_prefix(data, *stored, *count, &mut numbers[0])?;
+                dictionary.resolve_codes(*number, &mut numbers[0]);
             }
             ColumnKind::Texts => {
                 *texts = match count {
@@ -261,11 +250,9 @@ impl ColumnReader {
                     out.extend_from_slice(&typed.suffix);
                 }
             }
-            ColumnKind::Dictionary(dictionary) => {
-                let code = *self.page.numbers[0].get(at).ok_or_else(missing)?;
-                if dictionary.entries()?.append(usize::try_from(code).unwrap_or(usize::MAX), out).is_none() {
-                    return Err(LogStoreError::corrupt("a value refers to an unknown dictionary entry"));
-                }
+            ColumnKind::Dictionary(_) => {
+                let entry = *self.page.numbers[0].get(at).ok_or_else(missing)?;
+                self.dictionary.as_ref().ok_or_else(missing)?.append(entry, &self.bytes, out)?;
             }
             ColumnKind::Texts => {
                 let position = self.page.numbers[0].get(at).map_or(at, |number| *number as usize);
@@ -339,13 +326,6 @@ impl ColumnKind {
             }
             ColumnKind::Dictionary(dictionary) => format!("dictionary {}", dictionary.codes.describe()),
             ColumnKind::Texts => "texts".to_owned(),
-        }
-    }
-
-    pub fn dictionary_len(&self) -> u64 {
-        match self {
-            ColumnKind::Dictionary(DictionaryReader { packed, .. }) => (packed.len() + frame::CHECKSUM_BYTES) as u64,
-            _ => 0,
         }
     }
 }

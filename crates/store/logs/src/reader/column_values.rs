@@ -8,14 +8,19 @@ use log_columns::TextColumn;
 
 /// Size of the table in which equal values find each other.
 const RECENT_VALUES: usize = 512;
+/// Clearing a table of more entries takes longer than it saves.
+const MAX_ENTRIES_PER_VALUE: usize = 64;
 const USUAL_VALUE_BYTES: usize = 24;
 
 impl ColumnReader {
     /// Returns the values at some positions of the decoded page. Most equal values share a code if they are stored as
     /// one number.
     pub fn text_column(&self, positions: &[u32]) -> Result<TextColumn, LogStoreError> {
-        let (codes, distinct) = match *self.kind {
+        let (codes, distinct) = match &*self.kind {
             ColumnKind::Constant(_) => (vec![0; positions.len()], vec![0]),
+            ColumnKind::Dictionary(dictionary) if dictionary.repeated <= MAX_ENTRIES_PER_VALUE * positions.len() => {
+                self.page.assign_entry_codes(positions, dictionary.repeated)
+            }
             _ => self.page.assign_codes(positions),
         };
         let mut text = Vec::with_capacity(USUAL_VALUE_BYTES * distinct.len());
@@ -114,6 +119,28 @@ impl PageValues {
                 positions.iter().map(|position| assign(*position, self.is_exception(*position as usize))).collect()
             }
         };
+        (codes, distinct)
+    }
+
+    /// Like `assign_codes`, for entries of a dictionary of which the first `repeated` can occur several times.
+    fn assign_entry_codes(&self, positions: &[u32], repeated: usize) -> (Vec<u32>, Vec<u32>) {
+        // The code of each entry plus 1. The last place stands for all other entries, and stays 0.
+        let mut known = vec![0u32; repeated + 1];
+        let mut distinct = vec![0; positions.len() + 1];
+        let mut count = 0;
+        // Without branches, which could not be predicted.
+        let mut assign = |position: &u32| {
+            let entry = self.numbers[0].get(*position as usize).map_or(repeated, |entry| repeated.min(*entry as usize));
+            let is_new = known[entry] == 0;
+            distinct[count] = *position;
+            count += usize::from(is_new);
+            let code = if is_new { count as u32 } else { known[entry] };
+            known[entry] = code;
+            known[repeated] = 0;
+            code - 1
+        };
+        let codes = positions.iter().map(&mut assign).collect();
+        distinct.truncate(count);
         (codes, distinct)
     }
 

@@ -3,12 +3,13 @@
 use super::LogPartReader;
 use crate::error::LogStoreError;
 use crate::index::{
-    CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, FILTERS_SECTION, INDEX_SECTION, LENGTHS_SECTION, LogPartIndex,
-    RowGroupEntry,
+    CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, INDEX_SECTION, LENGTHS_SECTION, LogPartIndex, RowGroupEntry,
+    SEARCH_SECTION,
 };
 use crate::row_classes::StoredClasses;
 use crate::row_counts::{self, CountInterval};
 use crate::row_numbers::RowNumbers;
+use crate::search_keys::KeyTable;
 use crate::selection::LineSelection;
 use block::{FrameChecksum, PartDamage, PartSections};
 use std::sync::Arc;
@@ -21,7 +22,7 @@ impl LogPartReader {
     pub fn verify(&self) -> Result<(), LogStoreError> {
         for (number, group) in self.0.index.groups.iter().enumerate() {
             self.verify_rows(number)?;
-            self.0.read_filter(group)?;
+            self.verify_keys(group)?;
             self.verify_classes(number)?;
             self.verify_line_lengths(number)?;
             self.verify_row_counts(number)?;
@@ -43,8 +44,8 @@ impl LogPartReader {
                 damage.add_loss(group.rows.into(), group.times());
                 continue;
             }
-            if unless_corrupt(reader.0.read_filter(group))?.is_none() {
-                damage.mark_unusable(FILTERS_SECTION, number);
+            if unless_corrupt(reader.verify_keys(group))?.is_none() {
+                damage.mark_unusable(SEARCH_SECTION, number);
             }
             if unless_corrupt(reader.verify_classes(number))?.is_none() {
                 damage.mark_unusable(CLASSES_SECTION, number);
@@ -70,6 +71,13 @@ impl LogPartReader {
         self.0.open_group(number)?.verify_ids(&self.0)
     }
 
+    fn verify_keys(&self, group: &RowGroupEntry) -> Result<(), LogStoreError> {
+        if group.key_table.is_empty() {
+            return Ok(());
+        }
+        KeyTable::open(group.key_directory_len, |range| self.0.read_key_table(group, range))?.verify()
+    }
+
     fn verify_classes(&self, number: usize) -> Result<(), LogStoreError> {
         let index = &self.0.index;
         let group = &index.groups[number];
@@ -78,7 +86,7 @@ impl LogPartReader {
         }
         let classes = StoredClasses::open(&self.0.read(CLASSES_SECTION, group.classes.clone())?)?;
         let rows = |page| group.rows_of_page(page, index.page_rows).len();
-        (0..group.pages.len()).try_for_each(|page| classes.decode_page(page, rows(page)).map(drop))
+        (0..group.page_count()).try_for_each(|page| classes.decode_page(page, rows(page)).map(drop))
     }
 
     fn verify_line_lengths(&self, number: usize) -> Result<(), LogStoreError> {
@@ -96,7 +104,7 @@ impl LogPartReader {
             if group.row_counts[interval as usize].is_empty() {
                 continue;
             }
-            let pages = (0..group.pages.len()).map(|page| reader.times(&self.0, page, usize::MAX));
+            let pages = (0..group.page_count()).map(|page| reader.times(&self.0, page, usize::MAX));
             let times = pages.collect::<Result<Vec<_>, _>>()?;
             let expected =
                 row_counts::encode(&group.runs, times.iter().flat_map(|page| page.iter().copied()), interval);
@@ -111,13 +119,11 @@ impl LogPartReader {
 /// Removes from an index what `find_damage` has marked. A damaged row group keeps its number, and has no rows.
 pub(super) fn skip_unusable(index: &mut LogPartIndex, sections: &dyn PartSections) {
     for (number, group) in index.groups.iter_mut().enumerate() {
-        let no_filter = group.filter.start..group.filter.start;
-        let no_index = group.search_index.start..group.search_index.start;
+        let no_keys = group.key_table.start..group.key_table.start;
         if sections.is_unusable(DATA_SECTION, number) {
-            *group = RowGroupEntry { filter: no_filter, search_index: no_index, ..RowGroupEntry::default() };
-        } else if sections.is_unusable(FILTERS_SECTION, number) {
-            group.filter = no_filter;
-            group.search_index = no_index;
+            *group = RowGroupEntry { key_table: no_keys, ..RowGroupEntry::default() };
+        } else if sections.is_unusable(SEARCH_SECTION, number) {
+            group.key_table = no_keys;
         }
         if sections.is_unusable(CLASSES_SECTION, number) {
             group.classes = 0..0;

@@ -1,10 +1,11 @@
 //! What the layout of a row group tells the engine: templates, the names in its metadata, and the shapes of columns.
 
 use super::column::ColumnKind;
+use super::group_layout::{ChannelLayout, RowGroupLayout, StoredTemplate};
 use super::lines::{LINE_CHANNEL, METADATA_CHANNEL};
-use super::row_group::{ChannelLayout, RowGroupLayout, StoredTemplate};
 use crate::column::shape::read_shape;
 use crate::error::LogStoreError;
+use crate::format::LogFormat;
 use crate::metadata_text::name_before_slot;
 use crate::short_text::append_range;
 use encoding::cursor::ByteCursor;
@@ -14,14 +15,18 @@ use std::ops::Range;
 
 impl RowGroupLayout {
     /// Reads the rest of the header. Small row groups, and those of older releases, have none.
-    pub(super) fn read_appendix(&mut self, cursor: &mut ByteCursor<'_>) -> Result<(), LogStoreError> {
+    pub(super) fn read_appendix(
+        &mut self,
+        cursor: &mut ByteCursor<'_>,
+        format: LogFormat,
+    ) -> Result<(), LogStoreError> {
         if cursor.is_empty() {
             self.channels.iter_mut().for_each(ChannelLayout::infer_text_shapes);
             self.metadata_names = (!self.has_metadata()).then(Vec::new);
             return Ok(());
         }
         for shape in self.channels.iter_mut().flat_map(|channel| channel.text_shapes.iter_mut().skip(1)) {
-            *shape = read_shape(cursor)?;
+            *shape = read_shape(cursor, format)?;
         }
         if cursor.read_u8()? == 0 {
             return Ok(());
@@ -85,9 +90,6 @@ impl RowGroupLayout {
             (ColumnKind::Constant(value), _) => ValueShape::of([&value[..]]),
             (ColumnKind::Typed(typed), _) if !typed.has_exceptions => typed.form_shape(),
             (ColumnKind::Typed(typed), Some(of_exceptions)) => typed.form_shape().union(of_exceptions),
-            (ColumnKind::Dictionary(dictionary), None) => {
-                dictionary.entries().map_or(ValueShape::UNKNOWN, |entries| ValueShape::of(entries.iter()))
-            }
             _ => of_texts.unwrap_or(ValueShape::UNKNOWN),
         }
     }

@@ -86,13 +86,4 @@ impl IdPoolReader {
         let (chunk, position) = self.locate(position)?;
         self.chunks.get(chunk)?.get()?.get(position)
     }
-
-    pub fn find(&self, inner: &LogPartState, id: u128) -> Result<Option<i64>, LogStoreError> {
-        for number in 0..self.chunks.len() {
-            if let Some(position) = self.read_chunk(inner, number)?.find(id) {
-                return Ok(Some((number * IDS_PER_CHUNK + position) as i64));
-            }
-        }
-        Ok(None)
-    }
 }

@@ -1,56 +1,68 @@
 //! Finds the pages of a row group that can have the texts of a selection.
 
 use super::LogPartState;
-use super::filter_lookup::FilterReader;
-use super::lines::PagePrefix;
 use crate::error::LogStoreError;
-use crate::index::{DATA_SECTION, FILTERS_SECTION, IDS_SECTION, SEARCH_SECTION};
-use crate::search_index::{IndexAccess, IndexContents, KeyTest};
+use crate::index::{RowGroupEntry, SEARCH_SECTION};
+use crate::search_keys::{KeyScope, KeyTable, Stripes, query_for_text, required_texts};
 use crate::selection::LineSelection;
-use crate::word_filter::{FilterProbes, FilterVerdict};
-use log_columns::{RequiredText, TextCondition};
-use std::sync::Arc;
+use block::period_index::KeyQuery;
+use log_columns::TextCondition;
+use std::ops::Range;
 
-/// The filters of row groups that are further apart are prefetched without those between them.
+/// The tables of row groups that are further apart are prefetched without those between them.
 const MAX_PREFETCH_DISTANCE: usize = 8;
 
-pub struct IndexSearch {
-    test: Option<KeyTest>,
-    /// For the row groups of older releases.
-    probes: FilterProbes,
+pub struct IndexSearch(Option<KeyTest>);
+
+/// A condition on the keys of a row group, and on the labels of its streams, which have none.
+enum KeyTest {
+    Text { keys: KeyQuery, in_streams: Option<String> },
+    All(Vec<KeyTest>),
+    Any(Vec<KeyTest>),
 }
 
-struct GroupIndex<'s> {
-    inner: &'s LogPartState,
-    group: usize,
-    wanted_streams: &'s [bool],
-    filter: FilterReader<'s>,
+impl KeyTest {
+    /// Returns `None` if it could rule out no row.
+    fn new(condition: &TextCondition, selection: &LineSelection) -> Option<KeyTest> {
+        let of_part = |part| KeyTest::new(part, selection);
+        match condition {
+            TextCondition::Has(required) => Some(KeyTest::Text {
+                keys: query_for_text(required, selection, KeyScope::RowGroup)?,
+                in_streams: if required.may_be_in_stream { Some(required.text.clone()) } else { None },
+            }),
+            TextCondition::All(parts) => {
+                let parts: Vec<KeyTest> = parts.iter().filter_map(of_part).collect();
+                if parts.is_empty() { None } else { Some(KeyTest::All(parts)) }
+            }
+            TextCondition::Any(parts) => parts.iter().map(of_part).collect::<Option<_>>().map(KeyTest::Any),
+        }
+    }
+
+    fn to_query(&self, is_in_streams: &dyn Fn(&str) -> bool) -> KeyQuery {
+        let of_parts = |parts: &[KeyTest]| parts.iter().map(|part| part.to_query(is_in_streams)).collect();
+        match self {
+            KeyTest::Text { in_streams: Some(text), .. } if is_in_streams(text) => KeyQuery::All(Vec::new()),
+            KeyTest::Text { keys, .. } => keys.clone(),
+            KeyTest::All(parts) => KeyQuery::All(of_parts(parts)),
+            KeyTest::Any(parts) => KeyQuery::Any(of_parts(parts)),
+        }
+    }
 }
 
 impl IndexSearch {
     pub fn new(selection: &LineSelection) -> IndexSearch {
-        let mut probes = FilterProbes::default();
-        selection.contains.iter().for_each(|text| probes.add(text.as_bytes()));
-
-        let in_line = |text: &String| {
-            Some(TextCondition::Has(RequiredText { text: text.clone(), is_whole: false, may_be_in_stream: false }))
-        };
-        let of_texts = TextCondition::all(selection.contains.iter().map(in_line));
-        let condition = selection.hints.condition.as_deref().or(of_texts.as_ref());
-        IndexSearch { test: condition.and_then(KeyTest::new), probes }
+        IndexSearch(required_texts(selection).and_then(|condition| KeyTest::new(&condition, selection)))
     }
 
     pub fn prefetch(&self, inner: &LogPartState, groups: &[usize]) {
+        if self.0.is_none() {
+            return;
+        }
         let mut groups = groups.to_vec();
         groups.sort_unstable();
         for near in groups.chunk_by(|before, next| next - before <= MAX_PREFETCH_DISTANCE) {
             let [first, last] = [near[0], near[near.len() - 1]].map(|number| &inner.index.groups[number]);
-            if self.test.is_some() {
-                inner.prefetch(SEARCH_SECTION, first.search_index.start..last.search_index.end);
-            }
-            if !self.probes.is_empty() {
-                inner.prefetch(FILTERS_SECTION, first.filter.start..last.filter.end);
-            }
+            inner.prefetch(SEARCH_SECTION, first.key_table.start..last.key_table.end);
         }
     }
 
@@ -62,67 +74,51 @@ impl IndexSearch {
         wanted_streams: &[bool],
     ) -> Result<Vec<bool>, LogStoreError> {
         let entry = &inner.index.groups[group];
+        let stripes = self.find_stripes(inner, entry, wanted_streams)?;
         let page_rows = inner.index.page_rows as usize;
-        let mut pages = vec![false; entry.pages.len()];
+        let mut pages = vec![false; entry.page_count()];
         let mut end = 0;
         for run in &entry.runs {
             let start = end;
             end += run.rows as usize;
             if wanted_streams[run.stream as usize] {
-                pages[start / page_rows..end.div_ceil(page_rows)].fill(true);
+                for (page, is_kept) in
+                    pages.iter_mut().enumerate().take(end.div_ceil(page_rows)).skip(start / page_rows)
+                {
+                    *is_kept = stripes.has_page(page, entry.page_count());
+                }
             }
-        }
-
-        let mut index = GroupIndex { inner, group, wanted_streams, filter: FilterReader::new(inner, group) };
-        if entry.search_index.is_empty() {
-            match self.probes.look_up(|key| index.may_have_key(key))? {
-                FilterVerdict::Absent => pages.fill(false),
-                FilterVerdict::OnlyInPool(id) => index.keep_pages_with_id(id, &mut pages)?,
-                FilterVerdict::Possible => {}
-            }
-        } else if let Some(test) = &self.test {
-            test.keep_pages(&mut index, &mut pages)?;
         }
         Ok(pages)
     }
+
+    fn find_stripes(
+        &self,
+        inner: &LogPartState,
+        entry: &RowGroupEntry,
+        wanted_streams: &[bool],
+    ) -> Result<Stripes, LogStoreError> {
+        let Some(test) = self.0.as_ref().filter(|_| !entry.key_table.is_empty()) else { return Ok(Stripes::ALL) };
+        let query = test.to_query(&|text| {
+            let streams = entry.runs.iter().map(|run| run.stream as usize).filter(|stream| wanted_streams[*stream]);
+            streams.filter_map(|stream| inner.index.streams.get(stream)).any(|labels| labels.as_str().contains(text))
+        });
+        let read = |range| inner.read_key_table(entry, range);
+        KeyTable::open(entry.key_directory_len, read)?.find_stripes(&query, Stripes::ALL)
+    }
 }
 
-impl IndexAccess for GroupIndex<'_> {
-    fn contents(&self) -> IndexContents {
-        self.inner.index.groups[self.group].index_contents
-    }
-
-    fn may_have_key(&mut self, key: u64) -> Result<bool, LogStoreError> {
-        self.filter.may_contain(key)
-    }
-
-    fn keep_pages_with_id(&mut self, id: u128, pages: &mut [bool]) -> Result<(), LogStoreError> {
-        let entry = &self.inner.index.groups[self.group];
-        self.inner.prefetch(IDS_SECTION, entry.ids.clone());
-        let mut reader = self.inner.open_group(self.group)?;
-        let Some(position) = reader.find_id(self.inner, id)? else {
-            pages.fill(false);
-            return Ok(());
-        };
-
-        self.inner.prefetch(DATA_SECTION, entry.dictionaries.end..entry.pages.last().map_or(0, |last| last.end));
-        for (page, is_kept) in pages.iter_mut().enumerate().filter(|(_, is_kept)| **is_kept) {
-            let prefix = PagePrefix { page, rows: usize::MAX, times: Arc::default(), has_exact_times: true };
-            let mut lines = reader.open_page(self.inner, prefix);
-            *is_kept = false;
-            for (number, channel) in lines.layout.channels.iter().enumerate() {
-                let has_ids = channel.columns.iter().any(|column| column.is_pooled());
-                *is_kept |= has_ids && lines.channel(number)?.has_id(position)?;
-            }
+impl LogPartState {
+    /// `range` is relative to the table.
+    pub(super) fn read_key_table(
+        &self,
+        entry: &RowGroupEntry,
+        range: Range<u64>,
+    ) -> Result<bytes::Bytes, LogStoreError> {
+        let table = &entry.key_table;
+        if range.end > table.end - table.start {
+            return Err(LogStoreError::corrupt("a page of keys extends past its table"));
         }
-        Ok(())
-    }
-
-    fn is_in_streams(&self, text: &str) -> bool {
-        let index = &self.inner.index;
-        let streams = index.groups[self.group].runs.iter().map(|run| run.stream as usize);
-        let mut selected =
-            streams.filter(|stream| self.wanted_streams[*stream]).filter_map(|stream| index.streams.get(stream));
-        selected.any(|labels| labels.as_str().contains(text))
+        self.read(SEARCH_SECTION, table.start + range.start..table.start + range.end)
     }
 }

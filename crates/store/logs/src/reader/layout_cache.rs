@@ -1,6 +1,7 @@
-//! Cache of the layouts of row groups, shared by all queries.
+//! Cache of the layouts and dictionaries of row groups, shared by all queries.
 
-use super::row_group::RowGroupLayout;
+use super::group_layout::RowGroupLayout;
+use crate::column::text_list::TextList;
 use crate::error::LogStoreError;
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
@@ -10,26 +11,44 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Caches the templates, dictionaries and column descriptions of row groups, of any number of parts, up to a size
 /// limit.
 pub struct LayoutCache {
-    cache: Cache<(u64, usize), Arc<RowGroupLayout>, LayoutWeighter>,
+    cache: Cache<CacheKey, CachedItem, LayoutWeighter>,
     next_part: AtomicU64,
 }
 
-/// Typical size of a layout in bytes.
-const TYPICAL_LAYOUT_BYTES: u64 = 256 << 10;
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct CacheKey {
+    part: u64,
+    group: usize,
+    /// Where a chunk of a dictionary begins. `None` for the layout.
+    chunk: Option<u64>,
+}
+
+#[derive(Clone)]
+enum CachedItem {
+    Layout(Arc<RowGroupLayout>),
+    Chunk(Arc<TextList>),
+}
+
+const TYPICAL_ITEM_BYTES: u64 = 16 << 10;
+const WRONG_ITEM: LogStoreError = LogStoreError::Corrupt { why: "a cached item has the wrong kind" };
 
 #[derive(Clone)]
 struct LayoutWeighter;
 
-impl Weighter<(u64, usize), Arc<RowGroupLayout>> for LayoutWeighter {
-    fn weight(&self, _: &(u64, usize), layout: &Arc<RowGroupLayout>) -> u64 {
-        layout.memory_bytes() as u64
+impl Weighter<CacheKey, CachedItem> for LayoutWeighter {
+    fn weight(&self, _: &CacheKey, item: &CachedItem) -> u64 {
+        let bytes = match item {
+            CachedItem::Layout(layout) => layout.memory_bytes(),
+            CachedItem::Chunk(chunk) => chunk.memory_bytes(),
+        };
+        (size_of::<(CacheKey, CachedItem)>() + bytes) as u64
     }
 }
 
 impl LayoutCache {
     /// Creates a cache of about `bytes` bytes.
     pub fn new(bytes: u64) -> LayoutCache {
-        let items = (bytes / TYPICAL_LAYOUT_BYTES) as usize + 1;
+        let items = (bytes / TYPICAL_ITEM_BYTES) as usize + 1;
         // One shard only, because single layouts can be large.
         let options = OptionsBuilder::new().shards(1).estimated_items_capacity(items).weight_capacity(bytes).build();
         let cache = match options {
@@ -60,7 +79,7 @@ impl PartLayouts {
     }
 
     pub fn contains(&self, group: usize) -> bool {
-        self.layouts.cache.peek(&(self.part, group)).is_some()
+        self.layouts.cache.peek(&CacheKey { part: self.part, group, chunk: None }).is_some()
     }
 
     /// Returns the layout of a row group. Reads it if it is not cached. Concurrent callers wait for the same read.
@@ -69,6 +88,24 @@ impl PartLayouts {
         group: usize,
         read: impl FnOnce() -> Result<RowGroupLayout, LogStoreError>,
     ) -> Result<Arc<RowGroupLayout>, LogStoreError> {
-        self.layouts.cache.get_or_insert_with(&(self.part, group), || read().map(Arc::new))
+        let key = CacheKey { part: self.part, group, chunk: None };
+        match self.layouts.cache.get_or_insert_with(&key, || read().map(Arc::new).map(CachedItem::Layout))? {
+            CachedItem::Layout(layout) => Ok(layout),
+            CachedItem::Chunk(_) => Err(WRONG_ITEM),
+        }
+    }
+
+    /// Like `get_or_read`, for the chunk of a dictionary that begins at `start`.
+    pub fn get_or_read_chunk(
+        &self,
+        group: usize,
+        start: u64,
+        read: impl FnOnce() -> Result<TextList, LogStoreError>,
+    ) -> Result<Arc<TextList>, LogStoreError> {
+        let key = CacheKey { part: self.part, group, chunk: Some(start) };
+        match self.layouts.cache.get_or_insert_with(&key, || read().map(Arc::new).map(CachedItem::Chunk))? {
+            CachedItem::Chunk(chunk) => Ok(chunk),
+            CachedItem::Layout(_) => Err(WRONG_ITEM),
+        }
     }
 }

@@ -1,11 +1,13 @@
 //! One page of a row group. Its lines, its structured metadata and its classes are each opened on first use.
 
 use super::LogPartState;
-use super::channel::{ExactTimes, INVALID_UTF8, PAGE_TOO_LARGE, PageChannel};
+use super::channel::{ExactTimes, INVALID_UTF8, PAGE_TOO_LARGE, PageChannel, PageFrames};
+use super::group_layout::RowGroupLayout;
 use super::outdated_levels::OutdatedLevels;
-use super::row_group::{ChannelReader, PageRegion, RowGroupLayout};
+use super::page_region::PageRegion;
+use super::row_group::ChannelReader;
 use crate::error::LogStoreError;
-use crate::index::{CLASSES_SECTION, LENGTHS_SECTION, RowGroupEntry};
+use crate::index::{CLASSES_SECTION, GroupBody, LENGTHS_SECTION, RowGroupEntry};
 use crate::metadata_text::parse_metadata;
 use crate::row_classes::StoredClasses;
 use crate::row_numbers::RowNumbers;
@@ -53,25 +55,35 @@ impl<'a> PageLines<'a> {
         self.entry.rows_of_page(self.prefix.page, self.inner.index.page_rows).len()
     }
 
-    fn region(&mut self, is_whole: bool) -> Result<PageRegion<'a>, LogStoreError> {
-        if let Some(region) = self.opened.region.as_ref().filter(|region| !is_whole || region.is_whole()) {
-            return Ok(region.clone());
+    /// Returns `None` from version 6 on.
+    fn region(&mut self, is_whole: bool) -> Result<Option<PageRegion<'a>>, LogStoreError> {
+        let GroupBody::Pages { pages, .. } = &self.entry.body else { return Ok(None) };
+        if self.opened.region.as_ref().is_none_or(|region| is_whole && !region.is_whole()) {
+            let region = PageRegion::open(self.inner, pages[self.prefix.page].clone(), !is_whole)?;
+            for (own, _) in
+                self.opened.channels.iter_mut().flatten().filter_map(|channel| channel.frames.region.as_mut())
+            {
+                *own = region.clone();
+            }
+            self.opened.region = Some(region);
         }
-        let region = PageRegion::open(self.inner, self.entry.pages[self.prefix.page].clone(), !is_whole)?;
-        self.opened.channels.iter_mut().flatten().for_each(|channel| channel.region = region.clone());
-        Ok(self.opened.region.insert(region).clone())
+        Ok(self.opened.region.clone())
     }
 
     pub fn channel(&mut self, number: usize) -> Result<&mut PageChannel<'a>, LogStoreError> {
         if let Some(reader) = self.unopened.get_mut(number).and_then(Option::take) {
-            let region = self.region(false)?;
-            let frames = region.frames_of_last(&self.layout.channels[..=number])?;
+            let mut frames = PageFrames { inner: self.inner, page: self.prefix.page, region: None };
+            if let Some(region) = self.region(false)? {
+                let bounds = region.frames_of_last(&self.layout.channels[..=number])?;
+                frames.region = Some((region, bounds));
+            }
             let PagePrefix { page, rows, ref times, has_exact_times } = self.prefix;
+            let stored_rows = self.stored_rows();
             let frame = self.entry.times[page].clone();
-            let exact =
-                (!has_exact_times).then_some(ExactTimes { inner: self.inner, frame, decoder: &self.layout.times });
+            let exact = ExactTimes { inner: self.inner, frame, decoder: &self.layout.times, rows: stored_rows };
+            let exact = if has_exact_times { None } else { Some(exact) };
             let channel = (&self.layout.channels[number], reader);
-            let opened = PageChannel::open(channel, times, (self.stored_rows(), rows), exact, region, frames)?;
+            let opened = PageChannel::open(channel, times, (stored_rows, rows), exact, frames)?;
             self.opened.channels[number] = Some(opened);
         }
         self.opened.channels[number].as_mut().ok_or(LogStoreError::corrupt("a channel of a page cannot be opened"))

@@ -3,8 +3,8 @@
 //! The level of a row can only differ if the row has the name of a field that just one of the two lists has. Templates
 //! and the shapes of columns rule that out for most rows, and the remaining columns are searched. No line is built.
 
+use super::group_layout::StoredTemplate;
 use super::lines::{LINE_CHANNEL, PageLines};
-use super::row_group::StoredTemplate;
 use crate::error::LogStoreError;
 use log_columns::{ColumnId, ValueSearch, ValueShape};
 use memchr::memmem;

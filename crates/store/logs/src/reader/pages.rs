@@ -2,8 +2,10 @@
 
 mod counting;
 mod planning;
+mod prefetch;
 
 use super::LogPartReader;
+use super::group_data::DataAccess;
 use super::index_search::IndexSearch;
 use super::lines::PagePrefix;
 use super::row_group::{ExpectedReads, RoundedTimes, RowGroupReader};
@@ -35,6 +37,8 @@ pub struct LogPageIter {
     /// Rows may be returned as counts per tick.
     counts_rows: bool,
     expected: ExpectedReads,
+    /// Whether the caller probably reads only a few columns.
+    selects_columns: bool,
     current: Option<PlannedGroup>,
     /// Whether the decoded columns of a row group are freed after each page. They take several times as much memory as
     /// its lines.
@@ -67,6 +71,7 @@ struct PlannedGroup {
     pages: Vec<bool>,
     /// The rows that are prefetched.
     prefetched: Range<u32>,
+    access: DataAccess,
     /// Number of pages read.
     pages_read: usize,
 }
@@ -122,6 +127,7 @@ impl LogPageIter {
                 classes: false,
                 line_lengths: false,
             },
+            selects_columns: false,
             current: None,
             drops_columns: false,
             planned_groups: VecDeque::new(),
@@ -155,6 +161,7 @@ impl LogPageIter {
         let columns = self.expected.columns && !counts_rows && self.selection.hints.summed_labels.is_none();
         LogPageIter {
             counts_rows,
+            selects_columns: true,
             expected: ExpectedReads { columns, ids: false, ..self.expected },
             time_grid: grid,
             ..self
@@ -187,7 +194,7 @@ impl LogPageIter {
         let Some(current) = self.current.as_mut() else { return Ok(false) };
         let reader = match current.reader.as_mut() {
             Some(reader) => reader,
-            None => current.reader.insert(inner.open_group(group)?),
+            None => current.reader.insert(current.open(&inner, self.expected)?),
         };
         let selection = &*self.selection;
         let base = meta.rows_of_page(page, inner.index.page_rows).start;
@@ -293,14 +300,15 @@ impl LogPageIter {
             // Later pages will probably need the same.
             self.expected = reads;
             for next in self.current.iter().chain(&self.planned_groups) {
-                inner.prefetch_rows(next.group, next.prefetched.clone(), next.rounded, reads);
+                next.prefetch(&inner, reads);
             }
+            self.prefetch_used_columns()?;
         }
         loop {
             if let Some(current) = self.current.as_mut() {
                 let group = &inner.index.groups[current.group];
-                while current.pages_read < group.pages.len() {
-                    let page = if backward { group.pages.len() - 1 - current.pages_read } else { current.pages_read };
+                while current.pages_read < group.page_count() {
+                    let page = if backward { group.page_count() - 1 - current.pages_read } else { current.pages_read };
                     current.pages_read += 1;
                     if !current.pages[page] {
                         continue;

@@ -21,14 +21,15 @@ pub struct StreamRun {
     pub times: TimeRange,
     /// The number of the stream in its part.
     pub stream: u32,
-    rows: Range<u32>,
+    pub(crate) rows: Range<u32>,
 }
 
 /// The runs of one stream in several row groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StreamSpan {
     pub times: TimeRange,
-    /// Whether each run begins after the earlier ones have ended.
+    /// Whether no two of its runs can have the same row: each begins after the earlier ones have ended, or a merge has
+    /// compared them.
     pub is_ordered: bool,
 }
 
@@ -72,7 +73,7 @@ impl LogPartReader {
             for run in group.runs.iter().filter(|run| wanted[run.stream as usize] && run.times.overlaps(range)) {
                 let position = &mut positions[run.stream as usize];
                 if let Some((_, span)) = spans.get_mut(*position as usize) {
-                    span.is_ordered &= span.times.max < run.times.min;
+                    span.is_ordered &= self.0.index.is_merged || span.times.max < run.times.min;
                     span.times = span.times.union(run.times);
                 } else {
                     *position = spans.len() as u32;
@@ -128,6 +129,11 @@ impl LogPartReader {
 impl GroupTimes {
     /// Returns the times of a run within a range, sorted.
     pub fn times_within(&mut self, run: &StreamRun, range: TimeRange) -> Result<Vec<i64>, LogStoreError> {
+        Ok(self.rows_within(run, range)?.1)
+    }
+
+    /// Like `times_within`. Also returns the position of the first of these rows in the row group.
+    pub(crate) fn rows_within(&mut self, run: &StreamRun, range: TimeRange) -> Result<(u32, Vec<i64>), LogStoreError> {
         let page_rows = self.inner.index.page_rows;
         let first = run.rows.start / page_rows;
         let end = run.rows.end.div_ceil(page_rows);
@@ -139,15 +145,17 @@ impl GroupTimes {
             let is_before = self.times_in_page(run, middle)?.last().is_none_or(|last| *last < range.min);
             if is_before { from = middle + 1 } else { until = middle }
         }
+        let mut first_row = run.rows.start.max(from.saturating_mul(page_rows));
         let mut found = Vec::new();
         for page in from..end {
             let own = self.times_in_page(run, page)?;
+            first_row += own.partition_point(|time| *time < range.min) as u32;
             found.extend(own.iter().filter(|time| range.contains(**time)));
             if own.last().is_none_or(|last| *last > range.max) {
                 break;
             }
         }
-        Ok(found)
+        Ok((first_row, found))
     }
 
     /// Returns the times of a run in one page.

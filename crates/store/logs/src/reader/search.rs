@@ -27,21 +27,16 @@ impl PageChannel<'_> {
 impl ColumnReader {
     /// Searches what is stored once for the row group.
     fn may_have_match(&mut self, search: &dyn ValueSearch) -> Result<bool, LogStoreError> {
-        if let Some(entries) = self.found_entries.get(&search.id()) {
-            return Ok(!entries.is_empty());
+        if let Some(dictionary) = &mut self.dictionary {
+            return dictionary.search(self.page.number, search, &self.bytes);
         }
-        let entries = match &*self.kind {
-            ColumnKind::Constant(value) => Vec::from_iter(search.matches(&String::from_utf8_lossy(value)).then_some(0)),
-            ColumnKind::Dictionary(dictionary) => dictionary.entries()?.find_matches(search),
+        Ok(match &*self.kind {
+            ColumnKind::Constant(value) => search.matches(&String::from_utf8_lossy(value)),
             ColumnKind::Typed(typed) => {
-                return Ok(
-                    typed.has_exceptions || typed.form.max_digit_run([i64::MAX, MAX_PORT]) >= search.min_digit_run()
-                );
+                typed.has_exceptions || typed.form.max_digit_run([i64::MAX, MAX_PORT]) >= search.min_digit_run()
             }
-            ColumnKind::Texts => return Ok(true),
-        };
-        self.found_entries.insert(search.id(), to_flags(&entries));
-        Ok(!entries.is_empty())
+            ColumnKind::Dictionary(_) | ColumnKind::Texts => true,
+        })
     }
 
     /// Returns the positions of the matching values of the decoded page.
@@ -50,7 +45,10 @@ impl ColumnReader {
         let codes = self.page.numbers[0].iter().map(|code| *code as usize);
         Ok(match &*self.kind {
             ColumnKind::Constant(_) => all.collect(),
-            ColumnKind::Dictionary(_) => with_flagged_code(all.zip(codes), &self.found_entries[&search.id()]),
+            ColumnKind::Dictionary(_) => {
+                let flags = self.dictionary.as_ref().map_or(&[][..], |dictionary| dictionary.found_entries(search));
+                with_flagged_code(all.zip(codes), flags)
+            }
             ColumnKind::Texts if self.page.numbers[0].is_empty() => self.page.texts.find_matches(search),
             ColumnKind::Texts => with_flagged_code(all.zip(codes), &to_flags(&self.page.texts.find_matches(search))),
             ColumnKind::Typed(typed) => {

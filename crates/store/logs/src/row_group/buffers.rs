@@ -1,13 +1,15 @@
 //! Passes the rows of a row group to the splitters of lines and of metadata, and to the annotator.
 
+use super::GroupFormat;
 use crate::annotator::{RowAnnotator, SplitRow};
 use crate::column::SharedBuffers;
 use crate::column::id_pool::IdPool;
 use crate::error::LogStoreError;
+use crate::format::LogFormat;
 use crate::group_rows::GroupRows;
 use crate::line_splitter::LineSplitter;
 use crate::metadata_text::{parse_metadata, split_metadata};
-use crate::search_index::SearchIndexBuilder;
+use crate::search_keys::{KeyCollector, KeyScope};
 use block::codecs::frame::FrameCompressor;
 use model::{LabelSets, Labels, PackedLabels};
 use std::collections::BTreeSet;
@@ -48,9 +50,12 @@ impl EncoderBuffers {
         self.shared = SharedBuffers::default();
     }
 
-    fn begin_row_group(&mut self, rows: &GroupRows, page_rows: u32) {
-        let pages = rows.rows.len().div_ceil(page_rows as usize);
-        self.shared.index = (rows.raw_bytes() >= MIN_COLUMNAR_BYTES).then(|| SearchIndexBuilder::new(pages));
+    fn begin_row_group(&mut self, rows: &GroupRows, stored: GroupFormat) {
+        let raw_bytes = rows.raw_bytes();
+        let has_keys = stored.format == LogFormat::Columns && raw_bytes >= MIN_COLUMNAR_BYTES;
+        self.shared.keys = if has_keys { Some(KeyCollector::new(KeyScope::RowGroup, raw_bytes)) } else { None };
+        self.shared.page_count = rows.rows.len().div_ceil(stored.page_rows as usize);
+        self.shared.has_dictionaries = stored.format == LogFormat::Columns;
         self.listed_names = Some(BTreeSet::new());
         self.pool.clear();
         self.line_splitter.begin_row_group();
@@ -86,11 +91,11 @@ impl EncoderBuffers {
     pub(super) fn add_whole_rows(
         &mut self,
         rows: &GroupRows,
-        page_rows: u32,
+        stored: GroupFormat,
         compressor: &mut FrameCompressor,
     ) -> Result<(), LogStoreError> {
-        self.begin_row_group(rows, page_rows);
-        for page in rows.rows.chunks(page_rows as usize) {
+        self.begin_row_group(rows, stored);
+        for page in rows.rows.chunks(stored.page_rows as usize) {
             for row in page {
                 self.line_splitter.add_whole_row(&rows.text, row.start, row.end, &mut self.pool);
                 if !rows.metadata.is_empty() {
@@ -107,17 +112,17 @@ impl EncoderBuffers {
         &mut self,
         rows: &GroupRows,
         streams: &LabelSets,
-        page_rows: u32,
+        stored: GroupFormat,
         compressor: &mut FrameCompressor,
         mut annotator: Option<&mut (dyn RowAnnotator + 'static)>,
     ) -> Result<Vec<i64>, LogStoreError> {
-        self.begin_row_group(rows, page_rows);
+        self.begin_row_group(rows, stored);
         self.line_splitter.sample_lines(rows.rows.iter().map(|row| rows.line(row)));
 
         let mut new_streams = rows.runs.iter().flat_map(|run| (0..run.rows).map(|at| (at == 0).then_some(run.stream)));
         let mut classes = Vec::with_capacity(rows.rows.len());
         let mut pairs = Vec::new();
-        for page in rows.rows.chunks(page_rows as usize) {
+        for page in rows.rows.chunks(stored.page_rows as usize) {
             let prefetched = page.chunks(PREFETCHED_ROWS).inspect(|next| rows.prefetch_lines(next)).flatten();
             for (row, new_stream) in prefetched.zip(&mut new_streams) {
                 self.line_splitter.add_row(&rows.text, row.start, row.end, &mut self.pool);

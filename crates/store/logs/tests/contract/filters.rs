@@ -1,4 +1,4 @@
-//! A repeated search reads little of a filter, and checks what it reads.
+//! A search reads little of a table of keys, and checks what it reads.
 
 use super::*;
 use std::sync::atomic::AtomicBool;
@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 const SEARCH_SECTION: u8 = 8;
 const LINES: u64 = 40_000;
 
-/// Counts the bytes that are read of filters, and can damage them.
+/// Counts the bytes that are read of these tables, and can damage them.
 struct WatchedFilters {
     sections: MemorySections,
     read_bytes: AtomicUsize,
@@ -41,7 +41,7 @@ fn request_id(number: u64) -> String {
 }
 
 #[test]
-fn later_searches_read_checked_pieces_of_a_filter() {
+fn searches_read_checked_pages_of_a_table() {
     let mut store = TestStore::new(LogStoreSettings { verify: false, ..LogStoreSettings::default() });
     store.add("a", &(0..LINES).map(|number| line("x", number as i64, &request_id(number))).collect::<Vec<_>>());
     let sections = MemorySections(store.encode().remove(0).sections);
@@ -49,11 +49,10 @@ fn later_searches_read_checked_pieces_of_a_filter() {
     let reader = LogPartReader::open(watched.clone()).expect("opens");
     let search = |number| reader.pages(&LineSelection { contains: vec![request_id(number)], ..LineSelection::all() });
 
-    assert_eq!(lines_of(search(0)).len(), 1);
-    let whole = watched.read_bytes.swap(0, Ordering::Relaxed);
+    let whole = watched.len(SEARCH_SECTION).expect("has keys") as usize;
     for number in (0..2 * LINES).step_by(1009) {
         assert_eq!(lines_of(search(number)).len(), usize::from(number < LINES), "{number}");
-        assert!(watched.read_bytes.swap(0, Ordering::Relaxed) < whole / 2, "{number}");
+        assert!(watched.read_bytes.swap(0, Ordering::Relaxed) < whole / 4, "{number}");
     }
     watched.is_damaged.store(true, Ordering::Relaxed);
     assert!(search(1).next().is_some_and(|page| page.is_err()));

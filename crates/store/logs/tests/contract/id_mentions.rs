@@ -1,7 +1,7 @@
 //! A search for an id finds it in every place, and returns few other rows.
 
 use super::*;
-use log_columns::{RequiredText, ScanHints, TextCondition};
+use log_columns::{RequiredText, ScanHints, TextCondition, TextEnds};
 
 const LINES: u64 = 3000;
 
@@ -28,7 +28,7 @@ fn an_id_is_found_in_columns_texts_metadata_and_stream_labels() {
     store.add("a", &lines);
     let reader = LogPartReader::open(Arc::new(MemorySections(store.encode().remove(0).sections))).expect("opens");
     let search = |id: &str| {
-        let required = RequiredText { text: id.to_owned(), is_whole: false, may_be_in_stream: true };
+        let required = RequiredText { text: id.to_owned(), ends: TextEnds::Open, may_be_in_stream: true };
         let hints = ScanHints { condition: Some(Arc::new(TextCondition::Has(required))), ..ScanHints::default() };
         lines_of(reader.pages(&LineSelection { hints, ..LineSelection::all() }))
     };

@@ -1,5 +1,6 @@
 //! Rows that are added to a head come back unchanged, from the head and from the encoded part.
 
+mod columns;
 mod filters;
 mod head_parts;
 mod id_mentions;

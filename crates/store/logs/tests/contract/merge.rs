@@ -3,7 +3,7 @@
 use block::{MemorySections, TenantPart};
 use bytes::Bytes;
 use model::{BatchId, ByteSize, TenantId, TimeRange};
-use ouro_logs::{LineSelection, LogHead, LogMerge, LogPartReader, LogStoreSettings};
+use ouro_logs::{LineSelection, LogFormat, LogHead, LogMerge, LogPartReader, LogStoreSettings};
 use proptest::prelude::*;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -25,6 +25,9 @@ fn batch(lines: &[LineTuple]) -> (BatchHeader, Bytes) {
     let header = BatchHeader::of_loki_push(BatchId(1), TenantId::anonymous(), &body).expect("a push");
     (header, encoding::snappy::compress(&body).into())
 }
+
+/// A flushed row group ends with a whole batch.
+const MAX_GROUP_BYTES: u64 = 3000 + 60 * 60;
 
 fn settings() -> LogStoreSettings {
     LogStoreSettings { row_group: ByteSize(3000), page_rows: 7, verify: true, ..LogStoreSettings::default() }
@@ -65,24 +68,33 @@ fn merged(inputs: &[LogPartReader], range: TimeRange, part_bytes: u64) -> Vec<Te
     merge.collect::<Result<_, _>>().expect("merges")
 }
 
-/// Rows must be sorted by stream and time, with ties in the order in which they were sent, and without duplicates.
+/// Sorts by stream and time. Ties keep their order.
+fn sorted(mut lines: Vec<LineTuple>) -> Vec<LineTuple> {
+    lines.sort_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
+    lines
+}
+
+/// Rows with equal stream and time must be in the order in which they were sent, and without duplicates.
 fn check(inputs: &[Vec<Vec<LineTuple>>], range: TimeRange, part_bytes: u64) {
     let readers: Vec<LogPartReader> = inputs.iter().filter_map(|batches| flushed(batches)).collect();
-    let mut want: Vec<LineTuple> = inputs.iter().flatten().flatten().filter(|l| range.contains(l.1)).cloned().collect();
-    want.sort_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
+    let mut want = sorted(inputs.iter().flatten().flatten().filter(|l| range.contains(l.1)).cloned().collect());
     let mut seen = HashSet::new();
     want.retain(|line| seen.insert(line.clone()));
     let parts = merged(&readers, range, part_bytes);
     for part in &parts {
-        assert!(part.rows > 0 && part.raw_bytes < part_bytes.saturating_add(3200), "{} bytes", part.raw_bytes);
+        assert!(
+            part.rows > 0 && part.raw_bytes < part_bytes.saturating_add(MAX_GROUP_BYTES),
+            "{} bytes",
+            part.raw_bytes
+        );
     }
     let again: Vec<LogPartReader> = parts.into_iter().map(open).collect();
     let got: Vec<LineTuple> = again.iter().flat_map(lines).collect();
-    assert_eq!(got, want);
+    assert_eq!(sorted(got), want);
     // Merging the result again changes nothing.
     let twice: Vec<LineTuple> =
         merged(&again, range, u64::MAX).into_iter().flat_map(|part| lines(&open(part))).collect();
-    assert_eq!(twice, want);
+    assert_eq!(sorted(twice), want);
 }
 
 fn any_line() -> impl Strategy<Value = LineTuple> {
@@ -101,7 +113,14 @@ proptest! {
         inputs in prop::collection::vec(prop::collection::vec(prop::collection::vec(any_line(), 1..60), 1..4), 0..6),
         since in prop_oneof![Just(i64::MIN), 0i64..400],
         part_bytes in prop_oneof![Just(u64::MAX), 1u64..10_000],
+        resent in prop::option::of(0..40usize),
     ) {
+        let mut inputs = inputs;
+        if let Some((skipped, first)) = resent.zip(inputs.first()) {
+            let again: Vec<LineTuple> = first[0].iter().skip(skipped).cloned().collect();
+            inputs.last_mut().expect("has one")[0].splice(..0, again);
+            inputs.last_mut().expect("has one")[0].truncate(60);
+        }
         check(&inputs, TimeRange::new(since, i64::MAX), part_bytes);
     }
 }
@@ -116,6 +135,31 @@ fn a_merge_counts_the_duplicates_it_drops() {
     let rows: u64 = merge.by_ref().map(|part| part.expect("merges").rows).sum();
     let stored: u64 = inputs.iter().map(LogPartReader::rows).sum();
     assert_eq!((rows, merge.duplicates()), (100, stored - 100));
+}
+
+#[test]
+fn full_row_groups_are_copied_unless_they_must_change() {
+    // The inputs overlap in time, and have different lines at equal times.
+    let line = |input: i64, n: i64| ("a".to_owned(), n / 2, format!("line {n} of input {input}"), String::new());
+    let input = |number: i64| (0..150).map(|n| line(number, n)).collect::<Vec<_>>();
+    let copied_rows = |batches: [Vec<LineTuple>; 3], range: TimeRange, format: LogFormat| {
+        check(&batches.clone().map(|batch| vec![batch]), range, u64::MAX);
+        let inputs = batches.map(|batch| flushed(&[batch]).expect("a part"));
+        let merge = LogMerge::new(TenantId::anonymous(), &inputs, range, u64::MAX, &settings());
+        let mut merge = merge.expect("begins").with_format(format);
+        let part = merge.next().expect("a part").expect("merges");
+        assert_eq!(part.sections[0].1[0], if format == LogFormat::Pages { 5 } else { 6 });
+        assert_eq!(open(part).repeated_times().expect("reads"), []);
+        merge.copied_rows()
+    };
+
+    let all = || [input(0), input(1), input(2)];
+    assert_eq!(copied_rows(all(), TimeRange::ALL, LogFormat::Columns), 450);
+    assert_eq!(copied_rows(all(), TimeRange::ALL, LogFormat::Pages), 0);
+    assert_eq!(copied_rows(all(), TimeRange::new(1, i64::MAX), LogFormat::Columns), 0);
+    let with_retry = [input(2), vec![line(0, 77)]].concat();
+    assert_eq!(copied_rows([input(0), input(1), with_retry], TimeRange::ALL, LogFormat::Columns), 300);
+    assert_eq!(copied_rows([input(0), input(1)[..9].to_vec(), input(2)], TimeRange::ALL, LogFormat::Columns), 300);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! One object, read by one query through the subrange cache.
 
 use super::readahead::ReadaheadTracker;
-use super::subrange_key::SUBRANGE_BYTES;
+use super::subrange_key::{SUBRANGE_BYTES, SubrangeKey};
 use super::{MAX_CACHED_READ_BYTES, RangeOrigin, SubrangeCache, concat_bytes};
 use crate::object_cache::head_parts::{HeadPartClient, HeadPartName};
 use crate::object_cache::object_alias::{is_alias, stored_name};
@@ -33,6 +33,7 @@ struct ObjectReads {
     readahead: ReadaheadTracker,
     /// The indexes of subranges that were counted already.
     counted_subranges: HashSet<u64>,
+    counted_ranges: HashSet<Range<u64>>,
 }
 
 impl CachedObject {
@@ -82,6 +83,45 @@ impl CachedObject {
         };
         let Ok(around) = self.align_to_subranges(&(range.start..end)) else { return };
         self.count_subranges(&around);
+        self.spawn_reads(around);
+    }
+
+    fn read_aligned(&self, range: Range<u64>) -> Result<Bytes, ObjectStorageError> {
+        let inner = &self.ranges.state;
+        if self.has_cheap_reads() {
+            return self.object.read_counted(range, &self.tally);
+        }
+        let around = self.align_to_subranges(&range)?;
+        self.count_subranges(&around);
+        if around.end.saturating_sub(around.start) > MAX_CACHED_READ_BYTES {
+            let origin = if self.is_head_part() { &self.origin } else { &RangeOrigin::Store };
+            return inner.runtime.block_on(self.ranges.read_missing(&self.name, range, origin, &self.tally));
+        }
+        let subranges = self.ranges.read_subranges(&self.name, around.clone(), &self.origin, &self.tally);
+        let data = inner.runtime.block_on(subranges)?;
+        let within = (range.start - around.start) as usize..(range.end - around.start) as usize;
+        Ok(concat_bytes(data).slice(within))
+    }
+
+    /// Whether an exact range is better read with the whole subranges around it.
+    fn prefers_subranges(&self, range: &Range<u64>) -> Result<bool, ObjectStorageError> {
+        if self.has_cheap_reads()
+            || self.is_head_part()
+            || range.end.saturating_sub(range.start) > MAX_CACHED_READ_BYTES
+        {
+            return Ok(true);
+        }
+        let keys = SubrangeKey::covering(&self.name, self.align_to_subranges(range)?);
+        Ok(keys.iter().all(|key| self.ranges.state.cache.peek(key).is_some()))
+    }
+
+    fn count_exact_range(&self, range: &Range<u64>) {
+        if lock(&self.reads).counted_ranges.insert(range.clone()) {
+            self.tally.add_needed(range.end - range.start);
+        }
+    }
+
+    fn spawn_reads(&self, around: Range<u64>) {
         for start in (around.start..around.end).step_by(MAX_CACHED_READ_BYTES as usize) {
             let ranges = self.ranges.clone();
             let name = self.name.clone();
@@ -111,22 +151,30 @@ impl ObjectSource for CachedObject {
     }
 
     fn read(&self, range: Range<u64>) -> Result<Bytes, ObjectStorageError> {
-        let inner = &self.ranges.state;
-        if self.has_cheap_reads() {
-            return self.object.read_counted(range, &self.tally);
+        if !self.has_cheap_reads() {
+            let more = lock(&self.reads).readahead.record_read(&range);
+            if let Some(more) = more {
+                self.prefetch(more);
+            }
         }
-        let more = lock(&self.reads).readahead.record_read(&range);
-        let around = self.align_to_subranges(&range)?;
-        self.count_subranges(&around);
-        more.into_iter().for_each(|more| self.prefetch(more));
-        if around.end.saturating_sub(around.start) > MAX_CACHED_READ_BYTES {
-            let origin = if self.is_head_part() { &self.origin } else { &RangeOrigin::Store };
-            return inner.runtime.block_on(self.ranges.read_missing(&self.name, range, origin, &self.tally));
+        self.read_aligned(range)
+    }
+
+    fn read_exactly(&self, range: Range<u64>) -> Result<Bytes, ObjectStorageError> {
+        if self.prefers_subranges(&range)? {
+            return self.read_aligned(range);
         }
-        let subranges = self.ranges.read_subranges(&self.name, around.clone(), &self.origin, &self.tally);
-        let data = inner.runtime.block_on(subranges)?;
-        let within = (range.start - around.start) as usize..(range.end - around.start) as usize;
-        Ok(concat_bytes(data).slice(within))
+        self.count_exact_range(&range);
+        let subranges = self.ranges.read_subranges(&self.name, range, &self.origin, &self.tally);
+        Ok(concat_bytes(self.ranges.state.runtime.block_on(subranges)?))
+    }
+
+    fn prefetch_exactly(&self, range: Range<u64>) {
+        if self.prefers_subranges(&range).unwrap_or(true) {
+            return ObjectSource::prefetch(self, range);
+        }
+        self.count_exact_range(&range);
+        self.spawn_reads(range);
     }
 
     fn prefetch(&self, range: Range<u64>) {

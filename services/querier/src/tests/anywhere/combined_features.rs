@@ -296,7 +296,7 @@ fn check_seed(seed: u8) -> Vec<UnitDescription> {
     let queries: [_; QUERIES_PER_SEED] =
         std::array::from_fn(|at| QUERIES[(usize::from(seed) + at * 5) % QUERIES.len()]);
 
-    scene.derive_objects(PERIOD_INDEX_KIND);
+    scene.derive_objects(logs::LOG_INDEX_KIND);
     let has_rollups = chance.choose(2) == 0;
     let hides_rows = delete.is_some() || features.shorter_retention.is_some();
     let unavoidable = scene.work_of_hiding(&features, delete).plus(scene.work_of_sharing(&features));

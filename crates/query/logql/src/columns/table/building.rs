@@ -113,6 +113,12 @@ impl RowTable<'_> {
                 .pair
                 .map(|(_, value)| value)
                 .filter(|value| *keeps_empty || !value.is_empty()),
+            FormDecoder::Cut { after, before } => {
+                let split = |text, byte: &Option<u8>| str::split_once(text, char::from((*byte)?));
+                let rest = split(text, after).map_or(text, |(_, rest)| rest);
+                Some(split(rest, before).map_or(rest, |(value, _)| value).into())
+            }
+            FormDecoder::Captured(regex, name) => regex.0.capture(text, name).map(Cow::from),
             _ => return Ok(cell),
         };
         Ok(value

@@ -73,13 +73,3 @@ pub fn write_address(value: i64, out: &mut Vec<u8>) {
     append_first(&high.to_le_bytes(), high_len, out);
     append_first(&low.to_le_bytes(), low_len - 1, out);
 }
-
-/// Returns the text from the last digit of the first part to the first digit of the last, and its length.
-#[inline]
-pub fn inner_address_text(value: i64) -> ([u8; 16], usize) {
-    let [a, b, c, d] = (value as u32).to_be_bytes();
-    let (middle, len) = format_half([b, c]);
-    let tail = u128::from(middle) | u128::from(ADDRESS_PARTS[usize::from(d)].0[0]) << (8 * len);
-    let head = u16::from_le_bytes([b'0' + a % 10, b'.']);
-    ((tail << 16 | u128::from(head)).to_le_bytes(), len + 3)
-}

@@ -148,8 +148,6 @@ proptest::proptest! {
     fn addresses_are_written_as_by_the_standard_library(bits: u32) {
         let text = std::net::Ipv4Addr::from_bits(bits).to_string();
         check(&text, &[ValueForm::Address]);
-        let (inner, len) = inner_address_text(bits.into());
-        assert_eq!(inner[..len], text.as_bytes()[text.find('.').unwrap() - 1..text.rfind('.').unwrap() + 2]);
     }
 
     #[test]

@@ -34,15 +34,15 @@ impl LocatedValues {
     /// Returns the text that the new spans refer to, unless that is `written`.
     fn add<'c>(&mut self, column: &'c ColumnReader, positions: Range<u32>) -> Result<Option<&'c [u8]>, LogStoreError> {
         let mut start = self.written.len() as u32;
-        let list = match &*column.kind {
-            ColumnKind::Dictionary(dictionary) => dictionary.entries()?,
-            ColumnKind::Texts => &column.page.texts,
-            ColumnKind::Constant(value) => {
+        let list = match (&*column.kind, &column.dictionary) {
+            (_, Some(dictionary)) if dictionary.chunk_count() == 1 => dictionary.chunk(0, &column.bytes)?,
+            (ColumnKind::Texts, _) => &column.page.texts,
+            (ColumnKind::Constant(value), _) => {
                 self.written.extend_from_slice(value);
                 self.spans.extend(positions.map(|_| start..self.written.len() as u32));
                 return Ok(None);
             }
-            ColumnKind::Typed(_) => {
+            (ColumnKind::Typed(_) | ColumnKind::Dictionary(_), _) => {
                 let on_end = |end| self.spans.push(std::mem::replace(&mut start, end)..end);
                 return column.append_all(positions, &mut self.written, on_end).map(|()| None);
             }

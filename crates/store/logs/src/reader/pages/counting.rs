@@ -51,7 +51,7 @@ impl LogPageIter {
     pub(super) fn count_next_group(&mut self) -> Result<Option<Vec<StreamRowCounts>>, LogStoreError> {
         let inner = self.reader.0.clone();
         let groups = &inner.index.groups;
-        let is_read = |current: &PlannedGroup| current.pages_read >= groups[current.group].pages.len();
+        let is_read = |current: &PlannedGroup| current.pages_read >= groups[current.group].page_count();
         if !self.counts_rows || !self.planned_groups.is_empty() || !self.current.as_ref().is_none_or(is_read) {
             return Ok(None);
         }

@@ -16,6 +16,7 @@ impl LogPageIter {
     pub(super) fn take_planned_group(&mut self) -> Result<Option<PlannedGroup>, LogStoreError> {
         loop {
             self.plan_groups()?;
+            self.prefetch_used_columns()?;
             let Some(mut next) = self.planned_groups.pop_front() else { return Ok(None) };
             if !self.is_all_wanted() {
                 // Rows that were found since it was planned may have made some of its runs unnecessary.
@@ -122,16 +123,19 @@ impl LogPageIter {
                 false => first..last.min(first.saturating_add(max_rows)),
             };
             let rounded = self.find_rounded_times(group);
-            inner.prefetch_rows(number, rows.clone(), rounded, self.expected);
-            self.planned_groups.push_back(PlannedGroup {
+            let access = self.choose_access(group, &rows);
+            let planned = PlannedGroup {
                 group: number,
                 reader: None,
                 rounded,
                 parts,
                 pages,
                 prefetched: rows,
+                access,
                 pages_read: 0,
-            });
+            };
+            planned.prefetch(&inner, self.expected);
+            self.planned_groups.push_back(planned);
         }
         Ok(())
     }

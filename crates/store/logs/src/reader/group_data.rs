@@ -1,0 +1,188 @@
+//! Reads the bytes of a row group's columns, with few requests and little beside what is needed.
+
+use super::LogPartState;
+use super::layout_cache::PartLayouts;
+use crate::error::LogStoreError;
+use crate::index::DATA_SECTION;
+use block::PartSections;
+use bytes::Bytes;
+use encoding::cursor::ByteCursor;
+use log_columns::UsedColumns;
+use std::cell::RefCell;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// A column is read in windows of this share of [`PartSections::read_size`].
+const WINDOWS_PER_READ: u64 = 4;
+
+/// How the columns of a row group are fetched from a bucket.
+#[derive(Clone)]
+pub enum DataAccess {
+    /// All at once.
+    Whole,
+    /// The header first, then some pages of every column.
+    Pages,
+    /// The header first, then each column that is used.
+    Columns(Arc<UsedColumns>),
+}
+
+/// Where a column is in DATA. Up to version 5, it has only its dictionary there.
+#[derive(Default)]
+pub struct ColumnPlace {
+    /// See [`UsedColumns`].
+    pub name: u16,
+    /// Its dictionary, then its pages.
+    pub bytes: Range<u64>,
+    pub pages_start: u64,
+    /// A `varint` for each page. Empty if there are none.
+    pub page_lengths: Box<[u8]>,
+}
+
+impl ColumnPlace {
+    /// Returns the bytes of consecutive pages.
+    pub fn locate_pages(&self, pages: Range<usize>) -> Result<Range<u64>, LogStoreError> {
+        let mut lengths = ByteCursor::new(&self.page_lengths);
+        let mut range = self.pages_start..self.pages_start;
+        for page in 0..if lengths.is_empty() { 0 } else { pages.end } {
+            range.end = range.end.saturating_add(lengths.read_varint()?);
+            if page < pages.start {
+                range.start = range.end;
+            }
+        }
+        if range.end > self.bytes.end {
+            return Err(LogStoreError::corrupt("a page extends past its column"));
+        }
+        Ok(range)
+    }
+}
+
+/// The DATA of one row group, for one reader.
+pub struct GroupData {
+    sections: Arc<dyn PartSections>,
+    base: u64,
+    extent: Range<u64>,
+    access: DataAccess,
+    /// Set once the scan has used too many columns to fetch them one by one.
+    is_fetched_whole: AtomicBool,
+    pub group: usize,
+    pub cache: Option<PartLayouts>,
+}
+
+impl GroupData {
+    pub(super) fn new(inner: &LogPartState, group: usize, access: DataAccess) -> GroupData {
+        GroupData {
+            sections: inner.sections.clone(),
+            base: *inner.base.get(DATA_SECTION),
+            extent: inner.index.groups[group].extent(DATA_SECTION),
+            access,
+            is_fetched_whole: AtomicBool::new(false),
+            group,
+            cache: inner.layouts.clone(),
+        }
+    }
+
+    fn in_section(&self, range: &Range<u64>) -> Range<u64> {
+        range.start.saturating_sub(self.base)..range.end.saturating_sub(self.base)
+    }
+
+    /// Reads the header and what follows it.
+    pub fn read_front(&self, front: &Range<u64>) -> Result<Bytes, LogStoreError> {
+        Ok(match self.access {
+            DataAccess::Whole => self.sections.read(DATA_SECTION, self.in_section(front))?,
+            _ => self.sections.read_exactly(DATA_SECTION, self.in_section(front))?,
+        })
+    }
+
+    pub fn prefetch_whole(&self) {
+        if !self.is_fetched_whole.swap(true, Ordering::Relaxed) {
+            self.sections.prefetch(DATA_SECTION, self.in_section(&self.extent));
+        }
+    }
+
+    fn is_one_read(&self, place: &ColumnPlace) -> bool {
+        place.bytes.end - place.bytes.start <= self.sections.read_size()
+    }
+
+    pub fn prefetch_column(&self, place: &ColumnPlace) {
+        if place.bytes.is_empty() || self.is_fetched_whole.load(Ordering::Relaxed) {
+            return;
+        }
+        match self.is_one_read(place) {
+            true => self.sections.prefetch_exactly(DATA_SECTION, self.in_section(&place.bytes)),
+            false => self.sections.prefetch(DATA_SECTION, self.in_section(&place.bytes)),
+        }
+    }
+
+    /// Joins ascending ranges that are close to each other.
+    pub fn prefetch_ranges(&self, ranges: &[Range<u64>]) {
+        let max_gap = self.sections.read_size() / WINDOWS_PER_READ;
+        for near in ranges.chunk_by(|before, next| next.start.saturating_sub(before.end) <= max_gap) {
+            self.sections.prefetch(DATA_SECTION, self.in_section(&(near[0].start..near[near.len() - 1].end)));
+        }
+    }
+
+    /// Returns bytes of a column that include a range, and where they begin.
+    fn read_window(
+        &self,
+        place: &ColumnPlace,
+        range: &Range<u64>,
+        is_first: bool,
+    ) -> Result<ReadWindow, LogStoreError> {
+        if let DataAccess::Columns(used) = &self.access
+            && is_first
+        {
+            if !used.add(place.name) {
+                self.prefetch_whole();
+            } else if !self.is_one_read(place) {
+                self.prefetch_column(place);
+            } else if !self.is_fetched_whole.load(Ordering::Relaxed) {
+                let bytes = self.sections.read_exactly(DATA_SECTION, self.in_section(&place.bytes))?;
+                return Ok(ReadWindow { start: place.bytes.start, bytes });
+            }
+        }
+
+        let size = (self.sections.read_size() / WINDOWS_PER_READ).max(1);
+        let start = (range.start / size * size).max(place.bytes.start);
+        let end = range.end.saturating_add(size - 1) / size * size;
+        let window = start..end.clamp(range.end, place.bytes.end);
+        Ok(ReadWindow { start, bytes: self.sections.read(DATA_SECTION, self.in_section(&window))? })
+    }
+}
+
+#[derive(Default)]
+struct ReadWindow {
+    start: u64,
+    bytes: Bytes,
+}
+
+/// The bytes of one column. Those that were read last stay in memory.
+pub struct ColumnBytes {
+    pub data: Arc<GroupData>,
+    pub place: Arc<ColumnPlace>,
+    window: RefCell<ReadWindow>,
+}
+
+impl ColumnBytes {
+    pub fn new(data: &Arc<GroupData>, place: &Arc<ColumnPlace>) -> ColumnBytes {
+        ColumnBytes { data: data.clone(), place: place.clone(), window: RefCell::default() }
+    }
+
+    pub fn read(&self, range: Range<u64>) -> Result<Bytes, LogStoreError> {
+        if range.is_empty() {
+            return Ok(Bytes::new());
+        }
+        if range.start < self.place.bytes.start || range.end > self.place.bytes.end {
+            return Err(LogStoreError::corrupt("a frame lies outside of its column"));
+        }
+        let mut window = self.window.borrow_mut();
+        if range.start < window.start || range.end > window.start + window.bytes.len() as u64 {
+            *window = self.data.read_window(&self.place, &range, window.bytes.is_empty())?;
+        }
+        Ok(window.bytes.slice((range.start - window.start) as usize..(range.end - window.start) as usize))
+    }
+
+    pub fn read_page(&self, page: usize) -> Result<Bytes, LogStoreError> {
+        self.read(self.place.locate_pages(page..page + 1)?)
+    }
+}
