@@ -64,7 +64,7 @@ impl SignalStore for LogSignal {
     type Error = BuiltinSignalError;
 
     fn derived_kinds(&self) -> Vec<Arc<dyn DerivedKind>> {
-        vec![Arc::new(PeriodIndexKind::Logs), Arc::new(rollup::RollupKind)]
+        vec![Arc::new(PeriodIndexKind::Logs(self.0.row_group)), Arc::new(rollup::RollupKind)]
     }
 
     fn new_head(&self, context: &HeadContext) -> LogShardHead {

@@ -6,6 +6,7 @@ use block::period_index::{PERIOD_INDEX_KIND, PeriodIndex, PeriodIndexBuilder, Pe
 use block::{ObjectSource, PartSections};
 use control::deletes::DeleteRequest;
 use logs::LogPartReader;
+use model::ByteSize;
 use signals::{DerivedInput, DerivedKind, DerivedProfile, DerivedSources, SignalError};
 use std::io::Write;
 use std::path::Path;
@@ -16,13 +17,14 @@ use traces::TracePartReader;
 const MAX_INDEX_BYTES: u64 = 4 << 30;
 
 pub enum PeriodIndexKind {
-    Logs,
+    /// With the memory in which keys are sorted.
+    Logs(ByteSize),
     Traces,
 }
 
 impl DerivedKind for PeriodIndexKind {
     fn profile(&self) -> DerivedProfile {
-        let is_logs = matches!(self, PeriodIndexKind::Logs);
+        let is_logs = matches!(self, PeriodIndexKind::Logs(_));
         DerivedProfile {
             name: if is_logs { logs::LOG_INDEX_KIND } else { PERIOD_INDEX_KIND },
             replaces: if is_logs { &[PERIOD_INDEX_KIND] } else { &[] },
@@ -34,9 +36,12 @@ impl DerivedKind for PeriodIndexKind {
 
     fn build(&self, sources: DerivedSources<'_>, scratch: &Path, out: &mut dyn Write) -> Result<(), SignalError> {
         let mut builder = PeriodIndexBuilder::new(scratch);
+        if let PeriodIndexKind::Logs(memory) = self {
+            builder = builder.with_memory(memory.as_usize());
+        }
         for part in sources {
             match self {
-                PeriodIndexKind::Logs => add_logs(&mut builder, part?)?,
+                PeriodIndexKind::Logs(_) => add_logs(&mut builder, part?)?,
                 PeriodIndexKind::Traces => add_traces(&mut builder, part?)?,
             }
         }
@@ -55,7 +60,7 @@ impl DerivedKind for PeriodIndexKind {
         request: &DeleteRequest,
     ) -> Result<Vec<usize>, SignalError> {
         let query = match self {
-            PeriodIndexKind::Logs => logs::period_query(&select_by_text(request)?),
+            PeriodIndexKind::Logs(_) => logs::period_query(&select_by_text(request)?),
             PeriodIndexKind::Traces => None,
         };
         let Some(query) = query else { return Ok(Vec::new()) };

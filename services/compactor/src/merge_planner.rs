@@ -28,17 +28,21 @@ const MIN_WINDOWS_PER_RETENTION: u32 = 4;
 /// The maximum number of inputs of a job. Each is open and has at least one page in memory.
 const MAX_JOB_INPUTS: usize = 64;
 
-/// A block is in memory once while it is written or checked.
+/// The signals end their parts at this size.
 const MAX_STORED_BLOCK_BYTES: u64 = 128 << 20;
+
+fn max_stored_bytes(settings: &CompactorSettings) -> u64 {
+    settings.stored_block_bytes.0.clamp(1, MAX_STORED_BLOCK_BYTES)
+}
 
 /// Returns into how many blocks of similar size these rows are divided, rather than full ones and a small rest.
 pub fn count_blocks(raw_bytes: u64, stored_bytes: u64, settings: &CompactorSettings) -> u64 {
-    raw_bytes.div_ceil(settings.block_bytes.0.max(1)).max(stored_bytes.div_ceil(MAX_STORED_BLOCK_BYTES)).max(1)
+    raw_bytes.div_ceil(settings.block_bytes.0.max(1)).max(stored_bytes.div_ceil(max_stored_bytes(settings))).max(1)
 }
 
 /// Only small blocks are merged with others.
 pub fn is_small_block(block: &BlockEntry, settings: &CompactorSettings) -> bool {
-    block.raw_bytes < settings.block_bytes.0 / 2 && block.bytes < MAX_STORED_BLOCK_BYTES / 2
+    block.raw_bytes < settings.block_bytes.0 / 2 && block.bytes < max_stored_bytes(settings) / 2
 }
 
 /// Objects of one signal to merge.

@@ -32,9 +32,10 @@ pub struct CompactorSettings {
     /// remaining ones are merged too.
     #[serde(with = "settings::duration")]
     pub window: Duration,
-    /// The maximum size of a block before compression. A block also ends at about 128 MiB as stored. Blocks of at least
-    /// half of either size are not merged again.
+    /// The maximum size of a block before compression. Blocks of at least half of this size are not merged again.
     pub block_bytes: ByteSize,
+    /// Like `block_bytes`, as stored. A merge holds one block in memory. Blocks end at about 128 MiB in any case.
+    pub stored_block_bytes: ByteSize,
     /// The maximum size of the inputs of one merge before compression. A single larger segment is merged alone.
     pub job_bytes: ByteSize,
     /// A tenant gets derived objects, such as indexes, for a window in which its blocks of a signal have this many
@@ -71,6 +72,7 @@ impl Default for CompactorSettings {
             fan_in: 8,
             window: Duration::from_secs(24 * 60 * 60),
             block_bytes: ByteSize::mib(2048),
+            stored_block_bytes: ByteSize::mib(128),
             job_bytes: ByteSize::mib(2048),
             derive_bytes: ByteSize::mib(256),
             lease: Duration::from_secs(30),

@@ -27,11 +27,14 @@ pub enum MemoryLimit {
 
 /// Settings whose default is at most `memory / divisor` in a process with all roles. A process with one role gets twice
 /// as much for each.
-const MEMORY_SHARES: [(&str, u64); 10] = [
+const MEMORY_SHARES: [(&str, u64); 13] = [
     ("ingester.memory.heads", 4),
     ("ingester.memory.parts", 8),
     ("ingester.memory.in_flight", 16),
     ("ingester.flush.memory", 8),
+    ("ingester.logs.row_group", 32),
+    ("compactor.logs.row_group", 32),
+    ("compactor.stored_block_bytes", 16),
     ("distributor.inflight", 16),
     ("querier.cache", 16),
     ("querier.indexes", 16),

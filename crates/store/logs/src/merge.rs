@@ -23,8 +23,6 @@ use std::sync::Arc;
 const MAX_PART_BYTES: u64 = 128 << 20;
 /// A flushed row group with more streams is sorted once, so that a query for one stream reads few row groups.
 const MAX_COPIED_STREAMS: usize = 32;
-/// For the headers and dictionaries of the row groups that are read side by side.
-const LAYOUT_CACHE_BYTES: u64 = 16 << 20;
 
 /// Removes rows from a page before it is merged.
 pub type LogPageFilter = Arc<dyn Fn(LogPage) -> LogPage + Send + Sync>;
@@ -74,7 +72,8 @@ impl LogMerge {
         settings: &LogStoreSettings,
     ) -> Result<LogMerge, LogStoreError> {
         let streams = join_streams(inputs)?;
-        let layouts = Arc::new(LayoutCache::new(LAYOUT_CACHE_BYTES));
+        // For the headers and dictionaries of the row groups that are read side by side.
+        let layouts = Arc::new(LayoutCache::new(settings.row_group.0 / 2));
         let to_input = |reader: &LogPartReader| MergeInput {
             reader: reader.clone().with_layout_cache(&layouts),
             streams: reader.streams().iter().map(|labels| find_stream(&streams, labels)).collect(),

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LogStoreSettings {
-    /// Uncompressed size of one row group, in bytes. Encoding one needs about three times as much memory. Lower it on
-    /// machines with little memory; larger row groups compress better.
+    /// Uncompressed size of one row group, in bytes. Encoding one needs about three times as much memory. Larger
+    /// row groups compress better. Merges copy those of at least half this size.
     pub row_group: ByteSize,
     /// Maximum number of rows in one row group. The last batch may exceed it.
     pub group_rows: u32,

@@ -11,6 +11,7 @@ use std::path::Path;
 
 /// 32 MiB.
 const RUN_POSTINGS: usize = 1 << 21;
+const MIN_RUN_POSTINGS: usize = 1 << 18;
 /// This many runs are merged into one, which bounds the open files.
 const MAX_RUNS: usize = 128;
 
@@ -34,6 +35,14 @@ impl<'s> PeriodIndexBuilder<'s> {
             first_group: 0,
             postings: Vec::new(),
             runs: Vec::new(),
+        }
+    }
+
+    /// Sorts in about this many bytes, if that is less than by default.
+    pub fn with_memory(self, bytes: usize) -> PeriodIndexBuilder<'s> {
+        PeriodIndexBuilder {
+            run_postings: (bytes / size_of::<Posting>()).clamp(MIN_RUN_POSTINGS, RUN_POSTINGS),
+            ..self
         }
     }
 
