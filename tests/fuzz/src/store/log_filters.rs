@@ -9,14 +9,15 @@ use std::sync::Arc;
 pub const SEEDS: &[&[u8]] = &[b"\0\x04a\0b\x002"];
 
 /// `§` stands for a text of the input.
-const FORMATS: [&str; 5] = [
+const FORMATS: [&str; 6] = [
     r#"{"n":#,"a":"§","b":§,"_entry":"n#"}"#,
     r#"{"n":#,"b":{"c":{§}},"a":[§]}"#,
     r#"n=# a=§ b="§""#,
     r#"# - § "§" x"#,
     "§ # §",
+    "x|§|#.1.7|§/y",
 ];
-const STAGES: [&str; 13] = [
+const STAGES: [&str; 15] = [
     "|= `§`",
     "!= `§`",
     "|~ `§`",
@@ -29,6 +30,8 @@ const STAGES: [&str; 13] = [
     "| regexp `§(?P<a>\\S+) (?P<b>.*?)\\b` | a=~`.*1` or b!=``",
     "| regexp `(?P<a>§)` | a=~`...+`",
     "| unpack |= `§`",
+    "| search words `§`",
+    "| pattern `<_>|<a>|<_>/<b>` | a=`§`",
     "§",
 ];
 /// These make a row group large enough for columns.

@@ -47,6 +47,10 @@ pub fn run(data: &[u8]) {
     }
     let Ok(reader) = LogPartReader::open(Arc::new(MemorySections(sections)) as Arc<dyn PartSections>) else { return };
     let _ = reader.verify();
+    let _ = reader.repeated_times();
+    for group in 0..reader.group_count() {
+        let _ = reader.period_keys(group);
+    }
     let needle = LineSelection { contains: vec![ID.to_owned()], ..LineSelection::all() };
     reader.pages(&needle).for_each(drop);
     reader.newest_pages(&LineSelection::all(), 10).for_each(drop);
