@@ -74,11 +74,11 @@ impl<'u, 'a> LineParts<'u, 'a> {
     pub fn new(upload: &'u mut WindowUpload<'a>) -> LineParts<'u, 'a> {
         let batch = BTreeMap::new();
         LineParts {
+            head: new_head(upload),
             upload,
             batch,
             batch_bytes: 0,
             batch_count: 0,
-            head: new_head(upload),
             part_bytes: 0,
             part_id: 0,
             last_time: 0,
