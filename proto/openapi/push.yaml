@@ -107,7 +107,7 @@ paths:
           description: What to detect beside times, or `none`.
           schema: {type: string, default: "traces,syslog,arrays"}
       requestBody:
-        description: Lines or a JSON array, of any length and content type. It may be compressed with gzip or zstd.
+        description: Lines or a JSON array, of any length and content type. It may be compressed with gzip, zstd or framed snappy.
         content:
           text/plain:
             schema: {type: string}

@@ -1,6 +1,6 @@
 //! Discovers the service and the level of log lines that do not name them explicitly.
 
-use crate::levels::{LevelUse, LogLevel, UNKNOWN_LEVEL};
+use crate::levels::{LevelUse, LogLevel, UNKNOWN_LEVEL, WORD_PREFIX_BITS, WORD_PREFIX_BYTES};
 use crate::stack_trace_lines::begins_crash_report;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
@@ -127,19 +127,26 @@ pub fn level_in_text(line: &str) -> Option<LogLevel> {
 /// fields with an empty value, such as `error=""`.
 fn level_in_words(line: &str) -> Option<LogLevel> {
     let bytes = line.as_bytes();
-    let mut at = 0;
-    while at < bytes.len() {
-        let length = bytes[at..].iter().take_while(|b| b.is_ascii_alphanumeric()).count();
-        let before = &bytes[..at];
-        let after = &bytes[at + length..];
-        if let Some(level) = line.get(at..at + length).and_then(level_from_word)
-            && is_word_start(before)
+    let mut matched = 0;
+    for (position, byte) in bytes.iter().enumerate() {
+        // Bit `n` says that the last `n + 1` bytes may begin a level name. Most lines have no such place.
+        matched = (matched << 1 | 1) & WORD_PREFIX_BITS[usize::from(*byte)];
+        if matched >> (WORD_PREFIX_BYTES - 1) == 0 {
+            continue;
+        }
+
+        let (before, rest) = bytes.split_at(position + 1 - WORD_PREFIX_BYTES);
+        if !is_word_start(before) {
+            continue;
+        }
+        let length = rest.iter().take_while(|b| b.is_ascii_alphanumeric()).count();
+        let after = &rest[length..];
+        if let Some(level) = line.get(before.len()..before.len() + length).and_then(level_from_word)
             && is_word_end(after)
             && !is_empty_field(after)
         {
             return Some(level);
         }
-        at += length + 1;
     }
     None
 }
@@ -148,10 +155,6 @@ fn level_in_words(line: &str) -> Option<LogLevel> {
 /// there, and neither is mixed case like `eRRoR`.
 fn level_from_word(word: &str) -> Option<LogLevel> {
     let (first, rest) = word.as_bytes().split_first()?;
-    // Most words of a line are numbers, or too short or too long.
-    if !first.is_ascii_alphabetic() || !(3..=8).contains(&word.len()) {
-        return None;
-    }
     let level = LogLevel::parse(word, LevelUse::Word)?;
     let rest_is_lower = rest.iter().all(u8::is_ascii_lowercase);
     let is_upper = first.is_ascii_uppercase() && rest.iter().all(u8::is_ascii_uppercase);

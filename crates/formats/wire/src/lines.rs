@@ -13,6 +13,7 @@ mod json_array;
 mod levels;
 mod line_time;
 mod notices;
+mod raw_snappy;
 mod repeat_window;
 mod stack_traces;
 mod syslog;
@@ -23,7 +24,7 @@ pub use entry_batch::{EntryBatch, MAX_ENTRIES_PER_PUSH};
 pub use inflate::{FILE_WINDOW_LOG, HTTP_WINDOW_LOG, InputCompression, StreamInflater, is_compressed};
 pub use line_time::TimeSource;
 pub use notices::{LineNotice, LineNotices, NoticeKind};
-pub use repeat_window::{REPEAT_METADATA, RepeatWindow, WINDOW_LINES, WindowLine, WindowSummary, spare_nanos};
+pub use repeat_window::{REPEAT_METADATA, RepeatWindow, WINDOW_LINES, WindowLine, WindowSummary};
 pub use syslog::{SyslogFields, SyslogParser};
 
 use entry_assembler::EntryAssembler;
@@ -131,6 +132,8 @@ impl FromStr for LineDetection {
 pub struct LineEntry {
     /// Unix nanoseconds, if the line has a time.
     pub time: Option<i64>,
+    /// The unit of the last digit of the time as it was written, from 1 to a second.
+    pub precision_nanos: i64,
     pub line: String,
     /// From a syslog header.
     pub metadata: Vec<(&'static str, String)>,

@@ -7,7 +7,12 @@ use wire::lines::{
     StreamInflater,
 };
 
-pub const SEEDS: &[&[u8]] = &[b"2026-11-30T22:31:58Z a\n  b\n2026-11-30T22:31:58Z a\n"];
+pub const SEEDS: &[&[u8]] = &[
+    b"2026-11-30T22:31:58Z a\n  b\n2026-11-30T22:31:58Z a\n",
+    b"a|Mon, 30 Nov 2026 22:31:58 GMT|b\n::1 \"Mon, 30 Nov 2026 22:31:58 GMT\"\n",
+    b"\xff\x06\0\0sNaPpY\x01\x06\0\0\0\0\0\0a\n",
+    b"\x80\x01\x04a\n\x01\x02\xfe\x02\0",
+];
 
 /// Stops reading compressed data that expands to more than this.
 const LIMIT: usize = 1 << 20;

@@ -73,7 +73,7 @@ impl TextCharset {
     /// Decodes one line.
     pub(super) fn decode(self, line: &[u8]) -> (Cow<'_, str>, DecodeQuality) {
         let encoding = match self {
-            TextCharset::Detect => match std::str::from_utf8(line) {
+            TextCharset::Detect => match simdutf8::basic::from_utf8(line) {
                 Ok(text) => return (Cow::Borrowed(text), DecodeQuality::Exact),
                 Err(_) if is_windows_1252(line) => {
                     return (WINDOWS_1252.decode_without_bom_handling(line).0, DecodeQuality::Windows1252);

@@ -94,8 +94,17 @@ impl EntryAssembler {
         let may_be_record = !self.traces.is_inside_trace(text);
         let seen = may_be_record.then(|| self.times.find(line, header_time)).flatten();
         let time = seen.as_ref().and_then(|seen| self.times.resolve(seen, self.line_number, &mut self.notices));
+        let written = seen.as_ref().and_then(|seen| seen.written.as_ref());
+        let precision_nanos = written.map_or(1, |written| written.precision_nanos());
         PendingEntry {
-            entry: LineEntry { time, line: line.to_owned(), metadata, end_offset, line_number: self.line_number },
+            entry: LineEntry {
+                time,
+                precision_nanos,
+                line: line.to_owned(),
+                metadata,
+                end_offset,
+                line_number: self.line_number,
+            },
             shows_time: seen.is_some(),
             is_record: has_header || seen.is_some() || may_be_record && starts_with_level(line),
             follows_blank: std::mem::take(&mut self.follows_blank),

@@ -2,8 +2,8 @@
 //! entries without one.
 
 use super::{LineEntry, RepeatWindow};
-use crate::loki::{LokiPushBuilder, STREAMS, streams};
-use encoding::protobuf::{put_bytes, put_uint};
+use crate::loki::{put_entry, put_stream};
+use encoding::protobuf::put_uint;
 
 /// The most entries in one push.
 pub const MAX_ENTRIES_PER_PUSH: usize = 10_000;
@@ -31,7 +31,7 @@ impl EntryBatch {
             Some(last) => (last + 1).min(MAX_ENTRIES_PER_PUSH),
             None if pending.len() >= MAX_ENTRIES_PER_PUSH => MAX_ENTRIES_PER_PUSH,
             None if complete => pending.len(),
-            None => 0,
+            None => return None,
         };
         let later = pending.split_off(len);
         let entries = std::mem::replace(pending, later);
@@ -62,30 +62,28 @@ impl EntryBatch {
     /// Encodes an uncompressed Loki push. Shards drop repeated batches by their content; a different `id` makes batches
     /// with equal lines and times distinct.
     pub fn encode_push(&self, labels: &str, id: Option<u64>) -> Vec<u8> {
-        let mut builder = LokiPushBuilder::new();
-        builder.begin_stream(labels);
+        let bytes: usize = self.entries.iter().map(|entry| entry.line.len() + ENTRY_OVERHEAD_BYTES).sum();
+        let mut fields = Vec::with_capacity(bytes);
         for entry in &self.entries {
-            let metadata = entry.metadata.iter().map(|(name, value)| (*name, value.as_str()));
-            builder.entry(entry.time.unwrap_or(0), &entry.line, metadata);
+            put_entry(&mut fields, entry.time.unwrap_or(0), &entry.line, &entry.metadata);
         }
-        let body = builder.finish();
-        let Some(id) = id else { return body };
-        let mut named = Vec::with_capacity(body.len() + 16);
-        for stream in streams(&body).flatten() {
-            let mut message = stream.message().to_vec();
-            put_uint(&mut message, STREAM_HASH_FIELD, id);
-            put_bytes(&mut named, STREAMS, &message);
+        if let Some(id) = id {
+            put_uint(&mut fields, STREAM_HASH_FIELD, id);
         }
-        named
+
+        let mut body = Vec::new();
+        put_stream(&mut body, labels, &fields);
+        body
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::loki::streams;
 
     fn entry(time: Option<i64>, line: &str) -> LineEntry {
-        LineEntry { time, line: line.into(), metadata: Vec::new(), end_offset: 0, line_number: 0 }
+        LineEntry { time, precision_nanos: 1, line: line.into(), metadata: Vec::new(), end_offset: 0, line_number: 0 }
     }
 
     #[test]

@@ -1,7 +1,11 @@
-//! Decompresses gzip and zstd data that arrives in pieces, and detects compression from the first bytes.
+//! Decompresses gzip, zstd and snappy data that arrives in pieces, and detects compression from the first bytes.
 
+use super::raw_snappy::is_raw_snappy;
 use encoding::error::DecodeError;
 use flate2::{Decompress, FlushDecompress, Status};
+use snap::read::FrameDecoder;
+use std::collections::VecDeque;
+use std::io::Read;
 use zstd::stream::raw::{DParameter, Decoder, Operation};
 
 /// The maximum output of one call to `inflate`.
@@ -10,6 +14,14 @@ const MAX_OUTPUT_PER_CALL: usize = 64 << 10;
 pub const HTTP_WINDOW_LOG: u32 = 23;
 /// The largest window of a zstd file, as a power of two: what `zstd` accepts without options.
 pub const FILE_WINDOW_LOG: u32 = 27;
+/// The type and the length of a chunk in snappy's framing format.
+const SNAPPY_HEADER_BYTES: usize = 4;
+/// More than the longest chunk with data, which has 64 KiB before compression.
+const MAX_SNAPPY_CHUNK_BYTES: usize = 128 << 10;
+/// The type of the chunk with which that format begins.
+const SNAPPY_IDENTIFIER_TYPE: u8 = 0xff;
+/// Snappy's raw format can only be decompressed as a whole, and an input may have any length.
+const RAW_SNAPPY_ERROR: DecodeError = DecodeError::UnsupportedCompression { format: "snappy without framing" };
 
 /// How data is compressed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,18 +31,22 @@ pub enum InputCompression {
     None,
     Gzip,
     Zstd,
+    /// The framing format.
+    Snappy,
 }
 
 /// The first bytes of compressed files, with the compression or the name of an unsupported one.
-const FILE_SIGNATURES: [(&[u8], Result<InputCompression, &str>); 5] = [
+const FILE_SIGNATURES: [(&[u8], Result<InputCompression, &str>); 7] = [
     (b"\x1f\x8b\x08", Ok(InputCompression::Gzip)),
     (b"\x28\xb5\x2f\xfd", Ok(InputCompression::Zstd)),
+    (b"\xff\x06\0\0sNaPpY", Ok(InputCompression::Snappy)),
+    (b"\x04\x22\x4d\x18", Err("lz4")),
     (b"\xfd7zXZ\0", Err("xz")),
     (b"BZh91AY", Err("bzip2")),
     (b"PK\x03\x04", Err("zip")),
 ];
 
-/// Decompresses any number of consecutive gzip members or zstd frames.
+/// Decompresses any number of consecutive gzip members, zstd frames or snappy streams.
 pub struct StreamInflater {
     state: InflaterState,
     window_log: u32,
@@ -48,8 +64,47 @@ enum InflaterState {
         frames: Box<Decoder<'static>>,
         open: bool,
     },
+    Snappy(Box<SnappyChunks>),
     /// Padding after the last gzip member, which is ignored as by `gzip`.
     Padding,
+}
+
+/// Collects each chunk of snappy's framing format, because the decoder cannot pause within one.
+struct SnappyChunks {
+    decoder: FrameDecoder<VecDeque<u8>>,
+    has_begun: bool,
+}
+
+impl SnappyChunks {
+    /// Consumes `input` up to the end of a chunk. Returns `true` if some is left.
+    fn inflate(&mut self, input: &mut &[u8], out: &mut Vec<u8>) -> Result<bool, DecodeError> {
+        if !self.has_begun && input.first().is_some_and(|first| *first != SNAPPY_IDENTIFIER_TYPE) {
+            return Err(RAW_SNAPPY_ERROR);
+        }
+        self.has_begun |= !input.is_empty();
+        if !self.collect(input, SNAPPY_HEADER_BYTES) {
+            return Ok(false);
+        }
+
+        let chunk = self.decoder.get_ref();
+        let len = u32::from_le_bytes([chunk[1], chunk[2], chunk[3], 0]) as usize;
+        if len > MAX_SNAPPY_CHUNK_BYTES {
+            return Err(DecodeError::Snappy { why: format!("a chunk of {len} bytes is too long") });
+        }
+        if self.collect(input, SNAPPY_HEADER_BYTES + len) {
+            self.decoder.read_to_end(out).map_err(|error| DecodeError::Snappy { why: error.to_string() })?;
+        }
+        Ok(!input.is_empty())
+    }
+
+    /// Moves bytes from `input` until the chunk has `len` of them. Returns whether it has.
+    fn collect(&mut self, input: &mut &[u8], len: usize) -> bool {
+        let chunk = self.decoder.get_mut();
+        let (now, later) = input.split_at(input.len().min(len.saturating_sub(chunk.len())));
+        chunk.extend(now);
+        *input = later;
+        chunk.len() >= len
+    }
 }
 
 impl StreamInflater {
@@ -62,6 +117,10 @@ impl StreamInflater {
                 let mut frames = Decoder::new().map_err(zstd_error)?;
                 frames.set_parameter(DParameter::WindowLogMax(window_log)).map_err(zstd_error)?;
                 InflaterState::Zstd { frames: Box::new(frames), open: true }
+            }
+            InputCompression::Snappy => {
+                let decoder = FrameDecoder::new(VecDeque::new());
+                InflaterState::Snappy(Box::new(SnappyChunks { decoder, has_begun: false }))
             }
         };
         Ok(StreamInflater { state, window_log })
@@ -91,6 +150,7 @@ impl StreamInflater {
                 *input = later;
                 Ok(!later.is_empty())
             }
+            InflaterState::Snappy(chunks) => chunks.inflate(input, out),
             InflaterState::Gzip { open: false, .. } if input.is_empty() => Ok(false),
             InflaterState::Gzip { open: false, .. } if input[0] != FILE_SIGNATURES[0].0[0] => {
                 self.state = InflaterState::Padding;
@@ -136,6 +196,9 @@ impl StreamInflater {
             }
             InflaterState::Gzip { open: true, .. } => Err(DecodeError::Gzip { why: cut() }),
             InflaterState::Zstd { open: true, .. } => Err(DecodeError::Zstd { why: cut() }),
+            InflaterState::Snappy(chunks) if !chunks.decoder.get_ref().is_empty() => {
+                Err(DecodeError::Snappy { why: cut() })
+            }
             _ => Ok(()),
         }
     }
@@ -158,7 +221,11 @@ fn detect_compression(head: &mut Vec<u8>, input: &mut &[u8]) -> Result<Option<In
             return found.map(Some).map_err(|format| DecodeError::UnsupportedCompression { format });
         }
         if !FILE_SIGNATURES.iter().any(|(magic, _)| magic.starts_with(seen)) {
-            return Ok(Some(InputCompression::None));
+            match is_raw_snappy(seen) {
+                Some(true) => return Err(RAW_SNAPPY_ERROR),
+                Some(false) => return Ok(Some(InputCompression::None)),
+                None => {}
+            }
         }
         let Some((first, rest)) = input.split_first() else { return Ok(None) };
         head.push(*first);
@@ -172,6 +239,12 @@ mod tests {
 
     fn zstd(data: &[u8]) -> Vec<u8> {
         ::zstd::encode_all(data, 3).expect("compresses")
+    }
+
+    fn framed_snappy(data: &[u8]) -> Vec<u8> {
+        let mut packed = Vec::new();
+        snap::read::FrameEncoder::new(data).read_to_end(&mut packed).expect("compresses");
+        packed
     }
 
     /// Decompresses `data` in pieces of `size` bytes.
@@ -204,6 +277,9 @@ mod tests {
             ("padding", [gzip.clone(), vec![0; 100]].concat(), &text),
             ("zstd", zstd(&text), &text),
             ("two frames", zstd(&text).repeat(2), &twice),
+            ("snappy", framed_snappy(&text), &text),
+            ("two snappy streams", framed_snappy(&text).repeat(2), &twice),
+            ("a snappy bomb", framed_snappy(&zeros), &zeros),
             ("a bomb", encoding::gzip::compress(&zeros), &zeros),
             ("a zstd bomb", zstd(&zeros), &zeros),
             ("nothing", Vec::new(), &Vec::new()),
@@ -228,5 +304,40 @@ mod tests {
         assert!(inflate(b"text", 9, InputCompression::Zstd).is_err());
         let error = inflate(b"\xfd7zXZ\0 and so on", 2, InputCompression::Detect).expect_err("not read").to_string();
         assert!(error.contains("xz"), "{error}");
+    }
+
+    #[test]
+    fn damaged_snappy_is_refused() {
+        let packed = framed_snappy(b"some text, some text");
+        for len in 11..packed.len() {
+            assert!(inflate(&packed[..len], 3, InputCompression::Detect).is_err(), "cut at {len}");
+        }
+        let mut changed = packed.clone();
+        changed[20] ^= 1;
+        let long_chunk = [&packed[..10], b"\0\xff\xff\xff"].concat();
+        for data in [changed, long_chunk] {
+            assert!(matches!(inflate(&data, 3, InputCompression::Detect), Err(DecodeError::Snappy { .. })));
+        }
+    }
+
+    #[test]
+    fn raw_snappy_is_refused_by_name_and_no_text_is_taken_for_it() {
+        let line = |number: usize| format!("download|Sun, 20 Dec 2026 08:54:04 GMT|US|/packages/lib{number}.whl\n");
+        for count in [1, 2, 3, 50, 5_000] {
+            let packed = encoding::snappy::compress((0..count).map(line).collect::<String>().as_bytes());
+            for compression in [InputCompression::Detect, InputCompression::Snappy] {
+                assert_eq!(inflate(&packed, 7, compression), Err(RAW_SNAPPY_ERROR), "{count} lines");
+            }
+        }
+
+        for start in ["Ärger", "é\tpl", "→ ", "日本語のログ", "ошибка", "🙂 ", "\u{feff}łódź "] {
+            let text: String = (0..40).map(|number| format!("{start}{}", line(number))).collect();
+            let marked = format!("\u{feff}{text}");
+            let utf_16 = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            let windows = encoding_rs::WINDOWS_1252.encode(&text).0.into_owned();
+            for data in [text.into_bytes(), utf_16, windows] {
+                assert!(inflate(&data, 100, InputCompression::Detect) == Ok(data), "{start}");
+            }
+        }
     }
 }

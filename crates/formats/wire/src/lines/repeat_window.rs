@@ -143,7 +143,7 @@ impl LineEntry {
 }
 
 /// The nanoseconds that can be added to a time without changing its millisecond.
-pub fn spare_nanos(time: i64) -> u64 {
+fn spare_nanos(time: i64) -> u64 {
     let spare = NANOS_PER_MILLI - 1 - time.rem_euclid(NANOS_PER_MILLI);
     spare.min(i64::MAX.saturating_sub(time)) as u64
 }

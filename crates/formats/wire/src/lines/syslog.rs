@@ -157,7 +157,7 @@ fn read_rfc5424(header: &str) -> Option<SyslogMessage<'_>> {
     let (word, after_word) = header.split_once(' ')?;
     let (time, rest) = match parse_leading_time(word) {
         // Meraki's devices write a Unix time and their name, and none of the other fields.
-        Some((time @ WrittenTime::Unix(_), _)) => {
+        Some((time @ WrittenTime::Unix { .. }, _)) => {
             let mut metadata = Vec::new();
             let text = split_host(after_word, &mut metadata);
             let time = Some(SeenTime::parsed(time, header));

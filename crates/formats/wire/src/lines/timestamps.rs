@@ -23,15 +23,33 @@ const MAX_DATE_BYTES: usize = 32;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WrittenTime {
     /// A number, converted to Unix nanoseconds.
-    Unix(i64),
+    Unix {
+        time: i64,
+        precision_nanos: i64,
+    },
     Civil {
         date: WrittenDate,
-        time: Time,
+        clock: WrittenClock,
         zone: Option<WrittenZone>,
     },
 }
 
+/// A time of day as written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct WrittenClock {
+    pub time: Time,
+    precision_nanos: i64,
+}
+
 impl WrittenTime {
+    /// The unit of the last digit, and at most a second.
+    pub fn precision_nanos(&self) -> i64 {
+        match self {
+            WrittenTime::Unix { precision_nanos, .. } => *precision_nanos,
+            WrittenTime::Civil { clock, .. } => clock.precision_nanos,
+        }
+    }
+
     /// Whether the time is the same in every configured time zone.
     pub fn has_zone(&self) -> bool {
         !matches!(self, WrittenTime::Civil { zone: None, .. })
@@ -57,12 +75,12 @@ pub fn parse_leading_time(text: &str) -> Option<(WrittenTime, &str)> {
 pub fn parse_whole_time(text: &str) -> Option<WrittenTime> {
     let text = text.trim();
     match parse_leading_time(text) {
-        Some((WrittenTime::Civil { date, time, zone }, rest)) => {
+        Some((WrittenTime::Civil { date, clock, zone }, rest)) => {
             let name = Some(rest.trim_start()).filter(|rest| !rest.is_empty());
             let zone = zone.or_else(|| name.map(|name| WrittenZone::Name(name.to_owned())));
-            Some(WrittenTime::Civil { date, time, zone })
+            Some(WrittenTime::Civil { date, clock, zone })
         }
-        _ => parse_unix_time(text).map(WrittenTime::Unix),
+        _ => parse_unix_time(text),
     }
 }
 
@@ -72,8 +90,10 @@ pub fn parse_formatted_time(text: &str, format: &str) -> Option<WrittenTime> {
     // jiff cannot parse `%Z`.
     let format = format.strip_suffix("%Z").map_or(format, str::trim_end);
     let (parsed, len) = BrokenDownTime::parse_prefix(format, text).ok()?;
+    let precision_nanos = parsed.subsec_nanosecond().map_or(SECOND_NANOS, estimate_precision);
     if let Some(timestamp) = parsed.timestamp() {
-        return i64::try_from(timestamp.as_nanosecond()).ok().map(WrittenTime::Unix);
+        let time = i64::try_from(timestamp.as_nanosecond()).ok()?;
+        return Some(WrittenTime::Unix { time, precision_nanos });
     }
     let date = match (parsed.to_date(), parsed.year(), parsed.month(), parsed.day()) {
         (Ok(date), ..) => WrittenDate::new(Some(date.year()), date.month().into(), date.day().into()),
@@ -82,16 +102,24 @@ pub fn parse_formatted_time(text: &str, format: &str) -> Option<WrittenTime> {
         _ => return None,
     };
     let mut cursor = TextCursor { rest: text.get(len..)? };
-    let time = match parsed.hour() {
-        Some(_) => cursor.take_time_suffixes(parsed.to_time().ok()?, parsed.second().is_some())?,
-        None => Time::midnight(),
+    let clock = match parsed.hour() {
+        Some(_) => {
+            let clock = WrittenClock { time: parsed.to_time().ok()?, precision_nanos };
+            cursor.take_time_suffixes(clock, parsed.second().is_some())?
+        }
+        None => WrittenClock { time: Time::midnight(), precision_nanos },
     };
     let zone = match (parsed.offset(), parsed.iana_time_zone()) {
         (Some(offset), _) => Some(WrittenZone::Offset(offset)),
         (None, Some(name)) => Some(WrittenZone::Name(name.to_owned())),
         (None, None) => cursor.take_zone(parsed.year().is_none()),
     };
-    Some(WrittenTime::Civil { date, time, zone })
+    Some(WrittenTime::Civil { date, clock, zone })
+}
+
+/// Returns the precision of a fraction whose digits were not counted.
+fn estimate_precision(nanos: i32) -> i64 {
+    [1_000_000, 1_000].into_iter().find(|unit| i64::from(nanos) % unit == 0).unwrap_or(1)
 }
 
 /// Whether a text starts like a date and a time in any format: `26/12/20 08:54`, `261220 085404`, `дек 20 08:54:04`.
@@ -123,7 +151,7 @@ fn looks_like_compact_time(text: &str) -> bool {
 
 /// Parses a Unix time in seconds, milliseconds, microseconds or nanoseconds, depending on its size, with an optional
 /// fraction.
-fn parse_unix_time(text: &str) -> Option<i64> {
+fn parse_unix_time(text: &str) -> Option<WrittenTime> {
     let (whole, rest) = text.split_once('.').unwrap_or((text, ""));
     if let Some((mantissa, exponent)) = text.split_once(['e', 'E']) {
         // Some loggers print floating-point numbers like 1.766220844123e+09.
@@ -148,7 +176,8 @@ fn parse_unix_time(text: &str) -> Option<i64> {
         "" => 0,
         rest => i128::from(unit) * rest.parse::<i128>().ok()? / 10i128.pow(rest.len() as u32),
     };
-    whole.checked_mul(unit)?.checked_add(i64::try_from(part).ok()?)
+    let time = whole.checked_mul(unit)?.checked_add(i64::try_from(part).ok()?)?;
+    Some(WrittenTime::Unix { time, precision_nanos: (unit / 10i64.pow(rest.len() as u32)).max(1) })
 }
 
 impl TextCursor<'_> {
@@ -159,7 +188,7 @@ impl TextCursor<'_> {
             // Also the ` - ` of Gin, the `::` of Erlang and the `","` of CSV.
             self.take_while(4, |c| " \t,:._-|@\"".contains(c));
         }
-        let time = self.take_time_of_day()?;
+        let clock = self.take_time_of_day()?;
         let mut zone = self.take_zone(matches!(date, WrittenDate::NoYear { .. }));
         if let WrittenDate::NoYear { month, day } = date
             && let Some(year) = self.take_trailing_year(if has_weekday { LIKELY_YEARS } else { SYSLOG_YEARS })
@@ -167,7 +196,7 @@ impl TextCursor<'_> {
             date = WrittenDate::Full { year, month, day };
             zone = zone.or_else(|| self.take_zone(true));
         }
-        (!self.peek(0).is_ascii_alphanumeric()).then_some(WrittenTime::Civil { date, time, zone })
+        (!self.peek(0).is_ascii_alphanumeric()).then_some(WrittenTime::Civil { date, clock, zone })
     }
 
     /// Takes `08:54:04` or `8:54AM`, but not `16:9` or the start of a MAC address.
@@ -176,13 +205,13 @@ impl TextCursor<'_> {
         if !start.bytes().take(3).any(|byte| byte == b':') {
             return None;
         }
-        let time = self.take_time_of_day()?;
+        let clock = self.take_time_of_day()?;
         let taken = &start[..start.len() - self.rest.len()];
         let is_complete = taken.len() >= "8:54:04".len() || taken.ends_with('M');
         let zone = self.take_zone(true);
         let continues = self.peek(0) == b':' && self.peek(1).is_ascii_hexdigit() && self.peek(3) == b':';
         let is_time = is_complete && !continues && self.is_at_boundary();
-        is_time.then_some(WrittenTime::Civil { date: WrittenDate::Missing, time, zone })
+        is_time.then_some(WrittenTime::Civil { date: WrittenDate::Missing, clock, zone })
     }
 
     fn take_unix_time(&mut self) -> Option<WrittenTime> {
@@ -191,7 +220,7 @@ impl TextCursor<'_> {
         }
         let number = self.take_while(32, |c| c.is_ascii_digit() || c == '.');
         let is_separate = b"\0 \t,]|;:\"".contains(&self.peek(0));
-        parse_unix_time(number).filter(|_| is_separate).map(WrittenTime::Unix)
+        parse_unix_time(number).filter(|_| is_separate)
     }
 
     /// Takes the `@400000006684f88c22de6440` of daemontools, runit and s6: seconds and nanoseconds in hex.
@@ -201,11 +230,12 @@ impl TextCursor<'_> {
         let (seconds, nanos) = digits.split_at_checked(8).filter(|_| digits.len() == 16)?;
         let number = |hex| i64::from_str_radix(hex, 16).ok();
         // The labels count from 10 seconds before the Unix epoch.
-        Some(WrittenTime::Unix((number(seconds)? - 10) * SECOND_NANOS + number(nanos)?))
+        let time = (number(seconds)? - 10) * SECOND_NANOS + number(nanos)?;
+        Some(WrittenTime::Unix { time, precision_nanos: 1 })
     }
 
     /// Takes `08:54`,  `8:54:04.123 AM`, `08.54.04`, `08-54-04` or `085404`.
-    fn take_time_of_day(&mut self) -> Option<Time> {
+    fn take_time_of_day(&mut self) -> Option<WrittenClock> {
         let (hour, minute, second) = match self.count_digits() {
             6 => (self.take_digits(2)?, self.take_digits(2)?, self.take_digits(2)),
             _ => self.take_separated_clock()?,
@@ -213,7 +243,7 @@ impl TextCursor<'_> {
         // A leap second counts as the second before it.
         let seconds = second.map_or(0, |second| if second == 60 { 59 } else { second });
         let time = Time::new(hour as i8, minute as i8, seconds as i8, 0).ok()?;
-        self.take_time_suffixes(time, second.is_some())
+        self.take_time_suffixes(WrittenClock { time, precision_nanos: SECOND_NANOS }, second.is_some())
     }
 
     fn take_separated_clock(&mut self) -> Option<(i16, i16, Option<i16>)> {
@@ -230,21 +260,24 @@ impl TextCursor<'_> {
     }
 
     /// Applies the fraction of a second and the `AM` or `PM` that follow.
-    fn take_time_suffixes(&mut self, mut time: Time, has_seconds: bool) -> Option<Time> {
-        if has_seconds && let Some(nanos) = self.attempt(TextCursor::take_fraction) {
+    fn take_time_suffixes(&mut self, clock: WrittenClock, has_seconds: bool) -> Option<WrittenClock> {
+        let WrittenClock { mut time, mut precision_nanos } = clock;
+        if has_seconds && let Some((nanos, digits)) = self.attempt(TextCursor::take_fraction) {
+            precision_nanos = SECOND_NANOS / 10i64.pow(digits);
             time = Time::new(time.hour(), time.minute(), time.second(), nanos).ok()?;
         }
         if let Some(half_day) = self.attempt(TextCursor::take_half_day).filter(|_| time.hour() <= 12) {
             time = time.with().hour(time.hour() % 12 + half_day).build().ok()?;
         }
-        Some(time)
+        Some(WrittenClock { time, precision_nanos })
     }
 
-    /// Takes `.123456`, `,123` or the milliseconds `:123`, as nanoseconds. Ignores the digits after the ninth.
-    fn take_fraction(&mut self) -> Option<i32> {
+    /// Takes `.123456`, `,123` or the milliseconds `:123`. Returns the nanoseconds and the number of digits. Ignores
+    /// the digits after the ninth.
+    fn take_fraction(&mut self) -> Option<(i32, u32)> {
         if self.take_any(b":").is_some() {
             let millis = self.take_number(1, 3).filter(|_| self.is_at_boundary() && self.peek(0) != b':')?;
-            return Some(i32::from(millis) * 1_000_000);
+            return Some((i32::from(millis) * 1_000_000, 3));
         }
         let separator = self.take_any(b".,")?;
         let digits = self.take_while(32, |c| c.is_ascii_digit());
@@ -253,7 +286,8 @@ impl TextCursor<'_> {
             return None;
         }
         let padded = digits.bytes().chain(std::iter::repeat(b'0')).take(9);
-        Some(padded.fold(0, |nanos, digit| nanos * 10 + i32::from(digit - b'0')))
+        let nanos = padded.fold(0, |nanos, digit| nanos * 10 + i32::from(digit - b'0'));
+        Some((nanos, digits.len().min(9) as u32))
     }
 
     /// Takes `AM`, `pm` or `p.m.`, and returns the hour at which that half of the day begins.
@@ -287,7 +321,36 @@ mod tests {
             ("1e99", None),
             ("99999999999999999999", None),
         ] {
-            assert_eq!(parse_unix_time(text), want, "{text}");
+            let found = match parse_unix_time(text) {
+                Some(WrittenTime::Unix { time, .. }) => Some(time),
+                _ => None,
+            };
+            assert_eq!(found, want, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_written_digits_give_the_precision() {
+        for (text, want) in [
+            ("Sun, 20 Dec 2026 08:54:04 GMT", SECOND_NANOS),
+            ("2026-12-20 08:54", SECOND_NANOS),
+            ("2026-12-20T08:54:04.000Z", 1_000_000),
+            ("2026-12-20 08:54:04,123000", 1_000),
+            ("2026-12-20T08:54:04.0000000000Z", 1),
+            ("1797756844", SECOND_NANOS),
+            ("1797756844.000", 1_000_000),
+            ("1797756844000", 1_000_000),
+            ("1797756844000000000", 1),
+        ] {
+            assert_eq!(parse_whole_time(text).map(|time| time.precision_nanos()), Some(want), "{text}");
+        }
+        for (text, format, want) in [
+            ("08:54:04", "%T", SECOND_NANOS),
+            ("08:54:04.000000", "%T", 1_000),
+            ("08:54:04.000", "%T%.f", 1_000_000),
+            ("1797756844", "%s", SECOND_NANOS),
+        ] {
+            assert_eq!(parse_formatted_time(text, format).map(|time| time.precision_nanos()), Some(want), "{text}");
         }
     }
 }

@@ -46,6 +46,11 @@ impl LokiPushBuilder {
         self.labels.push_str(labels);
     }
 
+    /// Allocates room for `bytes` of entries of the current stream at once.
+    pub(super) fn reserve_entries(&mut self, bytes: usize) {
+        self.entries.reserve(bytes);
+    }
+
     /// Adds a line to the current stream. `time` is in Unix nanoseconds.
     pub fn entry<'m>(
         &mut self,

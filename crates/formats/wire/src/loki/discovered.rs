@@ -6,6 +6,9 @@ use encoding::error::DecodeError;
 use model::Labels;
 use tenancy::DiscoverySettings;
 
+/// Levels add about this part to a stream with lines of 200 bytes.
+const LEVEL_GROWTH_DIVISOR: usize = 8;
+
 /// Adds the label `service_name`, unless the stream has it or the tenant disabled it. Does not change an empty label
 /// set, which a later check refuses.
 pub fn with_service_name(labels: Labels, settings: &DiscoverySettings) -> Labels {
@@ -34,6 +37,7 @@ pub fn add_discovered_fields(body: &[u8], settings: &DiscoverySettings, limit: u
             true => builder.begin_stream(stream.labels),
             false => builder.begin_stream(&label_text(labels.iter())),
         };
+        builder.reserve_entries(stream.message().len() + stream.message().len() / LEVEL_GROWTH_DIVISOR);
         let mut of_stream = LevelDetector::new(&settings.level_fields);
         labels.iter().for_each(|(name, value)| of_stream.add_field(name, value));
         for entry in stream.entries() {

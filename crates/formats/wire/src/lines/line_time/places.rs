@@ -2,11 +2,14 @@
 
 use crate::lines::levels::split_level;
 use std::borrow::Cow;
+use std::net::IpAddr;
 
 /// A time is searched for in this many bytes of a line.
 const MAX_HEAD_BYTES: usize = 256;
 /// The most levels, threads and process ids before a time.
 const MAX_HEADER_PARTS: usize = 4;
+/// A time is searched for in this many columns after the first. In Fastly's default format, it is in the fourth.
+const MAX_TIME_COLUMNS: usize = 4;
 /// Lines that begin with the first text have their time after the second.
 const MARKED_TIMES: [(&str, &str); 14] = [
     // The slow query log of MySQL and MariaDB
@@ -69,6 +72,23 @@ fn after_number(text: &str) -> Option<&str> {
 
 fn skip_separators(text: &str) -> &str {
     text.trim_start_matches([']', '>', ':', ',', '|', '-', ' ', '\t'])
+}
+
+/// Returns the texts from the second column on, as in `download|Sun, 20 Dec …` or `10.0.0.1 "Sun, 20 Dec …"`. Spaces
+/// separate columns only after an address or before a quote: a sentence has none.
+pub(super) fn from_next_columns(line: &str) -> impl Iterator<Item = &str> {
+    let head = head(line);
+    let first_end = head.bytes().position(|byte| b" \t|,;".contains(&byte)).unwrap_or(0);
+    let (first, rest) = head.split_at(first_end);
+    let separator = rest.bytes().next().unwrap_or(0);
+    let columns = match separator {
+        _ if first.is_empty() => 0,
+        b' ' if first.parse::<IpAddr>().is_ok() => MAX_TIME_COLUMNS,
+        b' ' => usize::from(rest.starts_with(" \"") && !first.ends_with(':')),
+        b',' | b';' if rest[1..].starts_with(' ') => 0,
+        _ => MAX_TIME_COLUMNS,
+    };
+    memchr::memchr_iter(separator, head.as_bytes()).take(columns).map(move |at| &line[at + 1..])
 }
 
 /// Returns the text after the bracket in `10.0.0.1 - - [20/Dec/2026:08:54:04 +0000] "GET …"`.

@@ -41,9 +41,9 @@ impl TimeResolver {
     /// Returns Unix nanoseconds. Adds a notice if there is no result, or if it is a guess.
     pub fn resolve(&mut self, seen: &SeenTime<'_>, line: u64, now: i64, notices: &mut LineNotices) -> Option<i64> {
         let time = match &seen.written {
-            Some(WrittenTime::Unix(time)) => Ok(*time),
-            Some(WrittenTime::Civil { date, time, zone }) => {
-                let datetime = self.complete_date(*date, *time, zone.as_ref(), now);
+            Some(WrittenTime::Unix { time, .. }) => Ok(*time),
+            Some(WrittenTime::Civil { date, clock, zone }) => {
+                let datetime = self.complete_date(*date, clock.time, zone.as_ref(), now);
                 datetime
                     .and_then(|datetime| self.resolve_civil(datetime, zone.as_ref(), (line, &seen.text), now, notices))
             }

@@ -8,7 +8,7 @@ use crate::lines::timestamps::{
 use std::borrow::Cow;
 
 /// Fields that may contain the time of a line, in any case and in order of preference.
-const TIME_FIELDS: [&str; 21] = [
+const TIME_FIELDS: [&str; 22] = [
     "@timestamp",
     "timestamp",
     "time",
@@ -34,6 +34,8 @@ const TIME_FIELDS: [&str; 21] = [
     // AWS and Azure
     "eventTime",
     "TimeGenerated",
+    // Fastly
+    "time_start",
     // Splunk and others
     "_time",
     "@time",
@@ -129,6 +131,7 @@ impl TimeSearch {
             }
         };
         let complete = keep_complete(self.find_after_header(line))
+            .or_else(|| self.find_in_columns(line))
             .or_else(|| keep_complete(places::in_access_log(line).and_then(|text| self.find_in_access_log(text))))
             .or_else(|| keep_complete(places::after_marker(line).and_then(|text| self.parse_at(text))))
             .or_else(|| keep_complete(self.find_in_logfmt(line)));
@@ -142,7 +145,25 @@ impl TimeSearch {
             _ => {}
         }
         let mut times = places::after_header_parts(line).filter_map(|text| self.parse_at(text));
-        times.find(|seen| !matches!(seen.written, Some(WrittenTime::Unix(_))))
+        times.find(|seen| !matches!(seen.written, Some(WrittenTime::Unix { .. })))
+    }
+
+    /// Finds a time in the first columns, before those that a visitor controls. Other text may stand there, so only a
+    /// time with a date and a zone counts.
+    fn find_in_columns<'l>(&self, line: &'l str) -> Option<SeenTime<'l>> {
+        if self.has_leading_times {
+            return None;
+        }
+        for text in places::from_next_columns(line) {
+            let text = places::skip_opening(text);
+            if let Some((written @ WrittenTime::Civil { .. }, _)) = parse_leading_time(text)
+                && written.has_date()
+                && written.has_zone()
+            {
+                return Some(SeenTime::parsed(written, text));
+            }
+        }
+        None
     }
 
     /// Reads the date in the brackets of an access log, whose month may be in any language.
@@ -213,7 +234,9 @@ impl TimeSearch {
     /// Whether a time is plausible in a place that may also hold other numbers.
     fn is_likely(&self, written: &WrittenTime) -> bool {
         match written {
-            WrittenTime::Unix(time) => (MIN_LIKELY_UNIX_TIME..=self.now.saturating_add(DAY_NANOS)).contains(time),
+            WrittenTime::Unix { time, .. } => {
+                (MIN_LIKELY_UNIX_TIME..=self.now.saturating_add(DAY_NANOS)).contains(time)
+            }
             WrittenTime::Civil { .. } => true,
         }
     }
@@ -235,12 +258,12 @@ impl TimeSearch {
 /// Returns the text from a date and time in the middle of a line.
 pub(super) fn find_in_message(line: &str) -> Option<&str> {
     let is_time = |text: &&str| match parse_leading_time(text) {
-        Some((time, _)) => time.has_date() && !matches!(time, WrittenTime::Unix(_)),
+        Some((time, _)) => time.has_date() && !matches!(time, WrittenTime::Unix { .. }),
         None => looks_like_time(text),
     };
     places::has_clock(line).then(|| places::from_each_word(line).find(is_time))?
 }
 
 fn is_possible(written: &WrittenTime) -> bool {
-    !matches!(written, WrittenTime::Unix(time) if *time < MIN_UNIX_TIME)
+    !matches!(written, WrittenTime::Unix { time, .. } if *time < MIN_UNIX_TIME)
 }

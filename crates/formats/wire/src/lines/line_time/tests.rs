@@ -206,6 +206,13 @@ fn lines_without_times_give_no_notices() {
     for line in [
         "backup of 2024-07-03 09:06:42",
         "Last login: Wed Jul  3 09:06:42 2024",
+        "Expires: Wed, 03 Jul 2024 07:06:42 GMT",
+        "Expires: \"Wed, 03 Jul 2024 07:06:42 GMT\"",
+        "until 2024-07-03T07:06:42Z",
+        "done, 2024-07-03T07:06:42Z is next",
+        "a|2024-07-03 07:06:42|b",
+        "a|1719997562|b",
+        "a|b|c|d|e|2024-07-03T07:06:42Z",
         "2024-07-03",
         "December 20",
         "1.2.3 4:5",

@@ -7,7 +7,14 @@ const SECOND: i64 = 1_000_000_000;
 
 /// The time and the value of [`REPEAT_METADATA`] that a line gets.
 fn place(window: &mut RepeatWindow, time: i64, line: &str) -> (i64, Option<String>) {
-    let mut entry = LineEntry { time: None, line: line.into(), metadata: Vec::new(), end_offset: 0, line_number: 0 };
+    let mut entry = LineEntry {
+        time: None,
+        precision_nanos: 1,
+        line: line.into(),
+        metadata: Vec::new(),
+        end_offset: 0,
+        line_number: 0,
+    };
     window.place_entry(&mut entry, time);
     (entry.time.expect("a time"), entry.metadata.pop().map(|(_, round)| round))
 }
