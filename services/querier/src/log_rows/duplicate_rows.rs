@@ -2,29 +2,27 @@
 //! once.
 //!
 //! A row group has no duplicates, and neither has a head. So only streams that have rows in two row groups, or in a row
-//! group and a head, with overlapping times are compared: first their times, then the lines with equal times. Row
-//! groups never change, so pairs without common rows are remembered. Most streams arrive in order, which their spans in
-//! whole objects show; only the others are indexed by row group.
+//! group and a head, with overlapping times are compared: first their times, then the lines with equal times. Most
+//! streams arrive in order, which their spans in whole objects show; only the others go to `repeated_runs`.
 
-use crate::error::{QueryError, in_object};
+use crate::error::QueryError;
 use crate::log_rows::pending_object::PendingObject;
+use crate::log_rows::repeated_runs::{RepeatedRows, RunComparison, max_held_times};
 use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
+use crate::log_rows::stored_runs::{RowFingerprint, RunReader, StoredRun, row_fingerprint};
 use crate::log_rows::stream_index::StreamIndex;
 use crate::read_control::read_budget::MemoryCharge;
 use crate::rows::tenant_rows::TenantRows;
 use hashbrown::HashMap;
+use hashbrown::hash_map::Entry;
 use log_columns::{ReadFailed, StoredRows};
-use logs::{GroupTimes, LineSelection, StreamRun};
+use logs::LineSelection;
 use model::{LogPage, Matcher, TimeRange};
 use std::collections::{BTreeMap, HashSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-/// The maximum number of ranges that cover a list of times.
-const MAX_TIME_RANGES: i64 = 8;
-
-/// The time, and a hash of stream, line and metadata.
-type RowFingerprint = (i64, u128);
+/// What a run takes in a `RunTimesCache` beside its times.
+const CACHED_RUN_BYTES: usize = 96;
 
 /// The rows of a row group that an earlier one has too.
 #[derive(Default)]
@@ -77,14 +75,14 @@ pub struct UnopenedObjects {
 /// An index of the objects in which streams have rows.
 pub struct StoredStreams {
     rows: TenantRows,
-    row_groups: Vec<RowGroupRange>,
+    reader: RunReader,
     range: TimeRange,
     spans: StreamIndex<StoredStream>,
-    /// The streams of each range whose runs may overlap others, with their keys.
-    unordered: BTreeMap<usize, HashMap<u32, u64>>,
+    /// The streams of each range whose runs may overlap others.
+    unordered: BTreeMap<usize, HashMap<u32, UnorderedStream>>,
     /// The newest time of all runs.
     newest: i64,
-    group_times: GroupTimesCache,
+    run_times: RunTimesCache,
     unopened: UnopenedObjects,
     charge: MemoryCharge,
 }
@@ -94,19 +92,22 @@ pub struct StoredStreams {
 struct StoredStream {
     range_index: usize,
     stream: u32,
+    is_ordered: bool,
 }
 
-struct StoredRun {
-    range_index: usize,
-    run: StreamRun,
+/// A stream whose runs may overlap others.
+struct UnorderedStream {
+    key: u64,
+    /// Whether its runs in this range have no rows in common.
+    is_unique_in_range: bool,
 }
 
-/// The times of the row group that was read last, for each side of a comparison.
+/// The distinct times of the runs that the pages of heads overlap, by range, row group and stream. A run is decoded as
+/// a whole when a second page needs it: lines out of order make each page overlap the same runs.
 #[derive(Default)]
-struct GroupTimesCache([Option<(usize, usize, GroupTimes)>; 2]);
-
-fn row_fingerprint(stream: u128, page: &LogPage, row: usize) -> RowFingerprint {
-    (page.times[row], stream ^ page.line_hash(row))
+struct RunTimesCache {
+    runs: HashMap<(usize, usize, u32), Option<Vec<i64>>>,
+    held_times: usize,
 }
 
 impl StoredStreams {
@@ -117,7 +118,7 @@ impl StoredStreams {
         range: TimeRange,
     ) -> Result<StoredStreams, QueryError> {
         let mut spans = StreamIndex::default();
-        let mut unordered: BTreeMap<usize, HashMap<u32, u64>> = BTreeMap::new();
+        let mut unordered: BTreeMap<usize, HashMap<u32, UnorderedStream>> = BTreeMap::new();
         let mut newest = i64::MIN;
         let mut charge = rows.budget.charge();
         for (range_index, group_range) in row_groups.iter().enumerate() {
@@ -125,11 +126,12 @@ impl StoredStreams {
                 group_range.reader.stream_spans(&group_range.selected_streams, range, group_range.groups())
             {
                 let key = group_range.reader.stream_key(stream);
-                let own = StoredStream { range_index, stream };
+                let own = StoredStream { range_index, stream, is_ordered: span.is_ordered };
                 let others: Vec<StoredStream> = spans.overlapping(key, span.times).copied().collect();
                 if !span.is_ordered || !others.is_empty() {
-                    for StoredStream { range_index, stream } in others.into_iter().chain([own]) {
-                        unordered.entry(range_index).or_default().insert(stream, key);
+                    for StoredStream { range_index, stream, is_ordered } in others.into_iter().chain([own]) {
+                        let compared = UnorderedStream { key, is_unique_in_range: is_ordered };
+                        unordered.entry(range_index).or_default().insert(stream, compared);
                     }
                 }
                 spans.add(key, span.times, own);
@@ -140,12 +142,12 @@ impl StoredStreams {
         }
         Ok(StoredStreams {
             rows: rows.clone(),
-            row_groups,
+            reader: RunReader::new(row_groups),
             range,
             spans,
             unordered,
             newest,
-            group_times: GroupTimesCache::default(),
+            run_times: RunTimesCache::default(),
             unopened: UnopenedObjects::default(),
             charge,
         })
@@ -159,25 +161,26 @@ impl StoredStreams {
     /// Returns the rows that an earlier row group has too, by range and row group.
     fn find_duplicates(&mut self) -> Result<BTreeMap<(usize, usize), DuplicateRows>, QueryError> {
         let mut repeats: BTreeMap<(usize, usize), DuplicateRows> = BTreeMap::new();
-        let mut runs = StreamIndex::default();
-        let mut charge = self.rows.budget.charge();
-        for (range_index, keys) in std::mem::take(&mut self.unordered) {
-            let group_range = self.row_groups[range_index].clone();
+        let mut unordered = Vec::new();
+        for (range_index, streams) in std::mem::take(&mut self.unordered) {
+            unordered.push((range_index, self.reader.row_groups[range_index].clone(), streams));
+        }
+
+        let mut comparison = RunComparison::new(&self.rows, &mut self.reader);
+        for (range_index, group_range, streams) in unordered {
             let mut wanted = vec![false; group_range.selected_streams.len()];
-            keys.keys().for_each(|stream| wanted[*stream as usize] = true);
-            for run in group_range.reader.runs(&wanted, self.range, group_range.groups()) {
-                let key = keys[&run.stream];
-                let own = StoredRun { range_index, run };
-                for other in runs.overlapping(key, own.run.times) {
-                    self.rows.budget.check()?;
-                    let found = self.common_rows(&own, other)?;
-                    if !found.is_empty() {
-                        repeats.entry((range_index, own.run.group)).or_default().add(key, found);
-                    }
-                }
-                runs.add(key, own.run.times, own);
+            for stream in streams.keys() {
+                wanted[*stream as usize] = true;
             }
-            charge.resize(runs.memory_bytes())?;
+            for run in group_range.reader.runs(&wanted, self.range, group_range.groups()) {
+                let UnorderedStream { key, is_unique_in_range } = streams[&run.stream];
+                comparison.add_run(StoredRun { range_index, run }, key, is_unique_in_range)?;
+            }
+            self.rows.budget.check()?;
+        }
+
+        for RepeatedRows { range_index, group, stream_key, rows } in comparison.find_repeats()? {
+            repeats.entry((range_index, group)).or_default().add(stream_key, rows);
         }
         Ok(repeats)
     }
@@ -185,8 +188,8 @@ impl StoredStreams {
     /// Returns all row groups in order. One that repeats rows of an earlier one is a range of its own. Call it once.
     pub fn split_duplicates(&mut self) -> Result<Vec<(RowGroupRange, Option<DuplicateRows>)>, QueryError> {
         let mut repeats = self.find_duplicates()?;
-        let mut all = Vec::with_capacity(self.row_groups.len());
-        for (number, range) in self.row_groups.iter().enumerate() {
+        let mut all = Vec::with_capacity(self.reader.row_groups.len());
+        for (number, range) in self.reader.row_groups.iter().enumerate() {
             let key = |group: usize| Some((number, group)).filter(|key| repeats.contains_key(key));
             let keys: Vec<_> = range.groups().map(key).collect();
             for (key, part) in range.split_by(&keys) {
@@ -196,64 +199,41 @@ impl StoredStreams {
         Ok(all)
     }
 
-    /// Returns the rows that two runs of a stream have in common.
-    fn common_rows(&mut self, one: &StoredRun, other: &StoredRun) -> Result<HashSet<RowFingerprint>, QueryError> {
-        let mut key = DefaultHasher::new();
-        self.rows.tenant.hash(&mut key);
-        for StoredRun { range_index, run } in [one, other] {
-            (&self.row_groups[*range_index].name, run.group, run.stream).hash(&mut key);
-        }
-        let key = key.finish();
-        if self.rows.backends.object_readers.disjoint_runs.get(&key).is_some() {
-            return Ok(HashSet::new());
-        }
-        let shared = one.run.times.intersect(other.run.times);
-        let times = common_times(&self.times(0, one, shared)?, &self.times(1, other, shared)?);
-        let mut found = HashSet::new();
-        if !times.is_empty() {
-            found = self.run_rows(other, &times)?;
-            let own = self.run_rows(one, &times)?;
-            found.retain(|row| own.contains(row));
-        }
-        if found.is_empty() {
-            self.rows.backends.object_readers.disjoint_runs.insert(key, ());
-        }
-        Ok(found)
-    }
+    /// Returns those of some sorted times that a run has too.
+    fn find_common_times(&mut self, stored: &StoredRun, times: &[i64]) -> Result<Vec<i64>, QueryError> {
+        let times = times_within(times, stored.run.times);
+        let (Some(first), Some(last)) = (times.first(), times.last()) else { return Ok(Vec::new()) };
+        let range = TimeRange::new(*first, *last);
 
-    /// Returns the times of a run within a range.
-    fn times(&mut self, side: usize, stored: &StoredRun, range: TimeRange) -> Result<Vec<i64>, QueryError> {
-        let StoredRun { range_index, run } = stored;
-        let RowGroupRange { name, reader, .. } = &self.row_groups[*range_index];
-        let opened = &mut self.group_times.0[side];
-        let times = match opened {
-            Some((of, group, times)) if (*of, *group) == (*range_index, run.group) => times,
-            _ => {
-                &mut opened.insert((*range_index, run.group, reader.open_times(run.group).map_err(in_object(name))?)).2
+        let cache = &mut self.run_times;
+        match cache.runs.entry((stored.range_index, stored.run.group, stored.run.stream)) {
+            Entry::Occupied(known) => {
+                let known = known.into_mut();
+                if known.is_none() && cache.held_times < max_held_times(&self.rows) {
+                    let mut all = self.reader.read_times(stored, stored.run.times)?;
+                    all.dedup();
+                    all.shrink_to_fit();
+                    cache.held_times += all.len();
+                    self.charge.add(size_of_val(&all[..]))?;
+                    *known = Some(all);
+                }
+                if let Some(all) = known {
+                    return Ok(common_times(times_within(all, range), times));
+                }
             }
-        };
-        times.times_within(run, range).map_err(in_object(name))
-    }
-
-    /// Returns the rows of a run at some times.
-    fn run_rows(&self, stored: &StoredRun, times: &[i64]) -> Result<HashSet<RowFingerprint>, QueryError> {
-        let StoredRun { range_index, run } = stored;
-        let RowGroupRange { name, reader, .. } = &self.row_groups[*range_index];
-        let mut rows = HashSet::new();
-        for page in cover_times(times).flat_map(|range| reader.run_pages(run, range)) {
-            let page = page.map_err(in_object(name))?;
-            let stream = page.labels.id().0;
-            let wanted = (0..page.len()).filter(|row| times.binary_search(&page.times[*row]).is_ok());
-            rows.extend(wanted.map(|row| row_fingerprint(stream, &page, row)));
+            Entry::Vacant(unknown) => {
+                self.charge.add(CACHED_RUN_BYTES)?;
+                unknown.insert(None);
+            }
         }
-        Ok(rows)
+        Ok(common_times(times, &self.reader.read_times(stored, range)?))
     }
 
     /// Returns the runs of a stream that overlap some times.
     fn overlapping_runs(&self, key: u64, times: TimeRange) -> Vec<StoredRun> {
         let mut all = Vec::new();
-        for &StoredStream { range_index, stream } in self.spans.overlapping(key, times) {
-            let group_range = &self.row_groups[range_index];
+        for &StoredStream { range_index, stream, .. } in self.spans.overlapping(key, times) {
+            let group_range = &self.reader.row_groups[range_index];
             all.extend(
                 group_range
                     .reader
@@ -276,11 +256,12 @@ impl StoredStreams {
         let overlapping = self.overlapping_runs(key, times);
         let mut own = page.times.clone();
         own.sort_unstable();
+        own.dedup();
         let mut stored = HashSet::new();
         for other in &overlapping {
-            let times = common_times(&own, &self.times(0, other, times.intersect(other.run.times))?);
+            let times = self.find_common_times(other, &own)?;
             if !times.is_empty() {
-                stored.extend(self.run_rows(other, &times)?);
+                stored.extend(self.reader.read_rows(other, &times)?);
             }
         }
         Ok(remove_rows(page, &stored))
@@ -319,11 +300,9 @@ fn common_times(one: &[i64], other: &[i64]) -> Vec<i64> {
     found
 }
 
-/// Returns a few ranges that cover sorted times without the widest gaps, because a late row may be far from all others.
-fn cover_times(times: &[i64]) -> impl Iterator<Item = TimeRange> {
-    let all = times.first().zip(times.last()).map_or(0, |(first, last)| last.saturating_sub(*first));
-    let near = times.chunk_by(move |a, b| b.saturating_sub(*a) <= all / MAX_TIME_RANGES);
-    near.map(|near| TimeRange::new(near[0], near[near.len() - 1]))
+fn times_within(sorted: &[i64], range: TimeRange) -> &[i64] {
+    let later = &sorted[sorted.partition_point(|time| *time < range.min)..];
+    &later[..later.partition_point(|time| *time <= range.max)]
 }
 
 fn remove_rows(page: LogPage, repeats: &HashSet<RowFingerprint>) -> LogPage {
@@ -353,17 +332,5 @@ mod tests {
         check(&[1, 3, 5], &[2, 4, 6], &[]);
         check(&[1, 3, 3, 5], &[0, 3, 4, 5, 5, 9], &[3, 5]);
         check(&[7], &[1, 7], &[7]);
-    }
-
-    #[test]
-    fn a_distant_time_gets_its_own_range() {
-        let check = |times: &[i64], want: &[(i64, i64)]| {
-            let found: Vec<(i64, i64)> = cover_times(times).map(|range| (range.min, range.max)).collect();
-            assert_eq!(found, want);
-        };
-        check(&[], &[]);
-        check(&[5], &[(5, 5)]);
-        check(&[1, 1000, 1001, 1005, 1010], &[(1, 1), (1000, 1010)]);
-        check(&[i64::MIN, i64::MAX], &[(i64::MIN, i64::MIN), (i64::MAX, i64::MAX)]);
     }
 }

@@ -141,6 +141,34 @@ proptest! {
 }
 
 #[test]
+fn a_spread_stream_out_of_order_counts_each_line_once() {
+    let world = TestWorld::new(Signal::Logs, 3);
+    // Each batch has lines of the whole range. Some share their times with those of other batches.
+    let row = |batch: i64, at: i64| {
+        let time = (1 + at * 4) * SECOND + if at % 8 == 0 { 0 } else { batch };
+        Row { stream: 0, time, line: format!("line {at} of {batch}"), trace: None }
+    };
+    let _within = RUNTIME.enter();
+    for batch in 0..20 {
+        let shard = batch as u32 % 3;
+        let mut rows: Vec<Row> = (0..40).map(|at| row(batch, at)).collect();
+        if batch % 4 == 3 {
+            rows.extend((10..20).map(|at| row(batch / 2, at)));
+        }
+        append_lines(&world, shard, &rows.iter().collect::<Vec<_>>());
+        if batch < 14 {
+            world.write_segment(shard);
+            world.drop_flushed(shard);
+        }
+        // The second query knows which runs repeat nothing.
+        for _ in 0..2 {
+            let count: f64 = query_counts(&world, "count_over_time({app=\"api\"}[200s])").into_values().sum();
+            assert_eq!(count, 40.0 * (batch + 1) as f64, "after {batch}");
+        }
+    }
+}
+
+#[test]
 fn an_agent_that_resends_lines_creates_no_duplicates() {
     let world = TestWorld::new(Signal::Logs, 1);
     let row = |at: i64| Row { stream: 0, time: (1 + at) * 10_000_000, line: format!("line {at}"), trace: None };
