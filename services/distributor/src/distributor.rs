@@ -8,9 +8,9 @@ use crate::discard::DiscardReason;
 use crate::error::PushError;
 use crate::ha_election::{HaReplica, ReplicaDecision, ReplicaElector};
 use crate::known_series::KnownSeries;
-use crate::lines::RecentLines;
 use crate::push_clock::PushClock;
 use crate::push_retention::PushRetention;
+use crate::redactors::RedactorCache;
 use crate::refusals::record_refused_rows;
 use crate::settings::DistributorSettings;
 use crate::shard_batches::BatchBuilder;
@@ -50,7 +50,7 @@ pub struct Distributor {
     tenant_states: TenantStates,
     replica_elector: ReplicaElector,
     known_series: KnownSeries,
-    recent_lines: RecentLines,
+    redactors: RedactorCache,
     clock: PushClock,
     retention: PushRetention,
     /// Limits how many large bodies are checked at a time, fairly between tenants.
@@ -118,7 +118,7 @@ impl Distributor {
             tenant_states: TenantStates::default(),
             replica_elector: ReplicaElector::new(control.clone()),
             known_series: KnownSeries::new(settings.known_series),
-            recent_lines: RecentLines::default(),
+            redactors: RedactorCache::default(),
             clock: PushClock::start(),
             retention: PushRetention::new(control),
             check_permits: ReadPermits::new(cores, RESERVED_CHECK_PERMITS),
@@ -185,8 +185,8 @@ impl Distributor {
         &self.tenant_states
     }
 
-    pub(crate) fn recent_lines(&self) -> &RecentLines {
-        &self.recent_lines
+    pub(crate) fn redactors(&self) -> &RedactorCache {
+        &self.redactors
     }
 
     pub(crate) fn limits(&self) -> &LimitTable {
@@ -293,7 +293,7 @@ impl Distributor {
             self.enforce_rate(admitted, tenant, len)?;
         }
         add_to_counter(&self.counters.bytes_inflated, len);
-        let mut translated = translate(content, inflated, admitted)?;
+        let mut translated = translate(content, inflated, admitted, &self.redactors)?;
         if translated.is_new {
             claim.grow_to(received + len + translated.body.len() as u64)?;
         }
@@ -362,7 +362,9 @@ impl Distributor {
                 let total = self.count_shards(signal)?;
                 let shards = control::ring::tenant_shards(admitted.tenant(), signal, total, admitted.limits().shards);
                 let compression = self.settings.compression;
-                BatchBuilder { admitted, compression, queues: &self.shard_queues }.build_batches(&shards, checked)?
+                let builder = BatchBuilder { admitted, compression, queues: &self.shard_queues };
+                let busy = self.tenant_states.find_busy_streams(admitted, &checked, shards.len());
+                builder.build_batches(&shards, &busy, checked)?
             }
         };
         claim.shrink_to(batches.iter().map(|(_, batch)| batch.payload.len() as u64).sum());

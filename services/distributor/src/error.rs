@@ -38,6 +38,8 @@ pub enum PushError {
     Zipkin(#[from] spans::requests::zipkin::ZipkinError),
     #[error("the lines cannot be stored: {why}")]
     InvalidLines { why: String },
+    #[error("no logs are stored until they can be redacted: {why}")]
+    RedactionUnavailable { why: String },
     #[error("at least one valid stream is required for ingestion")]
     NoStreams,
     #[error(
@@ -97,7 +99,7 @@ impl PushError {
             PushError::InvalidLines { .. } | PushError::ReplicaName { .. } | PushError::TooManyClusters { .. } => {
                 Reason::BadInput
             }
-            PushError::ElectionFailed { .. } => Reason::Unavailable,
+            PushError::ElectionFailed { .. } | PushError::RedactionUnavailable { .. } => Reason::Unavailable,
             PushError::NoStreams => Reason::Unprocessable,
             PushError::RateExceeded { .. } => Reason::OverLimit,
             // Not `OverLimit`: Prometheus drops data after a 429, but retries after a 503.

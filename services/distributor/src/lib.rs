@@ -5,12 +5,14 @@
 //! - `api`, `otlp` and `lines` have the routes of Loki, Prometheus and Zipkin senders, of OTLP, and of plain lines.
 //! - `body` reads and decompresses a body within the `budget` for pushes in flight. `rate` enforces the tenant's
 //!   ingestion rate, and `shared_rates` extends it to all distributors.
-//! - `translate` converts every format to a Loki push, a remote write or OTLP's spans.
+//! - `translate` converts every format to a Loki push, a remote write or OTLP's spans. `redaction` replaces text in
+//!   lines, with the rules and keys of `redactors`.
 //! - `ha_election` deduplicates the samples of Prometheus replicas.
 //! - `loki_check`, `remote_write_check` and `span_check` check the rows, with `label_limits`, `known_series` (a cache
 //!   of checked label sets), `push_clock`, `push_retention`, `time_rules` and `shorter_retentions`. `discard` has the
 //!   reasons for refused rows, and `refusals` notes them for the tenant.
-//! - `shard_batches` divides the accepted rows into batches for shards.
+//! - `shard_batches` divides the accepted rows into batches for shards. `log_split` does that for lines, and spreads
+//!   the `busy_streams`.
 //! - `shard_queues` combines batches of concurrent pushes, which `linger` lets wait for each other, and
 //!   `leader_appender` sends them to the shards' leaders.
 //!
@@ -19,6 +21,7 @@
 mod api;
 mod body;
 mod budget;
+mod busy_streams;
 mod checked_push;
 mod counters;
 mod discard;
@@ -30,11 +33,14 @@ mod label_limits;
 mod leader_appender;
 mod lines;
 mod linger;
+mod log_split;
 mod loki_check;
 mod otlp;
 mod push_clock;
 mod push_retention;
 mod rate;
+mod redaction;
+mod redactors;
 mod refusals;
 mod remote_write_check;
 mod settings;
@@ -53,6 +59,7 @@ pub use counters::DistributorCounters;
 pub use distributor::Distributor;
 pub use error::PushError;
 pub use leader_appender::LeaderAppender;
+pub use redactors::check_limits;
 pub use settings::DistributorSettings;
 pub use shard_queues::{AppendError, AppendOutcome, RefusedRows, ShardAppender};
 pub use shared_rates::{peer_router, share_rates};

@@ -1,17 +1,15 @@
 //! The route for plain lines, as sent by content delivery networks, hosting platforms and scripts, and the challenge by
 //! which Fastly verifies that a service may send its logs here.
 
-mod body_identity;
+mod body_offset;
 mod line_parameters;
 mod line_reader;
 mod line_upload;
-mod recent_lines;
-
-pub use recent_lines::RecentLines;
 
 use crate::api::build_response;
 use crate::distributor::Distributor;
 use crate::error::PushError;
+use crate::redaction::redacts_while_reading;
 use crate::refusals::record_failed_push;
 use axum::Router;
 use axum::body::Body;
@@ -55,7 +53,11 @@ async fn upload_lines(
     let admitted = tenancy::admit_write(distributor.limits(), &caller)?;
     let record = |error: &PushError| record_failed_push(distributor, admitted.tenant(), error);
     let parameters = LineParameters::from_request(&parts.uri, &parts.headers).inspect_err(record)?;
-    let reader = LineReader::new(&admitted, parameters)?;
+    let redactor = match redacts_while_reading(admitted.limits()) {
+        true => distributor.redactors().find(admitted.limits()).inspect_err(record)?,
+        false => None,
+    };
+    let reader = LineReader::new(&admitted, parameters, redactor)?;
     let result = LineUpload::new(Arc::clone(distributor), caller, admitted.clone()).run(reader, body).await;
     Ok(UploadResult { pushed: result.pushed.inspect_err(record), ..result })
 }

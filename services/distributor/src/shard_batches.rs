@@ -2,6 +2,7 @@
 
 use crate::checked_push::CheckedPush;
 use crate::error::PushError;
+use crate::log_split::{ShardLines, split_logs};
 use crate::shard_queues::ShardQueues;
 use crate::translate::translation_error;
 use bytes::Bytes;
@@ -10,12 +11,8 @@ use model::{ShardId, Signal, TimeRange};
 use spans::TraceId;
 use tenancy::{TenantAccess, WriteAccess};
 use wire::batch::{BatchHeader, BodyFormat, ShardBatch, StreamHeader};
-use wire::loki::{LokiPushBuilder, streams};
 use wire::payload::{self, PayloadCompression};
 use wire::prometheus::{RemoteWriteVersion, split_request};
-
-/// The field number and the length before a stream in a push.
-const MAX_STREAM_PREFIX_BYTES: usize = 6;
 
 /// Builds the batches of one push.
 pub struct BatchBuilder<'a> {
@@ -27,10 +24,12 @@ pub struct BatchBuilder<'a> {
 
 impl BatchBuilder<'_> {
     /// Makes one batch for each of `shards` that has rows of the push. If all rows belong to one shard and none was
-    /// refused, a batch in snappy contains the body exactly as received.
+    /// refused, a batch in snappy contains the body exactly as received. `busy` has the sorted keys of the streams to
+    /// spread.
     pub fn build_batches(
         &self,
         shards: &[u32],
+        busy: &[u128],
         mut checked: CheckedPush,
     ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
         let format = checked.format;
@@ -42,21 +41,41 @@ impl BatchBuilder<'_> {
         let stream_keys = checked.streams.iter().map(|stream| stream.key);
         let keys: Vec<u128> = stream_keys.chain(checked.series.iter().map(|series| series.key)).collect();
         let whole = shards.len() == 1 || keys.windows(2).all(|two| shard_of(&two[0]) == shard_of(&two[1]));
-        if whole {
+        if whole && busy.is_empty() {
             let shard = ShardId::new(format.signal(), keys.first().map_or(first, shard_of));
             let contents = (checked.rows, checked.times, std::mem::take(&mut checked.streams));
             return Ok(vec![(shard, self.build_batch(shard, format, &checked.body, checked.payload, contents)?)]);
         }
+        if format == BodyFormat::LokiPush {
+            return self.build_log_batches(&checked, shards, busy);
+        }
         let part_of: Vec<usize> =
             keys.iter().map(shard_of).map(|own| shards.iter().position(|shard| *shard == own).unwrap_or(0)).collect();
         let mut batches = Vec::new();
-        for (part, body) in split_body(&checked, shards.len(), &part_of)?.into_iter().enumerate() {
-            let (used, rows, times, streams) = part_header(&checked, &part_of, part);
+        for (part, body) in split_series(&checked, shards.len(), &part_of)?.into_iter().enumerate() {
+            let (used, rows, times) = part_header(&checked, &part_of, part);
             // The metadata of remote write 1.0 is in the first part.
             if used || (part == 0 && format == BodyFormat::PromV1 && !body.is_empty()) {
                 let shard = ShardId::new(format.signal(), shards[part]);
-                batches.push((shard, self.build_batch(shard, format, &body, None, (rows, times, streams))?));
+                batches.push((shard, self.build_batch(shard, format, &body, None, (rows, times, Vec::new()))?));
             }
+        }
+        Ok(batches)
+    }
+
+    fn build_log_batches(
+        &self,
+        checked: &CheckedPush,
+        shards: &[u32],
+        busy: &[u128],
+    ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
+        let mut batches = Vec::new();
+        for ShardLines { shard, body, streams } in split_logs(checked, shards, busy).map_err(PushError::Body)? {
+            let shard = ShardId::new(Signal::Logs, shard);
+            let rows = streams.iter().map(|stream| stream.rows).sum();
+            let times = streams.iter().fold(TimeRange::EMPTY, |times, stream| times.union(stream.times));
+            let batch = self.build_batch(shard, checked.format, &body.finish(), None, (rows, times, streams))?;
+            batches.push((shard, batch));
         }
         Ok(batches)
     }
@@ -101,48 +120,25 @@ impl BatchBuilder<'_> {
     }
 }
 
-/// `part_of` has the part of each stream or series.
-fn split_body(checked: &CheckedPush, parts: usize, part_of: &[usize]) -> Result<Vec<Vec<u8>>, PushError> {
+/// `part_of` has the part of each series.
+fn split_series(checked: &CheckedPush, parts: usize, part_of: &[usize]) -> Result<Vec<Vec<u8>>, PushError> {
     let version = match checked.format {
-        BodyFormat::LokiPush => return split_streams(&checked.body, parts, part_of),
         BodyFormat::PromV1 => RemoteWriteVersion::V1,
         BodyFormat::PromV2 => RemoteWriteVersion::V2,
-        BodyFormat::Opaque(_) => return Err(PushError::Internal("a body of this format cannot be split")),
+        _ => return Err(PushError::Internal("a body of this format cannot be split by series")),
     };
     Ok(split_request(&checked.body, version, parts, |at| part_of.get(at).copied().unwrap_or(0)))
 }
 
-fn split_streams(body: &[u8], parts: usize, part_of: &[usize]) -> Result<Vec<Vec<u8>>, PushError> {
-    let streams = streams(body).collect::<Result<Vec<_>, _>>().map_err(PushError::Body)?;
-    let mut sizes = vec![0; parts];
-    for (stream, part) in streams.iter().zip(part_of) {
-        sizes[*part] += MAX_STREAM_PREFIX_BYTES + stream.message().len();
-    }
-    let mut builders: Vec<LokiPushBuilder> = sizes.into_iter().map(LokiPushBuilder::with_capacity).collect();
-    for (stream, part) in streams.iter().zip(part_of) {
-        builders[*part].copy_stream(stream);
-    }
-    Ok(builders.into_iter().map(LokiPushBuilder::finish).collect())
-}
-
-/// Returns whether a part has any streams or series, with its rows, times and streams.
-fn part_header(checked: &CheckedPush, part_of: &[usize], part: usize) -> (bool, u32, TimeRange, Vec<StreamHeader>) {
-    let mine = |at: &usize| part_of[*at] == part;
+/// Returns whether a part has any series, with its rows and times.
+fn part_header(checked: &CheckedPush, part_of: &[usize], part: usize) -> (bool, u32, TimeRange) {
     let mut rows = 0u32;
     let mut times = TimeRange::EMPTY;
-    let mut add = |more: u32, range: TimeRange| {
-        rows = rows.saturating_add(more);
-        times = times.union(range);
-    };
-    let here: Vec<usize> = (0..part_of.len()).filter(mine).collect();
-    let mut streams = Vec::new();
-    for at in &here {
-        if let Some(stream) = checked.streams.get(*at) {
-            add(stream.rows, stream.times);
-            streams.push(*stream);
-        } else if let Some(series) = checked.series.get(*at) {
-            add(series.rows, series.times);
+    for (series, own_part) in checked.series.iter().zip(part_of) {
+        if *own_part == part {
+            rows = rows.saturating_add(series.rows);
+            times = times.union(series.times);
         }
     }
-    (!here.is_empty(), rows, times, streams)
+    (part_of.contains(&part), rows, times)
 }

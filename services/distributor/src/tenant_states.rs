@@ -1,11 +1,15 @@
 //! The state that a distributor keeps for each tenant.
 
+use crate::busy_streams::BusyStreams;
+use crate::checked_push::CheckedPush;
 use crate::rate::TokenBucket;
-use model::TenantId;
+use model::{TenantId, lock};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use tenancy::{TenantAccess, WriteAccess};
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 /// When there are this many tenants, those without a push in flight are removed, including the state of their rate
 /// limits.
@@ -18,6 +22,7 @@ pub struct TenantState {
     pub token_bucket: TokenBucket,
     /// For the bodies of plain lines that are being read.
     pub upload_turns: OnceLock<Arc<Semaphore>>,
+    busy_streams: Mutex<BusyStreams>,
 }
 
 #[derive(Debug, Default)]
@@ -29,6 +34,22 @@ impl TenantStates {
         let tenants = self.0.read().unwrap_or_else(PoisonError::into_inner);
         let used = tenants.iter().map(|(name, tenant)| (name, tenant.token_bucket.take_unreported()));
         used.filter(|(_, bytes)| *bytes > 0).map(|(name, bytes)| (name.clone(), bytes)).collect()
+    }
+
+    /// Counts the lines of a push, and returns the keys of its streams that are spread over the tenant's `shards`.
+    pub fn find_busy_streams(
+        &self,
+        admitted: &TenantAccess<WriteAccess>,
+        push: &CheckedPush,
+        shards: usize,
+    ) -> Vec<u128> {
+        if shards < 2 || push.streams.is_empty() {
+            return Vec::new();
+        }
+        let sizes = wire::loki::streams(&push.body).flatten().map(|stream| stream.message().len() as u64);
+        let streams: Vec<(u128, u64)> = push.streams.iter().map(|stream| stream.key).zip(sizes).collect();
+        let tenant = self.get_or_create(admitted.tenant(), admitted.limits().ingestion_burst.0);
+        lock(&tenant.busy_streams).count_push(&streams, shards as u64, Instant::now())
     }
 
     /// Returns the state of a tenant. A new one starts with its full `burst`.
@@ -47,6 +68,7 @@ impl TenantStates {
                 inflight: AtomicU64::new(0),
                 token_bucket: TokenBucket::new(burst),
                 upload_turns: OnceLock::new(),
+                busy_streams: Mutex::new(BusyStreams::new(Instant::now())),
             })
         };
         Arc::clone(tenants.entry(name.clone()).or_insert_with(new))

@@ -4,6 +4,8 @@ use crate::body::{InflatedBody, PushContent};
 use crate::checked_push::RefusalSummary;
 use crate::discard::DiscardReason;
 use crate::error::PushError;
+use crate::redaction::{redact_push, redacts_while_reading};
+use crate::redactors::RedactorCache;
 use crate::time_rules::TimeUnit;
 use bytes::Bytes;
 use encoding::error::DecodeError;
@@ -52,7 +54,29 @@ impl PushKind {
     }
 }
 
+/// Converts a body, and redacts its lines.
 pub fn translate(
+    content: PushContent,
+    inflated: InflatedBody,
+    admitted: &TenantAccess<WriteAccess>,
+    redactors: &RedactorCache,
+) -> Result<TranslatedPush, PushError> {
+    let limits = admitted.limits();
+    let is_redacted = content == PushContent::Lines && redacts_while_reading(limits);
+    let translated = convert_format(content, inflated, admitted)?;
+    if is_redacted || translated.kind != PushKind::Loki {
+        return Ok(translated);
+    }
+    let Some(redactor) = redactors.find(limits)? else { return Ok(translated) };
+
+    let limit = limits.max_push_inflated.as_usize();
+    Ok(match with_sanitized_retry(&translated.body, admitted, |body| redact_push(&redactor, body, limit))? {
+        Some(body) => TranslatedPush { body, payload: None, is_new: true, ..translated },
+        None => translated,
+    })
+}
+
+fn convert_format(
     content: PushContent,
     inflated: InflatedBody,
     admitted: &TenantAccess<WriteAccess>,

@@ -48,7 +48,9 @@ async fn send_file(process: &TestProcess, folder: &Path, file: usize, lines: &[(
     let output = run_client(&["push", path, "-l", &label, "--address", &process.url, "--tenant", TENANT]);
     assert!(output.as_ref().is_ok_and(|text| text.starts_with(&format!("{} line", lines.len()))), "{output:?}");
     let route = format!("/ingest/lines?label=file=ingest{file}");
-    let answer = process.client().send("POST", &route, &[("x-scope-orgid", TENANT)], text).await;
+    // Without an id, a part of a short file is another request.
+    let headers = [("x-scope-orgid", TENANT), ("idempotency-key", &label)];
+    let answer = process.client().send("POST", &route, &headers, text).await;
     answer.expect("an answer").assert_status("lines", 204, &[]);
 }
 

@@ -22,6 +22,8 @@ pub(crate) use buffers::StageBuffers;
 pub(crate) use container::OUTPUT_LABEL;
 pub(crate) use filter::LineSelector;
 pub(crate) use outcome::{LinePart, PartRole, StageOutcome};
+pub(crate) use replace::ReplaceStage;
+pub(crate) use template::{EntryTemplate, hash_with_key};
 pub(crate) use timestamp::LastTimes;
 
 use crate::entry::StageEntry;
@@ -35,7 +37,7 @@ pub(crate) enum StageAction {
     Json(json::JsonStage),
     Regex(text::RegexStage),
     Logfmt(text::LogfmtStage),
-    Replace(replace::ReplaceStage),
+    Replace(ReplaceStage),
     Template(template::TemplateStage),
     Decolorize,
     Multiline(multiline::MultilineStage),
@@ -68,7 +70,7 @@ impl StageAction {
             "json" => StageAction::Json(json::JsonStage::read(config)),
             "regex" => StageAction::Regex(text::RegexStage::read(config)?),
             "logfmt" => StageAction::Logfmt(text::LogfmtStage::read(config)),
-            "replace" => StageAction::Replace(replace::ReplaceStage::read(config)?),
+            "replace" => StageAction::Replace(ReplaceStage::read(config)?),
             "template" => StageAction::Template(template::TemplateStage::read(config)?),
             "decolorize" => StageAction::Decolorize,
             "multiline" => StageAction::Multiline(multiline::MultilineStage::read(config)?),
@@ -103,7 +105,9 @@ impl StageAction {
             StageAction::Json(stage) => return stage.apply(entry, buffers),
             StageAction::Regex(stage) => stage.apply(entry, buffers),
             StageAction::Logfmt(stage) => stage.apply(entry, buffers),
-            StageAction::Replace(stage) => stage.apply(entry, buffers),
+            StageAction::Replace(stage) => {
+                stage.apply(entry, buffers);
+            }
             StageAction::Template(stage) => stage.apply(entry),
             StageAction::Decolorize => text::decolorize(entry, buffers),
             StageAction::Multiline(stage) => return stage.apply(entry),

@@ -4,6 +4,7 @@ use crate::alerting::{NotificationLimits, RuleLimits};
 use crate::ha::HaSettings;
 use crate::otlp::{DiscoverySettings, OtlpSettings};
 use crate::rate_limit::RateLimitStatus;
+use crate::redaction::RedactionSettings;
 use crate::relabel::RelabelRules;
 use crate::retention::RetentionSettings;
 use crate::traces::TraceLimits;
@@ -60,13 +61,15 @@ pub struct TenantLimits {
     #[serde(with = "unlimited")]
     pub max_series_per_metric: Option<u64>,
     /// `limits.shards`: number of shards of each signal over which the tenant's series are spread. Raise it for tenants
-    /// that write more than one shard can take.
+    /// that write more than one shard can take. A busy log stream is spread over all of them.
     pub shards: u32,
     /// `limits.ha`: deduplication of pairs of Prometheus servers.
     pub ha: HaSettings,
     /// `limits.relabel`: rules that change the labels of samples or drop series, applied in order. The syntax is that
     /// of Prometheus's `metric_relabel_configs`.
     pub relabel: RelabelRules,
+    /// `limits.redact`: text in log lines that distributors replace or hash before it reaches any disk.
+    pub redact: RedactionSettings,
     /// `limits.otlp`: how OTLP data is translated.
     pub otlp: OtlpSettings,
     /// `limits.discover`: what is derived from log lines, such as their level.
@@ -135,6 +138,7 @@ impl Default for TenantLimits {
             shards: 1,
             ha: HaSettings::default(),
             relabel: RelabelRules::default(),
+            redact: RedactionSettings::default(),
             otlp: OtlpSettings::default(),
             discover: DiscoverySettings::default(),
             traces: TraceLimits::default(),

@@ -10,7 +10,7 @@ mod recorder;
 
 pub use recorder::record_valid_settings;
 
-use crate::settings::OuroSettings;
+use crate::settings::{OuroSettings, check_limits};
 use checked_load::{has_content, load_for_disk, load_successor, load_usable};
 use ingester::ClusterIdentity;
 use last_valid::FallbackCandidate;
@@ -108,7 +108,7 @@ fn describe_refusal(why: &str, fallback: &str) -> String {
 
 /// Returns the limits of all tenants. They follow the settings file.
 pub fn watch_limits(running: &OuroSettings, role: Option<Role>, node: &ProcessNode) -> anyhow::Result<Arc<LimitTable>> {
-    Ok(node.watch_limits(running.overrides()?, builtin_signals::check_limits, file_check(running, role, node)))
+    Ok(node.watch_limits(running.overrides()?, check_limits, file_check(running, role, node)))
 }
 
 /// Returns the check of a changed settings file. After a start from the fallback, the file must also fit `running`.

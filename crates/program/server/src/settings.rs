@@ -147,7 +147,7 @@ impl OuroSettings {
         self.web.check()?;
         self.observe.check()?;
         self.traces.check()?;
-        self.overrides()?.check(builtin_signals::check_limits)
+        self.overrides()?.check(check_limits)
     }
 
     pub fn cluster_identity(&self) -> ingester::ClusterIdentity {
@@ -216,6 +216,12 @@ fn default_port(role: Role) -> u16 {
         Role::Compactor => 3104,
         Role::Ruler => 3105,
     }
+}
+
+/// Checks the limits whose meaning only a signal or a role knows.
+pub(crate) fn check_limits(limits: &TenantLimits) -> Result<(), InvalidSetting> {
+    builtin_signals::check_limits(limits)?;
+    distributor::check_limits(limits)
 }
 
 #[cfg(test)]

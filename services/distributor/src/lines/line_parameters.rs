@@ -1,6 +1,6 @@
 //! Parses the query parameters and headers of a push of plain lines.
 
-use super::body_identity::BodyIdentity;
+use super::body_offset::read_body_id;
 use crate::body::content_encoding;
 use crate::error::PushError;
 use axum::extract::Query;
@@ -20,7 +20,7 @@ pub struct LineParameters {
     pub options: LineOptions,
     pub compression: InputCompression,
     /// Set if the sender gives the body an id.
-    pub identity: Option<BodyIdentity>,
+    pub body_id: Option<u64>,
 }
 
 impl LineParameters {
@@ -47,8 +47,8 @@ impl LineParameters {
             )));
         }
         let labels = wire::loki::label_text(labels.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-        let identity = BodyIdentity::from_headers(headers);
-        Ok(LineParameters { labels, options, compression: declared_compression(headers)?, identity })
+        let body_id = read_body_id(headers);
+        Ok(LineParameters { labels, options, compression: declared_compression(headers)?, body_id })
     }
 }
 
@@ -88,7 +88,8 @@ fn declared_compression(headers: &HeaderMap) -> Result<InputCompression, PushErr
         "" | "identity" => Ok(InputCompression::Detect),
         "gzip" | "x-gzip" => Ok(InputCompression::Gzip),
         "zstd" => Ok(InputCompression::Zstd),
-        found => Err(PushError::ContentEncoding { found: found.into(), expected: "gzip, zstd or nothing" }),
+        "snappy" | "x-snappy-framed" => Ok(InputCompression::Snappy),
+        found => Err(PushError::ContentEncoding { found: found.into(), expected: "gzip, zstd, snappy or nothing" }),
     }
 }
 

@@ -1,13 +1,14 @@
 //! Converts a body of plain lines to pushes, in steps that each take some milliseconds.
 
-use super::body_identity::BodyIdentity;
+use super::body_offset::BodyOffset;
 use super::line_parameters::LineParameters;
-use super::recent_lines::{BodyProgress, RecentLines};
 use crate::error::PushError;
+use crate::redaction::redact_entries;
 use axum::body::Bytes;
 use encoding::error::DecodeError;
-use model::TenantId;
+use log_stages::Redactor;
 use model::clock::unix_nanos;
+use std::sync::Arc;
 use tenancy::{TenantAccess, WriteAccess};
 use wire::lines::{
     EntryBatch, HTTP_WINDOW_LOG, LineDecoder, LineEntry, LineNotices, LineOptions, RepeatWindow, StreamInflater,
@@ -18,7 +19,6 @@ use wire::lines::{
 const PART_BYTES: usize = 1 << 20;
 
 pub struct LineReader {
-    tenant: TenantId,
     labels: String,
     part_bytes: usize,
     inflater: StreamInflater,
@@ -34,8 +34,12 @@ pub struct LineReader {
     /// The time of the last line that had one.
     previous_time: Option<i64>,
     window: RepeatWindow,
-    /// Set from the sender's id, or else by the first part.
-    progress: Option<BodyProgress>,
+    body_id: Option<u64>,
+    /// Set by the first part.
+    offset: Option<BodyOffset>,
+    redactor: Option<Arc<Redactor>>,
+    /// The buffer for decompressed input.
+    text: Vec<u8>,
 }
 
 pub enum ReadStep {
@@ -51,8 +55,12 @@ pub enum ReadStep {
 }
 
 impl LineReader {
-    pub fn new(admitted: &TenantAccess<WriteAccess>, parameters: LineParameters) -> Result<LineReader, PushError> {
-        let LineParameters { labels, options, compression, identity } = parameters;
+    pub fn new(
+        admitted: &TenantAccess<WriteAccess>,
+        parameters: LineParameters,
+        redactor: Option<Arc<Redactor>>,
+    ) -> Result<LineReader, PushError> {
+        let LineParameters { labels, options, compression, body_id } = parameters;
         let limits = admitted.limits();
         let max_future_nanos =
             limits.creation_grace.map_or(i64::MAX, |grace| i64::try_from(grace.as_nanos()).unwrap_or(i64::MAX));
@@ -61,8 +69,6 @@ impl LineReader {
         let part_bytes =
             PART_BYTES.min(limits.max_push_body.as_usize() / 2).min(limits.max_push_inflated.as_usize() / 4);
         Ok(LineReader {
-            tenant: admitted.tenant().clone(),
-            progress: identity.map(|identity| BodyProgress::new(&labels, identity)),
             labels,
             part_bytes,
             inflater: StreamInflater::new(compression, HTTP_WINDOW_LOG).map_err(PushError::Body)?,
@@ -73,6 +79,10 @@ impl LineReader {
             pending: Vec::new(),
             previous_time: None,
             window: RepeatWindow::default(),
+            body_id,
+            offset: None,
+            redactor,
+            text: Vec::new(),
         })
     }
 
@@ -88,11 +98,16 @@ impl LineReader {
         }
     }
 
-    pub fn step(&mut self, recent: &RecentLines) -> ReadStep {
+    /// Whether the next step works on fewer than `bytes`. Compressed input may expand to any size.
+    pub fn is_next_step_below(&self, bytes: usize) -> bool {
+        self.input.is_none() && self.pending.iter().map(|entry| entry.line.len()).sum::<usize>() < bytes
+    }
+
+    pub fn step(&mut self) -> ReadStep {
         let mut inflated_bytes = 0;
         loop {
             if let Some(batch) = EntryBatch::take(&mut self.pending, self.part_bytes, self.has_ended) {
-                return self.encode_part(batch, recent);
+                return self.encode_part(batch);
             }
             if self.has_ended {
                 return ReadStep::Ended(self.damage.take().map_or(Ok(()), Err));
@@ -113,15 +128,15 @@ impl LineReader {
     /// Decodes the beginning of `input` and keeps the rest. Returns the decompressed length.
     fn decode_some(&mut self, input: &Bytes) -> usize {
         let mut rest = &input[..];
-        let mut text = Vec::new();
-        match self.inflater.inflate(&mut rest, &mut text) {
+        self.text.clear();
+        match self.inflater.inflate(&mut rest, &mut self.text) {
             Ok(has_more) => {
-                self.decoder.feed(&text, &mut self.pending);
+                self.decoder.feed(&self.text, &mut self.pending);
                 self.input = has_more.then(|| input.slice(input.len() - rest.len()..));
             }
             Err(damage) => self.end(Some(damage)),
         }
-        text.len()
+        self.text.len()
     }
 
     fn end(&mut self, damage: Option<DecodeError>) {
@@ -130,12 +145,16 @@ impl LineReader {
         self.damage = damage;
     }
 
-    /// Gives each entry a time at which it differs from the other lines of this body and of recent ones.
-    fn encode_part(&mut self, mut batch: EntryBatch, recent: &RecentLines) -> ReadStep {
-        let identify = || BodyProgress::new(&self.labels, BodyIdentity::from_entries(&batch.entries));
-        let progress = self.progress.get_or_insert_with(identify);
+    /// Gives each entry a time at which it differs from the other lines of this body and of other ones.
+    fn encode_part(&mut self, mut batch: EntryBatch) -> ReadStep {
+        let redactor = self.redactor.as_deref();
+        let offset = self.offset.get_or_insert_with(|| BodyOffset::new(self.body_id, &batch.entries, redactor));
+        offset.shift_times(&mut batch.entries);
+        // Lines that become equal here are repeats for the window.
+        if let Some(redactor) = redactor {
+            redact_entries(redactor, &mut batch.entries);
+        }
         batch.assign_times(&mut self.previous_time, unix_nanos(), &mut self.window);
-        recent.separate_entries(&self.tenant, progress, &mut batch.entries);
         ReadStep::Part { rows: batch.entries.len() as u64, body: batch.encode_push(&self.labels, None).into() }
     }
 }

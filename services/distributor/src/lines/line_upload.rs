@@ -86,9 +86,9 @@ impl LineUpload {
                     return result.map_err(PushError::Body);
                 }
             }
-            let distributor = self.distributor.clone();
-            let work = move || Ok((reader.step(distributor.recent_lines()), reader));
-            (step, reader) = self.distributor.run_check(Some(self.admitted.tenant()), work).await?;
+            let is_small = reader.is_next_step_below(self.distributor.settings().offload.as_usize());
+            let offload = if is_small { None } else { Some(self.admitted.tenant()) };
+            (step, reader) = self.distributor.run_check(offload, move || Ok((reader.step(), reader))).await?;
         }
     }
 
@@ -174,6 +174,7 @@ impl StoredParts {
             error if self.rows == 0 => error,
             PushError::Body(DecodeError::Gzip { why }) => PushError::Body(DecodeError::Gzip { why: mention(why) }),
             PushError::Body(DecodeError::Zstd { why }) => PushError::Body(DecodeError::Zstd { why: mention(why) }),
+            PushError::Body(DecodeError::Snappy { why }) => PushError::Body(DecodeError::Snappy { why: mention(why) }),
             error => error,
         }
     }

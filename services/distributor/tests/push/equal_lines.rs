@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 const LINES_PATH: &str = "/ingest/lines?label=job=cdn";
 /// 2026-01-02T03:04:05Z
-const TIME_MILLIS: i64 = 1_767_323_045_000;
+const TIME_NANOS: i64 = 1_767_323_045_000_000_000;
 
 /// Returns a line for each letter, all of one second.
 fn body(letters: &str) -> String {
@@ -19,7 +19,7 @@ fn distinct_entries(agent: &TestAgent) -> BTreeSet<(i64, char)> {
         let body = batch.body().expect("reads");
         for entry in wire::loki::streams(&body).flat_map(|stream| stream.expect("reads").entries()) {
             let entry = entry.expect("reads");
-            assert_eq!(entry.time / 1_000_000, TIME_MILLIS);
+            assert!((1..1_000_000_000).contains(&(entry.time - TIME_NANOS)), "{}", entry.time);
             entries.insert((entry.time, entry.line.chars().last().expect("a letter")));
         }
     }
@@ -40,9 +40,9 @@ async fn bodies_add_their_lines_unless_they_were_sent_before() {
         (&["a", "ab"], 3),
         (&["aaa", "aa", "aaaa"], 9),
         (&[&format!("{run}b"), &format!("{run}c")], 202),
+        (&["aab", "aaba", "aabac"], 12),
         // A file that grows.
-        (&["aab", "aaba", "aabac"], 5),
-        (&["ab", &long, &format!("{long}a")], 601),
+        (&[&long[..17], &long, &format!("{long}a")], 601),
         // A file whose last line was incomplete.
         (&[&format!("{long}c"), &format!("{long}d")], 602),
     ] {
@@ -69,16 +69,7 @@ async fn the_id_of_a_sender_tells_equal_bodies_apart() {
 }
 
 #[tokio::test]
-async fn other_streams_and_tenants_move_no_line() {
-    let agent = TestAgent::new();
-    agent.post(LINES_PATH, &[], body("ab")).await.assert_status(204, &[]);
-    agent.post(LINES_PATH, &[("x-scope-orgid", "other")], body("ac")).await.assert_status(204, &[]);
-    agent.post("/ingest/lines?label=job=other", &[], body("ad")).await.assert_status(204, &[]);
-    assert!(distinct_entries(&agent).iter().all(|(time, _)| *time == TIME_MILLIS * 1_000_000));
-}
-
-#[tokio::test]
-async fn a_retry_at_another_distributor_adds_nothing() {
+async fn the_times_of_a_body_do_not_depend_on_the_distributor() {
     let first = TestAgent::new();
     let other = TestAgent::new();
     for letters in ["aba", "caad"] {
@@ -86,4 +77,26 @@ async fn a_retry_at_another_distributor_adds_nothing() {
     }
     other.post(LINES_PATH, &[], body("caad")).await.assert_status(204, &[]);
     assert!(distinct_entries(&other).is_subset(&distinct_entries(&first)));
+
+    let third = TestAgent::new();
+    third.post(LINES_PATH, &[], body("daa")).await.assert_status(204, &[]);
+    assert!(distinct_entries(&third).is_disjoint(&distinct_entries(&first)));
+}
+
+#[tokio::test]
+async fn bodies_use_the_precision_of_their_times_and_share_no_nanosecond() {
+    for (fraction, lines, range) in [("", 20, 1_000_000_000), ("", 3, 1_000_000), (".000", 20, 1_000_000)] {
+        let agent = TestAgent::new();
+        for body in 0..50 {
+            let line = |number| format!("2026-01-02T03:04:05{fraction}Z {body} {number}\n");
+            agent.post(LINES_PATH, &[], (0..lines).map(line).collect::<String>()).await.assert_status(204, &[]);
+        }
+
+        let mut offsets = BTreeSet::new();
+        for (_, batch) in agent.shards.batches() {
+            let times = batch.header.times;
+            assert!(times.min == times.max && offsets.insert(times.min - TIME_NANOS));
+        }
+        assert!(offsets.last().is_some_and(|last| (range / 2..range).contains(last)), "{offsets:?}");
+    }
 }

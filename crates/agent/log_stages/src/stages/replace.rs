@@ -21,29 +21,43 @@ pub(crate) struct ReplaceStage {
 }
 
 impl ReplaceStage {
+    pub const NO_GROUPS_TEXT: &str = "this replaces nothing; put the part to replace in parentheses";
+
     pub fn read(config: &ConfigValue<'_>) -> Option<ReplaceStage> {
         let source = read_source(config);
         let replacement = config.get("replace").convert(EntryTemplate::parse);
         let replacement = replacement.unwrap_or(EntryTemplate::Literal(String::new()));
         let expression = config.get("expression");
-        let regex = read_required(&expression, compile)?;
-        let group_names: Vec<_> = regex.group_info().all_names().map(|(_, _, name)| name.map(str::to_owned)).collect();
-        if group_names.len() == 1 {
-            expression.warn("this replaces nothing; put the part to replace in parentheses");
+        let stage = read_required(&expression, |pattern| ReplaceStage::new(pattern, replacement))?;
+        if !stage.has_groups() {
+            expression.warn(ReplaceStage::NO_GROUPS_TEXT);
         }
-        Some(ReplaceStage { source, regex, group_names, replacement })
+        Some(ReplaceStage { source, ..stage })
     }
 
-    pub fn apply(&self, entry: &mut StageEntry, buffers: &mut StageBuffers) {
+    /// Returns a stage that changes the line, or why the expression is invalid.
+    pub fn new(pattern: &str, replacement: EntryTemplate) -> Result<ReplaceStage, String> {
+        let regex = compile(pattern)?;
+        let group_names = regex.group_info().all_names().map(|(_, _, name)| name.map(str::to_owned)).collect();
+        Ok(ReplaceStage { source: None, regex, group_names, replacement })
+    }
+
+    pub fn has_groups(&self) -> bool {
+        self.group_names.len() > 1
+    }
+
+    /// Returns whether the expression has matched.
+    pub fn apply(&self, entry: &mut StageEntry, buffers: &mut StageBuffers) -> bool {
         let StageBuffers { input, output, .. } = buffers;
         let input = entry.copy_input(self.source.as_deref(), input);
-        let Some(input) = input.filter(|input| self.regex.is_match(*input)) else { return };
+        let Some(input) = input.filter(|input| self.regex.is_match(*input)) else { return false };
         output.clear();
         self.replace_groups(entry, input, output);
         match &self.source {
             Some(source) => entry.extracted.set(source, output),
             None => entry.set_line(output),
         }
+        true
     }
 
     /// The stage often hides secrets. So a template that fails gives an empty text, and a result that grows too long

@@ -5,12 +5,15 @@ use crate::entry::StageEntry;
 use agent_core::config::ConfigValue;
 use logql::{TemplateScope, TextTemplate};
 use model::clock::unix_nanos;
+use ring_crypto::hmac;
 use std::borrow::Cow;
 
 #[derive(Debug)]
-pub(super) enum EntryTemplate {
+pub(crate) enum EntryTemplate {
     Literal(String),
     Parsed(Box<TextTemplate>),
+    /// The beginning of the value's HMAC, in hex.
+    KeyedHash(Box<hmac::Key>),
 }
 
 impl EntryTemplate {
@@ -25,6 +28,9 @@ impl EntryTemplate {
     pub fn render(&self, entry: &StageEntry, value: Option<&str>) -> Option<Cow<'_, str>> {
         let template = match self {
             EntryTemplate::Literal(text) => return Some(Cow::Borrowed(text)),
+            EntryTemplate::KeyedHash(key) => {
+                return Some(format!("{:016x}", hash_with_key(key, value?.as_bytes())).into());
+            }
             EntryTemplate::Parsed(template) => template,
         };
         let field = |name: &str| match name {
@@ -46,6 +52,11 @@ impl EntryTemplate {
         };
         template.run(scope).ok().map(Cow::Owned)
     }
+}
+
+/// Returns the first 64 bits of the HMAC.
+pub(crate) fn hash_with_key(key: &hmac::Key, data: &[u8]) -> u64 {
+    hmac::sign(key, data).as_ref().first_chunk().map_or(0, |first| u64::from_be_bytes(*first))
 }
 
 #[derive(Debug)]

@@ -1,0 +1,149 @@
+//! Runs the rules of `limits.redact`, each of which is a stage `replace`.
+
+use crate::entry::StageEntry;
+use crate::stages::{EntryTemplate, ReplaceStage, StageBuffers, hash_with_key};
+use agent_core::context::LogStream;
+use model::{InvalidSetting, Labels};
+use ring_crypto::hmac;
+use tenancy::RedactionRule;
+
+/// No text begins with this byte, so the hash of a number never equals that of a value in a line.
+const NUMBER_PREFIX: u8 = 0xff;
+
+/// Compiled rules with their key. `Debug` does not show the key.
+#[derive(Debug)]
+pub struct Redactor {
+    rules: Vec<CompiledRule>,
+    key: hmac::Key,
+}
+
+#[derive(Debug)]
+struct CompiledRule {
+    source: Option<String>,
+    is_hash: bool,
+    stage: ReplaceStage,
+}
+
+/// Redacts one text after the other with the same buffers.
+pub struct RedactionRun<'r> {
+    redactor: &'r Redactor,
+    stream: LogStream,
+    entry: StageEntry,
+    buffers: StageBuffers,
+    has_lost_text: bool,
+}
+
+impl Redactor {
+    /// # Errors
+    /// A rule is invalid. The key of the error is relative to `limits.redact`.
+    pub fn new(rules: &[RedactionRule], key: &[u8]) -> Result<Redactor, InvalidSetting> {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, key);
+        let mut compiled = Vec::new();
+        for (index, rule) in rules.iter().enumerate() {
+            compiled.push(compile_rule(rule, &key).map_err(|why| why.within(format!("rules.{index}")))?);
+        }
+        Ok(Redactor { rules: compiled, key })
+    }
+
+    pub fn changes_metadata(&self) -> bool {
+        self.rules.iter().any(|rule| rule.source.is_some())
+    }
+
+    /// Hashes a number that was derived from the original text, so that the result reveals nothing about that text.
+    pub fn conceal(&self, number: u64) -> u64 {
+        let mut data = [NUMBER_PREFIX; 9];
+        data[1..].copy_from_slice(&number.to_le_bytes());
+        hash_with_key(&self.key, &data)
+    }
+
+    pub fn start_run(&self) -> RedactionRun<'_> {
+        let stream = LogStream { tenant: None, labels: Labels::empty() };
+        let entry = StageEntry::new(&stream);
+        RedactionRun { redactor: self, stream, entry, buffers: StageBuffers::default(), has_lost_text: false }
+    }
+}
+
+fn compile_rule(rule: &RedactionRule, key: &hmac::Key) -> Result<CompiledRule, InvalidSetting> {
+    if rule.hash && !rule.replace.is_empty() {
+        return Err(InvalidSetting::because("replace", "a rule has either `replace` or `hash`"));
+    }
+    if rule.source.as_ref().is_some_and(|name| !wire::loki::is_label_name(name)) {
+        return Err(InvalidSetting::because("source", "write the name as queries show it, such as client_address"));
+    }
+
+    let replacement = match rule.hash {
+        true => EntryTemplate::KeyedHash(Box::new(key.clone())),
+        false => EntryTemplate::parse(&rule.replace).map_err(|why| InvalidSetting::because("replace", why))?,
+    };
+    let stage = ReplaceStage::new(&rule.expression, replacement);
+    let stage = stage.map_err(|why| InvalidSetting::because("expression", why))?;
+    if !stage.has_groups() {
+        return Err(InvalidSetting::because("expression", ReplaceStage::NO_GROUPS_TEXT));
+    }
+    Ok(CompiledRule { source: rule.source.clone(), is_hash: rule.hash, stage })
+}
+
+impl RedactionRun<'_> {
+    /// Redacts a line, or the value of the metadata `source`. Returns `None` if it does not change.
+    pub fn redact(&mut self, source: Option<&str>, text: &str) -> Option<&str> {
+        self.entry.reset(&self.stream, 0, text, &[]);
+        let mut has_replaced = false;
+        for rule in &self.redactor.rules {
+            if rule.source.as_deref() == source && rule.stage.apply(&mut self.entry, &mut self.buffers) {
+                has_replaced |= !rule.is_hash;
+            }
+        }
+        if self.entry.line == text {
+            return None;
+        }
+        self.has_lost_text |= has_replaced;
+        Some(&self.entry.line)
+    }
+
+    /// Returns whether other texts could have given the results since the last call. Hashes keep texts distinct.
+    pub fn take_has_lost_text(&mut self) -> bool {
+        std::mem::take(&mut self.has_lost_text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn compile(rules: &str) -> Result<Redactor, InvalidSetting> {
+        Redactor::new(&serde_json::from_str::<Vec<RedactionRule>>(rules).expect("rules"), b"Jefe")
+    }
+
+    #[test]
+    fn rules_replace_and_hash_groups_of_their_source() {
+        let rules = r#"[{"expression": "^<(.*)>", "hash": true}, {"expression": "pw=(\\S+)", "replace": "***"},
+                        {"expression": "(.+)", "replace": "{{ .Value | trunc 4 }}", "source": "ip"}]"#;
+        let redactor = compile(rules).expect("valid");
+        let mut run = redactor.start_run();
+        for (source, text, want, has_lost_text) in [
+            // Test case 2 of RFC 4231.
+            (None, "<what do ya want for nothing?> x", Some("<5bdcc146bf60754e> x"), false),
+            (None, "pw=a pw=b", Some("pw=*** pw=***"), true),
+            (None, "pw=***", None, false),
+            (Some("ip"), "192.0.2.7", Some("192."), true),
+            (Some("other"), "pw=a", None, false),
+        ] {
+            assert_eq!(run.redact(source, text), want);
+            assert_eq!(run.take_has_lost_text(), has_lost_text, "{text}");
+        }
+    }
+
+    #[test]
+    fn invalid_rules_are_named() {
+        for (rule, want) in [
+            (r#"{"expression": "("}"#, "rules.0.expression: error parsing regexp"),
+            (r#"{"expression": "a+"}"#, "rules.0.expression: this replaces nothing"),
+            (r#"{"expression": "(a)", "replace": "{{"}"#, "rules.0.replace"),
+            (r#"{"expression": "(a)", "replace": "b", "hash": true}"#, "either `replace` or `hash`"),
+            (r#"{"expression": "(a)", "source": "client.address"}"#, "rules.0.source"),
+        ] {
+            let error = compile(&format!("[{rule}]")).expect_err("invalid");
+            assert!(error.text.contains(want), "{}", error.text);
+        }
+    }
+}

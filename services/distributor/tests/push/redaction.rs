@@ -1,0 +1,145 @@
+//! Tests that `limits.redact` changes the lines of every log API, and keeps their number.
+
+use crate::agent::{JSON_HEADER, LOKI_PATH, TestAgent, encode_logs};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use tempfile::NamedTempFile;
+
+const KEY: &str = "a key of enough bytes";
+const LINES_PATH: &str = "/ingest/lines?label=job=cdn";
+const TIME_NANOS: i64 = 1_767_323_045_000_000_000;
+
+fn start_agent(key: &str, rules: Value, cri: bool) -> (TestAgent, NamedTempFile) {
+    let file = NamedTempFile::new().expect("a file");
+    std::fs::write(file.path(), format!("{key}\n")).expect("written");
+    let limits = json!({"redact": {"key_file": file.path(), "rules": rules}, "discover": {"cri": cri}});
+    (TestAgent::with_limits(&limits.to_string()), file)
+}
+
+fn replace_addresses() -> Value {
+    json!([{"expression": r"(192\.0\.\d+\.\d+)", "replace": "IP"}, {"expression": "(.+)", "source": "client_address"}])
+}
+
+/// Returns the entries that a query finds. Nothing that reaches a shard may have an address.
+fn distinct_entries(agent: &TestAgent) -> BTreeSet<(i64, String)> {
+    let mut entries = BTreeSet::new();
+    for (_, batch) in agent.shards.batches() {
+        let body = batch.body().expect("reads");
+        assert!(!String::from_utf8_lossy(&body).contains("192.0."));
+        for entry in wire::loki::streams(&body).flatten().flat_map(|stream| stream.entries().flatten()) {
+            entries.insert((entry.time, entry.line.to_owned()));
+        }
+    }
+    entries
+}
+
+async fn push_by(agent: &TestAgent, api: &str, time: i64, addresses: &[String]) {
+    let lines: Vec<String> = addresses.iter().map(|address| format!("{time} {address} GET")).collect();
+    let response = match api {
+        "protobuf" => {
+            let entries: Vec<(i64, &str)> = lines.iter().map(|line| (time, line.as_str())).collect();
+            agent.push_logs(&encode_logs(&[(r#"{job="cdn"}"#, &entries)])).await
+        }
+        "json" => {
+            let value = |address| json!([time.to_string(), format!("{time} IP GET"), {"client.address": address}]);
+            let stream = json!({"stream": {"job": "cdn"}, "values": Vec::from_iter(addresses.iter().map(value))});
+            agent.post(LOKI_PATH, &[JSON_HEADER], json!({"streams": [stream]}).to_string()).await
+        }
+        "otlp" => {
+            let record = |line| json!({"timeUnixNano": time, "body": {"stringValue": line}});
+            let scope = json!({"logRecords": Vec::from_iter(lines.iter().map(record))});
+            let body = json!({"resourceLogs": [{"scopeLogs": [scope]}]});
+            agent.post("/otlp/v1/logs", &[JSON_HEADER], body.to_string()).await
+        }
+        _ => agent.post(LINES_PATH, &[], lines.join("\n")).await,
+    };
+    assert!(response.status.is_success(), "{}", response.text);
+}
+
+#[tokio::test]
+async fn lines_that_become_equal_are_kept_and_retries_add_none() {
+    let addresses: Vec<String> = (0..1500).map(|number| format!("192.0.{}.{}", number / 256, number % 256)).collect();
+    for api in ["protobuf", "json", "otlp", "lines", "lines with cri"] {
+        for time in [TIME_NANOS, TIME_NANOS + 1] {
+            let (agent, _key) = start_agent(KEY, replace_addresses(), api.ends_with("cri"));
+            for _ in 0..2 {
+                push_by(&agent, api, time, &addresses).await;
+            }
+            let entries = distinct_entries(&agent);
+            assert_eq!(entries.len(), addresses.len(), "{api}");
+            for (stored, line) in entries {
+                assert!(
+                    (0..10_000_000).contains(&(stored - time)) && line == format!("{time} IP GET"),
+                    "{api}: {line}"
+                );
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_replaced_line_has_the_same_time_in_any_push_and_needs_the_key_for_it() {
+    let addresses = ["192.0.2.1", "192.0.2.2", "192.0.2.3"].map(str::to_owned);
+    let mut all = Vec::new();
+    for key in [KEY, "another key of enough bytes"] {
+        let (agent, _key) = start_agent(key, replace_addresses(), false);
+        for some in [&addresses[..1], &addresses[1..], &addresses] {
+            push_by(&agent, "protobuf", TIME_NANOS, some).await;
+        }
+        assert_eq!(distinct_entries(&agent).len(), 3);
+        for address in &addresses {
+            agent.post(LINES_PATH, &[], format!("1767323045 {address}")).await.assert_status(204, &[]);
+        }
+        assert_eq!(distinct_entries(&agent).len(), 6);
+        all.push(distinct_entries(&agent));
+    }
+    assert!(all[0].is_disjoint(&all[1]));
+}
+
+#[tokio::test]
+async fn hashed_lines_keep_their_time_and_others_their_payload() {
+    let (agent, _key) = start_agent(KEY, json!([{"expression": r"^(192\S+)", "hash": true}]), false);
+    let unchanged = encode_logs(&[(r#"{job="a"}"#, &[(1, "no address")])]);
+    agent.push_logs(&unchanged).await.assert_status(204, &[]);
+    assert_eq!(agent.shards.only_batch().body(), Ok(unchanged));
+
+    agent.push_logs(&encode_logs(&[(r#"{job="a"}"#, &[(5, "192.0.2.7 GET")])])).await.assert_status(204, &[]);
+    // The beginning of HMAC-SHA256.
+    assert!(distinct_entries(&agent).contains(&(5, "c241d1f39e1c2e59 GET".to_owned())));
+}
+
+#[tokio::test]
+async fn without_a_usable_key_nothing_is_stored() {
+    let (short, _key) = start_agent("hush", replace_addresses(), false);
+    let (missing, _) = start_agent(KEY, replace_addresses(), false);
+    for (agent, why) in [(short, "has fewer than 16 bytes"), (missing, "cannot be read")] {
+        let body = encode_logs(&[(r#"{job="a"}"#, &[(1, "192.0.2.7")])]);
+        for response in [agent.push_logs(&body).await, agent.post(LINES_PATH, &[], "192.0.2.7").await] {
+            response.assert_status(503, &["limits.redact.key_file", why]);
+            assert!(!response.text.contains("hush") && !response.text.contains('/'));
+        }
+        assert_eq!(agent.shards.batches(), []);
+    }
+}
+
+#[tokio::test]
+async fn a_push_cannot_grow_beyond_its_limit() {
+    let (_, key) = start_agent(KEY, json!([]), false);
+    let redact = json!({"key_file": key.path(), "rules": [{"expression": "(.)", "hash": true}]});
+    let agent = TestAgent::with_limits(&json!({"redact": redact, "max_push_inflated": "4KiB"}).to_string());
+    let body = encode_logs(&[(r#"{job="a"}"#, &[(1, &"x".repeat(300))])]);
+    agent.push_logs(&body).await.assert_status(413, &["limits.max_push_inflated"]);
+}
+
+#[test]
+fn rules_are_checked_without_their_key() {
+    for (redact, want) in [
+        (json!({}), None),
+        (json!({"key_file": "absent", "rules": [{"expression": "(a)"}]}), None),
+        (json!({"key_file": "absent", "rules": [{"expression": "a"}]}), Some("redact.rules.0.expression")),
+        (json!({"rules": [{"expression": "(a)"}]}), Some("redact.key_file")),
+    ] {
+        let limits = serde_json::from_value(json!({"redact": redact})).expect("limits");
+        assert_eq!(ouro_distributor::check_limits(&limits).err().map(|why| why.key).as_deref(), want);
+    }
+}
