@@ -9,7 +9,7 @@ use node::{ProcessFault, ProcessNode, WorkKind};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// A flush soon removes a lost entry from its log, and an operator should still learn of it.
@@ -31,7 +31,7 @@ impl DamageWatcher {
 
     pub(crate) async fn run(mut self) {
         loop {
-            sleep(CHECK_INTERVAL).await;
+            node::sleep_aligned(CHECK_INTERVAL).await;
             let newly_damaged = self.report_damage();
             for shard in self.shards.all().into_iter().filter(|shard| shard.needs_head_repair()) {
                 self.node.compute().run(WorkKind::Flushes, move || shard.repair_head()).await;

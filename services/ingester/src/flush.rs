@@ -67,7 +67,7 @@ impl HeadFlusher {
             let wanted = tokio::select! {
                 () = stopping.wait() => return,
                 _ = closed.wait_for(|closed| *closed) => return,
-                () = tokio::time::sleep(self.settings.check) => false,
+                () = node::sleep_aligned(self.settings.check) => false,
                 () = shard.flush_requested.notified() => true,
             };
             if !shard.is_serving() {

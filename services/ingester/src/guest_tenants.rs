@@ -29,7 +29,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::LimitTable;
 use tokio::sync::OnceCell;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout_at};
 use wire::batch::ShardLogEntry;
 
 const UPDATE_INTERVAL: Duration = Duration::from_secs(2);
@@ -167,7 +167,7 @@ impl GuestTenants {
     /// Keeps the lists of the shards that this node leads exact.
     pub async fn run(self: Arc<Self>) {
         loop {
-            sleep(UPDATE_INTERVAL).await;
+            node::sleep_aligned(UPDATE_INTERVAL).await;
             let mut led = self.shards.all();
             led.retain(|shard| shard.is_serving() && self.lists_guests());
             lock(&self.terms).retain(|id, _| self.shards.find(*id).is_ok_and(|shard| shard.is_serving()));

@@ -12,7 +12,7 @@ use futures::future::join_all;
 use head_cost::HeadCost;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use transport::v1::{StandbyReply, StandbyRequest};
 
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
@@ -106,7 +106,7 @@ impl ShardHandover {
     async fn keep_standby(&self) {
         let mut last_needed: Option<Instant> = None;
         loop {
-            let _ = timeout(RENEWAL_INTERVAL, self.shard.replay_started.notified()).await;
+            let _ = timeout_at(node::next_aligned_time(RENEWAL_INTERVAL), self.shard.replay_started.notified()).await;
             if self.group.status().leader != Some(self.shard.me) {
                 continue;
             }

@@ -8,7 +8,7 @@ use signals::{PartTask, SignalError, SignalRegistry};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// The unit of time in which heads decide whether pending batches are due.
 const TICK_INTERVAL: Duration = Duration::from_millis(500);
@@ -36,12 +36,16 @@ impl PartWorker {
     }
 
     async fn encode_parts(&self) {
-        let mut ticks = interval(TICK_INTERVAL);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut next_tick = Instant::now();
         loop {
             tokio::select! {
                 biased;
-                _ = ticks.tick() => self.shards_with_parts().for_each(|shard| shard.head().tick()),
+                () = sleep_until(next_tick) => {
+                    next_tick = node::next_aligned_time(TICK_INTERVAL);
+                    for shard in self.shards_with_parts() {
+                        shard.head().tick();
+                    }
+                }
                 () = self.wakeups.notified() => {}
             }
             for shard in self.shards_with_parts() {

@@ -247,7 +247,7 @@ impl Ingester {
         loop {
             tokio::select! {
                 () = stopping.wait() => return,
-                () = tokio::time::sleep(PRESSURE_CHECK_INTERVAL) => {}
+                () = node::sleep_aligned(PRESSURE_CHECK_INTERVAL) => {}
             }
             self.inner.control.truncate_long_log().await;
             secret_removal.advance(&self.inner.control, &self.inner.host).await;

@@ -4,7 +4,7 @@ use consensus::RaftHost;
 use model::ByteSize;
 use node::{ProcessFault, ProcessHealth};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The journal counts as full for this long after it had no room. Flushes free it again and again, and a scrape between
@@ -15,7 +15,7 @@ pub async fn watch_journal(host: RaftHost, limit: ByteSize, health: ProcessHealt
     let mut full_count = 0;
     let mut last_full = Instant::now();
     loop {
-        sleep(CHECK_INTERVAL).await;
+        node::sleep_aligned(CHECK_INTERVAL).await;
         health.report(ProcessFault::JournalFailed, host.failure());
         let stats = host.stats();
         if stats.journal_full_count > full_count {

@@ -94,7 +94,7 @@ impl PlacementLoop {
     /// Runs every `placement.interval`.
     pub async fn run(mut self) {
         loop {
-            tokio::time::sleep(self.settings.interval).await;
+            node::sleep_aligned(self.settings.interval).await;
             match self.reconcile().await {
                 Ok(()) => {}
                 Err(error @ IngesterError::CatalogRebuild { .. }) => {

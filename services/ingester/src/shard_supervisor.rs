@@ -49,7 +49,7 @@ impl ShardSupervisor {
             self.close_removed(&now).await;
             tokio::select! {
                 () = stopping.wait() => return,
-                () = tokio::time::sleep(PLACEMENT_CHECK_INTERVAL) => {}
+                () = node::sleep_aligned(PLACEMENT_CHECK_INTERVAL) => {}
                 changed = table.changed() => if changed.is_err() { return },
             }
         }

@@ -6,7 +6,7 @@ use consensus::RaftGroup;
 use model::{ByteSize, GroupId, ShardId};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use transport::v1::{StandbyReply, StandbyRequest};
 
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,7 +42,7 @@ impl StandbyHeads {
 
     pub async fn run(self) {
         loop {
-            sleep(EXPIRY_INTERVAL).await;
+            node::sleep_aligned(EXPIRY_INTERVAL).await;
             self.expire_leases();
         }
     }

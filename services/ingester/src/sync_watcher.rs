@@ -16,7 +16,7 @@ pub fn watch_syncs(host: RaftHost, node: &ProcessNode) -> watch::Receiver<SyncRe
         let mut history = SyncHistory::default();
         let mut before = host.stats();
         loop {
-            tokio::time::sleep(Duration::from_secs(1)).await;
+            node::sleep_aligned(Duration::from_secs(1)).await;
             let now = host.stats();
             let SyncTimes { latest_ms, usual_ms, worst_ms } = history.record_second(mean_sync_ms(&before, &now));
             sender.send_replace(SyncReport { latest_ms, usual_ms, worst_ms });

@@ -183,7 +183,7 @@ impl SlotDispatchers {
 /// The one timer that idle tenants have, all together.
 async fn watch_slots(services: Arc<DispatchServices>, slots: SlotsByNumber) {
     loop {
-        tokio::time::sleep(WATCH_INTERVAL).await;
+        node::sleep_aligned(WATCH_INTERVAL).await;
         for slot in lock(&slots).values().filter(|slot| slot.lease.check().is_ok()) {
             slot.heartbeat.beat(unix_millis());
             for (tenant, queue) in slot.tenants.iter().flatten() {

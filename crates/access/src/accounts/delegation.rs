@@ -88,7 +88,7 @@ pub async fn withdraw_orphaned_invitations(gate: &AccessGate) -> Result<(), Acce
 pub async fn watch_invitations(gate: Arc<AccessGate>) {
     let mut checked = Weak::new();
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        node::sleep_aligned(CHECK_INTERVAL).await;
         let current = Arc::downgrade(&gate.store.table());
         if !current.ptr_eq(&checked) && withdraw_orphaned_invitations(&gate).await.is_ok() {
             checked = current;

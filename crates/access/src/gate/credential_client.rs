@@ -21,8 +21,10 @@ impl CredentialClient {
         CredentialClient(ControlGroupClient::new(link))
     }
 
-    pub async fn update(&self, copy: &PartCopy<CredentialState>) -> Option<PartCopy<CredentialState>> {
-        let options = WatchOptions::confirmed(Confirmation::Wanted(CONFIRM_TIMEOUT));
+    /// Without `confirms`, one ingester answers alone. It never takes back a change that the copy has.
+    pub async fn update(&self, copy: &PartCopy<CredentialState>, confirms: bool) -> Option<PartCopy<CredentialState>> {
+        let confirmation = if confirms { Confirmation::Wanted(CONFIRM_TIMEOUT) } else { Confirmation::None };
+        let options = WatchOptions::confirmed(confirmation);
         let update = await_reply(self.0.begin_update(copy, options)).await?;
         update.finish().await.inspect_err(log_failure).ok()
     }

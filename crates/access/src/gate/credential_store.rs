@@ -15,11 +15,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::{LimitTable, RefusalLog};
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use transport::ServiceLink;
 
 /// A revocation reaches every member within about this time.
 const FETCH_INTERVAL: Duration = Duration::from_secs(1);
+/// A confirmation by the majority wakes all ingesters, so the fetches in between ask only one.
+const CONFIRM_INTERVAL: Duration = Duration::from_secs(5);
 /// Bounds the load that unknown tokens can put on the control group.
 const MIN_FETCH_INTERVAL: Duration = Duration::from_millis(20);
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -98,7 +100,7 @@ impl CredentialStore {
 
     pub(crate) async fn report_uses(self) {
         loop {
-            sleep(REPORT_INTERVAL).await;
+            node::sleep_aligned(REPORT_INTERVAL).await;
             let ids = std::mem::take(&mut *lock(&self.0.unreported_uses));
             if !ids.is_empty() {
                 self.0.control.record_use(ids.into_iter().collect(), unix_seconds()).await;
@@ -108,21 +110,28 @@ impl CredentialStore {
 
     pub(crate) async fn follow_control_group(self, refusals: Arc<RefusalLog>) {
         let mut copy = PartCopy::default();
+        let mut confirms = true;
         loop {
             let start = Instant::now();
-            if self.fetch(&mut copy, &refusals).await {
+            if !self.fetch(&mut copy, confirms, &refusals).await {
+                confirms = true;
+                sleep(RETRY_PAUSE).await;
+                continue;
+            }
+            if confirms {
                 self.0.current_as_of.send_replace(start);
                 sleep(MIN_FETCH_INTERVAL).await;
-                let _ = timeout(FETCH_INTERVAL, self.0.fetch_wanted.notified()).await;
-            } else {
-                sleep(RETRY_PAUSE).await;
             }
+
+            let next_fetch = node::next_aligned_time(FETCH_INTERVAL);
+            let is_wanted = timeout_at(next_fetch, self.0.fetch_wanted.notified()).await.is_ok();
+            confirms = is_wanted || self.age() >= CONFIRM_INTERVAL;
         }
     }
 
-    /// Returns whether the table is now known to be current.
-    async fn fetch(&self, copy: &mut PartCopy<CredentialState>, refusals: &RefusalLog) -> bool {
-        let Some(updated) = self.0.control.update(copy).await else { return false };
+    /// Returns whether an ingester has answered, and with `confirms` whether the table is now known to be current.
+    async fn fetch(&self, copy: &mut PartCopy<CredentialState>, confirms: bool, refusals: &RefusalLog) -> bool {
+        let Some(updated) = self.0.control.update(copy, confirms).await else { return false };
         if !Arc::ptr_eq(&updated.part, &copy.part) {
             updated.part.tenants_removed_since(&copy.part).for_each(|tenant| refusals.forget(&tenant));
             let store = self.clone();
@@ -132,7 +141,7 @@ impl CredentialStore {
             }
         }
         *copy = updated;
-        copy.is_confirmed
+        copy.is_confirmed || !confirms
     }
 
     pub(crate) fn replace_configured(&self, configured: ConfiguredAccess) {

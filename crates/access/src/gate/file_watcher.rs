@@ -35,7 +35,12 @@ impl AccessFileWatcher {
     pub async fn run(mut self) {
         while let Ok(watcher) = node::spawn_blocking(|| self.check_files()).await {
             self = watcher;
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            if self.last_read.as_ref() == Some(&*self.store.table().configured) {
+                node::sleep_aligned(CHECK_INTERVAL).await;
+            } else {
+                // The writer of a change gets the whole interval to finish.
+                tokio::time::sleep(CHECK_INTERVAL).await;
+            }
         }
     }
 

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use telemetry::Exposition;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// Minimum and maximum interval between checks for timeouts.
 const CHECK_INTERVALS: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
@@ -87,7 +87,7 @@ impl ConnectionTable {
     pub async fn close_overdue(&self) {
         let (min, max) = CHECK_INTERVALS;
         loop {
-            sleep((self.timeouts.shortest() / 8).clamp(min, max)).await;
+            node::sleep_aligned((self.timeouts.shortest() / 8).clamp(min, max)).await;
             let is_stopping = self.is_stopping.load(Ordering::Relaxed);
             let timeouts = if is_stopping { self.timeouts.when_stopping() } else { self.timeouts };
             let now = Instant::now();

@@ -12,7 +12,7 @@ use crate::task_handle::spawn_blocking;
 use model::MemoryPool;
 use std::sync::Arc;
 use telemetry::Exposition;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinError;
 use work_pool::WorkPool;
 
@@ -41,6 +41,8 @@ pub struct ComputePools {
     requests: ReadPermits,
     /// The memory budget of all queries.
     memory: Arc<MemoryPool>,
+    /// Notified whenever `memory` is asked for.
+    memory_uses: Arc<Notify>,
     cores: usize,
     /// One permit for each core except the first.
     spare_permits: Arc<Semaphore>,
@@ -64,6 +66,7 @@ impl ComputePools {
             reads,
             requests: ReadPermits::new(width.div_ceil(2), RESERVED_REQUEST_PERMITS),
             memory,
+            memory_uses: Arc::default(),
             cores: width,
             spare_permits: Arc::new(Semaphore::new(width - 1)),
             inline: false,
@@ -109,9 +112,14 @@ impl ComputePools {
         &self.reads
     }
 
-    /// The memory budget of all queries.
+    /// The memory budget of all queries. Ask for it for each request: its limit then follows the process closely.
     pub fn memory(&self) -> &Arc<MemoryPool> {
+        self.memory_uses.notify_one();
         &self.memory
+    }
+
+    pub(crate) fn memory_uses(&self) -> Arc<Notify> {
+        self.memory_uses.clone()
     }
 
     /// Runs a function that holds a read permit. Propagates panics of the function.

@@ -1,9 +1,11 @@
-//! The runtime of a process: named tasks, a stop signal, thread pools, fair read permits, a memory limit for queries,
-//! tenant limits that follow the settings file, its faults, its ports, and the common part of all `main` functions.
+//! The runtime of a process: named tasks, a stop signal, timers, thread pools, fair read permits, a memory limit for
+//! queries, tenant limits that follow the settings file, its faults, its ports, and the common part of all `main`
+//! functions.
 
 #[macro_use]
 extern crate printing;
 
+mod aligned_timers;
 mod blocking;
 mod compute_pools;
 mod health;
@@ -18,6 +20,7 @@ mod stop_signal;
 mod task_gate;
 mod task_handle;
 
+pub use aligned_timers::{align_deadline, next_aligned_time, sleep_aligned};
 pub use blocking::{poll_blocking, run_blocking};
 pub use compute_pools::{ComputePools, WorkKind, is_read_thread};
 pub use health::{CurrentFault, ProcessFault, ProcessHealth};

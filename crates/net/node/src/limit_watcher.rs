@@ -1,5 +1,6 @@
 //! Applies changes of tenant limits in the settings file while the process runs.
 
+use crate::aligned_timers::sleep_aligned;
 use crate::health::{ProcessFault, ProcessHealth};
 use crate::node::ProcessNode;
 use model::{CompactCollect, InvalidSetting, TenantId};
@@ -77,7 +78,7 @@ impl LimitWatcher {
     async fn run(mut self) {
         loop {
             self.check_file().await;
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            sleep_aligned(CHECK_INTERVAL).await;
         }
     }
 

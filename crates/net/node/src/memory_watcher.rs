@@ -1,5 +1,7 @@
 //! Adjusts the memory limit of queries to what the rest of the process uses.
 
+use crate::aligned_timers::sleep_aligned;
+use futures::FutureExt;
 use model::{ByteSize, MemoryPool};
 use serde::{Deserialize, Serialize};
 use settings::{MemorySettings, SettingsSources};
@@ -7,9 +9,14 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Notify;
 
-/// How often the memory use is measured.
+/// How often the memory use is measured while requests use the budget.
 const MEASURE_INTERVAL: Duration = Duration::from_millis(50);
+/// Without requests, a new one causes a measurement. Until that is done, it sees a limit of at most this age.
+const IDLE_MEASURE_INTERVAL: Duration = Duration::from_secs(1);
+/// The budget is idle after this many measurements without a new request and without held memory.
+const MEASUREMENTS_BEFORE_IDLE: u32 = 10;
 
 /// The settings used here.
 #[derive(Default, Serialize, Deserialize)]
@@ -25,16 +32,33 @@ pub fn create_pool(sources: &SettingsSources) -> Arc<MemoryPool> {
     MemoryPool::new(query_limit(total, ByteSize(0)), total)
 }
 
-/// Updates the limit of the budget. Never returns.
-pub async fn adjust_limit(pool: Arc<MemoryPool>) {
+/// Updates the limit of the budget. `uses` is notified when a request begins. Never returns.
+pub async fn adjust_limit(pool: Arc<MemoryPool>, uses: Arc<Notify>) {
     tracing::info!(limit = %pool.total(), queries = %pool.limit(), "memory limits (memory.limit)");
     let pages = PageCounts::open();
+    follow_memory(&pool, &uses, || pages.as_ref().and_then(PageCounts::anonymous_bytes)).await;
+}
+
+async fn follow_memory(pool: &MemoryPool, uses: &Notify, measure_bytes: impl Fn() -> Option<u64>) {
+    let mut unused_measurements = 0;
     loop {
-        if let Some(resident) = pages.as_ref().and_then(PageCounts::anonymous_bytes) {
+        if let Some(resident) = measure_bytes() {
             let others = ByteSize(resident.saturating_sub(pool.held().0));
             pool.set_limit(query_limit(pool.total(), others));
         }
-        tokio::time::sleep(MEASURE_INTERVAL).await;
+
+        let has_new_request = if unused_measurements < MEASUREMENTS_BEFORE_IDLE {
+            sleep_aligned(MEASURE_INTERVAL).await;
+            uses.notified().now_or_never().is_some()
+        } else {
+            tokio::select! {
+                biased;
+                () = uses.notified() => true,
+                () = sleep_aligned(IDLE_MEASURE_INTERVAL) => false,
+            }
+        };
+        let is_used = has_new_request || pool.held().0 > 0;
+        unused_measurements = if is_used { 0 } else { unused_measurements.saturating_add(1) };
     }
 }
 
@@ -69,11 +93,45 @@ impl PageCounts {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ComputePools;
+    use std::cell::Cell;
 
     #[test]
     fn queries_get_the_remaining_memory() {
         for (others, want) in [(0, 350), (200, 350), (300, 300), (400, 200), (550, 87), (9000, 87)] {
             assert_eq!(query_limit(ByteSize(700), ByteSize(others)), ByteSize(want), "{others}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn memory_is_measured_often_only_while_requests_use_it() {
+        let pool = MemoryPool::new(ByteSize(0), ByteSize(700));
+        let compute = ComputePools::inline().with_memory(pool.clone());
+        let measurements = Cell::new(0);
+        let measure = || {
+            measurements.set(measurements.get() + 1);
+            Some(0)
+        };
+        let count_during = async |millis| {
+            measurements.set(0);
+            tokio::time::sleep(Duration::from_millis(millis)).await;
+            measurements.get()
+        };
+        let story = async {
+            count_during(1010).await;
+            assert_eq!(count_during(10_000).await, 10);
+            let query = compute.memory().new_query();
+            assert_eq!(count_during(1).await, 1, "a request causes a measurement at once");
+            query.charge(1).expect("small");
+            assert_eq!(count_during(10_000).await, 200);
+            drop(query);
+            count_during(1000).await;
+            assert_eq!(count_during(10_000).await, 10);
+        };
+        let uses = compute.memory_uses();
+        tokio::select! {
+            () = story => {}
+            () = follow_memory(&pool, &uses, measure) => {}
         }
     }
 

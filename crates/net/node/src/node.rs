@@ -42,7 +42,7 @@ impl ProcessNode {
     pub fn with_sources(cores: usize, sources: SettingsSources) -> ProcessNode {
         let memory = memory_watcher::create_pool(&sources);
         let node = ProcessNode::from_parts(ComputePools::new(cores).with_memory(memory.clone()), sources, None);
-        node.spawn_until_stop("memory", memory_watcher::adjust_limit(memory));
+        node.spawn_until_stop("memory", memory_watcher::adjust_limit(memory, node.compute().memory_uses()));
         node
     }
 

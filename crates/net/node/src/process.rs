@@ -1,5 +1,6 @@
 //! Starts the log and the runtime of a server, serves until the stop signal, and drains the tasks.
 
+use crate::aligned_timers::align_with_wall_clock;
 use crate::node::ProcessNode;
 use settings::SettingsSources;
 use std::fmt::Display;
@@ -29,6 +30,7 @@ where
     for warning in sources.warnings() {
         tracing::warn!(warning, "environment variable is not used");
     }
+    align_with_wall_clock();
     let cores = std::thread::available_parallelism().map_or(2, usize::from);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(cores).enable_all().build();
     let runtime = match runtime {

@@ -96,7 +96,7 @@ impl DerivedLoop {
         let deadline = Instant::now() + self.poll_interval();
         if let Some(version) = self.watched_version.take() {
             while Instant::now() + PROMPT_POLL_INTERVAL < deadline {
-                tokio::time::sleep(PROMPT_POLL_INTERVAL).await;
+                node::sleep_aligned(PROMPT_POLL_INTERVAL).await;
                 if self.merger.control.catalog(0).await.is_ok_and(|catalog| catalog.version() != version) {
                     return;
                 }

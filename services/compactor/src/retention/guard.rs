@@ -124,7 +124,7 @@ impl RetentionGuard {
 
             let limits_changed = async {
                 while Arc::ptr_eq(&limits, &self.limits.default_limits()) {
-                    tokio::time::sleep(LIMIT_POLL_INTERVAL).await;
+                    node::sleep_aligned(LIMIT_POLL_INTERVAL).await;
                 }
             };
             let _ = tokio::time::timeout(pause, limits_changed).await;

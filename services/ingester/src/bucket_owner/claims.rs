@@ -120,7 +120,7 @@ impl BucketClaims {
             {
                 tracing::debug!(%error, "the claim of the bucket was not renewed; will retry");
             }
-            sleep(RENEW_INTERVAL).await;
+            node::sleep_aligned(RENEW_INTERVAL).await;
         }
     }
 

@@ -57,7 +57,7 @@ impl StateCopier {
     /// Never returns.
     pub async fn run(self, health: ProcessHealth) {
         loop {
-            sleep(COPY_INTERVAL).await;
+            node::sleep_aligned(COPY_INTERVAL).await;
             let mut saving = Box::pin(self.save_until_done());
             while timeout(MAX_UNSAVED_TIME, &mut saving).await.is_err() {
                 let cause = lock(&self.last_error).clone();

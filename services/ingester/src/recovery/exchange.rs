@@ -8,7 +8,7 @@ use model::{GroupId, Role};
 use node::ProcessNode;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::timeout_at;
 use transport::v1::{GroupsReply, RecoveryRecord};
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -28,7 +28,7 @@ pub(crate) async fn follow_recoveries(ingester: Ingester, mesh: Mesh, node: Proc
                 Err(error) => return node.fail(error.to_string()),
             }
         }
-        let _ = timeout(RETRY_DELAY, members.changed()).await;
+        let _ = timeout_at(node::next_aligned_time(RETRY_DELAY), members.changed()).await;
     }
 }
 

@@ -69,7 +69,7 @@ pub(crate) async fn remove_notes_while_running(ingester: Ingester) {
     let store = ingester.bucket_claims().store();
     let mut done_in_term = None;
     loop {
-        tokio::time::sleep(LEADERSHIP_CHECK_INTERVAL).await;
+        node::sleep_aligned(LEADERSHIP_CHECK_INTERVAL).await;
         let term = control.leading_term();
         if term.is_none() || term == done_in_term || control.is_new() || ingester.stop_phase() >= StopPhase::Closed {
             continue;

@@ -90,7 +90,7 @@ impl DispatchServices {
 
     pub async fn follow_operator_config(self: Arc<Self>) {
         loop {
-            tokio::time::sleep(self.settings.reload).await;
+            node::sleep_aligned(self.settings.reload).await;
             let read = run_blocking(|| read_operator_config(&self.settings.notifications.file));
             match (self.has_config_fault.swap(read.is_err(), Ordering::Relaxed), read) {
                 // The active one has open connections.

@@ -22,6 +22,8 @@ use transport::v1::alerting_client::AlertingClient;
 
 /// How long a change through another ruler takes to arrive.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// A confirmation wakes all ingesters, so most polls go without.
+const CONFIRM_INTERVAL: Duration = Duration::from_secs(5);
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
 /// Each failed attempt means that another change of the tenant has succeeded.
 const MAX_CHANGE_ATTEMPTS: usize = 50;
@@ -43,7 +45,7 @@ pub struct DocumentCopy {
     parser: Arc<DocumentParser>,
     /// `None` before the first answer.
     copies: Mutex<Option<CopiesByTenant>>,
-    /// When the last successful fetch began. An update is relative to the copy that it was requested for, so fetches
+    /// When the last confirmed fetch began. An update is relative to the copy that it was requested for, so fetches
     /// take turns. Nothing is parsed during a turn.
     fetch_turn: tokio::sync::Mutex<Option<Instant>>,
 }
@@ -64,10 +66,10 @@ impl DocumentCopy {
     pub async fn follow(self: Arc<Self>) {
         loop {
             // The renewal of leases reports a control group that is away.
-            if let Err(error) = self.refresh().await {
+            if let Err(error) = self.refresh(false).await {
                 tracing::debug!(%error, "failed to fetch saved rules and silences; will retry");
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
+            node::sleep_aligned(POLL_INTERVAL).await;
         }
     }
 
@@ -154,7 +156,7 @@ impl DocumentCopy {
 
     /// `None` if the tenant has no documents.
     async fn fetch_copy(&self, tenant: &TenantId) -> Result<Option<TenantCopy>, RulerError> {
-        self.refresh().await?;
+        self.refresh(true).await?;
         Ok(lock(&self.copies).as_ref().and_then(|copies| copies.tenants.get(tenant).cloned()))
     }
 
@@ -191,7 +193,8 @@ impl DocumentCopy {
         futures::future::try_join_all(checks).await.map(drop)
     }
 
-    async fn refresh(&self) -> Result<(), RulerError> {
+    /// Without `must_confirm`, one ingester may answer alone while the last confirmation is recent.
+    async fn refresh(&self, must_confirm: bool) -> Result<(), RulerError> {
         let called_at = Instant::now();
         let turn = timeout(CONTROL_TIMEOUT, self.fetch_turn.lock()).await;
         let mut last_begun = turn.map_err(|_| RulerError::ControlGroup("earlier requests are still waiting".into()))?;
@@ -201,11 +204,15 @@ impl DocumentCopy {
         }
         let begun = Instant::now();
         let older = lock(&self.copies).as_ref().map(|copies| copies.store.clone()).unwrap_or_default();
-        let options = WatchOptions::confirmed(Confirmation::Required(CONFIRM_TIMEOUT));
+        let confirms = must_confirm || last_begun.is_none_or(|last| begun - last >= CONFIRM_INTERVAL);
+        let confirmation = if confirms { Confirmation::Required(CONFIRM_TIMEOUT) } else { Confirmation::None };
+        let options = WatchOptions::confirmed(confirmation);
         let update = await_control_reply(self.control.begin_update(&older, options)).await?;
         let store = update.finish().await.map_err(|status| RulerError::ControlGroup(status.message().to_owned()))?;
         self.replace_store(store);
-        *last_begun = Some(begun);
+        if confirms {
+            *last_begun = Some(begun);
+        }
         Ok(())
     }
 

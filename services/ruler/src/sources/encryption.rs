@@ -67,7 +67,7 @@ impl ConfigEncryption {
     pub async fn follow(self: Arc<Self>) {
         let mut last_reason = None;
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            node::sleep_aligned(CHECK_INTERVAL).await;
             let reason = self.encrypt_outdated().await.err().map(|error| error.to_string());
             if let Some(reason) = reason.as_ref().filter(|_| reason != last_reason) {
                 tracing::warn!(reason, "notification configurations of tenants are unencrypted, or have an older key");

@@ -44,7 +44,7 @@ impl RuleFileWatcher {
 
     pub async fn run(mut self) {
         loop {
-            tokio::time::sleep(self.poll_interval).await;
+            node::sleep_aligned(self.poll_interval).await;
             // Parsing large files would block the runtime.
             let reloaded = node::spawn_blocking(move || {
                 self.reload();

@@ -23,7 +23,7 @@ pub fn record_valid_settings(running: &OuroSettings, role: Option<Role>, node: &
     node.spawn_until_stop("last valid settings", async move {
         while let Ok(checked) = node::spawn_blocking(|| recorder.check_file()).await {
             recorder = checked;
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            node::sleep_aligned(CHECK_INTERVAL).await;
         }
     });
     limits

@@ -31,7 +31,7 @@ impl SpanExporter {
         while !stopping.is_set() {
             tokio::select! {
                 () = stopping.wait() => {}
-                () = async { self.export().await; tokio::time::sleep(EXPORT_INTERVAL).await } => {}
+                () = async { self.export().await; node::sleep_aligned(EXPORT_INTERVAL).await } => {}
             }
         }
         let _ = tokio::time::timeout(EXPORT_INTERVAL, self.export()).await;
