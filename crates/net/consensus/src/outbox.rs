@@ -14,9 +14,16 @@ const MAX_BATCH_BYTES: usize = 4 << 20;
 
 pub(crate) struct Outbox {
     transport: Arc<dyn RaftTransport>,
-    batches: BTreeMap<u64, MessageBatch>,
+    batches: BTreeMap<u64, PeerBatch>,
     pub messages: u64,
     pub sent_batches: u64,
+}
+
+#[derive(Default)]
+struct PeerBatch {
+    batch: MessageBatch,
+    /// It has a message that must not wait.
+    is_due: bool,
 }
 
 impl Outbox {
@@ -25,7 +32,25 @@ impl Outbox {
     }
 
     pub(crate) fn push(&mut self, group: GroupId, message: &Message) {
-        let batch = self.batches.entry(message.to).or_default();
+        self.add(group, message, true);
+    }
+
+    /// Adds a message that waits for another one to its peer, or for `release_deferred`.
+    pub(crate) fn push_deferred(&mut self, group: GroupId, message: &Message) {
+        self.add(group, message, false);
+    }
+
+    /// Makes the next flush send everything.
+    pub(crate) fn release_deferred(&mut self) {
+        for peer in self.batches.values_mut() {
+            peer.is_due = true;
+        }
+    }
+
+    fn add(&mut self, group: GroupId, message: &Message, is_due: bool) {
+        let peer = self.batches.entry(message.to).or_default();
+        peer.is_due |= is_due;
+        let batch = &mut peer.batch;
         if batch.messages > 0 && batch.len() + message.compute_size() as usize > MAX_BATCH_BYTES {
             self.sent_batches += 1;
             self.transport.send(NodeId(message.to), batch.take());
@@ -38,11 +63,14 @@ impl Outbox {
         self.transport.send(to, message.encode(to, group));
     }
 
-    /// Sends all pending batches.
+    /// Sends the batches that are due.
     pub(crate) fn flush(&mut self) {
-        for (to, batch) in self.batches.iter_mut().filter(|(_, batch)| batch.messages > 0) {
-            self.sent_batches += 1;
-            self.transport.send(NodeId(*to), batch.take());
+        for (to, peer) in &mut self.batches {
+            if peer.is_due && peer.batch.messages > 0 {
+                self.sent_batches += 1;
+                self.transport.send(NodeId(*to), peer.batch.take());
+            }
+            peer.is_due = false;
         }
     }
 }

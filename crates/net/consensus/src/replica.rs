@@ -3,6 +3,7 @@
 mod committed;
 mod damaged_entries;
 mod forced_leader;
+mod heartbeats;
 mod in_flight;
 mod journal_space;
 mod members;
@@ -68,6 +69,8 @@ pub(crate) struct RaftReplica {
     announced_term: Option<u64>,
     /// A machine of `KeepLog` gets the committed entries, as leader or standby.
     is_feeding: bool,
+    /// The last heartbeat said that the leader had nothing to send.
+    is_leader_idle: bool,
     /// Seeds election timeouts in simulations. None uses Raft's own randomness.
     seed: Option<u64>,
     /// Followers that were sent a snapshot, and the tick at which it was sent.
@@ -124,6 +127,7 @@ impl RaftReplica {
             campaigns_at_start: true,
             announced_term: None,
             is_feeding: false,
+            is_leader_idle: false,
             seed,
             sent_snapshots: Vec::new(),
             current_tick: 0,
@@ -216,7 +220,7 @@ impl RaftReplica {
                 self.node.raft.become_follower(self.node.raft.term, raft::INVALID_ID);
                 true
             }
-            true => self.node.tick(),
+            true => self.tick_leader(),
             false if self.may_lead() => !self.lacks_former_entries() && self.node.tick(),
             false => self.tick_without_campaign(election_ticks),
         };
@@ -273,6 +277,9 @@ impl RaftReplica {
             return false;
         }
         self.record_contact(message.from);
+        if message.get_msg_type() == MessageType::MsgHeartbeat {
+            self.note_heartbeat(&message);
+        }
         if message.get_msg_type() == MessageType::MsgAppendResponse {
             match message.reject {
                 true => self.in_flight.forget(message.from),

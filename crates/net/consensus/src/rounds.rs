@@ -206,6 +206,9 @@ impl RoundRunner {
         // Ticks that were missed on a slow disk are skipped: catching up would only start elections.
         self.next_tick = now + self.shared.settings.tick;
         self.ticks += 1;
+        if self.ticks.is_multiple_of(self.shared.settings.heartbeat_ticks as u64) {
+            self.outbox.release_deferred();
+        }
         let election = self.shared.settings.election_ticks;
         for (id, replica) in &mut self.replicas {
             if replica.tick(self.ticks, election) {

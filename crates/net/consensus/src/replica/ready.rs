@@ -160,7 +160,7 @@ impl RaftReplica {
     }
 
     fn send_messages(&mut self, outbox: &mut Outbox, messages: Vec<Message>) {
-        for message in messages {
+        for mut message in messages {
             match message.get_msg_type() {
                 MessageType::MsgAppend => {
                     for part in split_message(message, MAX_MESSAGE_BYTES) {
@@ -173,6 +173,11 @@ impl RaftReplica {
                     self.sent_snapshots.retain(|(peer, _)| *peer != message.to);
                     self.sent_snapshots.push((message.to, self.current_tick));
                     self.in_flight.forget(message.to);
+                }
+                MessageType::MsgHeartbeat => self.mark_if_idle(&mut message),
+                MessageType::MsgHeartbeatResponse if self.may_defer(&message) => {
+                    outbox.push_deferred(self.slot.group, &message);
+                    continue;
                 }
                 _ => {}
             }

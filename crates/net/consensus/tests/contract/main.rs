@@ -5,6 +5,7 @@ mod cluster;
 mod damage;
 mod forced_leader;
 mod full_journal;
+mod heartbeats;
 mod keep_log;
 mod members;
 mod removal;

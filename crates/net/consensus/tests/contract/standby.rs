@@ -122,7 +122,7 @@ async fn a_standby_is_restored_again_in_a_recovery() {
     assert_eq!(cluster.recorder(STANDBY).calls().restored.len(), 2);
 }
 
-async fn run_ticks(steppers: &mut [HostStepper], ticks: usize) {
+pub async fn run_ticks(steppers: &mut [HostStepper], ticks: usize) {
     for _ in 0..ticks {
         tokio::time::advance(settings().tick).await;
         for stepper in &mut *steppers {
