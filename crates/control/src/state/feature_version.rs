@@ -42,6 +42,10 @@ impl FeatureVersion {
     pub const IMPORTS: FeatureVersion = FeatureVersion(7);
     /// The catalog records what a rebuild could not place, and the janitor keeps it.
     pub const CATALOG_GAPS: FeatureVersion = FeatureVersion(8);
+    /// No ingester returns to a release that skips log entries in Zstandard, so distributors may choose it themselves.
+    pub const ZSTD_BY_DEFAULT: FeatureVersion = FeatureVersion(8);
+    /// A member accepts gossip on a stream.
+    pub const GOSSIP_STREAMS: FeatureVersion = FeatureVersion(8);
     /// Every leader copies the parts to the bucket. An older one would let these copies go stale.
     pub const PART_COPIES: FeatureVersion = FeatureVersion(8);
     /// Credentials store their chain of creators, and older tokens are remembered as creators after their removal.

@@ -111,13 +111,13 @@ impl Gossip {
         self.identity().member()
     }
 
-    /// The latest time for the next call of `tick`; `None` after `leave`.
+    /// The latest time for the next call of `tick`, which may have passed; `None` after `leave`.
     pub fn deadline(&self) -> Option<Duration> {
         if self.own_status == OwnStatus::Left {
             return None;
         }
         let next = self.compare_at.min(self.announce_at);
-        Some(self.timers.next().map_or(next, |timer| timer.min(next)))
+        Some(self.timers.next(self.foca.updates_backlog() > 0).map_or(next, |timer| timer.min(next)))
     }
 
     /// Handles all timers that are due.

@@ -6,6 +6,7 @@ use crate::mesh::Mesh;
 use model::{GroupId, Role};
 use node::{ProcessFault, ProcessHealth};
 use std::time::Duration;
+use transport::v1::GroupsReply;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// The ingesters of a starting cluster take a while to meet.
@@ -13,9 +14,12 @@ const CHECKS_BEFORE_NO_MAJORITY: u32 = 4;
 
 pub(crate) async fn watch_control_group(mesh: Mesh, health: ProcessHealth) {
     let mut failed_checks = 0;
+    let mut known_leader = None;
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
-        let leaderless = fetch_leaderless_shards(&mesh).await;
+        node::sleep_aligned(CHECK_INTERVAL).await;
+        let leader_report = fetch_leader_report(&mesh, known_leader).await;
+        known_leader = leader_report.as_ref().map(|reply| reply.node);
+        let leaderless = leader_report.map(|reply| Vec::from_iter(reply.leaderless_shards.into_iter().map(GroupId)));
         let reports = match &leaderless {
             Some(shards) if shards.is_empty() => GroupReports::default(),
             _ => GroupReports::fetch(&mesh, None).await,
@@ -30,13 +34,14 @@ pub(crate) async fn watch_control_group(mesh: Mesh, health: ProcessHealth) {
 }
 
 /// Asks the leader of the control group, so that the check is cheap in a healthy cluster. `None` if there is none.
-async fn fetch_leaderless_shards(mesh: &Mesh) -> Option<Vec<GroupId>> {
-    let mut reply = fetch_report(mesh.any_link(Role::Ingester)?, Some(GroupId::CONTROL)).await?;
+async fn fetch_leader_report(mesh: &Mesh, known_leader: Option<u64>) -> Option<GroupsReply> {
+    let link = known_leader.and_then(|node| mesh.link_to(node)).or_else(|| mesh.any_link(Role::Ingester))?;
+    let mut reply = fetch_report(link, Some(GroupId::CONTROL)).await?;
     let leader = reply.groups.first()?.leader;
     if leader != reply.node {
         reply = fetch_report(mesh.link_to(leader)?, Some(GroupId::CONTROL)).await?;
     }
-    (reply.groups.first()?.leader == reply.node).then(|| reply.leaderless_shards.into_iter().map(GroupId).collect())
+    (reply.groups.first()?.leader == reply.node).then_some(reply)
 }
 
 /// Says nothing if no ingester answers, which may be the fault of this member.
@@ -59,7 +64,7 @@ fn describe_loss(reports: &GroupReports) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use transport::v1::{GroupStatus, GroupsReply};
+    use transport::v1::GroupStatus;
 
     /// One letter for each ingester: `l` leads, `f` has a log, `e` is empty. The first three should vote.
     fn reports(states: &str) -> GroupReports {

@@ -5,7 +5,8 @@
 //!
 //! - `mesh` joins the cluster. `seed_checks` refuses a name that is in use, and explains why a member stays alone.
 //! - `member_server` accepts connections, and `access` restricts what each role may call.
-//! - `link_pool` connects to other members, and `gossip_transport` sends and receives gossip packets.
+//! - `link_pool` connects to other members, and `gossip_transport` sends and receives gossip packets, mostly over
+//!   `gossip_streams`.
 //! - `forward` passes the request of a user to a member of another role.
 //! - `shard_directory` finds the leaders of shards, and `leader_lookup` detects that an unresponsive node no longer
 //!   leads.
@@ -21,6 +22,7 @@ pub mod control_client;
 mod control_watcher;
 mod error;
 mod forward;
+mod gossip_streams;
 mod gossip_transport;
 mod group_majority;
 mod group_reports;

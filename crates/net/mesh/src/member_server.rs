@@ -5,12 +5,14 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
+use hyper::rt::{Sleep, Timer};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use identity::{PeerAcceptor, PeerIdentity};
 use std::convert::Infallible;
+use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
@@ -23,6 +25,7 @@ use transport::link;
 const MAX_CONNECTIONS: usize = 8192;
 /// Interval of pings, and the time after which an unanswered ping closes the connection.
 const PING_INTERVAL: Duration = Duration::from_secs(10);
+const PING_ALIGNMENT: Duration = Duration::from_secs(1);
 /// How long pending requests may take while the server closes.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause after the kernel rejected a connection because of too few files or too little memory.
@@ -94,7 +97,7 @@ async fn serve_connection(
     });
     let mut builder = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
     builder
-        .timer(TokioTimer::new())
+        .timer(PingTimer)
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_INTERVAL)
         .initial_stream_window_size(STREAM_WINDOW)
@@ -109,6 +112,19 @@ async fn serve_connection(
             // Raft streams stay open as long as both ends live, so they have to be closed.
             let _ = timeout(SHUTDOWN_TIMEOUT, serving).await;
         }
+    }
+}
+
+/// Lets the pings of all connections share one wake-up. It ends up to `PING_ALIGNMENT` early.
+struct PingTimer;
+
+impl Timer for PingTimer {
+    fn sleep(&self, duration: Duration) -> Pin<Box<dyn Sleep>> {
+        self.sleep_until(self.now() + duration)
+    }
+
+    fn sleep_until(&self, deadline: Instant) -> Pin<Box<dyn Sleep>> {
+        TokioTimer::new().sleep_until(node::align_deadline(deadline.into(), PING_ALIGNMENT).into_std())
     }
 }
 

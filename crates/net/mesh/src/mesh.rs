@@ -2,6 +2,7 @@
 
 use crate::control_watcher::watch_control_group;
 use crate::error::MeshError;
+use crate::gossip_streams::GossipStreams;
 use crate::gossip_transport;
 use crate::link_pool::{LinkPool, LinkTarget};
 use crate::member_server;
@@ -249,13 +250,17 @@ impl JoiningMember {
         let JoiningMember { mesh, identity, listener, driver, outgoing, seeds } = self;
         let membership = mesh.membership.clone();
         let own_name = mesh.me.name.clone();
-        let gossip = GossipServer::new(gossip_transport::GossipReceiver { membership, own_name });
+        let closed = mesh.closed.subscribe();
+        let gossip = GossipServer::new(gossip_transport::GossipReceiver { membership, own_name, closed });
         let routes = services.add_service(gossip).into_axum_router().merge(routes).merge(mesh.report.router());
         let routes = routes.merge(mesh.limits.clone().router());
         let door = member_server::serve(listener, identity.acceptor(), routes, mesh.closed.subscribe());
         node.spawn("mesh: door", door);
-        node.spawn("mesh: gossip out", gossip_transport::send_packets(mesh.links.clone(), outgoing));
+        let streams = GossipStreams::new(identity.connector(), mesh.links.clone());
+        let sending = gossip_transport::send_packets(mesh.links.clone(), streams, mesh.members(), outgoing);
+        node.spawn("mesh: gossip out", sending);
         node.spawn("mesh: gossip", driver.run());
+        node.spawn_until_stop("mesh: links", mesh.links.clone().remove_outdated_links(mesh.members()));
         node.spawn_until_stop("mesh: seeds", seeds.watch_isolation(mesh.members(), node.health().clone()));
         node.spawn_until_stop("mesh: control group", watch_control_group(mesh.clone(), node.health().clone()));
         let mut closed = mesh.closed.subscribe();

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
+use transport::link::LinkPings;
 use transport::v1::gossip_client::GossipClient;
 use transport::v1::{FindMemberReply, FindMemberRequest};
 
@@ -79,7 +80,7 @@ impl SeedChecks {
     }
 
     async fn explain_seed(&self, seed: &str) -> String {
-        match link_pool::open_stream(self.connector.clone(), any_member_at(seed)).await {
+        match link_pool::open_stream(self.connector.clone(), any_member_at(seed), LinkPings::Never).await {
             Err(error) => format!("{seed}: {error}"),
             Ok(_) => format!(
                 "{seed} is up, but refuses this member's certificate or cannot reach {} (cluster.advertise)",

@@ -17,8 +17,15 @@ pub type ServiceLink = BoxCloneSyncService<http::Request<Body>, http::Response<B
 #[error("{0}")]
 pub struct LinkError(BoxError);
 
+/// When a link checks that its peer still answers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LinkPings {
+    DuringRequests,
+    Never,
+}
+
 /// Interval of keep-alive pings, and the timeout of their answers. A connection to a stopped or unreachable node breaks
-/// after the sum of both.
+/// after the sum of both. A connection without a request sends no pings; its next request brings one along.
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 
 /// Maximum message size in bytes, in both directions. Entries, rows and catalogs are far smaller.
@@ -35,7 +42,7 @@ where
 }
 
 /// A link over connections that `connector` opens: the first one at first use, others when a connection breaks.
-pub fn connect_with<C, S>(connector: C) -> ServiceLink
+pub fn connect_with<C, S>(connector: C, pings: LinkPings) -> ServiceLink
 where
     C: Service<Uri, Response = S> + Send + 'static,
     C::Future: Send,
@@ -43,7 +50,7 @@ where
     S: hyper::rt::Read + hyper::rt::Write + Send + Unpin + 'static,
 {
     // The URI is only a placeholder; the connector determines the address.
-    from_channel(endpoint(Uri::from_static("http://member")).connect_with_connector_lazy(connector))
+    from_channel(endpoint(Uri::from_static("http://member"), pings).connect_with_connector_lazy(connector))
 }
 
 /// A link that selects another link for each request.
@@ -59,12 +66,14 @@ pub fn select_per_request(pick: impl Fn() -> Option<ServiceLink> + Clone + Send 
     }))
 }
 
-fn endpoint(uri: Uri) -> Endpoint {
-    Endpoint::from(uri)
+fn endpoint(uri: Uri, pings: LinkPings) -> Endpoint {
+    let mut endpoint = Endpoint::from(uri);
+    if pings == LinkPings::DuringRequests {
+        endpoint =
+            endpoint.http2_keep_alive_interval(KEEP_ALIVE).keep_alive_timeout(KEEP_ALIVE).keep_alive_while_idle(false);
+    }
+    endpoint
         .connect_timeout(Duration::from_secs(5))
-        .http2_keep_alive_interval(KEEP_ALIVE)
-        .keep_alive_timeout(KEEP_ALIVE)
-        .keep_alive_while_idle(true)
         .tcp_nodelay(true)
         .initial_stream_window_size(4 << 20)
         .initial_connection_window_size(16 << 20)

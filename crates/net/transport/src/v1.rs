@@ -1222,6 +1222,17 @@ pub mod gossip_client {
         ) -> tonic::Result<tonic::Response<super::FindMemberReply>> {
             self.unary("/ouro.v1.Gossip/FindMember", request.into_request()).await
         }
+        /// Like Tell, for as long as both members live. Members below feature version 8 do not implement it.
+        pub async fn keep_telling(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::GossipRequest>,
+        ) -> tonic::Result<tonic::Response<super::GossipReply>> {
+            self.client_streaming(
+                    "/ouro.v1.Gossip/KeepTelling",
+                    request.into_streaming_request(),
+                )
+                .await
+        }
     }
 }
 pub mod gossip_server {
@@ -1239,6 +1250,11 @@ pub mod gossip_server {
             &self,
             request: tonic::Request<super::FindMemberRequest>,
         ) -> tonic::Result<tonic::Response<super::FindMemberReply>>;
+        /// Like Tell, for as long as both members live. Members below feature version 8 do not implement it.
+        async fn keep_telling(
+            &self,
+            request: tonic::Request<crate::Streaming<super::GossipRequest>>,
+        ) -> tonic::Result<tonic::Response<super::GossipReply>>;
     }
     pub type GossipServer = RpcServer<super::GossipRpc>;
     impl GossipServer {
@@ -1255,6 +1271,13 @@ pub mod gossip_server {
                     (
                         "/ouro.v1.Gossip/FindMember",
                         MethodHandler::unary(service.clone(), |s, r| s.find_member(r)),
+                    ),
+                    (
+                        "/ouro.v1.Gossip/KeepTelling",
+                        MethodHandler::client_streaming(
+                            service.clone(),
+                            |s, r| s.keep_telling(r),
+                        ),
                     ),
                 ]),
             )

@@ -7,6 +7,9 @@ use foca::{Notification, Timer};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
+/// A probe is early by at most one part in this many of its interval, so indirect probes keep most of their time.
+const PROBE_ALIGNMENT_STEPS: u32 = 10;
+
 /// Timers ordered by due time, then by insertion.
 #[derive(Default)]
 pub(crate) struct GossipTimers {
@@ -20,8 +23,10 @@ impl GossipTimers {
         self.queue.insert((due, self.set), timer);
     }
 
-    pub(crate) fn next(&self) -> Option<Duration> {
-        self.queue.first_key_value().map(|((due, _), _)| *due)
+    /// Without updates to spread, the timer for that has no effect. It is then overdue when the next update arrives.
+    pub(crate) fn next(&self, has_updates: bool) -> Option<Duration> {
+        let first = self.queue.iter().find(|(_, timer)| has_updates || !matches!(timer, Timer::PeriodicGossip(_)));
+        first.map(|((due, _), _)| *due)
     }
 
     /// Removes and returns the next due timer with its due time.
@@ -76,6 +81,15 @@ impl foca::Runtime<MemberIdentity> for FocaRuntime<'_> {
     }
 
     fn submit_after(&mut self, event: Timer<MemberIdentity>, after: Duration) {
-        self.timers.set(self.now + after, event);
+        let due = self.now + after;
+        let advance =
+            if matches!(event, Timer::ProbeRandomMember(_)) { probe_advance(due, after) } else { Duration::ZERO };
+        self.timers.set(due - advance, event);
     }
+}
+
+/// Moves probes step by step to whole multiples of their interval, when the periodic checks of all members run.
+fn probe_advance(due: Duration, interval: Duration) -> Duration {
+    let excess_nanos = due.as_nanos().checked_rem(interval.as_nanos()).unwrap_or(0);
+    Duration::from_nanos(excess_nanos as u64).min(interval / PROBE_ALIGNMENT_STEPS)
 }

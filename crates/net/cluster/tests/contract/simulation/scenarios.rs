@@ -41,6 +41,19 @@ fn a_lost_member_is_noticed_in_seconds() {
 }
 
 #[test]
+fn idle_members_wake_for_probes_only_and_together() {
+    let mut world = start_cluster(1, 10);
+    let mut wakeups = HashSet::new();
+    let step = SECOND / 100;
+    for _ in 0..6000 {
+        wakeups.extend(world.hosts.iter().filter_map(|host| host.gossip.as_ref()?.deadline()));
+        world.run(step);
+    }
+    // All share a probe and its timeout each second. Each compares lists 6 times and looks for seeds twice.
+    assert!(wakeups.len() <= 2 * 61 + 10 * (8 + 3), "{}", wakeups.len());
+}
+
+#[test]
 fn a_member_that_leaves_is_gone_at_once() {
     run_scenario("a leaving member", SECOND, |world| {
         world.step(5, |gossip, now, out| gossip.leave(now, out));
