@@ -129,9 +129,9 @@ distributor:
   replicas: 2
   # A HorizontalPodAutoscaler in place of `replicas`. cpuPercent is relative to the requested CPU.
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 10, cpuPercent: 70}
-  # zstd halves the traffic between zones and the journals. Before a downgrade to a version without it, return to snappy
-  # and flush.
-  compression: snappy
+  # snappy, zstd or auto. zstd halves the traffic and the journals for more CPU time. auto chooses it if the ingesters
+  # are in several zones.
+  compression: auto
   resources:
     requests: {cpu: 500m, memory: 1Gi}
     limits: {memory: 2Gi}

@@ -70,8 +70,8 @@
 {{- if and (eq .role "single") (not (include "ouro.observesItself" $root)) -}}
 {{- $_ := set $settings "observe" (dict "enabled" false) -}}
 {{- end -}}
-{{- if and (eq .role "distributor") (eq (toString $values.distributor.compression) "zstd") -}}
-{{- $_ := set $settings "distributor" (dict "compression" "zstd") -}}
+{{- if and (eq .role "distributor") (has (toString $values.distributor.compression) (list "snappy" "zstd")) -}}
+{{- $_ := set $settings "distributor" (dict "compression" $values.distributor.compression) -}}
 {{- end -}}
 {{- if eq .role "ingester" -}}
 {{- $control := include "ouro.control" $root | fromJsonArray -}}

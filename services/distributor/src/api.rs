@@ -40,6 +40,14 @@ pub fn router(distributor: Arc<Distributor>) -> Router {
         .merge(otlp::router(distributor))
 }
 
+/// Like [`router`], for the ruler and the telemetry of the same process. Their pushes never wait for others.
+pub fn in_process_router(distributor: Arc<Distributor>) -> Router {
+    router(distributor).layer(axum::Extension(InProcessPush))
+}
+
+#[derive(Clone)]
+struct InProcessPush;
+
 async fn push_logs(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {
     let parse = |headers: &HeaderMap| Ok((loki_content(headers)?, loki_encoding(headers)?));
     let (_, pushed) = handle_push(&distributor, request, &parse).await;
@@ -78,7 +86,8 @@ pub async fn handle_push(
         Err(error) => (None, Err(error)),
         Ok((content, encoding)) => {
             // The members that push are rulers, which write the results of a group one by one.
-            let may_linger = parts.extensions.get::<Arc<identity::PeerIdentity>>().is_none();
+            let is_from_member = parts.extensions.get::<Arc<identity::PeerIdentity>>().is_some();
+            let may_linger = !is_from_member && parts.extensions.get::<InProcessPush>().is_none();
             let push = PushRequest { content: content.clone(), encoding, headers: parts.headers, body, may_linger };
             (Some(content), distributor.push(admitted.clone(), push).await)
         }

@@ -361,7 +361,7 @@ impl Distributor {
             false => {
                 let total = self.count_shards(signal)?;
                 let shards = control::ring::tenant_shards(admitted.tenant(), signal, total, admitted.limits().shards);
-                let compression = self.settings.compression;
+                let compression = self.shard_queues.compression();
                 let builder = BatchBuilder { admitted, compression, queues: &self.shard_queues };
                 let busy = self.tenant_states.find_busy_streams(admitted, &checked, shards.len());
                 builder.build_batches(&shards, &busy, checked)?
@@ -396,7 +396,9 @@ impl Distributor {
             burst,
             len: ByteSize(len),
             retry_after,
-        })
+        })?;
+        self.tenant_states.rate_used.notify_one();
+        Ok(())
     }
 
     fn check_push(
@@ -430,7 +432,8 @@ impl Distributor {
     ) -> Result<PushResult, PushError> {
         let PreparedPush { tenant, batches, signal, mut rows, bytes, mut written, mut refused } = prepared;
         let claim = Arc::new(claim);
-        let send_at = if may_linger { self.shard_queues.schedule_push() } else { None };
+        let scheduled = if may_linger { self.shard_queues.schedule_push() } else { None };
+        let send_at = scheduled.as_ref().and_then(|scheduled| scheduled.send_at);
         let append = |(shard, batch)| self.shard_queues.append(shard, batch, Arc::clone(&claim), send_at);
         let answers: Vec<Result<AppendOutcome, AppendError>> = match <[_; 1]>::try_from(batches) {
             Ok([one]) => vec![append(one).await],

@@ -54,12 +54,12 @@ mod tenant_states;
 mod time_rules;
 mod translate;
 
-pub use api::router;
+pub use api::{in_process_router, router};
 pub use counters::DistributorCounters;
 pub use distributor::Distributor;
 pub use error::PushError;
 pub use leader_appender::LeaderAppender;
 pub use redactors::check_limits;
-pub use settings::DistributorSettings;
+pub use settings::{CompressionSetting, DistributorSettings};
 pub use shard_queues::{AppendError, AppendOutcome, RefusedRows, ShardAppender};
 pub use shared_rates::{peer_router, share_rates};

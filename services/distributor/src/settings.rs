@@ -3,7 +3,6 @@
 use model::{ByteSize, InvalidSetting};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use wire::payload::PayloadCompression;
 
 const MAX_LINGER: Duration = Duration::from_secs(1);
 
@@ -23,14 +22,15 @@ pub struct DistributorSettings {
     /// The most compressed bytes that are combined into one entry of a shard's log while other entries are in flight.
     /// Larger entries mean fewer writes and more memory.
     pub gather: ByteSize,
-    /// In a cluster, how long pushes may wait for others, so that they share calls and disk syncs. They wait only while
-    /// many arrive from senders that this does not slow down. At most 1s; zero turns it off.
+    /// How long pushes may wait for others, so that they share calls and disk syncs. They wait only while many
+    /// arrive from senders that this does not slow down. At most 1s; zero turns it off.
     #[serde(with = "settings::duration")]
     pub linger: Duration,
-    /// How rows are compressed on their way to ingesters and in the journal: `snappy`, or `zstd`, which halves the
-    /// traffic between zones. Shards with a replica on an older version get `snappy`. Before a downgrade to such a
-    /// version, return to `snappy` and flush.
-    pub compression: PayloadCompression,
+    /// How rows are compressed on their way to ingesters and in the journal: `snappy`; `zstd`, which halves the
+    /// traffic for more CPU time; or `auto`, which is `zstd` if the ingesters are in several zones and the cluster has
+    /// reached feature version 8. Shards with a replica that cannot read `zstd` get `snappy`. Before a downgrade to such
+    /// a version, remove `zstd` and flush.
+    pub compression: CompressionSetting,
     /// The most entries in flight to one shard at a time.
     pub appends: u32,
     /// The number of series whose checked labels are cached, at 8 bytes each. It is rounded up to a power of two. Raise
@@ -42,6 +42,15 @@ pub struct DistributorSettings {
     /// The answer to Fastly's challenge, which decides which services may send logs here: hex SHA-256 hashes of service
     /// ids, or `*` for any service. Empty: none.
     pub fastly_challenge: Vec<String>,
+}
+
+/// The values of `distributor.compression`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum CompressionSetting {
+    Auto,
+    Snappy,
+    Zstd,
 }
 
 impl DistributorSettings {
@@ -70,7 +79,7 @@ impl Default for DistributorSettings {
             append_timeout: Duration::from_secs(15),
             gather: ByteSize(256 << 10),
             linger: Duration::from_millis(50),
-            compression: PayloadCompression::Snappy,
+            compression: CompressionSetting::Auto,
             appends: 4,
             known_series: 1 << 18,
             offload: ByteSize(256 << 10),

@@ -2,8 +2,8 @@
 
 use crate::budget::InflightClaim;
 use crate::counters::{DistributorCounters, add_to_counter};
-use crate::linger::LingerSchedule;
-use crate::settings::DistributorSettings;
+use crate::linger::{LingerSchedule, ScheduledPush};
+use crate::settings::{CompressionSetting, DistributorSettings};
 use futures::future::BoxFuture;
 use model::{Reason, ShardCounts, ShardId, TenantId, lock};
 use std::collections::{HashMap, VecDeque};
@@ -13,14 +13,20 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tracing::{Instrument, Span};
 use wire::batch::ShardBatch;
+use wire::payload::PayloadCompression;
 
 /// Stores batches in shards.
 pub trait ShardAppender: Send + Sync + 'static {
     /// The number of shards of each signal that accept writes.
     fn shards(&self) -> ShardCounts;
 
-    /// Whether entries travel to other processes, which makes it worth waiting for larger ones.
+    /// Whether entries travel to other processes.
     fn is_remote(&self) -> bool {
+        false
+    }
+
+    /// Whether Zstandard saves traffic between zones, and no member can return to a release that would not read it.
+    fn prefers_zstd(&self) -> bool {
         false
     }
 
@@ -96,6 +102,7 @@ pub struct ShardQueues {
     timeout: Duration,
     /// `None` if pushes never wait for each other.
     linger: Option<LingerSchedule>,
+    compression: CompressionSetting,
 }
 
 /// The batches that wait for one shard.
@@ -129,7 +136,8 @@ impl ShardQueues {
         counters: Arc<DistributorCounters>,
     ) -> ShardQueues {
         ShardQueues {
-            linger: LingerSchedule::aligned_with_wall_clock(settings.linger).filter(|_| appender.is_remote()),
+            linger: LingerSchedule::aligned_with_wall_clock(settings.linger),
+            compression: settings.compression,
             appender,
             queues: RwLock::default(),
             counters,
@@ -144,13 +152,24 @@ impl ShardQueues {
         self.appender.shards()
     }
 
-    pub fn accepts_zstd(&self, shard: ShardId) -> bool {
-        self.appender.accepts_zstd(shard)
+    /// The compression that batches may get. Their ids depend on it, so it does not change while the process runs.
+    pub fn compression(&self) -> PayloadCompression {
+        match self.compression {
+            CompressionSetting::Zstd => PayloadCompression::Zstd,
+            CompressionSetting::Auto if self.appender.is_remote() => PayloadCompression::Zstd,
+            CompressionSetting::Auto | CompressionSetting::Snappy => PayloadCompression::Snappy,
+        }
     }
 
-    /// Records a push that may wait for others. Returns until when it should.
-    pub fn schedule_push(&self) -> Option<Instant> {
-        self.linger.as_ref()?.schedule_push(Instant::now())
+    /// Whether the shard's next batch gets Zstandard, if `compression` allows that.
+    pub fn accepts_zstd(&self, shard: ShardId) -> bool {
+        let is_wanted = self.compression == CompressionSetting::Zstd || self.appender.prefers_zstd();
+        is_wanted && self.appender.accepts_zstd(shard)
+    }
+
+    /// Records a push that may wait for others. The caller keeps the result until the push is stored.
+    pub(crate) fn schedule_push(&self) -> Option<ScheduledPush<'_>> {
+        Some(self.linger.as_ref()?.schedule_push(Instant::now()))
     }
 
     pub fn count_waiting(&self) -> usize {

@@ -53,7 +53,10 @@ pub async fn share_rates(distributor: Arc<Distributor>, mesh: Mesh) {
     // Older versions log a warning for each report. They get a new id when they are upgraded.
     let mut skipped = HashSet::from([mesh.me().id]);
     loop {
-        tokio::time::sleep(REPORT_INTERVAL).await;
+        if sending.is_empty() {
+            distributor.tenant_states().rate_used.notified().await;
+        }
+        node::sleep_aligned(REPORT_INTERVAL).await;
         while let Some(sent) = sending.try_join_next() {
             match sent {
                 Ok((_, Ok(true))) => {}

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use tenancy::{TenantAccess, WriteAccess};
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
 
 /// When there are this many tenants, those without a push in flight are removed, including the state of their rate
@@ -26,12 +26,16 @@ pub struct TenantState {
 }
 
 #[derive(Debug, Default)]
-pub struct TenantStates(RwLock<HashMap<TenantId, Arc<TenantState>>>);
+pub struct TenantStates {
+    tenants: RwLock<HashMap<TenantId, Arc<TenantState>>>,
+    /// Notified when a tenant has used some of its ingestion rate.
+    pub rate_used: Notify,
+}
 
 impl TenantStates {
     /// Returns the bytes that tenants with an ingestion rate have used since the last call.
     pub fn take_unreported(&self) -> HashMap<TenantId, u64> {
-        let tenants = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let tenants = self.tenants.read().unwrap_or_else(PoisonError::into_inner);
         let used = tenants.iter().map(|(name, tenant)| (name, tenant.token_bucket.take_unreported()));
         used.filter(|(_, bytes)| *bytes > 0).map(|(name, bytes)| (name.clone(), bytes)).collect()
     }
@@ -54,12 +58,12 @@ impl TenantStates {
 
     /// Returns the state of a tenant. A new one starts with its full `burst`.
     pub fn get_or_create(&self, name: &TenantId, burst: u64) -> Arc<TenantState> {
-        let tenants = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let tenants = self.tenants.read().unwrap_or_else(PoisonError::into_inner);
         if let Some(tenant) = tenants.get(name) {
             return Arc::clone(tenant);
         }
         drop(tenants);
-        let mut tenants = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut tenants = self.tenants.write().unwrap_or_else(PoisonError::into_inner);
         if tenants.len() >= MAX_TENANTS {
             tenants.retain(|_, tenant| tenant.inflight.load(Ordering::Relaxed) > 0);
         }
@@ -87,6 +91,6 @@ mod tests {
         busy.inflight.store(5, Ordering::Relaxed);
         (1..MAX_TENANTS + 10).for_each(|n| drop(tenants.get_or_create(&name(n), 1)));
         assert!(Arc::ptr_eq(&busy, &tenants.get_or_create(&name(0), 1)));
-        assert!(tenants.0.read().expect("not poisoned").len() < 20);
+        assert!(tenants.tenants.read().expect("not poisoned").len() < 20);
     }
 }

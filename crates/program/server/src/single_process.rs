@@ -30,7 +30,8 @@ pub async fn serve(settings: OuroSettings, node: ProcessNode, captured: Captured
         write_port_metrics,
     };
     let app = app.merge(status::router(process.clone()));
-    let distributor = OwnDistributor::InProcess(trust_callers(distributor::router(roles.distributor.clone())));
+    let own_pushes = distributor::in_process_router(roles.distributor.clone());
+    let distributor = OwnDistributor::InProcess(trust_callers(own_pushes));
     let exposition = Box::new(move || process.exposition());
     let reporter = start_reporter(&settings, &node, &roles.gate, None, exposition.clone());
     let operator_pages = operator_routes::page_router(&reporter, &roles.querier, &roles.gate);

@@ -2,8 +2,9 @@
 
 use crate::agent::{TestAgent, decode_lines, encode_logs};
 use crate::shards::RecordingShards;
+use control::placement::{PlacementCommand, PlacementTable};
 use model::{Reason, ShardId};
-use ouro_distributor::{DistributorSettings, LeaderAppender, ShardAppender};
+use ouro_distributor::{CompressionSetting, DistributorSettings, LeaderAppender, ShardAppender};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,16 +13,24 @@ use tonic::{Request, Response, Status};
 use transport::v1::ingest_server::{Ingest, IngestServer};
 use transport::v1::{AppendReply, AppendRequest, FlushReply, FlushRequest, Outcome};
 use wire::batch::{ShardBatch, ShardLogEntry};
-use wire::payload::{PayloadCompression, is_zstd};
+use wire::payload::is_zstd;
 
 const LINES: &[(i64, &str)] = &[(1, "first"), (2, "second")];
 
 /// Pushes 20 streams for a tenant with this many shards, and returns the batches.
-async fn push_streams(shards: u32, compression: PayloadCompression, accepts_zstd: bool) -> Vec<(ShardId, ShardBatch)> {
+async fn push_streams(shards: u32, compression: CompressionSetting, accepts_zstd: bool) -> Vec<(ShardId, ShardBatch)> {
+    let recorder = RecordingShards::new();
+    recorder.accepts_zstd.store(accepts_zstd, Relaxed);
+    push_streams_to(recorder, shards, compression).await
+}
+
+async fn push_streams_to(
+    recorder: Arc<RecordingShards>,
+    shards: u32,
+    compression: CompressionSetting,
+) -> Vec<(ShardId, ShardBatch)> {
     let settings = DistributorSettings { compression, ..DistributorSettings::default() };
-    let agent =
-        TestAgent::with(settings, &format!(r#"{{"defaults": {{"shards": {shards}}}}}"#), RecordingShards::new());
-    agent.shards.accepts_zstd.store(accepts_zstd, Relaxed);
+    let agent = TestAgent::with(settings, &format!(r#"{{"defaults": {{"shards": {shards}}}}}"#), recorder);
     let labels: Vec<String> = (0..20).map(|n| format!(r#"{{app="web-{n}"}}"#)).collect();
     let streams: Vec<_> = labels.iter().map(|labels| (labels.as_str(), LINES)).collect();
     agent.push_logs(&encode_logs(&streams)).await.assert_status(204, &[]);
@@ -33,9 +42,9 @@ async fn push_streams(shards: u32, compression: PayloadCompression, accepts_zstd
 #[tokio::test]
 async fn batches_have_the_same_rows_and_ids_in_both_compressions() {
     for shards in [1, 3] {
-        let zstd = push_streams(shards, PayloadCompression::Zstd, true).await;
-        let refused = push_streams(shards, PayloadCompression::Zstd, false).await;
-        let snappy = push_streams(shards, PayloadCompression::Snappy, true).await;
+        let zstd = push_streams(shards, CompressionSetting::Zstd, true).await;
+        let refused = push_streams(shards, CompressionSetting::Zstd, false).await;
+        let snappy = push_streams(shards, CompressionSetting::Snappy, true).await;
         assert_eq!(zstd.len(), shards as usize);
         for (((_, zstd), (_, refused)), (_, snappy)) in zstd.iter().zip(&refused).zip(&snappy) {
             assert!(is_zstd(&zstd.payload) && !is_zstd(&snappy.payload));
@@ -43,6 +52,44 @@ async fn batches_have_the_same_rows_and_ids_in_both_compressions() {
             assert_eq!(decode_lines(&zstd.body().expect("reads")), decode_lines(&snappy.body().expect("reads")));
             assert!(shards > 1 || zstd.header.id == snappy.header.id, "an undivided push is identified as received");
         }
+    }
+}
+
+#[tokio::test]
+async fn the_default_is_zstd_only_where_it_saves_traffic_between_zones() {
+    let auto = DistributorSettings::default().compression;
+    let mut cluster_ids = Vec::new();
+    for (compression, is_remote, prefers_zstd, expected) in [
+        (auto, false, false, false),
+        (auto, true, false, false),
+        (auto, true, true, true),
+        (CompressionSetting::Snappy, true, true, false),
+        (CompressionSetting::Zstd, false, false, true),
+    ] {
+        let recorder = RecordingShards::new();
+        recorder.is_remote.store(is_remote, Relaxed);
+        recorder.prefers_zstd.store(prefers_zstd, Relaxed);
+        let (_, batch) = push_streams_to(recorder, 3, compression).await.remove(0);
+        assert_eq!(is_zstd(&batch.payload), expected, "{compression:?} {is_remote} {prefers_zstd}");
+        if compression == auto && is_remote {
+            cluster_ids.push(batch.header.id);
+        }
+    }
+    assert_eq!(cluster_ids[0], cluster_ids[1], "a retry is recognized after the choice has changed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn zstd_is_preferred_with_several_zones_once_the_feature_version_is_known() {
+    for (zones, expected) in [(["a", "a", "a"], false), (["a", "a", "b"], true)] {
+        let mut table = PlacementTable::default();
+        for (node, zone) in (1..).zip(zones) {
+            table.apply(&PlacementCommand::RecordNode { node, name: format!("i-{node}"), zone: zone.into() }.encode());
+        }
+        let link = transport::link::select_per_request(|| None);
+        let appender = LeaderAppender::new(mesh::ShardDirectory::for_ingester(link, Arc::new(table)));
+        assert!(!appender.prefers_zstd());
+        sleep(Duration::from_millis(1)).await;
+        assert_eq!(appender.prefers_zstd(), expected, "{zones:?}");
     }
 }
 
@@ -74,8 +121,8 @@ async fn a_leader_that_refuses_zstd_gets_snappy_for_a_while() {
     let leader = Arc::new(OlderLeader::default());
     let link = transport::link::in_memory(IngestServer::from_arc(Arc::clone(&leader)));
     let appender = LeaderAppender::new(mesh::ShardDirectory::for_ingester(link, Arc::default()));
-    let (shard, zstd) = push_streams(1, PayloadCompression::Zstd, true).await.remove(0);
-    let (_, snappy) = push_streams(1, PayloadCompression::Snappy, true).await.remove(0);
+    let (shard, zstd) = push_streams(1, CompressionSetting::Zstd, true).await.remove(0);
+    let (_, snappy) = push_streams(1, CompressionSetting::Snappy, true).await.remove(0);
     assert!(appender.accepts_zstd(shard));
     appender.append(shard, vec![zstd], Instant::now() + Duration::from_secs(1)).await.expect("stored");
     assert_eq!(*leader.0.lock().expect("not poisoned"), [snappy]);

@@ -55,23 +55,27 @@ async fn waiting_pushes_are_combined_into_one_entry() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn frequent_pushes_to_a_cluster_wait_for_each_other() {
+async fn frequent_pushes_wait_for_each_other() {
     // A push of about 35 bytes arrives every 5 ms. The first 40 to 50 show that waiting is worthwhile.
     for (is_remote, linger_millis, gather, expected_entries) in [
         (true, 50, 10_000, 70..=95),
         (true, 50, 130, 120..=250),
         (true, 0, 10_000, 400..=400),
-        (false, 50, 10_000, 400..=400),
+        (false, 50, 10_000, 70..=95),
     ] {
         let linger = Duration::from_millis(linger_millis);
         let settings = DistributorSettings { linger, gather: ByteSize(gather), ..DistributorSettings::default() };
-        let shards = RecordingShards::new();
+        let shards = RecordingShards::with_permits(0);
         shards.is_remote.store(is_remote, Relaxed);
         let agent = Arc::new(TestAgent::with(settings, "{}", shards));
         let mut pushes = Vec::new();
         for n in 0..400 {
             pushes.push(spawn_push(&agent, n));
             sleep(Duration::from_millis(5)).await;
+            // The first push is slow, so the second shows that there are several senders.
+            if n == 1 {
+                agent.shards.append_permits.add_permits(400);
+            }
         }
         sleep(linger).await;
         assert_eq!(agent.shards.batches().len(), 400, "no push waits longer than one window");

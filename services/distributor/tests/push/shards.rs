@@ -18,6 +18,7 @@ pub struct RecordingShards {
     /// Each append takes a permit before it returns.
     pub append_permits: Semaphore,
     pub is_remote: AtomicBool,
+    pub prefers_zstd: AtomicBool,
     pub accepts_zstd: AtomicBool,
     pub trace_shards: AtomicU32,
 }
@@ -33,6 +34,7 @@ impl RecordingShards {
             results: Mutex::default(),
             append_permits: Semaphore::new(open),
             is_remote: AtomicBool::new(false),
+            prefers_zstd: AtomicBool::new(false),
             accepts_zstd: AtomicBool::new(true),
             trace_shards: AtomicU32::new(4),
         })
@@ -67,6 +69,10 @@ impl ShardAppender for RecordingShards {
 
     fn is_remote(&self) -> bool {
         self.is_remote.load(Relaxed)
+    }
+
+    fn prefers_zstd(&self) -> bool {
+        self.prefers_zstd.load(Relaxed)
     }
 
     fn accepts_zstd(&self, _: ShardId) -> bool {
