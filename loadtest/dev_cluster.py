@@ -45,6 +45,7 @@ class DevCluster:
         self.ouro = ouro
         self.push_url: str = started["push"]
         self.query_url: str = started["query"]
+        self.members: list[dict[str, Any]] = started["members"]
         self.pids: dict[str, int] = {member["name"]: member["pid"] for member in started["members"]}
 
     def wait_until_idle(self) -> None:
