@@ -152,7 +152,7 @@ impl PushSample {
 mod tests {
     use super::*;
     use std::cmp::Reverse;
-    use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+    use std::collections::{BTreeSet, BinaryHeap};
 
     const WINDOW: Duration = Duration::from_millis(50);
     const RUN: Duration = Duration::from_secs(120);
@@ -183,16 +183,16 @@ mod tests {
         let start = Instant::now();
         let schedule = LingerSchedule::new(WINDOW, start);
         let mut due: BinaryHeap<_> = (0..clients).map(|n| Reverse((start + cycle * n / clients, n))).collect();
-        let mut unanswered = BTreeMap::new();
+        let mut unanswered: Vec<_> = (0..clients).map(|_| None).collect();
         let mut pushes = 0;
         while let Some(Reverse((now, client))) = due.pop()
             && now < start + run
         {
             pushes += 1;
-            unanswered.remove(&client);
+            drop(unanswered[client as usize].take());
             let push = schedule.schedule_push(now);
             due.push(Reverse((push.send_at.unwrap_or(now) + cycle, client)));
-            unanswered.insert(client, push);
+            unanswered[client as usize] = Some(push);
         }
         f64::from(pushes) / (f64::from(clients) * run.div_duration_f64(cycle))
     }

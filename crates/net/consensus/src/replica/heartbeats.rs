@@ -12,8 +12,8 @@ use raft::{ProgressState, StateRole};
 const MIN_HEARTBEATS_PER_ELECTION: usize = 4;
 
 impl RaftReplica {
-    /// Keeps the heartbeats of all groups of this node on the same ticks, so that each peer gets them in one batch. A new
-    /// leader sends one heartbeat early for that.
+    /// Keeps the heartbeats of all groups of this node on the same ticks, so that each peer gets them in one batch. A
+    /// new leader sends one heartbeat early for that.
     pub(super) fn tick_leader(&mut self) -> bool {
         let raft = &mut self.node.raft;
         let mut wants = raft.tick();
