@@ -263,6 +263,12 @@ mod tests {
             assert!(parse(&format!("loadtest logs --target http://x {bad}")).is_err(), "{bad}");
         }
         assert!(parse("loadtest run spike --target http://x --chaos 1s").is_err(), "only own processes are killed");
+        assert!(parse("loadtest run pypi --start ouro --single --memory-limit 2GiB --steady --rate 58000").is_ok());
+        for bad in
+            ["--target http://x --single", "--start ouro --single --chaos 1s", "--start ouro --memory-limit much"]
+        {
+            assert!(parse(&format!("loadtest run pypi {bad}")).is_err(), "{bad}");
+        }
         assert!(parse("loadtest metrics --target http://x --churn 1.5").is_err());
     }
 }

@@ -41,7 +41,7 @@ pub struct PushBody {
     pub rows: u32,
     /// The size before compression in bytes.
     pub raw_len: usize,
-    /// Protobuf, compressed by snappy.
+    /// As it is sent.
     pub payload: Bytes,
 }
 

@@ -6,6 +6,7 @@
 //!
 //! - [`random`] and [`words`]: random numbers, and the texts that lines are made of.
 //! - [`services`], [`streams`], [`access_line`] and [`app_line`]: log lines. [`logs`] writes them to files.
+//! - [`pypi`]: the lines of a package index, in a file of the same kind.
 //! - [`series`]: metrics. [`metrics`] writes them to files.
 //! - [`body_file`]: the format of the files. [`push`]: pushing them.
 
@@ -16,6 +17,7 @@ pub mod body_file;
 pub mod logs;
 pub mod metrics;
 pub mod push;
+pub mod pypi;
 pub mod random;
 pub mod series;
 pub mod services;
@@ -30,6 +32,7 @@ use std::process::ExitCode;
 pub async fn run_corpus_command(command: CorpusCommand) -> anyhow::Result<ExitCode> {
     match command {
         CorpusCommand::Logs(args) => println!("{}", logs::write_log_corpus(&args)?),
+        CorpusCommand::Pypi(args) => println!("{}", pypi::write_pypi_corpus(&args)?),
         CorpusCommand::Metrics(args) => println!("{}", metrics::write_metric_corpus(&args)?),
         CorpusCommand::Push(args) => return push::push_corpus_files(&args).await,
     }

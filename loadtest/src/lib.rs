@@ -11,6 +11,7 @@
 //! - [`logs`], [`metrics`] and [`traces`]: the generated rows. [`corpus`]: their common interface.
 //! - [`send`] and [`drive`]: pushing at a given rate. [`history`] and [`backfill`]: pushing past metrics and logs.
 //! - [`state`]: the outcomes of all bodies. [`counters`] and [`report`]: statistics of a run. [`verify`]: reading back.
+//! - [`pypi`]: the lines of a package index's CDN. They have no ids, so they are counted instead of read back.
 //! - [`scenario`]: pushes and queries of whole installations, with objectives and killed processes.
 //! - [`corpus_files`]: bodies in files, for benchmarks that push the same bytes to several systems.
 
@@ -24,6 +25,7 @@ pub mod drive;
 pub mod history;
 pub mod logs;
 pub mod metrics;
+pub mod pypi;
 pub mod report;
 pub mod scenario;
 pub mod seed;

@@ -6,7 +6,7 @@
 pub(crate) mod line;
 pub mod packages;
 mod stream;
-mod words;
+pub(crate) mod words;
 
 use crate::corpus::{BodyId, PushBody};
 use crate::draft::{BodyDraft, fill_varint};

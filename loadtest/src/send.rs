@@ -27,7 +27,7 @@ pub const MAX_RETRY_AFTER: Duration = Duration::from_secs(30);
 pub struct PushSender {
     pub client: Client,
     pub urls: TargetUrls,
-    pub path: &'static str,
+    pub path: String,
     pub headers: HeaderMap,
     pub counters: Arc<LoadCounters>,
     pub in_flight: Semaphore,
@@ -56,7 +56,7 @@ impl PushSender {
         Ok(PushSender {
             client: build_client(target, timeout)?,
             urls: TargetUrls::new(&target.push, target.target.as_ref(), "--push")?,
-            path: corpus.path(),
+            path: corpus.path().to_owned(),
             headers: headers
                 .map(|(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value)))
                 .collect(),

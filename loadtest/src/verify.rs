@@ -25,7 +25,7 @@ pub use tally::{RowTally, VerifyFindings};
 use tokio::time::Instant;
 
 /// The timeout of one query.
-const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
+pub const QUERY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Requests an error instead of a partial result with a warning if a part of a cluster is unavailable.
 const COMPLETE_RESULTS: [(&str, &str); 1] = [("partial_response", "false")];

@@ -8,6 +8,8 @@ use std::time::Duration;
 pub enum CorpusCommand {
     /// Write files with logs: Traefik access logs and Python application logs.
     Logs(LogCorpusArgs),
+    /// Write a file with logs: the lines of a package index's CDN, at their true rate.
+    Pypi(PypiCorpusArgs),
     /// Write files with metrics: cAdvisor, Traefik and node exporter.
     Metrics(MetricCorpusArgs),
     /// Push files, each over its own connection.
@@ -49,6 +51,18 @@ pub struct LogCorpusArgs {
 }
 
 #[derive(Debug, Args)]
+pub struct PypiCorpusArgs {
+    /// The folder for the file. A manifest with its size and times is written beside it.
+    #[arg(long, value_name = "DIR")]
+    pub out: PathBuf,
+    #[arg(long, default_value_t = 1)]
+    pub seed: u64,
+    /// The size of all lines in megabytes.
+    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    pub mb: u64,
+}
+
+#[derive(Debug, Args)]
 pub struct MetricCorpusArgs {
     #[command(flatten)]
     pub output: CorpusOutputArgs,
@@ -79,7 +93,7 @@ pub struct CorpusPushArgs {
     /// Write the result to this file.
     #[arg(long)]
     pub json: Option<PathBuf>,
-    /// Files that `loadtest corpus logs` or `metrics` wrote.
+    /// Files that `loadtest corpus logs`, `pypi` or `metrics` wrote.
     #[arg(required = true)]
     pub files: Vec<PathBuf>,
 }

@@ -27,7 +27,7 @@ pub async fn push_corpus_files(args: &CorpusPushArgs) -> anyhow::Result<ExitCode
     let sender = Arc::new(PushSender {
         client: outbound::client_builder().timeout(PUSH_TIMEOUT).build()?,
         urls: TargetUrls::new(std::slice::from_ref(&args.url), None, "--url")?,
-        path: "",
+        path: String::new(),
         headers: push_headers(args.kind),
         counters: Arc::clone(&counters),
         in_flight: Semaphore::new(args.files.len()),

@@ -1,5 +1,6 @@
-//! A temporary cluster of `ouro dev`. Its members are the only processes that `--chaos` kills.
+//! A temporary cluster of `ouro dev`, or one process. Its members are the only processes that `--chaos` kills.
 
+use super::args::ScenarioCommand;
 use super::usage::RoleUsage;
 use crate::seed::SeededRng;
 use anyhow::{Context, ensure};
@@ -17,8 +18,10 @@ const READY_TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a killed member stays down.
 const DOWNTIME: Duration = Duration::from_secs(2);
+/// The role of a process that has all roles.
+const SINGLE_ROLE: &str = "single";
 
-/// Dropping it stops all members and deletes their folder, unless one of them did not become ready.
+/// Dropping it stops all members and deletes their folder, unless it is kept or one of them did not become ready.
 pub struct LocalCluster {
     members: Vec<LocalMember>,
     /// `ouro dev`, then the members that were restarted.
@@ -26,6 +29,7 @@ pub struct LocalCluster {
     variables: Vec<(&'static str, String)>,
     client: reqwest::Client,
     folder: tempfile::TempDir,
+    keeps_folder: bool,
 }
 
 /// An entry of `members` in the output of `ouro dev --json`.
@@ -40,29 +44,56 @@ struct LocalMember {
 
 impl LocalCluster {
     /// Returns when all members are ready.
-    pub async fn start(
-        program: &Path,
-        base_port: u16,
-        variables: Vec<(&'static str, String)>,
-    ) -> anyhow::Result<LocalCluster> {
+    pub async fn start(program: &Path, command: &ScenarioCommand) -> anyhow::Result<LocalCluster> {
+        let base_port = command.base_port;
         TcpListener::bind(("127.0.0.1", base_port)).with_context(|| format!("cannot use --base-port {base_port}"))?;
-        let client = outbound::client_builder().no_proxy().timeout(READY_TIMEOUT).build()?;
-        let mut cluster =
-            LocalCluster { members: Vec::new(), children: Vec::new(), variables, client, folder: tempfile::tempdir()? };
-        let mut command = Command::new(program);
-        command.args(["dev", "--json", "--distributors=2", "--queriers=2", &format!("--base-port={base_port}")]);
-        command.arg("--data").arg(cluster.folder.path()).stdout(Stdio::piped());
-        let output = cluster.spawn(&mut command)?.stdout.take().context("no output")?;
-        cluster.folder.disable_cleanup(true);
-        let line = tokio::task::spawn_blocking(|| BufReader::new(output).lines().next()).await?;
-        let description: serde_json::Value = serde_json::from_str(&line.context("the cluster did not start")??)?;
-        cluster.members = Vec::deserialize(&description["members"])?;
+        let mut cluster = LocalCluster {
+            members: Vec::new(),
+            children: Vec::new(),
+            variables: command.server_variables(),
+            client: outbound::client_builder().no_proxy().timeout(READY_TIMEOUT).build()?,
+            folder: tempfile::tempdir()?,
+            keeps_folder: command.keep,
+        };
+        if command.keep {
+            eprintln!("data and logs are kept in {}", cluster.folder.path().display());
+        }
+        if command.single {
+            cluster.start_single_process(program, base_port)?;
+        } else {
+            cluster.start_members(program, base_port).await?;
+        }
         cluster.wait_until_ready().await?;
         Ok(cluster)
     }
 
+    async fn start_members(&mut self, program: &Path, base_port: u16) -> anyhow::Result<()> {
+        let mut command = Command::new(program);
+        command.args(["dev", "--json", "--distributors=2", "--queriers=2", &format!("--base-port={base_port}")]);
+        command.arg("--data").arg(self.folder.path()).stdout(Stdio::piped());
+        let output = self.spawn(&mut command)?.stdout.take().context("no output")?;
+        self.folder.disable_cleanup(true);
+        let line = tokio::task::spawn_blocking(|| BufReader::new(output).lines().next()).await?;
+        let description: serde_json::Value = serde_json::from_str(&line.context("the cluster did not start")??)?;
+        self.members = Vec::deserialize(&description["members"])?;
+        Ok(())
+    }
+
+    fn start_single_process(&mut self, program: &Path, port: u16) -> anyhow::Result<()> {
+        let address = format!("127.0.0.1:{port}");
+        let log = std::fs::File::create(self.folder.path().join("log"))?;
+        let mut command = Command::new(program);
+        command.args(["--listen", &address, "--data"]).arg(self.folder.path().join("data"));
+        let pid = self.spawn(command.stdout(log.try_clone()?).stderr(log))?.id();
+        let name = SINGLE_ROLE.to_owned();
+        let http = format!("http://{address}");
+        self.members.push(LocalMember { role: name.clone(), name, pid, http, command: Vec::new() });
+        Ok(())
+    }
+
     pub fn urls(&self, role: &str) -> Vec<String> {
-        self.members.iter().filter(|member| member.role == role).map(|member| member.http.clone()).collect()
+        let has_role = |member: &&LocalMember| member.role == role || member.role == SINGLE_ROLE;
+        self.members.iter().filter(has_role).map(|member| member.http.clone()).collect()
     }
 
     /// Returns the name and process id of each member.
@@ -128,15 +159,16 @@ impl LocalCluster {
                 .await
                 .is_ok_and(|answer| answer.status().is_success())
             {
+                let folder = self.folder.path().display();
+                ensure!(self.children[0].try_wait()?.is_none(), "{name} has ended; see its log in {folder}");
                 ensure!(
                     Instant::now() < deadline,
-                    "{name} is not ready after {READY_TIMEOUT:?}; see its log in {}",
-                    self.folder.path().display()
+                    "{name} is not ready after {READY_TIMEOUT:?}; see its log in {folder}"
                 );
                 sleep(POLL_INTERVAL).await;
             }
         }
-        self.folder.disable_cleanup(false);
+        self.folder.disable_cleanup(self.keeps_folder);
         Ok(())
     }
 
@@ -150,8 +182,11 @@ impl LocalCluster {
 
 impl Drop for LocalCluster {
     fn drop(&mut self) {
-        for child in &self.children {
-            let _ = send_signal(child.id(), Signal::TERM);
+        for child in &mut self.children {
+            // Another process may have the id of one that has ended.
+            if matches!(child.try_wait(), Ok(None)) {
+                let _ = send_signal(child.id(), Signal::TERM);
+            }
         }
         for child in &mut self.children {
             let _ = child.wait();

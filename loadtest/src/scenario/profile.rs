@@ -1,6 +1,8 @@
 //! The traffic of typical installations.
 
 use crate::corpus::{BodyGenerator, BodyId, PushBody, RunWorkload, WorkloadKind};
+use crate::pypi::LINES_PER_SECOND;
+use crate::pypi::planted::PlantedId;
 use model::clock::unix_nanos;
 use std::f64::consts::TAU;
 use std::ops::Range;
@@ -11,6 +13,10 @@ pub const SURGE: Range<f64> = 0.35..0.75;
 /// `limits.ingestion_rate` in the chart's profile `community`, in bytes per second.
 const COMMUNITY_RATE_LIMIT: f64 = 256.0 * 1024.0;
 const TEMPLATES: u32 = 4;
+const SCRAPE_SECONDS: f64 = 15.0;
+const PYPI_COUNTS_PER_SECOND: f64 = 2.0 / 60.0;
+/// For each kind of id.
+const PYPI_SEARCHES_PER_SECOND: f64 = 4.0 / 60.0;
 /// With these, an hour has many rounds of all background work, and caches are full early.
 const SOAK_VARIABLES: [(&str, &str); 12] = [
     ("OURO_INGESTER__FLUSH__AGE", "30s"),
@@ -30,7 +36,7 @@ const SOAK_VARIABLES: [(&str, &str); 12] = [
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub enum LoadProfile {
-    /// A package index: 58,000 lines/s on average over one day's curve, and 100,000 series of 500 pods.
+    /// A package index: 58,000 lines/s from its CDN on average over one day's curve, and 100,000 series of 500 pods.
     Pypi,
     /// 500 small tenants, and for a while one that sends 100 times its limit of 256 KiB/s.
     Community,
@@ -43,12 +49,20 @@ pub enum LoadProfile {
 #[derive(Debug, Clone)]
 pub struct TrafficSource {
     pub name: &'static str,
-    /// The rows that it pushes or queries.
-    pub workload: RunWorkload,
-    pub is_query: bool,
+    pub kind: SourceKind,
     /// Rows or queries per second.
     pub rate: f64,
     pub shape: RateShape,
+}
+
+#[derive(Debug, Clone)]
+pub enum SourceKind {
+    Pushes(RunWorkload),
+    /// The panels of a dashboard for these rows.
+    Dashboard(RunWorkload),
+    CdnLines,
+    PackageCounts,
+    PlantedSearches(PlantedId),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -75,103 +89,130 @@ impl RateShape {
 
 impl LoadProfile {
     pub fn sources(self, seed: u64) -> Vec<TrafficSource> {
-        let push = |name, tenants, kind, rate, shape| {
-            let tenant_prefix = if shape == RateShape::Noise { "noisy-" } else { "load-" }.to_owned();
-            TrafficSource {
-                name,
-                workload: RunWorkload { seed, tenants, tenant_prefix, kind },
-                is_query: false,
-                rate,
-                shape,
-            }
-        };
+        let load = |tenants, kind| RunWorkload { seed, tenants, tenant_prefix: "load-".to_owned(), kind };
         let lines = |streams, lanes, batch| WorkloadKind::Logs { streams, lanes, batch, templates: TEMPLATES };
-        let scrapes = |tenants: u32, series: u32| {
-            let kind = WorkloadKind::Metrics { series, churn: 0.0, rw2: false };
-            push("metrics", tenants, kind, f64::from(tenants * series) / 15.0, RateShape::Flat)
-        };
-        let (logs, metrics, queries_per_second) = match self {
-            Self::Pypi => (push("logs", 1, lines(500, 20, 500), 58_000.0, RateShape::Daily), scrapes(1, 100_000), 0.5),
-            Self::Community => (push("logs", 500, lines(5, 1, 10), 1000.0, RateShape::Flat), scrapes(500, 100), 10.0),
-            Self::Spike => (push("logs", 10, lines(50, 2, 250), 5000.0, RateShape::Spike), scrapes(10, 1000), 2.0),
-            Self::Soak => (push("logs", 4, lines(100, 4, 250), 5000.0, RateShape::Flat), scrapes(4, 5000), 1.0),
-        };
-        let queries = [logs.queried("logql", queries_per_second), metrics.queried("promql", queries_per_second)];
-        let mut sources = [[logs, metrics], queries].concat();
-        if let Self::Community = self {
-            let mut noisy = push("noisy", 1, lines(100, 4, 500), 0.0, RateShape::Noise);
-            noisy.rate = 100.0 * COMMUNITY_RATE_LIMIT / noisy.mean_row_bytes();
-            // Also 100 times the queries of another tenant.
-            let queries = TrafficSource { shape: RateShape::Noise, ..noisy.queried("noisy-logql", 4.0) };
-            sources.extend([noisy, queries]);
-        }
         let spans = |trace_spans| WorkloadKind::Traces { lanes: 1, batch: 100, trace_spans };
-        let traces = match self {
-            Self::Spike => Some(push("traces", 10, spans(20), 1000.0, RateShape::Spike)),
-            Self::Soak => Some(push("traces", 4, spans(50), 500.0, RateShape::Flat)),
-            Self::Pypi | Self::Community => None,
+        let scrapes = |tenants: u32, series: u32, queries_per_second| {
+            let workload = load(tenants, WorkloadKind::Metrics { series, churn: 0.0, rw2: false });
+            push_and_query(workload, f64::from(tenants * series) / SCRAPE_SECONDS, RateShape::Flat, queries_per_second)
         };
-        if let Some(traces) = traces {
-            let queries = traces.queried("traceql", queries_per_second);
-            sources.extend([traces, queries]);
-        }
-        sources
+        let parts = match self {
+            Self::Pypi => vec![cdn_sources(), scrapes(1, 100_000, 0.5)],
+            Self::Community => vec![
+                push_and_query(load(500, lines(5, 1, 10)), 1000.0, RateShape::Flat, 10.0),
+                scrapes(500, 100, 10.0),
+                noisy_sources(RunWorkload { tenant_prefix: "noisy-".to_owned(), ..load(1, lines(100, 4, 500)) }),
+            ],
+            Self::Spike => vec![
+                push_and_query(load(10, lines(50, 2, 250)), 5000.0, RateShape::Spike, 2.0),
+                scrapes(10, 1000, 2.0),
+                push_and_query(load(10, spans(20)), 1000.0, RateShape::Spike, 2.0),
+            ],
+            Self::Soak => vec![
+                push_and_query(load(4, lines(100, 4, 250)), 5000.0, RateShape::Flat, 1.0),
+                scrapes(4, 5000, 1.0),
+                push_and_query(load(4, spans(50)), 500.0, RateShape::Flat, 1.0),
+            ],
+        };
+        parts.concat()
     }
 
     /// The settings that the profile assumes.
-    pub fn server_variables(self, scale: f64) -> Vec<(&'static str, String)> {
+    pub fn server_variables(self, scale: f64, is_single_process: bool) -> Vec<(&'static str, String)> {
         match self {
-            Self::Pypi => vec![("OURO_LIMITS__SHARDS", "4".into())],
+            Self::Pypi if !is_single_process => vec![("OURO_LIMITS__SHARDS", "4".into())],
             Self::Community => vec![
                 ("OURO_LIMITS__INGESTION_RATE", format!("{:.0}B", COMMUNITY_RATE_LIMIT * scale)),
                 ("OURO_LIMITS__INGESTION_BURST", "8MiB".into()),
             ],
-            Self::Spike => Vec::new(),
+            Self::Pypi | Self::Spike => Vec::new(),
             Self::Soak => SOAK_VARIABLES.map(|(name, value)| (name, value.to_owned())).to_vec(),
         }
     }
 }
 
+fn push_and_query(workload: RunWorkload, rate: f64, shape: RateShape, queries_per_second: f64) -> Vec<TrafficSource> {
+    let (signal, language) = match workload.kind {
+        WorkloadKind::Logs { .. } => ("logs", "logql"),
+        WorkloadKind::Metrics { .. } => ("metrics", "promql"),
+        WorkloadKind::Traces { .. } => ("traces", "traceql"),
+    };
+    vec![
+        TrafficSource { name: signal, kind: SourceKind::Pushes(workload.clone()), rate, shape },
+        TrafficSource::flat(language, SourceKind::Dashboard(workload), queries_per_second),
+    ]
+}
+
+/// A tenant with 100 times its limit, and 100 times the queries of another tenant.
+fn noisy_sources(workload: RunWorkload) -> Vec<TrafficSource> {
+    let rate = 100.0 * COMMUNITY_RATE_LIMIT / mean_row_bytes(&workload);
+    let shape = RateShape::Noise;
+    vec![
+        TrafficSource { name: "noisy", kind: SourceKind::Pushes(workload.clone()), rate, shape },
+        TrafficSource { name: "noisy-logql", kind: SourceKind::Dashboard(workload), rate: 4.0, shape },
+    ]
+}
+
+fn cdn_sources() -> Vec<TrafficSource> {
+    let search = |name, id| TrafficSource::flat(name, SourceKind::PlantedSearches(id), PYPI_SEARCHES_PER_SECOND);
+    vec![
+        TrafficSource {
+            name: "logs",
+            kind: SourceKind::CdnLines,
+            rate: LINES_PER_SECOND.into(),
+            shape: RateShape::Daily,
+        },
+        TrafficSource::flat("logql", SourceKind::PackageCounts, PYPI_COUNTS_PER_SECOND),
+        search("hash", PlantedId::FileHash),
+        search("name", PlantedId::ShortName),
+        search("address", PlantedId::Address),
+    ]
+}
+
 impl TrafficSource {
-    fn queried(&self, name: &'static str, rate: f64) -> TrafficSource {
-        TrafficSource { name, workload: self.workload.clone(), is_query: true, rate, shape: RateShape::Flat }
+    fn flat(name: &'static str, kind: SourceKind, rate: f64) -> TrafficSource {
+        TrafficSource { name, kind, rate, shape: RateShape::Flat }
     }
 
-    /// Returns a generator that has built its templates. During a run, that would count as the target's latency.
-    pub fn prepare_generator(&self) -> Arc<BodyGenerator> {
-        let corpus = self.workload.generator();
-        if !self.is_query {
-            distinct_bodies(&corpus).for_each(drop);
-        }
-        corpus
+    pub fn is_cdn(&self) -> bool {
+        matches!(self.kind, SourceKind::CdnLines)
     }
 
-    fn mean_row_bytes(&self) -> f64 {
-        let corpus = self.workload.generator();
-        let (bytes, rows) =
-            distinct_bodies(&corpus).fold((0, 0), |(bytes, rows), body| (bytes + body.raw_len, rows + body.rows));
-        bytes as f64 / f64::from(rows)
+    /// Returns the generator of a workload's pushes, which has built its templates. During a run, that would count as the
+    /// target's latency.
+    pub fn prepare_generator(&self) -> Option<Arc<BodyGenerator>> {
+        let SourceKind::Pushes(workload) = &self.kind else { return None };
+        let corpus = workload.generator();
+        for _ in distinct_bodies(&corpus) {}
+        Some(corpus)
     }
+}
 
-    /// The path for range queries, and the panels of a dashboard.
-    pub fn dashboard(&self, prometheus_prefix: &str) -> (String, [&'static str; 2]) {
-        match self.workload.kind {
-            WorkloadKind::Logs { .. } => (
-                "/loki/api/v1/query_range".to_owned(),
-                [r#"{node="node-00"} |= "GET""#, r#"sum by (app) (count_over_time({node="node-00"}[1m]))"#],
-            ),
-            WorkloadKind::Metrics { .. } => (
-                format!("{prometheus_prefix}/api/v1/query_range"),
-                [
-                    "sum by (namespace) (rate(container_cpu_usage_seconds_total[1m]))",
-                    "topk(5, container_memory_working_set_bytes)",
-                ],
-            ),
-            WorkloadKind::Traces { .. } => (
-                "/tempo/api/metrics/query_range".to_owned(),
-                ["{status = error} | rate() by (name)", "{kind = server} | quantile_over_time(duration, 0.9)"],
-            ),
-        }
+fn mean_row_bytes(workload: &RunWorkload) -> f64 {
+    let corpus = workload.generator();
+    let (bytes, rows) =
+        distinct_bodies(&corpus).fold((0, 0), |(bytes, rows), body| (bytes + body.raw_len, rows + body.rows));
+    bytes as f64 / f64::from(rows)
+}
+
+/// The path for range queries, and the panels of a dashboard.
+pub fn dashboard(workload: &RunWorkload, prometheus_prefix: &str) -> (String, [&'static str; 2]) {
+    match workload.kind {
+        WorkloadKind::Logs { .. } => (
+            "/loki/api/v1/query_range".to_owned(),
+            [r#"{node="node-00"} |= "GET""#, r#"sum by (app) (count_over_time({node="node-00"}[1m]))"#],
+        ),
+        WorkloadKind::Metrics { .. } => (
+            format!("{prometheus_prefix}/api/v1/query_range"),
+            [
+                "sum by (namespace) (rate(container_cpu_usage_seconds_total[1m]))",
+                "topk(5, container_memory_working_set_bytes)",
+            ],
+        ),
+        WorkloadKind::Traces { .. } => (
+            "/tempo/api/metrics/query_range".to_owned(),
+            ["{status = error} | rate() by (name)", "{kind = server} | quantile_over_time(duration, 0.9)"],
+        ),
     }
 }
 

@@ -1,5 +1,7 @@
 //! The results of a scenario, as text and as JSON.
 
+use super::backlog::BacklogSample;
+use super::cdn::CdnFindings;
 use super::memory::MemberMemory;
 use super::profile::{RateShape, SURGE, TrafficSource};
 use super::usage::RoleUsage;
@@ -15,6 +17,7 @@ use std::time::Duration;
 
 /// New connections and series slow down this first part of a run. As a baseline it would flatter the surge.
 const WARM_UP: f64 = 0.1;
+const BACKLOG_COLUMNS: usize = 12;
 
 #[derive(Default)]
 pub struct SourceMeter {
@@ -76,14 +79,52 @@ pub struct SourceSummary {
     pub errors: BTreeMap<String, ErrorCount>,
 }
 
+/// The started processes while the sources ran.
+#[derive(Debug, Serialize)]
+pub struct ServerSummary {
+    /// Of all processes together, on average.
+    pub cores: f64,
+    pub generator_cores: f64,
+    pub backlog: Vec<BacklogSample>,
+}
+
+impl ServerSummary {
+    /// The highest value of a measure of the backlog. `None` without samples.
+    pub fn worst(&self, read: fn(&BacklogSample) -> u64) -> Option<f64> {
+        self.backlog.iter().map(read).max().map(|value| value as f64)
+    }
+
+    fn write_backlog(&self, f: &mut fmt::Formatter<'_>, title: &str, read: fn(&BacklogSample) -> u64) -> fmt::Result {
+        write!(f, "{title:<29}")?;
+        for samples in self.backlog.chunks(self.backlog.len().div_ceil(BACKLOG_COLUMNS).max(1)) {
+            write!(f, " {:>5}", samples.iter().map(read).max().unwrap_or(0))?;
+        }
+        writeln!(f)
+    }
+}
+
+impl fmt::Display for ServerSummary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "cores on average: {:.2} for the server, {:.2} for the generator",
+            self.cores, self.generator_cores
+        )?;
+        self.write_backlog(f, "merge lag over time, s:", |sample| sample.merge_lag_seconds)?;
+        self.write_backlog(f, "unindexed objects over time:", |sample| sample.unindexed_objects)
+    }
+}
+
 #[derive(Debug, Default, Serialize)]
 pub struct ScenarioReport {
     pub sources: Vec<SourceSummary>,
+    pub server: Option<ServerSummary>,
     pub usage: BTreeMap<String, RoleUsage>,
     pub memory: Vec<MemberMemory>,
     pub merges: Option<u64>,
     pub killed: Vec<String>,
     pub verify: Option<VerifyFindings>,
+    pub cdn: Option<CdnFindings>,
     pub missed_objectives: Vec<String>,
 }
 
@@ -92,6 +133,7 @@ impl ScenarioReport {
     pub fn is_sound(&self) -> bool {
         self.sources.iter().any(|source| source.requests > source.failed)
             && self.verify.as_ref().is_none_or(VerifyFindings::is_clean)
+            && self.cdn.as_ref().is_none_or(CdnFindings::is_clean)
     }
 }
 
@@ -109,15 +151,38 @@ impl fmt::Display for ScenarioReport {
                 writeln!(f, "{}: {} × {kind}: {}", source.name, error.count, error.first)?;
             }
         }
+
+        let line_bytes: u64 =
+            self.sources.iter().filter(|source| source.name == "logs").map(|logs| logs.raw_bytes).sum();
         for (role, RoleUsage { cpu_seconds, peak_mib }) in &self.usage {
-            writeln!(f, "{role}s: {cpu_seconds:.1} CPU s together, at most {peak_mib} MiB each")?;
+            write!(f, "{role}: {cpu_seconds:.1} CPU s")?;
+            if line_bytes > 0 {
+                write!(f, " ({:.1} for each GB of lines)", cpu_seconds / line_bytes as f64 * 1e9)?;
+            }
+            writeln!(f, ", at most {peak_mib} MiB in a process")?;
         }
-        self.memory.iter().try_for_each(|member| writeln!(f, "{member}"))?;
-        self.merges.iter().try_for_each(|merges| writeln!(f, "merges: {merges}"))?;
+        if let Some(server) = &self.server {
+            write!(f, "{server}")?;
+        }
+        for member in &self.memory {
+            writeln!(f, "{member}")?;
+        }
+        if let Some(merges) = self.merges {
+            writeln!(f, "merges: {merges}")?;
+        }
         if !self.killed.is_empty() {
             writeln!(f, "killed: {}", self.killed.join(", "))?;
         }
-        self.verify.iter().try_for_each(|findings| writeln!(f, "{findings}"))?;
-        self.missed_objectives.iter().try_for_each(|miss| writeln!(f, "missed {miss}"))
+
+        if let Some(findings) = &self.cdn {
+            write!(f, "{findings}")?;
+        }
+        if let Some(findings) = &self.verify {
+            writeln!(f, "{findings}")?;
+        }
+        for miss in &self.missed_objectives {
+            writeln!(f, "missed {miss}")?;
+        }
+        Ok(())
     }
 }

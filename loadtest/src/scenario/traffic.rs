@@ -2,14 +2,16 @@
 //! that stalls therefore cannot hide it by slowing down its clients.
 
 use super::args::ScenarioCommand;
-use super::profile::{RateShape, TrafficSource};
+use super::cdn::{CdnRun, count_packages, deliver_lines, search_planted};
+use super::profile::{RateShape, SourceKind, TrafficSource, dashboard};
 use super::summary::{SourceMeter, SourceSummary};
 use crate::args::TargetArgs;
-use crate::corpus::{BodyGenerator, BodyId};
+use crate::corpus::{BodyGenerator, BodyId, RunWorkload};
 use crate::seed::SeededRng;
 use crate::send::PushSender;
 use crate::state::{BodyOutcome, LaneRecord, SavedRun};
 use crate::verify::TargetReader;
+use anyhow::Context;
 use model::clock::unix_nanos;
 use reqwest::header::HeaderValue;
 use std::sync::Arc;
@@ -21,30 +23,40 @@ use tokio::time::{Instant, sleep_until};
 const MAX_PENDING_REQUESTS: usize = 2000;
 const QUERY_RANGE_SECONDS: i64 = 300;
 
-/// Returns the results of a source and what it pushed, once all of its requests have ended.
+/// Returns the results of a source once all of its requests have ended, and the bodies that it pushed with `corpus`.
 pub async fn run_source(
     source: &TrafficSource,
-    corpus: &Arc<BodyGenerator>,
+    corpus: Option<&Arc<BodyGenerator>>,
+    cdn_run: &Arc<CdnRun>,
     command: &ScenarioCommand,
-) -> anyhow::Result<(SourceSummary, SavedRun)> {
+) -> anyhow::Result<(SourceSummary, Option<SavedRun>)> {
     let give_up = if source.shape == RateShape::Noise { Duration::ZERO } else { command.target.give_up };
     let target = TargetArgs { give_up, ..command.target.clone() };
     let runner = SourceRunner { source, command, target, meter: Arc::default() };
-    let lanes = if source.is_query { runner.query().await.map(|()| Vec::new()) } else { runner.push(corpus).await }?;
-    Ok((runner.meter.summarize(source, command.period), SavedRun::new(source.workload.clone(), lanes)))
+    let mut pushed = None;
+    match &source.kind {
+        SourceKind::Pushes(workload) => {
+            let lanes = runner.push(workload, corpus.context("the source has no generator")?).await?;
+            pushed = Some(SavedRun::new(workload.clone(), lanes));
+        }
+        SourceKind::Dashboard(workload) => runner.query(workload).await?,
+        SourceKind::CdnLines => deliver_lines(&runner, cdn_run).await?,
+        SourceKind::PackageCounts => count_packages(&runner, cdn_run).await?,
+        SourceKind::PlantedSearches(id) => search_planted(&runner, cdn_run, *id).await?,
+    }
+    Ok((runner.meter.summarize(source, command.period), pushed))
 }
 
-struct SourceRunner<'a> {
-    source: &'a TrafficSource,
-    command: &'a ScenarioCommand,
-    target: TargetArgs,
-    meter: Arc<SourceMeter>,
+pub struct SourceRunner<'a> {
+    pub source: &'a TrafficSource,
+    pub command: &'a ScenarioCommand,
+    pub target: TargetArgs,
+    pub meter: Arc<SourceMeter>,
 }
 
 impl SourceRunner<'_> {
     /// The lanes of all tenants take turns.
-    async fn push(&self, corpus: &Arc<BodyGenerator>) -> anyhow::Result<Vec<LaneRecord>> {
-        let workload = &self.source.workload;
+    async fn push(&self, workload: &RunWorkload, corpus: &Arc<BodyGenerator>) -> anyhow::Result<Vec<LaneRecord>> {
         let counters = self.meter.attempts.clone();
         let sender =
             Arc::new(PushSender::new(corpus, &self.target, self.command.timeout, MAX_PENDING_REQUESTS, counters)?);
@@ -53,7 +65,7 @@ impl SourceRunner<'_> {
         let count = workload.tenants * corpus.lanes();
         let mut lanes: Vec<_> =
             (0..count).map(|n| LaneRecord::new(n % workload.tenants, n / workload.tenants)).collect();
-        let request = |number: usize| {
+        let request = |number: usize, _: f64| {
             let lane = &mut lanes[number % count as usize];
             let id = BodyId { tenant: lane.tenant, lane: lane.lane, number: lane.bases.len() as u32 };
             let base = corpus.next_base_time(unix_nanos(), lane.bases.last().copied());
@@ -68,18 +80,18 @@ impl SourceRunner<'_> {
                 }
             }
         };
-        let failures = self.send_on_schedule(self.source.rate / f64::from(corpus.rows(0)), request).await?;
+        let arrivals = self.random_arrivals(self.source.rate / f64::from(corpus.rows(0)));
+        let failures = self.send_on_schedule(arrivals, request).await?;
         for (number, outcome) in failures {
             lanes[number % count as usize].outcomes[number / count as usize] = outcome;
         }
         Ok(lanes)
     }
 
-    async fn query(&self) -> anyhow::Result<()> {
-        let reader = Arc::new(TargetReader::new(&self.target, self.command.timeout, self.meter.attempts.clone())?);
-        let workload = &self.source.workload;
-        let (path, panels) = self.source.dashboard(&self.target.query_prefix);
-        let request = |number: usize| {
+    async fn query(&self, workload: &RunWorkload) -> anyhow::Result<()> {
+        let reader = Arc::new(self.reader()?);
+        let (path, panels) = dashboard(workload, &self.target.query_prefix);
+        let request = |number: usize, _: f64| {
             let reader = reader.clone();
             let path = path.clone();
             let now = unix_nanos() / 1_000_000_000;
@@ -92,22 +104,36 @@ impl SourceRunner<'_> {
             ];
             async move { reader.get(&tenant, &path, &parameters).await.map(drop).map_err(drop) }
         };
-        self.send_on_schedule(self.source.rate, request).await.map(drop)
+        self.send_on_schedule(self.random_arrivals(self.source.rate), request).await.map(drop)
     }
 
-    /// Calls `request` with consecutive numbers, and runs each result as a task. Returns the failures.
-    async fn send_on_schedule<E: Send + 'static, F: Future<Output = Result<(), E>> + Send + 'static>(
+    pub fn reader(&self) -> anyhow::Result<TargetReader> {
+        TargetReader::new(&self.target, self.command.timeout, self.meter.attempts.clone())
+    }
+
+    /// The requests of the whole run at this rate, with `--scale`.
+    pub fn mean_requests(&self, per_second: f64) -> f64 {
+        per_second * self.command.scale * self.command.period.as_secs_f64()
+    }
+
+    fn random_arrivals(&self, per_second: f64) -> impl Iterator<Item = f64> + use<> {
+        let seeds: Vec<u64> = self.source.name.bytes().map(u64::from).chain([self.command.seed]).collect();
+        arrivals(self.mean_requests(per_second), self.source.shape, SeededRng::new(&seeds))
+    }
+
+    /// Calls `request` at each arrival, which is a fraction of the run, with consecutive numbers and that fraction. Runs
+    /// each result as a task. Returns the failures.
+    pub async fn send_on_schedule<E: Send + 'static, F: Future<Output = Result<(), E>> + Send + 'static>(
         &self,
-        per_second: f64,
-        mut request: impl FnMut(usize) -> F,
+        arrivals: impl Iterator<Item = f64>,
+        mut request: impl FnMut(usize, f64) -> F,
     ) -> anyhow::Result<Vec<E>> {
-        let ScenarioCommand { period, scale, seed, .. } = *self.command;
-        let seeds: Vec<u64> = self.source.name.bytes().map(u64::from).chain([seed]).collect();
+        let period = self.command.period;
         let start = Instant::now();
         let mut pending = JoinSet::<Option<E>>::new();
         let mut failures = Vec::new();
         let mut sent = 0;
-        for progress in arrivals(per_second * scale * period.as_secs_f64(), self.source.shape, SeededRng::new(&seeds)) {
+        for progress in arrivals {
             let due = start + period.mul_f64(progress);
             sleep_until(due).await;
             while let Some(ended) = pending.try_join_next() {
@@ -118,7 +144,7 @@ impl SourceRunner<'_> {
                 self.meter.record(progress, None);
                 continue;
             }
-            let response = request(sent);
+            let response = request(sent, progress);
             let meter = self.meter.clone();
             sent += 1;
             pending.spawn(async move {

@@ -30,6 +30,11 @@ impl RoleUsage {
     }
 }
 
+/// The CPU time of processes, given by name and id. Those that have ended count as zero.
+pub fn total_cpu_seconds(processes: &[(String, u32)]) -> f64 {
+    processes.iter().filter_map(|(_, pid)| RoleUsage::of_process(*pid)).map(|usage| usage.cpu_seconds).sum()
+}
+
 /// Reads a size in the status of a process.
 pub fn status_mib(pid: u32, field: &str) -> Option<u64> {
     let status = read_to_string(format!("/proc/{pid}/status")).ok()?;

@@ -1,5 +1,6 @@
 //! Tests the load generator with a store that can lose, duplicate or change a row, or become unavailable.
 
+mod cdn;
 mod corpus;
 mod store;
 

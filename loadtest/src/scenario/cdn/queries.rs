@@ -1,0 +1,130 @@
+//! The queries of a package index's people. They are rare, so they come at even intervals and not at random.
+
+use super::{CdnRun, TENANT, unix_seconds};
+use crate::counters::LoadCounters;
+use crate::pypi::COUNTED_PACKAGE;
+use crate::pypi::formats::{DOWNLOAD_PARSER, LineFormat};
+use crate::pypi::planted::{PlantedId, PlantedInstallation};
+use crate::scenario::traffic::SourceRunner;
+use crate::seed::mix_bits;
+use crate::verify::TargetReader;
+use serde_json::Value;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+const COUNTED_SECONDS: i64 = 300;
+/// Even a short run asks for the newest and an older installation, and sends both kinds of counts.
+const MIN_QUERIES: f64 = 2.0;
+
+struct PlantedSearch {
+    id: PlantedId,
+    reader: TargetReader,
+    counters: Arc<LoadCounters>,
+    run: Arc<CdnRun>,
+    give_up: Duration,
+}
+
+/// Selects the downloads of the counted package, with the label `version`.
+pub fn counted_downloads(run: &CdnRun) -> String {
+    let downloads = run.stream(LineFormat::Downloads);
+    format!(r#"{downloads} |= "|{COUNTED_PACKAGE}|" {DOWNLOAD_PARSER} | project="{COUNTED_PACKAGE}""#)
+}
+
+/// Asks in turn for one package by version and for the top packages, both over the last five minutes.
+pub async fn count_packages(runner: &SourceRunner<'_>, run: &CdnRun) -> anyhow::Result<()> {
+    let reader = Arc::new(runner.reader()?);
+    let by_version = format!("sum by (version) (count_over_time({} [1m]))", counted_downloads(run));
+    let downloads = run.stream(LineFormat::Downloads);
+    let top =
+        format!("topk(100, sum by (project) (count_over_time({downloads} {DOWNLOAD_PARSER} [{COUNTED_SECONDS}s])))");
+
+    let request = |number: usize, _: f64| {
+        let reader = Arc::clone(&reader);
+        let now = unix_seconds();
+        let mut path = "/loki/api/v1/query";
+        let mut parameters = vec![("query", top.clone()), ("time", now.to_string())];
+        if number.is_multiple_of(2) {
+            path = "/loki/api/v1/query_range";
+            let start = (now - COUNTED_SECONDS + 60).to_string();
+            parameters =
+                vec![("query", by_version.clone()), ("start", start), ("end", now.to_string()), ("step", "60".into())];
+        }
+        async move { reader.get(TENANT, path, &parameters).await.map(drop).map_err(drop) }
+    };
+    runner.send_on_schedule(even_arrivals(runner, 0.5), request).await?;
+    Ok(())
+}
+
+/// Searches the whole run for planted ids: in turn for the newest, and for any one.
+pub async fn search_planted(runner: &SourceRunner<'_>, run: &Arc<CdnRun>, id: PlantedId) -> anyhow::Result<()> {
+    let search = Arc::new(PlantedSearch {
+        id,
+        reader: runner.reader()?,
+        counters: runner.meter.attempts.clone(),
+        run: Arc::clone(run),
+        give_up: runner.target.give_up,
+    });
+    let phase = match id {
+        PlantedId::FileHash => 0.3,
+        PlantedId::ShortName => 0.6,
+        PlantedId::Address => 0.9,
+    };
+    let request = |number: usize, _: f64| Arc::clone(&search).search_once(number);
+    runner.send_on_schedule(even_arrivals(runner, phase), request).await?;
+    Ok(())
+}
+
+/// Fractions of the run. `phase` is the place of each within its interval, from 0 to 1.
+fn even_arrivals(runner: &SourceRunner<'_>, phase: f64) -> impl Iterator<Item = f64> + use<> {
+    let count = runner.mean_requests(runner.source.rate).round().max(MIN_QUERIES);
+    (0..count as u64).map(move |number| (number as f64 + phase) / count)
+}
+
+impl PlantedSearch {
+    async fn search_once(self: Arc<Self>, number: usize) -> Result<(), ()> {
+        let Some(planted) = self.choose_installation(number).await else {
+            self.counters.count_error("nothing to find", "no planted line was acknowledged");
+            return Err(());
+        };
+        let text = PlantedInstallation::new(planted).searched_text(self.id);
+        let parameters = [
+            ("query", format!(r#"{} |= "{text}""#, self.run.all_streams())),
+            ("start", self.run.start_unix_seconds.to_string()),
+            ("end", (unix_seconds() + 1).to_string()),
+        ];
+        let answer = self.reader.get(TENANT, "/loki/api/v1/query_range", &parameters).await.map_err(drop)?;
+
+        let lines = parse_lines(&answer);
+        let expected = self.id.line_count();
+        if lines.len() == expected && lines.iter().all(|line| line.contains(&text)) {
+            self.run.right_searches.fetch_add(1, Relaxed);
+            return Ok(());
+        }
+        self.run.wrong_searches.fetch_add(1, Relaxed);
+        self.counters.count_error("wrong answer", &format!("{text} is in {expected} lines; found {lines:?}"));
+        Err(())
+    }
+
+    /// Waits until there is one.
+    async fn choose_installation(&self, number: usize) -> Option<u32> {
+        let mut receiver = self.run.planted.subscribe();
+        let planted = tokio::time::timeout(self.give_up, receiver.wait_for(|all| !all.is_empty())).await.ok()?.ok()?;
+        if number.is_multiple_of(2) {
+            return planted.last().copied();
+        }
+        Some(planted[mix_bits(number as u64) as usize % planted.len()])
+    }
+}
+
+/// An answer that is no list of streams has no lines.
+fn parse_lines(answer: &[u8]) -> Vec<String> {
+    let answer: Value = serde_json::from_slice(answer).unwrap_or_default();
+    let mut lines = Vec::new();
+    for stream in answer["data"]["result"].as_array().into_iter().flatten() {
+        for entry in stream["values"].as_array().into_iter().flatten() {
+            lines.push(entry[1].as_str().unwrap_or_default().to_owned());
+        }
+    }
+    lines
+}
