@@ -40,6 +40,10 @@ class Corpus:
         for file in self._body_files():
             repeat_for_tenants(file, tenants)
 
+    def generate_pypi(self, mb: int) -> None:
+        """Writes the lines of a package index. Their signal is `logs`."""
+        self._run_loadtest("pypi", "--out", self.folder, f"--mb={mb}")
+
     def manifest(self) -> dict[str, Any]:
         """Returns the number of rows, their bytes, and the time of the first and last one in Unix seconds."""
         if not self.exists():

@@ -11,20 +11,19 @@ import argparse
 import json
 import re
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
 import urllib.error
 import urllib.parse
 from collections import Counter
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+from distant_store import DistantStore, Figures, serve_folder
 from logs.insights import ALL_STREAMS
 from logs.scale_bucket import Json, ScaleBucket, read_metric
 from logs.scale_data import DAY, PACKAGE, RARE_WORD, add_stand_in, fill_bucket
@@ -35,7 +34,6 @@ COUNT_STEP = 1800
 MAX_DELETE_SECONDS = 3600
 UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
-Figures = dict[str, float]
 DECIMALS = {"GETs": 0, "MB": 1, "CPU s": 2, "s": 2, "peak MiB": 0}
 SEARCH_GOAL: Figures = {"GETs": 1000, "MB": 200, "CPU s": 2, "s": 1}
 HOME_GOAL: Figures = {"GETs": 300, "CPU s": 1}
@@ -103,43 +101,6 @@ class CheckedRequests:
             if minute >= end - DAY:
                 excess.subtract({(service, (minute // COUNT_STEP + 1) * COUNT_STEP): count for service, count in counts.items()})
         require_equal(f"excess in counts by {label}", {key: count for key, count in excess.items() if count}, {})
-
-
-class DistantStore:
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
-        assert process.stdin and process.stdout
-        self.input = process.stdin
-        self.output = process.stdout
-        url, name, key, secret = self.output.readline().split()
-        options = {"endpoint": url, "region": "local", "allow_http": "true", "access_key_id": key, "secret_access_key": secret}
-        self.settings = {"url": f"s3://{name}", "options": options}
-
-    def take_reads(self) -> Figures:
-        """Returns the reads since the last call. Waits until they have ended, so that reads ahead count too."""
-        reads = {"GETs": 0.0, "MB": 0.0}
-        while True:
-            time.sleep(0.5)
-            print(file=self.input, flush=True)
-            requests, size = map(int, self.output.readline().split())
-            if not requests:
-                return reads
-            reads["GETs"] += requests
-            reads["MB"] += size / 1e6
-
-    def measure(self, server: Server, action: Callable[[], object]) -> Figures:
-        cpu = server.cpu()
-        begun = time.monotonic()
-        action()
-        return {"s": time.monotonic() - begun, "CPU s": server.cpu() - cpu, **self.take_reads(), "peak MiB": server.memory("VmHWM")}
-
-
-@contextmanager
-def serve(bucket: ScaleBucket, latency: int) -> Iterator[DistantStore]:
-    """The server keeps changes in memory, so the folder stays as it is."""
-    bucket.forget_installation()
-    command = [str(bucket.programs / "s3-far-away"), f"--latency={latency}", f"--objects={bucket.objects}"]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
-        yield DistantStore(process)
 
 
 def print_row(title: str, figures: Figures, remark: str = "") -> None:
@@ -237,12 +198,12 @@ def describe_objects(catalog: Json) -> None:
 
 
 def print_costs(costs: Figures, medians: dict[str, Figures], catalog: Json) -> None:
-    derived = costs["INDEX_BYTES_PER_GB"] + costs["ROLLUP_BYTES_PER_GB"]
-    print(f"derived objects are {derived / (derived + costs['BUCKET_BYTES.logs']):.1%} of the stored bytes of real blocks")
+    derived = costs["INDEX_BYTES_PER_GB"] + costs["bytes of rollups"]
+    print(f"derived objects are {derived / (derived + costs['bytes of blocks']):.1%} of the stored bytes of real blocks")
     indexes = sum(entry["kind"] == "index2" for entry in catalog["derived"].values())
     of_queries = {"SEARCH_CPU_SECONDS_PER_INDEX": medians["a UUID, all days"]["CPU s"] / max(indexes, 1),
                   "HOME_CPU_SECONDS": medians["Home, last hour"]["CPU s"]}
-    print("costs for `ouro plan`; those of the compactor and the bucket are for a GB of real lines:")
+    print("costs, in capitals for `ouro plan`; those of the compactor and the bucket are for a GB of real lines:")
     for name, value in (costs | of_queries).items():
         print(f"  {name} = {value:.3g}")
 
@@ -268,7 +229,8 @@ def main() -> None:
 
         print(f"\n| Request | {' | '.join(DECIMALS)} | |\n|{'---|' * (len(DECIMALS) + 2)}")
         requests = CheckedRequests(data)
-        with serve(bucket, args.latency) as store:
+        bucket.forget_installation()
+        with serve_folder(bucket.programs / "s3-far-away", bucket.objects, args.latency) as store:
             medians, meets_goals = measure_queries(bucket, store, requests, args.runs)
             meets_goals &= measure_deletes(bucket, store, requests)
         print_costs(data["costs"], medians, catalog)

@@ -109,7 +109,7 @@ def add_stand_in(bucket: ScaleBucket, data: Json, days: float) -> Json:
 
 
 def compact_and_measure(bucket: ScaleBucket, gb: float) -> dict[str, float]:
-    """Returns the costs, by their names in `ouro plan`."""
+    """Returns the costs of a GB. `ouro plan` has a constant for each name in capitals."""
     merge_cpu = bucket.merge_segments()
     if bucket.read_catalog()["segments"]:
         merge_cpu += bucket.merge_segments(window="1ms")
@@ -118,10 +118,10 @@ def compact_and_measure(bucket: ScaleBucket, gb: float) -> dict[str, float]:
     catalog = bucket.read_catalog()
     if catalog["segments"] or not catalog["blocks"]:
         raise LoadtestError("the compactor has not merged all segments")
-    totals = {"MERGE_CPU_SECONDS.logs": merge_cpu, "DERIVE_CPU_SECONDS_PER_GB": derive_cpu}
-    totals["BUCKET_BYTES.logs"] = sum(block["bytes"] for block in catalog["blocks"].values())
-    for name, kind in (("INDEX", "index2"), ("ROLLUP", "rollup3")):
-        totals[f"{name}_BYTES_PER_GB"] = sum(entry["bytes"] for entry in catalog["derived"].values() if entry["kind"] == kind)
+    totals = {"CPU s of merges": merge_cpu, "CPU s of derived objects": derive_cpu}
+    totals["bytes of blocks"] = sum(block["bytes"] for block in catalog["blocks"].values())
+    for name, kind in (("INDEX_BYTES_PER_GB", "index2"), ("bytes of rollups", "rollup3")):
+        totals[name] = sum(entry["bytes"] for entry in catalog["derived"].values() if entry["kind"] == kind)
     return {name: total / gb for name, total in totals.items()}
 
 
