@@ -1,4 +1,4 @@
-# 5 billion requests a day in three zones, as `ouro plan --requests-per-day 5e9 --retention 30d` sizes its logs.
+# 5 billion requests a day in three zones, with room above `ouro plan --requests-per-day 5e9 --retention 30d`.
 # Set objects.url and ingester.zones. `loadtest run pypi` is its load.
 access: {mode: tokens}
 limits:

@@ -8,7 +8,7 @@ mod estimate;
 pub use args::PlanArgs;
 
 use crate::output::table::format_table;
-use estimate::{CapacityPlan, ServiceSize};
+use estimate::{CapacityPlan, LifeCpuSeconds, ServiceSize};
 use model::ByteSize;
 
 /// About what the default of `ingester.control_size` holds.
@@ -21,11 +21,17 @@ pub fn print_plan(args: &PlanArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     println!(
-        "{:.0} lines/s on average, {} a day; sized for {} times that, and {} series\n",
+        "{:.0} lines/s on average, {} a day; sized for {} times that, and {} series",
         plan.lines_per_second,
         ByteSize(plan.raw_bytes_per_day),
         args.peak,
         args.series
+    );
+    let LifeCpuSeconds { distributors, ingesters, compactors } = plan.life_cpu_seconds_per_gb;
+    println!(
+        "the whole life of a GB: {:.0} CPU s; {distributors:.0} in distributors, {ingesters:.0} in ingesters, \
+         {compactors:.0} in compactors\n",
+        distributors + ingesters + compactors
     );
     let services: Vec<_> = plan.services.iter().map(service_row).collect();
     println!("{}", format_table(&["service", "replicas", "cores each", "memory GiB", "disk GiB"], &services));

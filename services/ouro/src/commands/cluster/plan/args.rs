@@ -38,7 +38,7 @@ pub struct PlanArgs {
     #[arg(long, default_value = "1h", value_parser = parse_period)]
     pub store_outage: Duration,
     /// The setting distributor.compression.
-    #[arg(long, default_value = "snappy")]
+    #[arg(long, default_value = "zstd")]
     pub compression: PlannedCompression,
     /// Print JSON.
     #[arg(long)]

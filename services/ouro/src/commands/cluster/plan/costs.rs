@@ -14,20 +14,37 @@ pub struct WriteCosts {
     pub journal_bytes: RowCost,
 }
 
-// Measured; loadtest/README.md names the command for each.
-pub const SNAPPY_WRITES: WriteCosts = WriteCosts {
-    distributor_cpu_seconds: RowCost { logs: 9.6, metrics: 3.3 },
-    journal_bytes: RowCost { logs: 286e6, metrics: 40e6 },
-};
+// The life of a package index's lines in one process. `loadtest/benchmark/life.py` prints each by its name.
+/// Ingest and flush, indexes and rollups, merges, and one scrub.
+pub const LIFE_CPU_SECONDS_PER_GB: f64 = 39.0;
+/// The part of it up to the flush. The rest is the work of compactors.
+pub const INGEST_CPU_SECONDS_PER_GB: f64 = 13.0;
+/// Blocks with their indexes and rollups.
+pub const STORED_BYTES_PER_RAW_BYTE: f64 = 0.087;
+
+/// What a cluster in three zones sends between them for lines, with the default of `distributor.compression`. It is an
+/// ingester's `ouro_journal_entry_bytes_total` for each raw byte, times `ZONE_CROSSINGS`.
+pub const ZONE_BYTES_PER_RAW_BYTE: f64 = 0.38;
+/// The same with `snappy`.
+const SNAPPY_ZONE_BYTES_PER_RAW_BYTE: f64 = 0.76;
+/// Two of three pushes reach a leader in another zone, and each goes to two followers.
+pub const ZONE_CROSSINGS: f64 = 2.0 / 3.0 + 2.0;
+
+// Measured in a cluster, where ingest costs more than in one process. loadtest/README.md names the command for each.
 pub const ZSTD_WRITES: WriteCosts = WriteCosts {
     distributor_cpu_seconds: RowCost { logs: 12.0, metrics: 3.3 },
-    journal_bytes: RowCost { logs: 147e6, metrics: 12e6 },
+    journal_bytes: RowCost { logs: ZONE_BYTES_PER_RAW_BYTE * 1e9 / ZONE_CROSSINGS, metrics: 12e6 },
+};
+pub const SNAPPY_WRITES: WriteCosts = WriteCosts {
+    distributor_cpu_seconds: RowCost { logs: 9.6, metrics: 3.3 },
+    journal_bytes: RowCost { logs: SNAPPY_ZONE_BYTES_PER_RAW_BYTE * 1e9 / ZONE_CROSSINGS, metrics: 40e6 },
 };
 /// All three replicas together, with the flush.
 pub const INGESTER_CPU_SECONDS: RowCost = RowCost { logs: 22.3, metrics: 5.3 };
-pub const MERGE_CPU_SECONDS: RowCost = RowCost { logs: 7.5, metrics: 0.057 };
+
+pub const MERGE_CPU_SECONDS_PER_MILLION_SAMPLES: f64 = 0.057;
 pub const PARSE_CPU_SECONDS_PER_GB: f64 = 0.64;
-pub const BUCKET_BYTES: RowCost = RowCost { logs: 54e6, metrics: 0.9e6 };
+pub const BUCKET_BYTES: RowCost = RowCost { logs: STORED_BYTES_PER_RAW_BYTE * 1e9, metrics: 0.9e6 };
 pub const MEMORY_BYTES_PER_SERIES: f64 = 500.0;
 
 /// In each ingester, querier and compactor.
@@ -39,10 +56,8 @@ pub const IDLE_WRITES_PER_DAY: f64 = 6500.0;
 pub const IDLE_READS_PER_DAY: f64 = 3000.0;
 
 // Measured by `loadtest/logs/scale.py --days 7`, which prints each by its name.
-/// One pass over the lines, for both kinds of derived objects.
-pub const DERIVE_CPU_SECONDS_PER_GB: f64 = 17.2;
+/// It decides how many indexes a search opens.
 pub const INDEX_BYTES_PER_GB: f64 = 10.1e6;
-pub const ROLLUP_BYTES_PER_GB: f64 = 0.9e6;
 /// A search for an id, with cold caches.
 pub const SEARCH_CPU_SECONDS_PER_INDEX: f64 = 0.006;
 /// The home page of a tenant with `BENCHMARK_GB_PER_DAY`.

@@ -3,9 +3,10 @@
 use super::args::{PlanArgs, PlannedCompression};
 use super::bucket_traffic::{BucketLoad, BucketTraffic};
 use super::costs::{
-    BENCHMARK_GB_PER_DAY, BUCKET_BYTES, CATALOG_BYTES_PER_BLOCK, DERIVE_CPU_SECONDS_PER_GB, HOME_CPU_SECONDS,
-    INDEX_BYTES_PER_GB, INGESTER_CPU_SECONDS, MEMORY_BYTES_PER_SERIES, MERGE_CPU_SECONDS, PARSE_CPU_SECONDS_PER_GB,
-    ROLLUP_BYTES_PER_GB, RowCost, SEARCH_CPU_SECONDS_PER_INDEX, SNAPPY_WRITES, WriteCosts, ZSTD_WRITES,
+    BENCHMARK_GB_PER_DAY, BUCKET_BYTES, CATALOG_BYTES_PER_BLOCK, HOME_CPU_SECONDS, INDEX_BYTES_PER_GB,
+    INGEST_CPU_SECONDS_PER_GB, INGESTER_CPU_SECONDS, LIFE_CPU_SECONDS_PER_GB, MEMORY_BYTES_PER_SERIES,
+    MERGE_CPU_SECONDS_PER_MILLION_SAMPLES, PARSE_CPU_SECONDS_PER_GB, RowCost, SEARCH_CPU_SECONDS_PER_INDEX,
+    SNAPPY_WRITES, WriteCosts, ZONE_CROSSINGS, ZSTD_WRITES,
 };
 use model::Role;
 use serde::Serialize;
@@ -18,16 +19,15 @@ const MAX_CORES_PER_POD: f64 = 4.0;
 const MAX_SERIES_PER_INGESTER: f64 = 5e6;
 const MAX_SHARD_GB_PER_SECOND: f64 = 0.01;
 const ZONES: f64 = 3.0;
-/// Two of three pushes reach a leader in another zone, and each goes to two followers.
-const ZONE_CROSSINGS: f64 = 2.0 / 3.0 + 2.0;
 /// The upper bound. Large tenants need fewer.
 const MERGES_PER_ROW: f64 = 3.0;
+/// All that happens to a row after its flush.
+const COMPACTOR_CPU_SECONDS: RowCost = RowCost {
+    logs: LIFE_CPU_SECONDS_PER_GB - INGEST_CPU_SECONDS_PER_GB,
+    metrics: MERGE_CPU_SECONDS_PER_MILLION_SAMPLES * MERGES_PER_ROW,
+};
 
 // From the default settings.
-/// A line is read in its segment, and in its last block.
-const DERIVE_PASSES: f64 = 2.0;
-/// `compactor.derive_bytes`.
-const MIN_DERIVED_BYTES_PER_DAY: f64 = 0.25 * GIB;
 /// `compactor.block_bytes`.
 const BLOCK_GB: f64 = 2.0 * GIB / 1e9;
 /// `ingester.flush.bytes`.
@@ -51,6 +51,7 @@ const GIB: f64 = (1 << 30) as f64;
 pub struct CapacityPlan {
     pub lines_per_second: f64,
     pub raw_bytes_per_day: u64,
+    pub life_cpu_seconds_per_gb: LifeCpuSeconds,
     pub services: Vec<ServiceSize>,
     pub log_shards: u32,
     pub bucket_bytes: u64,
@@ -58,6 +59,14 @@ pub struct CapacityPlan {
     pub blocks: u64,
     pub monthly_costs: BTreeMap<&'static str, f64>,
     pub monthly_total: f64,
+}
+
+/// What the services spend on a GB of lines over its whole life, without queries.
+#[derive(Debug, Serialize)]
+pub struct LifeCpuSeconds {
+    pub distributors: f64,
+    pub ingesters: f64,
+    pub compactors: f64,
 }
 
 /// The number of pods, and what each needs.
@@ -89,19 +98,6 @@ struct StoredLogs {
 }
 
 impl StoredLogs {
-    /// The lines that get derived objects.
-    fn derived_gb_per_day(&self) -> f64 {
-        if self.gb_per_day * BUCKET_BYTES.logs < MIN_DERIVED_BYTES_PER_DAY { 0.0 } else { self.gb_per_day }
-    }
-
-    fn derived_bytes(&self) -> f64 {
-        self.derived_gb_per_day() * self.days * (INDEX_BYTES_PER_GB + ROLLUP_BYTES_PER_GB)
-    }
-
-    fn derive_cores(&self) -> f64 {
-        self.derived_gb_per_day() / DAY_SECONDS * DERIVE_CPU_SECONDS_PER_GB * DERIVE_PASSES
-    }
-
     fn blocks(&self) -> f64 {
         self.gb_per_day * self.days / BLOCK_GB
     }
@@ -126,9 +122,9 @@ impl CapacityPlan {
             StoredLogs { gb_per_day: mean.log_gb * DAY_SECONDS, days: args.retention.as_secs_f64() / DAY_SECONDS };
 
         let query_cores = peak.log_gb * args.reads_per_line * PARSE_CPU_SECONDS_PER_GB + stored.lookup_cores(args);
-        let compactor_cores = mean.per_second(MERGE_CPU_SECONDS) * MERGES_PER_ROW + stored.derive_cores();
-        // A compactor builds indexes on one thread.
-        let min_compactors = stored.derive_cores() / TARGET_UTILIZATION;
+        let compactor_cores = mean.per_second(COMPACTOR_CPU_SECONDS);
+        // Each job of a compactor runs on one thread, so more cores would not help.
+        let min_compactors = compactor_cores / TARGET_UTILIZATION;
         let writes = match args.compression {
             PlannedCompression::Snappy => SNAPPY_WRITES,
             PlannedCompression::Zstd => ZSTD_WRITES,
@@ -141,7 +137,7 @@ impl CapacityPlan {
             ServiceSize::new(Role::Ruler, 0.0, 1.0),
         ];
 
-        let bucket_bytes = mean.per_second(BUCKET_BYTES) * args.retention.as_secs_f64() + stored.derived_bytes();
+        let bucket_bytes = mean.per_second(BUCKET_BYTES) * args.retention.as_secs_f64();
         let log_shards = round_up(peak.log_gb / MAX_SHARD_GB_PER_SECOND, 4.0);
         let bucket_traffic = estimate_bucket_traffic(&mean, &stored, bucket_bytes, log_shards);
         let request_cost_per_day = bucket_traffic.writes_per_day as f64 / 1000.0 * args.prices.write_price
@@ -163,6 +159,11 @@ impl CapacityPlan {
         CapacityPlan {
             lines_per_second,
             raw_bytes_per_day: (mean.log_gb * 1e9 * DAY_SECONDS) as u64,
+            life_cpu_seconds_per_gb: LifeCpuSeconds {
+                distributors: writes.distributor_cpu_seconds.logs,
+                ingesters: INGESTER_CPU_SECONDS.logs,
+                compactors: COMPACTOR_CPU_SECONDS.logs,
+            },
             services,
             log_shards: log_shards as u32,
             bucket_bytes: bucket_bytes as u64,
@@ -221,14 +222,13 @@ fn estimate_bucket_traffic(
     log_shards: f64,
 ) -> BucketTraffic {
     let flushed_bytes = mean.per_second(BUCKET_BYTES) * DAY_SECONDS;
-    let derived_bytes = stored.derived_bytes() / stored.days;
     let segments = (stored.gb_per_day / SEGMENT_GB).max(log_shards * MIN_FLUSHES_PER_DAY);
     let blocks = stored.gb_per_day / BLOCK_GB;
     BucketTraffic::new(&BucketLoad {
         stored_bytes,
         // Each day leaves at least one block.
         stored_objects: stored.blocks().max(stored.days),
-        written_bytes_per_day: flushed_bytes * (1.0 + MERGES_PER_ROW) + derived_bytes * DERIVE_PASSES,
+        written_bytes_per_day: flushed_bytes * (1.0 + MERGES_PER_ROW),
         written_objects_per_day: segments + blocks * MERGES_PER_ROW,
     })
 }
@@ -241,6 +241,7 @@ fn round_up(value: f64, step: f64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::commands::cluster::plan::costs::ZONE_BYTES_PER_RAW_BYTE;
     use clap::Parser;
 
     fn plan(flags: &str) -> Option<CapacityPlan> {
@@ -250,8 +251,7 @@ mod tests {
 
     #[test]
     fn plans_grow_with_the_load_and_fill_all_zones() {
-        let plans =
-            ["0", "5e9 --compression zstd", "5e9", "5e9 --series 2e7", "5e11"].map(|flags| plan(flags).expect("valid"));
+        let plans = ["0", "5e9", "5e9 --series 2e7", "5e11"].map(|flags| plan(flags).expect("valid"));
         assert!(plans.is_sorted_by(|a, b| a.monthly_total < b.monthly_total));
         for plan in plans {
             assert!(plan.services.iter().all(|size| size.replicas >= 1.0 && size.cores <= MAX_CORES_PER_POD));
@@ -274,9 +274,22 @@ mod tests {
     }
 
     #[test]
-    fn each_busy_thread_for_indexes_has_a_compactor() {
-        let compactors = ["1e6", "5e9"].map(|load| plan(load).expect("valid").services[3].replicas);
-        assert_eq!(compactors, [1.0, 3.0]);
+    fn compactors_are_sized_for_the_life_after_the_flush() {
+        assert_eq!(plan("1e6").expect("valid").services[3].replicas, 1.0);
+        // A GB a second.
+        let plan = plan("8.64e10 --line-bytes 1000 --series 0").expect("valid");
+        let busy_threads = LIFE_CPU_SECONDS_PER_GB - INGEST_CPU_SECONDS_PER_GB;
+        assert!((plan.services[3].replicas - busy_threads / TARGET_UTILIZATION).abs() <= 1.0);
+    }
+
+    #[test]
+    fn traffic_between_zones_follows_the_compression() {
+        let bytes_per_raw_byte = |flags: &str| {
+            let plan = plan(&format!("5e9 --series 0 --traffic-price 1{flags}")).expect("valid");
+            plan.monthly_costs["traffic between zones"] * GIB / MONTH_DAYS / plan.raw_bytes_per_day as f64
+        };
+        assert!((bytes_per_raw_byte("") - ZONE_BYTES_PER_RAW_BYTE).abs() < 1e-6);
+        assert!(bytes_per_raw_byte(" --compression snappy") > 1.5 * ZONE_BYTES_PER_RAW_BYTE);
     }
 
     #[test]
