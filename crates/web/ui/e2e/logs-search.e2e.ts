@@ -54,6 +54,17 @@ test("a filter in another spelling is offered", async () => {
   await pollStatus(page).toEqual(["20 lines"]);
 });
 
+test("a search that reads every line offers whole words, which the address keeps", async () => {
+  const page = await openPage(urlOf("logs", { search: "25" }));
+  await page.getByText("This search has to read every line.").waitFor();
+  await checkAccessibility(page);
+  await page.getByRole("button", { name: "Search whole words, which is faster" }).click();
+  await pollQuery(page).toBe(`${ALL} | search words "25"`);
+  await page.reload();
+  await page.getByRole("button", { name: "Whole words", exact: true, pressed: true }).click();
+  await pollQuery(page).toBe(`${ALL} | search "25"`);
+});
+
 test("filters find fields in any format, and structured lines show their message first", async () => {
   const json = (status: number) =>
     JSON.stringify({ level: "error", pid: 7, method: "GET", path: "/cart", status, err: "no rows", msg: "panic" });

@@ -14,6 +14,7 @@ import { CLASSIFY_STAGE, isClassifiedField } from "./classified";
 import { summarizeFields } from "./fields";
 import { exactRange } from "./line";
 import { isFilterStage, joinQuery, type LogQuery, selectsStreams, unquote } from "./query";
+import { SEARCH_STAGE } from "./search";
 import { shortText } from "./spans";
 
 const SAMPLE_LINES = 100;
@@ -42,7 +43,7 @@ async function whyNoStreams({ matchers }: LogQuery, range: Interval, signal: Abo
 /** Looks at some of the lines that reach the stage. */
 async function whyNoLines(before: LogQuery, stage: string, range: Interval, signal: AbortSignal): Promise<string> {
   if (stage.startsWith("|=")) return "No line contains this text. Upper and lower case count.";
-  if (/^\|\s*search\s*["`-]/i.test(stage)) return "No line matches all of these terms, in its text or its metadata.";
+  if (SEARCH_STAGE.test(stage)) return "No line matches all of these terms, in its text or its metadata.";
   const [, name, value] = COMPARISON.exec(stage) ?? [];
   if (isClassifiedField(name) && !before.stages.includes(CLASSIFY_STAGE)) {
     return `Put ${CLASSIFY_STAGE} before this filter. That stage adds ${name}.`;

@@ -12,6 +12,7 @@ import { setParams, useParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { refresh, useTimeRange } from "../shell/timeRange";
 import { fetchMaxLimit } from "./api";
+import { FullScanHint } from "./FullScanHint";
 import { SERVICE_LABEL } from "./line";
 import { LogResults } from "./LogResults";
 import { MetricResult } from "./MetricResult";
@@ -37,18 +38,25 @@ export function LogsPage() {
   const { defaultQuery, isKnown } = useDefaultQuery();
   const text = queryOfTyped(params.get("query") ?? "", defaultQuery) || defaultQuery;
   const query = useMemo(() => splitQuery(text), [text]);
+  const search = query ? findSearch(query) : undefined;
+  // The query says it, so saved searches keep it. The parameter holds it while there are no words.
+  const isWholeWords = search?.isWholeWords ?? params.has("words");
   const [showsSearches, setShowsSearches] = useState(false);
 
-  function show(next: string, options?: { replace: boolean }) {
+  function show(next: string, { replace = false, wholeWords = isWholeWords } = {}) {
     rememberQuery(session, next);
-    if (next === text && !options) refresh();
-    else setParams({ query: next || null, search: null, ...NOT_AROUND }, options);
+    if (next === text && wholeWords === isWholeWords && !replace) refresh();
+    else setParams({ query: next || null, search: null, words: wholeWords ? 1 : null, ...NOT_AROUND }, { replace });
+  }
+
+  function showSearch(typed: string, wholeWords: boolean) {
+    show(searchIn(text, typed, wholeWords) ?? searchIn(defaultQuery, typed, wholeWords)!, { wholeWords });
   }
 
   // Other pages, and a paste, hand over their words in the parameter `search`.
   const handedOver = params.get("search");
   useLayoutEffect(() => {
-    if (handedOver !== null && isKnown) show(queryOfTyped(handedOver, text), { replace: true });
+    if (handedOver !== null && isKnown) show(queryOfTyped(handedOver, text, isWholeWords), { replace: true });
   }, [handedOver, isKnown]);
 
   return (
@@ -56,15 +64,13 @@ export function LogsPage() {
       <h1 class="visually-hidden">Logs</h1>
       <div class="log-query">
         <div class="row">
-          <SearchField
-            value={(query && findSearch(query)?.typed) ?? ""}
-            onSearch={(typed) => show(searchIn(text, typed) ?? searchIn(defaultQuery, typed)!)}
-          />
+          <SearchField value={search?.typed ?? ""} isWholeWords={isWholeWords} onSearch={showSearch} />
           <button type="button" aria-haspopup="dialog" onClick={() => setShowsSearches(true)}>
             Saved and recent
           </button>
         </div>
-        <QueryEditor language="logql" value={text} onRun={(typed) => show(queryOfTyped(typed, text))}>
+        {query && search && <FullScanHint query={query} onWholeWords={() => showSearch(search.typed, true)} />}
+        <QueryEditor language="logql" value={text} onRun={(typed) => show(queryOfTyped(typed, text, isWholeWords))}>
           <PinButton language="logql" query={text} kind={query ? "logs" : "timeseries"} />
           <AlertButton language="logql" query={text} />
         </QueryEditor>

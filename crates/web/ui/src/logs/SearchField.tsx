@@ -1,10 +1,17 @@
-// The field in which people type words instead of LogQL. It shows the search of the current query.
+// The field in which people type words instead of LogQL. It shows the search of the current query, and beside it
+// whether that is for whole words.
 
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { SEARCH_FIELD_ID } from "../shell/logSearch";
 import { isSameSearch } from "./search";
 
-export function SearchField({ value, onSearch }: { value: string; onSearch: (typed: string) => void }) {
+interface SearchFieldProps {
+  value: string;
+  isWholeWords: boolean;
+  onSearch: (typed: string, isWholeWords: boolean) => void;
+}
+
+export function SearchField({ value, isWholeWords, onSearch }: SearchFieldProps) {
   const field = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => {
     // What was typed stays as it is for as long as it means the same.
@@ -13,29 +20,39 @@ export function SearchField({ value, onSearch }: { value: string; onSearch: (typ
 
   function submit(event: Event) {
     event.preventDefault();
-    onSearch(field.current!.value);
+    onSearch(field.current!.value, isWholeWords);
   }
 
   /** The field's own × sends a plain event. Deleting by key does not search, because new words may follow. */
   function searchIfCleared(event: Event) {
-    if (value && !field.current!.value && !(event instanceof InputEvent)) onSearch("");
+    if (value && !field.current!.value && !(event instanceof InputEvent)) onSearch("", isWholeWords);
   }
 
   return (
-    <form class="log-search" role="search" onSubmit={submit}>
-      <input
-        ref={field}
-        id={SEARCH_FIELD_ID}
-        type="search"
-        aria-label="Search lines"
-        aria-keyshortcuts="/"
-        placeholder={'Search: words, "a phrase", -without, status>=500, app=cart, an id'}
-        spellcheck={false}
-        autocapitalize="off"
-        autocomplete="off"
-        onInput={searchIfCleared}
-      />
-      <kbd aria-hidden="true">/</kbd>
-    </form>
+    <>
+      <form class="log-search" role="search" onSubmit={submit}>
+        <input
+          ref={field}
+          id={SEARCH_FIELD_ID}
+          type="search"
+          aria-label="Search lines"
+          aria-keyshortcuts="/"
+          placeholder={'Search: words, "a phrase", -without, status>=500, app=cart, an id'}
+          spellcheck={false}
+          autocapitalize="off"
+          autocomplete="off"
+          onInput={searchIfCleared}
+        />
+        <kbd aria-hidden="true">/</kbd>
+      </form>
+      <button
+        type="button"
+        aria-pressed={isWholeWords}
+        title="No letter or digit may touch either end of a word or phrase"
+        onClick={() => onSearch(field.current!.value, !isWholeWords)}
+      >
+        Whole words
+      </button>
+    </>
   );
 }

@@ -153,7 +153,9 @@ export const withAnyOf = (query: LogQuery, name: string, values: string[]) =>
 
 /** Counts lines in windows of `seconds`. Lines that a parser rejects count too, because the list shows them. */
 export function countQuery(query: LogQuery, seconds: number, by = ""): string {
-  const canFail = query.stages.some((stage) => /^\|(?![=~>]|\s*(?:classify$|(?:search|where)\s*["`-]))/.test(stage));
+  const canFail = query.stages.some((stage) =>
+    /^\|(?![=~>]|\s*(?:classify$|(?:search(?:\s+words)?|where)\s*["`-]))/.test(stage),
+  );
   const lines = joinQuery(query) + (canFail ? " | drop __error__, __error_details__" : "");
   return `sum${by && ` by (${by}) `}(count_over_time(${lines} ${windowOf(seconds)}))`;
 }

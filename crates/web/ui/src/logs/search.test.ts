@@ -1,7 +1,7 @@
 // From typed words to a search stage, and back.
 
 import { expect, test } from "vitest";
-import { splitQuery } from "./query";
+import { countQuery, splitQuery } from "./query";
 import { findSearch, isSameSearch, queryOfTyped, searchedTerms, searchIn } from "./search";
 
 const ALL = '{a="b"}';
@@ -63,6 +63,28 @@ test.for(["", '{c="d"} |= "e"', '{c="d', "{", "{c}", '{c="d"}[5m]', 'sum(rate({c
   "the query field takes %j for LogQL",
   (typed) => expect(queryOfTyped(typed, ALL)).toBe(typed),
 );
+
+test.for([
+  ['qz -"a b"', '| search words "qz" -"a b"'],
+  ["qz app=cart", '| search words "qz" | where "app=cart"'],
+  ["qz OR f(x)", String.raw`|~ "(?i)(?:^|[^\\pL\\pN])(?:qz|f\\(x\\))(?:$|[^\\pL\\pN])"`],
+])("searches for %s as whole words", ([typed, stages]) => {
+  const query = searchIn(ALL, typed, true)!;
+  expect(query).toBe(`${ALL} ${stages}`);
+  expect(findSearch(splitQuery(query)!)).toMatchObject({ typed, isWholeWords: true });
+  expect(searchIn(query, typed, false)).toBe(searchIn(ALL, typed));
+  expect(searchIn(query, "next")).toBe(`${ALL} | search words "next"`);
+});
+
+test("the field shows no stages that differ in whole words", () => {
+  const query = splitQuery('{a="b"} | search words "c" |~ "(?i)(?:d|e)"')!;
+  expect(findSearch(query)).toEqual({ stages: ['| search words "c"'], typed: "c", isWholeWords: true });
+  expect(findSearch(splitQuery('{a="b"} | where "c=d"')!)!.isWholeWords).toBeUndefined();
+});
+
+test("counts of whole words need not drop errors", () => {
+  expect(countQuery(splitQuery('{a="b"} | search words "c"')!, 60)).not.toContain("__error__");
+});
 
 test("highlights the parts of terms that are not excluded", () => {
   expect(searchedTerms(splitQuery('{a="b"} | search "c<_>d" -"e" `f`')!)).toEqual(["c", "d", "f"]);

@@ -1,5 +1,5 @@
 // Search as people type it, and the stages that it becomes: `| search`, a line filter for each `OR`, and `| where`
-// for each comparison of a field.
+// for each comparison of a field. With whole words, no letter or digit may touch either end of a text.
 
 import {
   changesLines,
@@ -31,9 +31,13 @@ const COMPARISON = /^(?:[a-z_@][\w.@-]*(?:!?=[^=>]|(?<!-)[<>]=?-?\d)|level[<>]=?
 const OPERATOR = /^(?:OR|AND)$/;
 /** Leaves out `--flag`, `->` and the `-0700]` of an access line. */
 const EXCLUDED_WORD = /^-(?!.*\]$)[^-<>]/;
-const SEARCH_STAGE = /^\|\s*search\s*["`-]/i;
+export const SEARCH_STAGE = /^\|\s*search(\s+words)?\s*["`-]/i;
 const WHERE_STAGE = /^\|\s*where\s*(-?)\s*["`]/i;
-const ANY_OF_PATTERN = /^\(\?i\)\(\?:(.*)\)$/;
+const WORD_START = String.raw`(?:^|[^\pL\pN])`;
+const WORD_END = String.raw`(?:$|[^\pL\pN])`;
+const ANY_OF_PATTERN = new RegExp(
+  String.raw`^\(\?i\)(${escapeRegex(WORD_START)})?\(\?:(.*?)\)(?:${escapeRegex(WORD_END)})?$`,
+);
 const SELECTOR = /\{\s*(?:\w+\s*[=!]|\w*\s*\}|$)/;
 const METRIC_QUERY = /^[\s(]*(?:vector\s*\(|(?:sum|avg|min|max|count|topk|rate|\w+_over_time)\s*(?:\(|by\b|without\b))/;
 
@@ -72,22 +76,28 @@ export function parseSearch(typed: string): SearchTerm[] {
   return terms;
 }
 
-function textStages(terms: SearchTerm[]): string[] {
+function textStages(terms: SearchTerm[], isWholeWords: boolean): string[] {
   const single = terms
     .filter((term) => !isAnyOf(term))
     .map(({ texts, isExcluded }) => (isExcluded ? "-" : "") + quote(texts[0]));
   const patterns = terms
     .filter(isAnyOf)
     .map(({ texts }) => texts.map(escapeRegex).join("|").replaceAll(WILDCARD, ".*"));
-  const filters = patterns.map((pattern) => `|~ ${quote(`(?i)(?:${pattern})`)}`);
-  return single.length > 0 ? [`| search ${single.join(" ")}`, ...filters] : filters;
+  const filters = patterns
+    .map((pattern) => (isWholeWords ? `${WORD_START}(?:${pattern})${WORD_END}` : `(?:${pattern})`))
+    .map((pattern) => `|~ ${quote(`(?i)${pattern}`)}`);
+  const search = `| search ${isWholeWords ? "words " : ""}${single.join(" ")}`;
+  return single.length > 0 ? [search, ...filters] : filters;
 }
 
 const whereStage = ({ texts, isExcluded }: SearchTerm) =>
   `| where ${isExcluded ? "-" : ""}${texts.map(quote).join(" or ")}`;
 
-const stagesOf = (terms: SearchTerm[]) => [
-  ...textStages(terms.filter((term) => !term.isFilter)),
+const stagesOf = (terms: SearchTerm[], isWholeWords = false) => [
+  ...textStages(
+    terms.filter((term) => !term.isFilter),
+    isWholeWords,
+  ),
   ...terms.filter((term) => term.isFilter).map(whereStage),
 ];
 
@@ -105,13 +115,21 @@ function formatTerm({ texts, isExcluded, isFilter }: SearchTerm): string {
 
 export const formatSearch = (terms: SearchTerm[]) => terms.map(formatTerm).join(" ");
 
+const matchAnyOf = (stage: string) => ANY_OF_PATTERN.exec(unquote(stage.slice("|~ ".length)));
+
+/** Returns `undefined` for a stage that searches no texts. */
+function asksForWholeWords(stage: string): boolean | undefined {
+  const match = SEARCH_STAGE.exec(stage) ?? matchAnyOf(stage);
+  return match ? Boolean(match[1]) : undefined;
+}
+
 /** Reads only a line filter that `stagesOf` would write in the same way. */
 function termsOfLineFilter(stage: string): SearchTerm[] {
-  const pattern = ANY_OF_PATTERN.exec(unquote(stage.slice("|~ ".length)))?.[1] ?? "";
+  const pattern = matchAnyOf(stage)?.[2] ?? "";
   const choices = pattern.match(/(?:\\.|[^|])+/g) ?? [];
   const texts = choices.map((choice) => choice.replace(/\\(.)|\.\*/g, (_, escaped?: string) => escaped ?? WILDCARD));
   const terms = [{ texts, isExcluded: false }];
-  return texts.length > 1 && stagesOf(terms)[0] === stage ? terms : [];
+  return texts.length > 1 && stagesOf(terms, asksForWholeWords(stage))[0] === stage ? terms : [];
 }
 
 /** Returns no terms for other stages. */
@@ -131,20 +149,33 @@ function fitsSearchField(stage: string): boolean {
   return terms.length > 0 && sameTerms(parseSearch(formatSearch(terms)), terms);
 }
 
-/** The first stages that the search field can show without changing their meaning. */
-export function findSearch(query: LogQuery): { stages: string[]; typed: string } | undefined {
-  const start = query.stages.findIndex(fitsSearchField);
-  if (start < 0) return undefined;
-  const end = query.stages.findIndex(
-    (stage, at) => at > start && (SEARCH_STAGE.test(stage) || !fitsSearchField(stage)),
-  );
-  const stages = query.stages.slice(start, end < 0 ? undefined : end);
-  return { stages, typed: formatSearch(stages.flatMap(termsOfStage)) };
+export interface FieldSearch {
+  stages: string[];
+  typed: string;
+  /** Missing if the search only compares fields. */
+  isWholeWords?: boolean;
 }
 
-/** Replaces the search of a query, or removes it if `typed` is empty. */
-export function withSearch(query: LogQuery, typed: string): LogQuery {
-  const added = stagesOf(parseSearch(typed));
+/** The first stages that the search field can show without changing their meaning. */
+export function findSearch(query: LogQuery): FieldSearch | undefined {
+  const start = query.stages.findIndex(fitsSearchField);
+  if (start < 0) return undefined;
+
+  const stages = [query.stages[start]];
+  let isWholeWords = asksForWholeWords(stages[0]);
+  for (const stage of query.stages.slice(start + 1)) {
+    if (SEARCH_STAGE.test(stage) || !fitsSearchField(stage)) break;
+    const own = asksForWholeWords(stage);
+    isWholeWords ??= own;
+    if (own !== undefined && own !== isWholeWords) break;
+    stages.push(stage);
+  }
+  return { stages, typed: formatSearch(stages.flatMap(termsOfStage)), isWholeWords };
+}
+
+/** Replaces the search of a query, or removes it if `typed` is empty. By default, whole words stay as they are. */
+export function withSearch(query: LogQuery, typed: string, isWholeWords = findSearch(query)?.isWholeWords): LogQuery {
+  const added = stagesOf(parseSearch(typed), isWholeWords);
   const { stages } = query;
   const old = findSearch(query)?.stages;
   if (old) return { ...query, stages: stages.toSpliced(stages.indexOf(old[0]), old.length, ...added) };
@@ -174,14 +205,15 @@ export const comparedFields = ({ stages }: LogQuery) =>
     .map((text) => text.split(/[!=<>]/)[0].replace(/\W/g, "_"));
 
 /** Searches the lines that a log query or a metric query reads. Returns `null` if `text` has no selector. */
-export function searchIn(text: string, typed: string): string | null {
+export function searchIn(text: string, typed: string, isWholeWords?: boolean): string | null {
   const query = splitQuery(text) ?? firstLogQuery(text);
-  return query && joinQuery(withSearch(query, typed));
+  return query && joinQuery(withSearch(query, typed, isWholeWords));
 }
 
 /** Returns LogQL as it is. Words become a search of the streams that `current` selects. */
-export function queryOfTyped(typed: string, current: string): string {
+export function queryOfTyped(typed: string, current: string, isWholeWords?: boolean): string {
   const found = wordsInsteadOfQuery(typed);
   if (!found) return typed;
-  return found.query ? joinQuery(withSearch(found.query, found.words)) : (searchIn(current, found.words) ?? typed);
+  if (found.query) return joinQuery(withSearch(found.query, found.words, isWholeWords));
+  return searchIn(current, found.words, isWholeWords) ?? typed;
 }

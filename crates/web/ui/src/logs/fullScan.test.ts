@@ -1,0 +1,38 @@
+// Which searches must read every line.
+
+import { expect, test } from "vitest";
+import { findFullScan } from "./fullScan";
+import { splitQuery } from "./query";
+import { searchIn } from "./search";
+
+const scanOf = (typed: string, isWholeWords = false, query = '{a="b"} | json') =>
+  findFullScan(splitQuery(searchIn(query, typed, isWholeWords)!)!);
+
+test.for([
+  "",
+  "/qz/",
+  "0.0.1337",
+  "flask",
+  "größe",
+  "4bf92f3577b34da6",
+  "qz timeout",
+  "flask OR /qz/",
+  "qz status=500",
+])("the index may answer %j", (typed) => {
+  expect(scanOf(typed)).toBeNull();
+  expect(scanOf(typed, true)).toBeNull();
+});
+
+test.for(["qz", "4194", "/qz", "1.2", '"qz 17"', "qz -timeout", "/qz*/a"])("%j needs whole words", (typed) => {
+  expect(scanOf(typed)).toEqual({ isFixedByWholeWords: true });
+  expect(scanOf(typed, true)).toBeNull();
+});
+
+test.for(["-timeout", "qz*", "=>", "qz OR timeout"])("%j reads every line in any case", (typed) => {
+  expect(scanOf(typed)).toEqual({ isFixedByWholeWords: false });
+  expect(scanOf(typed, true)).toEqual({ isFixedByWholeWords: false });
+});
+
+test("another filter may use the index", () => {
+  expect(scanOf("qz", false, '{a="b"} |= "timeout"')).toBeNull();
+});
