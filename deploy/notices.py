@@ -36,9 +36,9 @@ def format_section(title: str, *paragraphs: str) -> str:
 
 
 def list_linked_crates() -> list[dict[str, Any]]:
-    """Returns Cargo's metadata of the other projects' crates in the program."""
+    """Returns Cargo's metadata of the other projects' crates in the programs."""
     # `cargo metadata` alone would add what only the features of tests need.
-    tree = run("cargo", "tree", "--locked", "--package=ouro", "--edges=normal,no-proc-macro", "--prefix=none")
+    tree = run("cargo", "tree", "--locked", "--package=ouro", "--package=loadtest", "--edges=normal,no-proc-macro", "--prefix=none")
     linked = set(re.findall(r"(?m)^(\S+) v(\S+)", tree))
 
     metadata = json.loads(run("cargo", "metadata", "--locked", "--format-version=1", "--filter-platform=host-tuple"))

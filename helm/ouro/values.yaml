@@ -70,6 +70,23 @@ restore:
   # For `ouro restore`: --list, --check, or --id=ID for an older backup.
   flags: []
 
+# A Job that loads the installed server with the image's generator. Like the restore, it is no part of the release:
+# helm template … --set loadtest.enabled=true --show-only templates/loadtest.yaml
+# (docs/operating/kubernetes/operating.md#load-test).
+loadtest:
+  enabled: false
+  # pypi, community, spike or soak. They write to the tenants load-0, load-1, … and noisy-0.
+  profile: pypi
+  # For `loadtest run`, such as --for=1h, --scale=0.1 or --slo=logs.p99<250ms.
+  flags: [--for=10m]
+  # With access.mode tokens: an existing Secret whose key `token` may read and write those tenants.
+  tokenSecret: ""
+  # With http.tlsSecret: its key with the certificate to trust.
+  caKey: ca.crt
+  resources:
+    requests: {cpu: 500m, memory: 256Mi}
+    limits: {memory: 1Gi}
+
 # The limits of every tenant, such as retention: {logs: 30d} or ingestion_rate: 10MiB. An error names the limit that caused it.
 limits:
   # The memory of one query. A pod of 2Gi has room for two such queries.

@@ -63,7 +63,7 @@ def add_libraries(program: Path, root: Path) -> None:
 
 
 def works(story: Story, name: str, root: Path, program: str) -> None:
-    """Starts the server, pushes lines with the client, and lists their errors."""
+    """Starts the server, pushes lines with the client, and lists their errors. Then runs the load generator."""
     server = story.start(name, *IN_ROOT, root, program, "--data", "/stored", "--listen", "127.0.0.1:0")
     found = story.ready(server, "the banner", lambda: re.search(r"http://127\.0\.0\.1:\d+", server.output()))
     story.ready(server, "/ready", lambda: request(f"{found[0]}/ready")[0] == 200)
@@ -78,6 +78,10 @@ def works(story: Story, name: str, root: Path, program: str) -> None:
     client("push", "--label", "job=shop", text=LINES)
     errors = client("errors")
     story.check(f"{name} stores lines and finds errors", re.search(r"2 .* no such table <_>", errors), errors)
+
+    load = ["run", "pypi", "--only=logs,hash", "--rate=500", "--for=1s", "--timeout=1m", "--target", found[0]]
+    done = subprocess.run([*IN_ROOT, root, f"{program}-loadtest", *load], capture_output=True, text=True, timeout=300)
+    story.check(f"{name} has a load generator, which finds its lines", done.returncode == 0, done.stdout + done.stderr)
     story.check(f"{name} shuts down", server.end() == 0, "its exit code")
 
 
