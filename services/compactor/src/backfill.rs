@@ -62,7 +62,7 @@ pub async fn import_status(
         receipts: receipts.into_iter().collect(),
         oldest_time: limits.retention.oldest_time(signal, unix_millis()),
         service_name_labels: limits.discover.service_name.clone(),
-        reads_log_columns: compactor.merger.directory.feature_version().await >= FeatureVersion::LOG_COLUMNS,
+        reads_log_columns: compactor.directory.feature_version().await >= FeatureVersion::LOG_COLUMNS,
     })))
 }
 

@@ -52,8 +52,19 @@ impl Compactor {
             RetentionGuard::new(settings.clone(), signals.clone(), limits.clone(), directory.clone(), store.clone());
         let backups = Arc::new(BackupAge::new(store.clone(), settings.max_backup_age));
         let progress = Default::default();
-        let merger =
-            BlockMerger { settings, signals, control, store, scratch, limits, retention, compute, progress, damaged };
+        let merger = BlockMerger {
+            settings,
+            signals,
+            control,
+            directory: directory.clone(),
+            store,
+            scratch,
+            limits,
+            retention,
+            compute,
+            progress,
+            damaged,
+        };
         Compactor { merger: Arc::new(merger), directory, backups, counts: Arc::default() }
     }
 

@@ -17,6 +17,7 @@ use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use integrity::LoadedObject;
 use integrity::loss_marker::{LossMarker, MARKER_SERIAL_BIT};
+use mesh::ShardDirectory;
 use model::{CompactCollect, TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::{ObjectHandle, ObjectStorage, UploadBody};
@@ -40,6 +41,7 @@ pub struct BlockMerger {
     pub settings: Arc<CompactorSettings>,
     pub signals: SignalRegistry,
     pub control: ControlGroup,
+    pub directory: ShardDirectory,
     pub store: ObjectStorage,
     /// A folder for temporary copies of inputs, used if the object store is remote.
     pub scratch: PathBuf,
