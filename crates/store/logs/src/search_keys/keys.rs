@@ -35,7 +35,8 @@ const FIRST_SUFFIX_KEY: u64 = 1 << (63 - CODE_BITS);
 
 /// A longer word of a bulk name also has a key for a piece of each part of this length.
 pub const MAX_WORD_BYTES: usize = 32;
-const PIECE_BYTES: usize = 16;
+/// The shorter the pieces, the more parts share one. Twelve hexadecimal digits still have more bits than a key.
+const PIECE_BYTES: usize = 12;
 pub const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
 
 const FIRST_MARKER_KEY: u64 = 1 << 63;

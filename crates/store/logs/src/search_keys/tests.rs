@@ -234,7 +234,7 @@ fn find_missed_part(keys: &BothScopes, text: &str) -> Option<(String, SearchKind
 
 const TYPED_VALUES: &str = "-?[1-9][0-9]{0,12}|[0-9]{1,3}\\.[0-9]{1,7}|[0-9a-f]{12}|[0-9a-f]{32}\
     |[0-9a]{8}(-[0-9a]{4}){4}[0-9a-f]{8}|(1[0-9]{0,2}\\.){3}[1-9](:[1-9][0-9]{1,4})?\
-    |2026-02-1[12][T ]23:59:5[89]([.,]([0-9]{1,2}|[0-9]{2}0|[0-9]{6}|[0-9]{9}))?Z?";
+    |2026-02-1[12][T ]23:59:5[89]([.,]([0-9]{1,2}|[0-9]{2}0|[0-9]{6}|[0-9]{9}))?(Z|\\+00:00)?";
 
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
@@ -255,10 +255,15 @@ proptest! {
                     // A neighbour comes first, which mostly has the same second.
                     keys.add_numbers([first + step, second], Stripes::ALL);
                     keys.add_numbers([first, second], Stripes::ALL);
+                    if form == ValueForm::Int {
+                        keys.add_numbers([first * 100, second], Stripes::ALL);
+                    }
                 }
                 keys.finish();
             });
-            prop_assert_eq!(find_missed_part(&keys, &format!("{text}{suffix}")), None, "{:?}", form);
+            for around in ["", "\"", "."] {
+                prop_assert_eq!(find_missed_part(&keys, &format!("{around}{text}{suffix}{around}")), None, "{:?}", form);
+            }
         }
     }
 }

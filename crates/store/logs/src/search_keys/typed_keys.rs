@@ -117,22 +117,24 @@ impl<'c> TypedKeys<'c> {
     /// Marks the values that were not added as texts as bulk names. Call it after the last value.
     pub fn finish(self) {
         let digits = characters_of(&HEX_DIGITS[..10]);
-        let (name_len, word_len, characters) = match self.form {
+        let (name_lengths, word_len, characters) = match self.form {
             _ if !self.is_bare() => return,
             ValueForm::Int => {
                 let len = self.highest_number.max(1).ilog10() as usize + 1;
-                (len, len, digits)
+                (MIN_NAME_BYTES..=len, len, digits)
             }
             ValueForm::Time(time) => {
-                // The fraction and the zone. As a part of a dotted token, it counts as one byte longer.
+                // The fraction, which may be trimmed, with a `Z`. In a dotted token, its word counts as one byte longer.
                 let len = (SECOND_NANOS / time.unit_nanos()).max(1).ilog10() as usize + 1;
-                (len, len + 1, digits | characters_of(b"z"))
+                (MIN_NAME_BYTES..=len, len + 1, digits | characters_of(b"z"))
             }
-            ValueForm::Uuid => (UUID_BYTES, UUID_TAIL_BYTES, characters_of(HEX_DIGITS) | characters_of(b"-")),
-            ValueForm::Hex32 => (32, 32, characters_of(HEX_DIGITS)),
+            ValueForm::Uuid => {
+                (UUID_BYTES..=UUID_BYTES, UUID_TAIL_BYTES, characters_of(HEX_DIGITS) | characters_of(b"-"))
+            }
+            ValueForm::Hex32 => (32..=32, 32, characters_of(HEX_DIGITS)),
             _ => return,
         };
-        if name_len >= MIN_NAME_BYTES {
+        for name_len in name_lengths {
             self.collector.mark_name(name_len, characters);
             self.collector.mark_word(word_len, characters);
         }
