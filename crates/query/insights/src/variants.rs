@@ -34,11 +34,16 @@ pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
         };
         let is_variable: Vec<bool> = (0..words[cluster[0]].len()).map(has_variants).collect();
         for at in cluster {
-            let parts = words[*at].iter().zip(&is_variable).flat_map(|(word, is_variable)| {
-                let (text, separator) = word.split_at(word.trim_end_matches(SEPARATORS).len());
-                [if *is_variable { WILDCARD } else { text }, separator]
-            });
-            titles[*at] = Some(parts.collect());
+            let mut title = String::with_capacity(patterns[*at].title.len());
+            for (word, is_variable) in words[*at].iter().zip(&is_variable) {
+                if *is_variable {
+                    title.push_str(WILDCARD);
+                    title.push_str(&word[word.trim_end_matches(SEPARATORS).len()..]);
+                } else {
+                    title.push_str(word);
+                }
+            }
+            titles[*at] = Some(title);
         }
     }
     titles
@@ -48,7 +53,13 @@ const SEPARATORS: [char; 3] = [' ', '=', '"'];
 
 /// Each word includes the separator after it.
 pub fn split_words(title: &str) -> impl Iterator<Item = &str> {
-    title.split_inclusive(SEPARATORS)
+    // Separators are ASCII, and bytes are several times as fast to search as characters.
+    let mut rest = title;
+    title.as_bytes().split_inclusive(|byte| SEPARATORS.contains(&char::from(*byte))).map(move |bytes| {
+        let (word, after) = rest.split_at(bytes.len());
+        rest = after;
+        word
+    })
 }
 
 /// Whether `general` is `title`, or could be made of it by [`generalize_titles`].
@@ -58,6 +69,8 @@ pub fn is_variant_of(title: &str, general: &str) -> bool {
     general.split(SEPARATORS).all(fits) && words.next().is_none()
 }
 
+/// Both have the same number of words.
 fn is_similar(first: &[&str], other: &[&str]) -> bool {
-    first.iter().zip(other).filter(|(a, b)| a == b).count() as f64 >= MIN_SIMILARITY * first.len() as f64
+    let allowed = first.len() - (MIN_SIMILARITY * first.len() as f64).ceil() as usize;
+    first.iter().zip(other).filter(|(a, b)| a != b).nth(allowed).is_none()
 }

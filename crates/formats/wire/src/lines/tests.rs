@@ -77,6 +77,9 @@ fn fastly_formats_are_read() {
     }
     let (entries, _) = decode(&[classic("GET /").as_bytes()], &LineOptions::default());
     assert_eq!((entries[0].time, entries[0].metadata.len()), (Some(TIME - 1_000_000_000), 4));
+
+    let (entries, _) = decode(&[br#"{"timestamp":"[20/Dec/2026:08:54:04 +0000]"}"#], &LineOptions::default());
+    assert_eq!(entries[0].time, Some(TIME));
 }
 
 #[test]

@@ -74,6 +74,8 @@ pub fn parse_leading_time(text: &str) -> Option<(WrittenTime, &str)> {
 /// Parses a text that consists of a time only. What follows a time without a zone can only be its zone.
 pub fn parse_whole_time(text: &str) -> Option<WrittenTime> {
     let text = text.trim();
+    // The `%t` of Apache and Fastly brings its brackets into a field.
+    let text = text.strip_prefix('[').and_then(|inner| inner.strip_suffix(']')).unwrap_or(text);
     match parse_leading_time(text) {
         Some((WrittenTime::Civil { date, clock, zone }, rest)) => {
             let name = Some(rest.trim_start()).filter(|rest| !rest.is_empty());

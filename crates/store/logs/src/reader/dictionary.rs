@@ -156,7 +156,8 @@ impl DictionaryReader {
 
     #[inline]
     pub fn chunk(&self, number: usize, bytes: &ColumnBytes) -> Result<&TextList, LogStoreError> {
-        match self.chunks.get(number).ok_or(UNKNOWN_ENTRY)?.get() {
+        let Some(chunk) = self.chunks.get(number) else { return Err(UNKNOWN_ENTRY) };
+        match chunk.get() {
             Some(chunk) => Ok(chunk),
             None => self.load_chunk(number, bytes),
         }

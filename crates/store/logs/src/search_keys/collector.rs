@@ -1,9 +1,9 @@
 //! Collects the keys of a row group, and decides which names are bulk. No lookup depends on how it decides.
 
 use super::keys::{
-    BulkMarker, HEX_DIGITS, IN_WORDY_NAME, KeyScope, MAX_MARKED_BYTES, MAX_WORD_BYTES, MIN_NAME_BYTES, NAME_START,
-    NO_UPPER_CASE, characters_of, dotted_keys, is_like_uuid_group, piece_keys, suffix_keys, suffix_starts, table_key,
-    token_key, uuid_keys, word_characters,
+    BulkMarker, HEX_DIGITS, IN_WORDY_NAME, KeyScope, MAX_MARKED_BYTES, MAX_WORD_BYTES, MIN_NAME_BYTES, MIXING_FACTOR,
+    NAME_START, NO_UPPER_CASE, characters_of, dotted_keys, is_like_uuid_group, piece_keys, suffix_keys, suffix_starts,
+    table_key, token_key, uuid_keys, word_characters,
 };
 use super::stripes::Stripes;
 use super::terms::{
@@ -12,7 +12,7 @@ use super::terms::{
 };
 use crate::column::dictionary::TextDictionary;
 use hashbrown::HashMap;
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// A row group with more keys, as of random letters, is not indexed. The keys would be as large as the rows.
 const MAX_KEYS: usize = 3 << 19;
@@ -119,7 +119,8 @@ impl KeyCollector {
         for end in memchr::memchr_iter(b'\n', text).chain([text.len()]) {
             let line = &text[start..end];
             start = end + 1;
-            if self.is_new(xxh3_64_with_seed(line, !u64::from(stripes.0))) {
+            // A line that is one run must not pass for that run.
+            if self.is_new(!xxh3_64(line), stripes) {
                 self.add_line(line, stripes);
             }
         }
@@ -130,15 +131,17 @@ impl KeyCollector {
         for text in resolved.as_deref().into_iter().chain([line]) {
             for run in runs(text) {
                 let run = &text[run];
-                if self.is_new(xxh3_64_with_seed(run, stripes.0.into())) {
+                if self.is_new(xxh3_64(run), stripes) {
                     self.add_run(run, stripes);
                 }
             }
         }
     }
 
+    /// The stripes cannot be the seed of the hash: XXH3 gives short texts with neighbouring seeds the same hashes.
     #[inline]
-    pub(super) fn is_new(&mut self, hash: u64) -> bool {
+    pub(super) fn is_new(&mut self, hash: u64, stripes: Stripes) -> bool {
+        let hash = hash ^ u64::from(stripes.0).wrapping_mul(MIXING_FACTOR);
         let slot = (hash >> 32) as usize & (self.recent.len() - 1);
         std::mem::replace(&mut self.recent[slot], hash) != hash
     }

@@ -50,7 +50,7 @@ pub const IN_WORDY_NAME: u64 = 1 << 39;
 /// The only key of a row group that would have too many.
 pub const UNINDEXED: u64 = u64::MAX;
 
-const MIXING_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
+pub const MIXING_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Where keys are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

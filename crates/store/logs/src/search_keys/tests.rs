@@ -177,6 +177,20 @@ fn a_search_leaves_only_its_stripe() {
 }
 
 #[test]
+fn short_tokens_keep_each_of_their_stripes() {
+    let stripe_of = |number: usize| Stripes(1 << (number * 7 % 11 % 8));
+    let keys = collect_with(usize::MAX, |collector| {
+        for number in 0..2000 {
+            collector.add_text(number.to_string().as_bytes(), stripe_of(number));
+        }
+    });
+    for number in 0..2000 {
+        let found = stripes_with(&keys, &number.to_string(), Words);
+        assert_eq!(found.union(stripe_of(number)), found, "{number}");
+    }
+}
+
+#[test]
 fn values_of_parsers_and_unindexed_row_groups_are_kept() {
     for max_suffixes in [0, usize::MAX] {
         let keys = collect(r#""M\u00fcnchhausen""#, max_suffixes);

@@ -38,7 +38,7 @@ impl<'c> TypedKeys<'c> {
     #[inline]
     fn is_new(&mut self, [first, second]: FormNumbers, stripes: Stripes) -> bool {
         let both = u128::from(first as u64) << 64 | u128::from(second as u64);
-        self.collector.is_new(xxh3_64_with_seed(&both.to_le_bytes(), self.seed ^ u64::from(stripes.0)))
+        self.collector.is_new(xxh3_64_with_seed(&both.to_le_bytes(), self.seed), stripes)
     }
 
     /// Adds a value whose form is not pooled.

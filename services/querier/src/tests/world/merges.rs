@@ -45,7 +45,7 @@ impl TestWorld {
             Signal::Logs => {
                 let readers: Vec<_> = sections.map(|s| logs::LogPartReader::open(s).expect("opens")).collect();
                 let merge = logs::LogMerge::new(tenant(), &readers, TimeRange::ALL, part_bytes, &logs_settings());
-                let merge = merge.expect("begins").with_filter(Box::new(move |page| hidden.remove_hidden(page)));
+                let merge = merge.expect("begins").with_filter(Arc::new(move |page| hidden.remove_hidden(page)));
                 merge.collect::<Result<_, _>>().expect("merges")
             }
             Signal::Traces => self.merge_spans(state, &names, part_bytes),
