@@ -3,21 +3,22 @@
 use model::lock;
 use std::sync::Mutex;
 
-/// With more, one request for the whole row group costs less than one for each column.
-const MAX_SEPARATE_COLUMNS: usize = 8;
+/// A field of a text has a column for each kind of value, and row groups differ in these. With more, a scan is reading
+/// whole lines.
+const MAX_SEPARATE_COLUMNS: usize = 48;
 
 /// Columns are named by a number that is equal for the same field in all row groups. Threads share this.
 #[derive(Debug, Default)]
 pub struct UsedColumns(Mutex<Vec<u16>>);
 
 impl UsedColumns {
-    /// Returns whether they are still few enough to be fetched one by one.
-    pub fn add(&self, name: u16) -> bool {
+    /// Returns how many there are now.
+    pub fn add(&self, name: u16) -> usize {
         let mut names = lock(&self.0);
         if names.len() <= MAX_SEPARATE_COLUMNS && !names.contains(&name) {
             names.push(name);
         }
-        names.len() <= MAX_SEPARATE_COLUMNS
+        names.len()
     }
 
     /// Returns `None` if they are too many to be fetched one by one.

@@ -15,6 +15,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A column is read in windows of this share of [`PartSections::read_size`].
 const WINDOWS_PER_READ: u64 = 4;
+/// With more, one request for the whole row group costs less than one for each column.
+pub const MAX_COLUMN_REQUESTS: usize = 12;
 
 /// How the columns of a row group are fetched from a bucket.
 #[derive(Clone)]
@@ -63,6 +65,8 @@ pub struct GroupData {
     base: u64,
     extent: Range<u64>,
     access: DataAccess,
+    /// Those of this row group.
+    used_columns: UsedColumns,
     /// Set once the scan has used too many columns to fetch them one by one.
     is_fetched_whole: AtomicBool,
     pub group: usize,
@@ -76,6 +80,7 @@ impl GroupData {
             base: *inner.base.get(DATA_SECTION),
             extent: inner.index.groups[group].extent(DATA_SECTION),
             access,
+            used_columns: UsedColumns::default(),
             is_fetched_whole: AtomicBool::new(false),
             group,
             cache: inner.layouts.clone(),
@@ -132,7 +137,8 @@ impl GroupData {
         if let DataAccess::Columns(used) = &self.access
             && is_first
         {
-            if !used.add(place.name) {
+            used.add(place.name);
+            if self.used_columns.add(place.name) > MAX_COLUMN_REQUESTS {
                 self.prefetch_whole();
             } else if !self.is_one_read(place) {
                 self.prefetch_column(place);

@@ -2,7 +2,7 @@
 
 use super::LogPartState;
 use super::column::{ColumnKind, ColumnReader};
-use super::group_data::{DataAccess, GroupData};
+use super::group_data::{DataAccess, GroupData, MAX_COLUMN_REQUESTS};
 use super::group_layout::{ChannelLayout, RowGroupLayout};
 use super::id_pool::IdPoolReader;
 use super::lines::{OpenedParts, PageLines, PagePrefix};
@@ -160,7 +160,13 @@ impl RowGroupReader {
     pub fn prefetch_used_columns(&mut self, used: &UsedColumns) {
         let Some(names) = used.separate_names() else { return self.data.prefetch_whole() };
         let new_names = &names[self.prefetched_names..];
-        for place in self.layout.channels.iter().flat_map(|channel| &channel.places) {
+        let places = self.layout.channels.iter().flat_map(|channel| &channel.places);
+        if !new_names.is_empty()
+            && places.clone().filter(|place| names.contains(&place.name)).count() > MAX_COLUMN_REQUESTS
+        {
+            self.data.prefetch_whole();
+        }
+        for place in places {
             if new_names.contains(&place.name) {
                 self.data.prefetch_column(place);
             }
