@@ -98,7 +98,7 @@ def add_stand_in(bucket: ScaleBucket, data: Json, days: float) -> Json:
         while blocks:
             count = next(count for count in [full, *TIER_SOURCES] if count <= len(blocks))
             index = write_index(bucket, sample, count)
-            name = f"blocks/{TENANT}/logs/{2**32 + len(blocks):016x}.index.drv"
+            name = f"blocks/{TENANT}/logs/{2**32 + len(blocks):016x}.index2.drv"
             (bucket.objects / name).hardlink_to(index)
             catalog["derived"][name] = {
                 "name": name, "tenant": TENANT, "signal": "logs", "kind": "index2", "level": 1, "bytes": index.stat().st_size, "checksum": 0,

@@ -71,7 +71,7 @@ impl BatchBuilder<'_> {
     ) -> Result<Vec<(ShardId, ShardBatch)>, PushError> {
         let mut batches = Vec::new();
         for ShardLines { shard, body, streams } in split_logs(checked, shards, busy).map_err(PushError::Body)? {
-            let shard = ShardId::new(Signal::Logs, shard);
+            let shard = ShardId::new(checked.format.signal(), shard);
             let rows = streams.iter().map(|stream| stream.rows).sum();
             let times = streams.iter().fold(TimeRange::EMPTY, |times, stream| times.union(stream.times));
             let batch = self.build_batch(shard, checked.format, &body.finish(), None, (rows, times, streams))?;

@@ -33,9 +33,10 @@ pub fn run_client(args: &[&str]) -> Result<String, String> {
 
 async fn push_rows(client: &TestClient, tenant: &str) {
     let now = now_ms() - 60_000;
-    let lines: Vec<Value> = (0..3000)
-        .map(|n| serde_json::json!([((now + n) * 1_000_000).to_string(), format!("GET /{} took {n} ms", n % 7)]))
-        .collect();
+    // Few distinct numbers, so that the columns are larger than the keys.
+    let line = |n: i64| format!("GET /{} took {} ms", n % 7, n * n % 1009 % 50);
+    let lines: Vec<Value> =
+        (0..3000).map(|n| serde_json::json!([((now + n) * 1_000_000).to_string(), line(n)])).collect();
     let body = serde_json::json!({"streams": [{"stream": {"app": "a"}, "values": lines}]}).to_string();
     let headers = [("content-type", "application/json"), ("x-scope-orgid", tenant)];
     client.send("POST", LOKI_PUSH_PATH, &headers, body).await.expect("an answer").assert_status("lines", 204, &[]);
@@ -177,7 +178,8 @@ async fn answers_name_objects_that_cannot_be_read() {
     let process = home.start();
     let client = process.client();
     let short = |name: &String| name.split_once("objects/").expect("an object").1.to_owned();
-    let lines = ("/loki/api/v1/query", "sum(count_over_time({app=\"a\"}[1h]))", "3000", [logs[0], logs[1]]);
+    let lines =
+        ("/loki/api/v1/query", "sum(count_over_time({app=\"a\"} |= \"took\" [1h]))", "3000", [logs[0], logs[1]]);
     let samples = ("/prometheus/api/v1/query", "sum(count_over_time(up[1h]))", "100", [metrics[0], metrics[1]]);
     for (path, query, want, lacks) in [lines, samples] {
         let answer = client.get_json("a", path, &[("query", query)]).await;

@@ -131,7 +131,7 @@ fn a_lookup_opens_only_the_parts_of_its_trace() {
         world.write_segment(0);
         world.drop_flushed(0);
     }
-    world.derive_object(logs::LOG_INDEX_KIND);
+    world.derive_object(block::period_index::PERIOD_INDEX_KIND);
 
     let rows = TraceRows::new(&[world.scope()], world.scope().budget, Arc::new(|| None));
     for (id, count) in [(TraceId(7), 2), (TraceId(8), 1), (TraceId(1), 0)] {

@@ -36,7 +36,7 @@ impl ReplaceStage {
     }
 
     /// Returns a stage that changes the line, or why the expression is invalid.
-    pub fn new(pattern: &str, replacement: EntryTemplate) -> Result<ReplaceStage, String> {
+    pub(crate) fn new(pattern: &str, replacement: EntryTemplate) -> Result<ReplaceStage, String> {
         let regex = compile(pattern)?;
         let group_names = regex.group_info().all_names().map(|(_, _, name)| name.map(str::to_owned)).collect();
         Ok(ReplaceStage { source: None, regex, group_names, replacement })

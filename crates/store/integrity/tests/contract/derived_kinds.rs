@@ -26,7 +26,7 @@ fn build_object(kind: &dyn DerivedKind, digits: &[u64]) -> LoadedObject {
 
 #[test]
 fn a_merge_equals_a_build_of_the_remaining_sources() {
-    for kind in ["index", "rollup3"].map(find_kind) {
+    for kind in [logs::LOG_INDEX_KIND, "rollup3"].map(find_kind) {
         let input =
             |digits: &[u64], positions| DerivedInput { object: Arc::new(build_object(&*kind, digits)), positions };
         let inputs = [input(&[1, 2, 3], vec![Some(0), None, Some(1)]), input(&[4, 5], vec![None, Some(2)])];
@@ -38,7 +38,7 @@ fn a_merge_equals_a_build_of_the_remaining_sources() {
 
 #[test]
 fn an_index_rules_out_the_sources_without_a_deleted_text() {
-    let kind = find_kind("index");
+    let kind = find_kind(logs::LOG_INDEX_KIND);
     let object = build_object(&*kind, &[1, 2, 3]);
     for (filter, expected) in [
         ("|= `222222222`", vec![0, 2]),
