@@ -138,6 +138,9 @@ paths:
                     type: integer
                     description: Older rows have expired. Unix nanoseconds for logs, and milliseconds for metrics.
                   service_name_labels: {$ref: "#/components/schemas/Strings"}
+                  reads_log_columns:
+                    type: boolean
+                    description: Whether all members can read blocks in the newest format of logs.
     post:
       operationId: importBlock
       summary: Store a block that `ouro import` has encoded
