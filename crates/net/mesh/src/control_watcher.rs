@@ -41,7 +41,7 @@ async fn fetch_leader_report(mesh: &Mesh, known_leader: Option<u64>) -> Option<G
     if leader != reply.node {
         reply = fetch_report(mesh.link_to(leader)?, Some(GroupId::CONTROL)).await?;
     }
-    (reply.groups.first()?.leader == reply.node).then_some(reply)
+    if reply.groups.first()?.leader == reply.node { Some(reply) } else { None }
 }
 
 /// Says nothing if no ingester answers, which may be the fault of this member.

@@ -229,7 +229,9 @@ impl<'q> RangeSampler<'q> {
         };
         let parse = |text: &str| parse_unwrapped(text, unwrap);
         let values = table.unwrap_label(&unwrap.label, unwrap.conversion.is_none(), EXTRACTION_ERROR, &parse)?;
-        self.unwrap_filters.iter().try_for_each(|filter| table.filter_label_texts(filter))?;
+        for filter in &self.unwrap_filters {
+            table.filter_label_texts(filter)?;
+        }
         Ok(Some(values))
     }
 

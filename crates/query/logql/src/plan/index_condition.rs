@@ -56,7 +56,10 @@ pub(super) fn find_condition(stages: &[PipelineStage]) -> Option<TextCondition> 
 }
 
 fn has_text(text: &str, ends: TextEnds, may_be_in_stream: bool) -> Option<TextCondition> {
-    (!text.is_empty()).then(|| TextCondition::Has(RequiredText { text: text.to_owned(), ends, may_be_in_stream }))
+    if text.is_empty() {
+        return None;
+    }
+    Some(TextCondition::Has(RequiredText { text: text.to_owned(), ends, may_be_in_stream }))
 }
 
 fn to_condition(literals: &RequiredLiterals, is_label: bool) -> Option<TextCondition> {

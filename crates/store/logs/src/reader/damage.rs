@@ -86,7 +86,10 @@ impl LogPartReader {
         }
         let classes = StoredClasses::open(&self.0.read(CLASSES_SECTION, group.classes.clone())?)?;
         let rows = |page| group.rows_of_page(page, index.page_rows).len();
-        (0..group.page_count()).try_for_each(|page| classes.decode_page(page, rows(page)).map(drop))
+        for page in 0..group.page_count() {
+            classes.decode_page(page, rows(page))?;
+        }
+        Ok(())
     }
 
     fn verify_line_lengths(&self, number: usize) -> Result<(), LogStoreError> {
