@@ -7,11 +7,17 @@ use ouro_tests::ledger::{GeneratedPush, PushGenerator, RowLedger};
 use ouro_tests::process::{ProgramHome, TestProcess};
 use std::time::Duration;
 
-/// Requests a flush, and waits for the crash at the fail point. The request may succeed, since a flush is answered once
-/// it is logged, and some fail points come later.
-async fn crash_in_flush(process: TestProcess, point: &str) {
-    drop(process.client().try_flush().await);
-    let end = process.wait();
+/// Starts the process with a fail point, requests a flush, and waits for the crash. The request may succeed, since a
+/// flush is answered once it is logged, and some fail points come later. A timer also cuts the log of the control
+/// group, so no other request can count on a running process.
+async fn crash_in_flush(home: &ProgramHome, point: &str) {
+    let end = match home.try_start(&format!("{point}=panic")) {
+        Ok(process) => {
+            drop(process.client().try_flush().await);
+            process.wait()
+        }
+        Err(end) => end,
+    };
     assert!(!end.status.success() && end.stderr.contains(point), "{point}: {end:?}");
 }
 
@@ -19,12 +25,11 @@ async fn check_crash_in_flush(point: &str) {
     let home = new_home("");
     let generator = PushGenerator::new("crash");
     let mut ledger = RowLedger::default();
-    // The very first start creates the shards and cuts the log of the control group, so do it without the fail point.
-    home.start().kill();
-    let process = home.start_with_failpoints(&format!("{point}=panic"));
+    let process = home.start();
     ledger.send_many(&process.client(), &generator, 12).await;
     ledger.check_rows(&process.client(), "before the crash").await;
-    crash_in_flush(process, point).await;
+    process.kill();
+    crash_in_flush(&home, point).await;
 
     let process = home.start();
     ledger.check_rows(&process.client(), &format!("after {point}")).await;
@@ -71,10 +76,11 @@ async fn repeated_crashes() {
         "flush::after_flushed",
     ];
     for (at, point) in points.into_iter().enumerate() {
-        let process = home.start_with_failpoints(&format!("{point}=panic"));
+        let process = home.start();
         ledger.check_rows(&process.client(), &format!("start {at}, before {point}")).await;
         ledger.send_many(&process.client(), &generator, 4).await;
-        crash_in_flush(process, point).await;
+        process.kill();
+        crash_in_flush(&home, point).await;
     }
     let process = home.start();
     ledger.check_rows(&process.client(), "at the end").await;

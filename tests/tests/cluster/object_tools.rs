@@ -9,6 +9,7 @@ use ouro_tests::remote_write::{WriteSeries, encode_v1};
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicI64, Ordering};
 
 /// Starts the command-line client.
 pub fn start_client(args: &[&str]) -> Child {
@@ -32,11 +33,14 @@ pub fn run_client(args: &[&str]) -> Result<String, String> {
 }
 
 async fn push_rows(client: &TestClient, tenant: &str) {
+    // Calls overlap in time, and a line would count once if two of them gave it the same time.
+    static CALLS: AtomicI64 = AtomicI64::new(0);
+    let offset_nanos = CALLS.fetch_add(1, Ordering::Relaxed);
     let now = now_ms() - 60_000;
     // Few distinct numbers, so that the columns are larger than the keys.
     let line = |n: i64| format!("GET /{} took {} ms", n % 7, n * n % 1009 % 50);
     let lines: Vec<Value> =
-        (0..3000).map(|n| serde_json::json!([((now + n) * 1_000_000).to_string(), line(n)])).collect();
+        (0..3000).map(|n| serde_json::json!([((now + n) * 1_000_000 + offset_nanos).to_string(), line(n)])).collect();
     let body = serde_json::json!({"streams": [{"stream": {"app": "a"}, "values": lines}]}).to_string();
     let headers = [("content-type", "application/json"), ("x-scope-orgid", tenant)];
     client.send("POST", LOKI_PUSH_PATH, &headers, body).await.expect("an answer").assert_status("lines", 204, &[]);
