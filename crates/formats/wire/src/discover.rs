@@ -1,10 +1,12 @@
 //! Discovers the service and the level of log lines that do not name them explicitly.
 
-use crate::levels::{LevelUse, LogLevel, UNKNOWN_LEVEL, WORD_PREFIX_BITS, WORD_PREFIX_BYTES};
+use crate::levels::{LevelUse, LogLevel, UNKNOWN_LEVEL};
 use crate::stack_trace_lines::begins_crash_report;
+use regex::bytes::Regex;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use std::fmt;
+use std::sync::LazyLock;
 
 pub const SERVICE_NAME: &str = "service_name";
 pub const DETECTED_LEVEL: &str = "detected_level";
@@ -14,6 +16,16 @@ const UNKNOWN_SERVICE: &str = "unknown_service";
 
 /// How deep nested JSON objects are searched for a level; 1 is the outermost object.
 const MAX_JSON_DEPTH: u32 = 2;
+
+/// Finds the names of [`LevelUse::Word`] in lower case, capitalized and in upper case, also within longer words.
+static LEVEL_WORDS: LazyLock<Regex> = LazyLock::new(|| {
+    let mut spellings = Vec::new();
+    for (name, _) in LogLevel::names_in(LevelUse::Word) {
+        let upper_case = name.to_uppercase();
+        spellings.extend([name.to_owned(), format!("{}{}", &upper_case[..1], &name[1..]), upper_case]);
+    }
+    Regex::new(&spellings.join("|")).expect("the names consist of letters")
+});
 
 /// Returns the service of a stream without the label `service_name`: the value of the first of `names` that is set,
 /// where `get` looks up a label. `None` if `names` is empty.
@@ -127,15 +139,8 @@ pub fn level_in_text(line: &str) -> Option<LogLevel> {
 /// fields with an empty value, such as `error=""`.
 fn level_in_words(line: &str) -> Option<LogLevel> {
     let bytes = line.as_bytes();
-    let mut matched = 0;
-    for (position, byte) in bytes.iter().enumerate() {
-        // Bit `n` says that the last `n + 1` bytes may begin a level name. Most lines have no such place.
-        matched = (matched << 1 | 1) & WORD_PREFIX_BITS[usize::from(*byte)];
-        if matched >> (WORD_PREFIX_BYTES - 1) == 0 {
-            continue;
-        }
-
-        let (before, rest) = bytes.split_at(position + 1 - WORD_PREFIX_BYTES);
+    for found in LEVEL_WORDS.find_iter(bytes) {
+        let (before, rest) = bytes.split_at(found.start());
         if !is_word_start(before) {
             continue;
         }
@@ -190,6 +195,9 @@ fn is_empty_field(after: &[u8]) -> bool {
 fn level_in_logfmt(line: &str, fields: &[String]) -> Option<LogLevel> {
     memchr::memchr_iter(b'=', line.as_bytes()).find_map(|at| {
         let before = line.get(..at)?;
+        if !fields.iter().any(|field| before.as_bytes().last() == field.as_bytes().last() && before.ends_with(field)) {
+            return None;
+        }
         let after = line.get(at + 1..)?;
         let start = before.rfind(|c: char| c.is_whitespace()).map_or(0, |space| space + 1);
         let key = before.get(start..)?;

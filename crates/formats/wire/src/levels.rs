@@ -87,26 +87,6 @@ const LENGTHS_BY_LETTER: [u16; 26] = {
     lengths
 };
 
-/// The length of the shortest name that counts as [`LevelUse::Word`].
-pub(crate) const WORD_PREFIX_BYTES: usize = 3;
-/// For each byte, a bit for each of the first positions at which such a name has it, in either case.
-pub(crate) static WORD_PREFIX_BITS: [u8; 256] = {
-    let mut bits = [0; 256];
-    let mut position = 0;
-    while position < LEVEL_NAMES.len() {
-        let (name, _, uses) = LEVEL_NAMES[position];
-        let mut index = 0;
-        while uses & WORD != 0 && index < WORD_PREFIX_BYTES {
-            let letter = name.as_bytes()[index];
-            bits[letter.to_ascii_lowercase() as usize] |= 1 << index;
-            bits[letter.to_ascii_uppercase() as usize] |= 1 << index;
-            index += 1;
-        }
-        position += 1;
-    }
-    bits
-};
-
 impl LogLevel {
     /// Parses a name in any case.
     pub fn parse(word: &str, place: LevelUse) -> Option<LogLevel> {

@@ -10,11 +10,10 @@
 //! - `event` joins an exception and its frames.
 //! - `classifier` turns all this into labels.
 //! - `row_reader` gives the same results while rows are encoded. It takes the fields of JSON from the slots of a template
-//!   (`json_slots`), and also finds `detected_level` (`detected_level`).
+//!   (`json_slots`), and also finds `detected_level`.
 
 mod access_line;
 mod classifier;
-mod detected_level;
 mod duration;
 mod event;
 mod field_role;
@@ -34,7 +33,6 @@ mod text_search;
 mod word_map;
 
 pub use classifier::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS, stored_values};
-pub use detected_level::level_in_line;
 pub use event::fold_event;
 pub use format_table::{TitleMeaning, is_client_fault, is_host_refusal};
 pub use json_slots::JsonSlots;

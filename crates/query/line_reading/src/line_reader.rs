@@ -1,6 +1,5 @@
 //! Gives a line its pattern.
 
-use crate::detected_level::level_in_text;
 use crate::field_role::KnownField;
 use crate::format_table::{FORMATS, TitleMeaning, is_client_fault};
 use crate::line_fields::{LineFields, unescape};
@@ -11,6 +10,7 @@ use crate::stack_trace::{find_exception, is_indented};
 use crate::text_search::first_line;
 use model::Labels;
 use std::borrow::Cow;
+use wire::discover::level_in_text;
 
 /// How a title begins if its line begins with a time, and the number of wildcards in that.
 const MASKED_TIMES: [(&str, usize); 5] = [("<_> - ", 1), ("<_> ", 1), ("<_>\t", 1), ("[<_>] [<_>] ", 2), ("[<_>] ", 1)];

@@ -16,6 +16,7 @@ const DELIMITER: u8 = 1;
 const VARIABLE: u8 = 2;
 const NOT_HEX: u8 = 4;
 const QUESTION_MARK: u8 = 8;
+const UPPER_CASE: u8 = 16;
 
 /// A table is faster than a `match`, whose branches cannot be predicted in ids and paths.
 const BYTE_FLAGS: [u8; 256] = {
@@ -28,7 +29,9 @@ const BYTE_FLAGS: [u8; 256] = {
             }
             b'0'..=b'9' => VARIABLE,
             b'/' | b'@' => VARIABLE | NOT_HEX,
-            b'a'..=b'f' | b'A'..=b'F' => 0,
+            b'a'..=b'f' => 0,
+            b'A'..=b'F' => UPPER_CASE,
+            b'G'..=b'Z' => UPPER_CASE | NOT_HEX,
             b'?' => QUESTION_MARK | NOT_HEX,
             _ => NOT_HEX,
         };
@@ -98,13 +101,17 @@ fn mask_of(word: &str) -> &'static str {
     masks.into_iter().find(|mask| word.starts_with(&mask[..mask.len() - WILDCARD.len()])).unwrap_or(WILDCARD)
 }
 
-#[inline]
+#[inline(always)]
 fn is_variable(word: &str, flags: u8) -> bool {
     if flags & VARIABLE != 0 {
-        return !(is_exception_name(word) || (is_variable_name(word) && word.contains('_')));
+        return flags & UPPER_CASE == 0 || !names_exception_or_variable(word);
     }
-    (word.as_bytes().first().is_some_and(u8::is_ascii_uppercase) && is_date_word(word))
-        || (flags & NOT_HEX == 0 && word.len() >= MIN_HEX_ID_BYTES)
+    (flags & NOT_HEX == 0 && word.len() >= MIN_HEX_ID_BYTES) || (flags & UPPER_CASE != 0 && is_date_word(word))
+}
+
+#[inline(never)]
+fn names_exception_or_variable(word: &str) -> bool {
+    is_exception_name(word) || (is_variable_name(word) && word.contains('_'))
 }
 
 fn is_date_word(word: &str) -> bool {

@@ -1,11 +1,10 @@
 //! Finds the pattern and the detected level of each row of a row group.
 
-use crate::detected_level::{level_in_line, level_in_text};
 use crate::json_slots::{JsonSlots, SlotPlan};
 use crate::line_reader::{LineReader, StatedFields};
 use crate::severity::LineSeverity;
 use model::Labels;
-use wire::discover::{DETECTED_LEVEL, LevelDetector};
+use wire::discover::{DETECTED_LEVEL, LevelDetector, level_in_line, level_in_text};
 use wire::levels::{LevelUse, LogLevel, UNKNOWN_LEVEL};
 
 /// A template is planned at this row, because a plan costs as much as parsing a few lines.

@@ -1,10 +1,9 @@
 //! Detects the levels of the lines that a log query returns, which are fewer than those that it reads.
 
-use line_reading::level_in_line;
 use logql::StreamEntries;
 use logql::ast::{LogqlExpr, PipelineStage};
 use tenancy::DiscoverySettings;
-use wire::discover::{DETECTED_LEVEL, LevelDetector};
+use wire::discover::{DETECTED_LEVEL, LevelDetector, level_in_line};
 use wire::levels::{LogLevel, UNKNOWN_LEVEL};
 
 /// Whether a query returns lines and labels unchanged, so that levels can be detected in its result.

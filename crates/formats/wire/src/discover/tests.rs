@@ -89,3 +89,16 @@ proptest::proptest! {
         proptest::prop_assert!(LevelDetector::new(&fields).detect(&line).is_some());
     }
 }
+
+#[test]
+fn every_word_of_the_table_is_found_at_any_offset() {
+    for (name, level) in LogLevel::names_in(LevelUse::Word) {
+        let upper_case = name.to_uppercase();
+        for spelling in [name, &upper_case, &format!("{}{}", &upper_case[..1], &name[1..])] {
+            for padding in 0..70 {
+                let line = format!("{} terror errors [{spelling}] text", "x".repeat(padding));
+                assert_eq!(level_in_text(&line), Some(level), "{line}");
+            }
+        }
+    }
+}

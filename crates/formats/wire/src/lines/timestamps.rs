@@ -131,16 +131,19 @@ pub fn looks_like_time(text: &str) -> bool {
     let Some((date_and_hour, _)) = head.split_once(':').filter(|(_, rest)| is_minutes(rest)) else {
         return looks_like_compact_time(text);
     };
-    let numbers = date_and_hour.split(|c: char| !c.is_ascii_digit()).filter(|number| !number.is_empty());
-    let mut words = date_and_hour.split(|c: char| !c.is_alphabetic()).filter(|word| !matches!(*word, "" | "T"));
+    let words = date_and_hour.split(|c: char| !c.is_alphabetic()).filter(|word| !matches!(*word, "" | "T"));
     let is_date_word = |word: &str| dates::is_month_or_weekday(word) || !word.is_ascii() && word.chars().count() <= 4;
+    if !words.clone().all(is_date_word) {
+        return false;
+    }
+
     // With a name, the day is enough. Without one, more than three numbers before the hour are an address.
-    let counts = if words.clone().next().is_some() { 2..=4 } else { 3..=4 };
+    let numbers = date_and_hour.split(|c: char| !c.is_ascii_digit()).filter(|number| !number.is_empty());
+    let counts = if words.count() > 0 { 2..=4 } else { 3..=4 };
     let is_address = date_and_hour.matches('.').count() > 2 && !date_and_hour.contains(' ');
     date_and_hour.ends_with(|c: char| c.is_ascii_digit())
         && counts.contains(&numbers.clone().count())
         && numbers.into_iter().all(|number| number.len() <= 4)
-        && words.all(is_date_word)
         && !is_address
 }
 

@@ -101,9 +101,10 @@ impl LokiPushBuilder {
         value: &str,
     ) -> &mut LokiPushBuilder {
         self.entry.clear();
-        self.entry.extend_from_slice(entry.message());
         self.add_metadata(name, value);
-        self.end_entry();
+        put_header(&mut self.entries, ENTRIES, entry.message().len() + self.entry.len());
+        self.entries.extend_from_slice(entry.message());
+        self.entries.extend_from_slice(&self.entry);
         self
     }
 

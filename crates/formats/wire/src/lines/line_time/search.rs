@@ -60,11 +60,13 @@ pub(super) struct TimeSearch {
     pub now: i64,
     /// Whether a line began with its time. Times further on in other lines are then part of their messages.
     has_leading_times: bool,
+    /// The last time that filled a column, and its text with the delimiter after it. Many lines have the same second.
+    last_column: Option<(WrittenTime, String)>,
 }
 
 impl TimeSearch {
     pub fn new(format: Option<String>, now: i64) -> TimeSearch {
-        TimeSearch { format, now, has_leading_times: false }
+        TimeSearch { format, now, has_leading_times: false, last_column: None }
     }
 
     /// Finds the value of a field of JSON or logfmt.
@@ -150,16 +152,25 @@ impl TimeSearch {
 
     /// Finds a time in the first columns, before those that a visitor controls. Other text may stand there, so only a
     /// time with a date and a zone counts.
-    fn find_in_columns<'l>(&self, line: &'l str) -> Option<SeenTime<'l>> {
+    fn find_in_columns<'l>(&mut self, line: &'l str) -> Option<SeenTime<'l>> {
         if self.has_leading_times {
             return None;
         }
         for text in places::from_next_columns(line) {
             let text = places::skip_opening(text);
-            if let Some((written @ WrittenTime::Civil { .. }, _)) = parse_leading_time(text)
+            if let Some((written, column)) = &self.last_column
+                && text.starts_with(column)
+            {
+                return Some(SeenTime::parsed(written.clone(), text));
+            }
+            if let Some((written @ WrittenTime::Civil { .. }, rest)) = parse_leading_time(text)
                 && written.has_date()
                 && written.has_zone()
             {
+                // No zone continues after these delimiters.
+                if rest.starts_with(['|', '"']) {
+                    self.last_column = Some((written.clone(), text[..=text.len() - rest.len()].to_owned()));
+                }
                 return Some(SeenTime::parsed(written, text));
             }
         }

@@ -34,6 +34,14 @@ fn check(line: &str, options: &[(&str, &str)], time: &str, notice: Option<Notice
 }
 
 #[test]
+fn a_column_has_the_time_of_the_line_before_only_if_it_is_equal() {
+    let zones = ["GMT|x", "GMT|y", "GMT+0200|x", "GMT|x", "GMT x", "GMT +0100 x"];
+    let lines = zones.map(|zone| format!("a|Wed, 03 Jul 2024 07:06:42 {zone}"));
+    let want = ["07", "07", "05", "07", "07", "06"].map(|hour| format!("2024-07-03T{hour}:06:42Z"));
+    assert_eq!(read_at(NOW, &lines.join("\n"), &[]).0, want);
+}
+
+#[test]
 fn default_formats_of_common_programs_are_read() {
     let formats = include_str!("formats.txt").replace('␛', "\x1b");
     for program in formats.split("\n\n").skip(1) {
