@@ -229,19 +229,27 @@ impl SummaryBuilder {
             return *id;
         }
 
-        let LinePattern { mut title, mut endpoint, .. } = std::mem::take(&mut self.shortened);
-        title.clone_from(&pattern.title);
-        self.endpoints.admit(&pattern.endpoint).clone_into(&mut endpoint);
-        self.shortened = LinePattern { title, endpoint, ..*pattern };
+        let endpoint = self.endpoints.admit(&pattern.endpoint);
+        if endpoint.len() == pattern.endpoint.len() {
+            return self.add_pattern(pattern);
+        }
 
-        let pattern = &self.shortened;
-        self.pattern_ids.get(pattern).copied().unwrap_or_else(|| {
-            let count = &mut self.patterns_by_severity[pattern.severity as usize];
-            let next_id = self.pattern_ids.len() as u32;
-            *count += 1;
-            let pattern = if *count > MAX_PATTERNS { pattern.overflow() } else { pattern.clone() };
-            *self.pattern_ids.entry(pattern).or_insert(next_id)
-        })
+        let mut shortened = std::mem::take(&mut self.shortened);
+        shortened.title.clone_from(&pattern.title);
+        endpoint.clone_into(&mut shortened.endpoint);
+        let shortened = LinePattern { title: shortened.title, endpoint: shortened.endpoint, ..*pattern };
+        let id = self.pattern_ids.get(&shortened).copied().unwrap_or_else(|| self.add_pattern(&shortened));
+        self.shortened = shortened;
+        id
+    }
+
+    /// Returns the number of a new pattern, or of the one that stands for it if there are too many.
+    fn add_pattern(&mut self, pattern: &LinePattern) -> u32 {
+        let count = &mut self.patterns_by_severity[pattern.severity as usize];
+        *count += 1;
+        let pattern = if *count > MAX_PATTERNS { pattern.overflow() } else { pattern.clone() };
+        let next_id = self.pattern_ids.len() as u32;
+        *self.pattern_ids.entry(pattern).or_insert(next_id)
     }
 
     fn count_line(&mut self, pattern: u32, line: &LineReader, time_ns: i64) {

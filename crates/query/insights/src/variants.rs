@@ -1,6 +1,6 @@
 //! Merges patterns that differ in words such as names, which masking cannot tell from other words.
 
-use hashbrown::{HashMap, HashSet};
+use hashbrown::HashMap;
 use line_reading::{LinePattern, PatternKind, WILDCARD};
 
 /// The least fraction of words that the patterns of a cluster share with its first one.
@@ -13,7 +13,7 @@ const MAX_COMPARED_CLUSTERS: usize = 64;
 
 /// Returns the new title of each pattern that has a variable word. `patterns` must be sorted.
 pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
-    let words: Vec<Vec<&str>> = patterns.iter().map(|pattern| split_words(&pattern.title).collect()).collect();
+    let words = number_words(patterns);
     let mut clusters: HashMap<_, Vec<Vec<usize>>> = HashMap::new();
     for (at, pattern) in patterns.iter().enumerate() {
         let request = pattern.request().map(|[method, _, status]| (method, status));
@@ -24,29 +24,65 @@ pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
             None => alike.push(vec![at]),
         }
     }
+
     let mut titles = vec![None; patterns.len()];
     for cluster in clusters.values().flatten().filter(|cluster| cluster.len() >= MIN_WORD_VARIANTS) {
         let least =
             if patterns[cluster[0]].kind == PatternKind::Request { MIN_ROUTE_VARIANTS } else { MIN_WORD_VARIANTS };
-        let has_variants = |position: usize| {
-            let mut values = HashSet::new();
-            cluster.iter().any(|at| values.insert(words[*at][position]) && values.len() >= least)
-        };
-        let is_variable: Vec<bool> = (0..words[cluster[0]].len()).map(has_variants).collect();
+        let positions = 0..words[cluster[0]].len();
+        let is_variable: Vec<bool> =
+            positions.map(|position| has_distinct(cluster.iter().map(|at| words[*at][position]), least)).collect();
         for at in cluster {
-            let mut title = String::with_capacity(patterns[*at].title.len());
-            for (word, is_variable) in words[*at].iter().zip(&is_variable) {
-                if *is_variable {
-                    title.push_str(WILDCARD);
-                    title.push_str(&word[word.trim_end_matches(SEPARATORS).len()..]);
-                } else {
-                    title.push_str(word);
-                }
-            }
-            titles[*at] = Some(title);
+            titles[*at] = Some(mask_words(&patterns[*at].title, &is_variable));
         }
     }
     titles
+}
+
+/// Returns the words of each title as numbers, which are equal for equal words and much faster to compare.
+fn number_words(patterns: &[&LinePattern]) -> Vec<Vec<u32>> {
+    let mut numbers: HashMap<&str, u32> = HashMap::new();
+    let mut titles = Vec::with_capacity(patterns.len());
+    let mut words = Vec::new();
+    for pattern in patterns {
+        words.clear();
+        for word in split_words(&pattern.title) {
+            let next = numbers.len() as u32;
+            words.push(*numbers.entry(word).or_insert(next));
+        }
+        titles.push(words.clone());
+    }
+    titles
+}
+
+/// Whether at least `least` of the words differ from each other.
+fn has_distinct(words: impl Iterator<Item = u32>, least: usize) -> bool {
+    let mut distinct = Vec::with_capacity(least);
+    for word in words {
+        if !distinct.contains(&word) {
+            distinct.push(word);
+        }
+        if distinct.len() == least {
+            return true;
+        }
+    }
+    false
+}
+
+fn mask_words(title: &str, is_variable: &[bool]) -> String {
+    let mut masked = String::with_capacity(title.len());
+    let mut copied = 0;
+    let mut start = 0;
+    for (word, is_variable) in split_words(title).zip(is_variable) {
+        if *is_variable {
+            masked.push_str(&title[copied..start]);
+            masked.push_str(WILDCARD);
+            copied = start + word.trim_end_matches(SEPARATORS).len();
+        }
+        start += word.len();
+    }
+    masked.push_str(&title[copied..]);
+    masked
 }
 
 const SEPARATORS: [char; 3] = [' ', '=', '"'];
@@ -70,7 +106,7 @@ pub fn is_variant_of(title: &str, general: &str) -> bool {
 }
 
 /// Both have the same number of words.
-fn is_similar(first: &[&str], other: &[&str]) -> bool {
+fn is_similar(first: &[u32], other: &[u32]) -> bool {
     let allowed = first.len() - (MIN_SIMILARITY * first.len() as f64).ceil() as usize;
-    first.iter().zip(other).filter(|(a, b)| a != b).nth(allowed).is_none()
+    first.iter().zip(other).filter(|(a, b)| a != b).count() <= allowed
 }

@@ -29,6 +29,17 @@ pub enum SummaryDetail {
     Habits,
 }
 
+impl SummaryDetail {
+    /// Returns the next detail, which keeps a part of what this one does.
+    pub fn lesser(self) -> Option<SummaryDetail> {
+        match self {
+            SummaryDetail::Full => Some(SummaryDetail::Patterns),
+            SummaryDetail::Patterns => Some(SummaryDetail::Habits),
+            SummaryDetail::Habits => None,
+        }
+    }
+}
+
 pub struct SummaryFold {
     detail: SummaryDetail,
     /// The coarsest of all inputs, in seconds.
@@ -80,6 +91,13 @@ impl SummaryFold {
         }
     }
 
+    /// Begins with a summary; see [`SummaryFold::add`].
+    pub fn of_summary(summary: &LogSummary, detail: SummaryDetail) -> SummaryFold {
+        let mut fold = SummaryFold::new(detail);
+        fold.add(summary);
+        fold
+    }
+
     pub fn detail(&self) -> SummaryDetail {
         self.detail
     }
@@ -88,7 +106,7 @@ impl SummaryFold {
         self.memory_bytes + ITEM_BYTES * self.streams.len()
     }
 
-    /// Adds the summary of a row group, or one that was folded with the same detail.
+    /// Adds the summary of a row group, or one that was folded with at least this detail.
     pub fn add(&mut self, summary: &LogSummary) {
         self.resolution = self.resolution.max(summary.resolution_seconds as u32);
         let patterns: Vec<_> = summary.patterns.iter().map(|pattern| self.reduce_pattern(pattern)).collect();

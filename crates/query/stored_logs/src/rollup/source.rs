@@ -33,15 +33,12 @@ impl RollupSource {
         }
         drop(table);
 
-        let mut folds =
-            Vec::from([SummaryDetail::Full, SummaryDetail::Patterns, SummaryDetail::Habits].map(SummaryFold::new));
-        for group in 0..reader.group_count() {
-            let summary = read_or_compute_summary(reader, group)?;
-            folds.iter_mut().for_each(|fold| fold.add(&summary));
-            folds.retain(|fold| fold.memory_bytes() <= MAX_SOURCE_BYTES);
-        }
-        for fold in folds {
-            source.add_frame(RollupSection::Summary(fold.detail()), encode_summary(&fold.finish())?);
+        let mut next = fold_summaries(reader)?;
+        while let Some(fold) = next {
+            let detail = fold.detail();
+            let summary = fold.finish();
+            source.add_frame(RollupSection::Summary(detail), encode_summary(&summary)?);
+            next = detail.lesser().map(|lesser| SummaryFold::of_summary(&summary, lesser));
         }
         Ok(source)
     }
@@ -67,6 +64,19 @@ impl RollupSource {
             self.frames[section.position()] = Some(frame);
         }
     }
+}
+
+/// Folds the summaries of all row groups with the most detail that fits into memory, if any does.
+fn fold_summaries(reader: &LogPartReader) -> Result<Option<SummaryFold>, LogStoreError> {
+    let mut fold = SummaryFold::new(SummaryDetail::Full);
+    for group in 0..reader.group_count() {
+        fold.add(&read_or_compute_summary(reader, group)?);
+        while fold.memory_bytes() > MAX_SOURCE_BYTES {
+            let Some(lesser) = fold.detail().lesser() else { return Ok(None) };
+            fold = SummaryFold::of_summary(&fold.finish(), lesser);
+        }
+    }
+    Ok(Some(fold))
 }
 
 #[cfg(test)]
