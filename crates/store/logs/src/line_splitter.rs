@@ -269,14 +269,20 @@ impl LineSplitter {
     /// Compares a line with the recent templates. On a match, `spans` has the values.
     fn match_recent(&mut self, line: &[u8]) -> Option<u32> {
         let tried = if self.recent_misses < MAX_RECENT_MISSES { MAX_RECENT_TEMPLATES } else { 1 };
+        let mut failed = None;
         for position in 0..self.recent_templates.len().min(tried) {
             let at = self.recent_templates[position];
-            if self.templates[at as usize].match_line(line, &mut self.spans) {
+            let template = &self.templates[at as usize];
+            if failed.is_some_and(|failed| !template.may_match_after(failed, line, &self.spans)) {
+                continue;
+            }
+            if template.match_line(line, &mut self.spans) {
                 self.recent_templates[..=position].rotate_right(1);
                 self.misses = self.misses.saturating_sub(1);
                 self.recent_misses = self.recent_misses.saturating_sub(1);
                 return Some(at);
             }
+            failed = Some(template);
         }
         None
     }

@@ -149,20 +149,35 @@ impl LearnedTemplate {
         (0..self.steps.len() + 1).map(|at| &**self.steps.get(at).map_or(&self.last_literal, |(literal, _)| literal))
     }
 
-    /// Returns whether a line matches this template. If so, `spans` has the values of its slots.
+    /// Returns whether a line matches this template. `spans` gets the values of its slots, as far as they match.
     pub fn match_line(&self, line: &[u8], spans: &mut Vec<TextSpan>) -> bool {
         spans.resize(self.steps.len(), (0, 0));
-        let mut at = 0u32;
-        for ((literal, kind), span) in self.steps.iter().zip(spans) {
-            let start = at as usize + literal.len();
-            if !line.get(at as usize..start).is_some_and(|part| are_equal(part, literal)) {
-                return false;
+        let mut at = 0;
+        let mut matched = 0;
+        for ((literal, kind), span) in self.steps.iter().zip(spans.iter_mut()) {
+            let start = at + literal.len();
+            if !line.get(at..start).is_some_and(|part| are_equal(part, literal)) {
+                break;
             }
-            let Some(end) = kind.find_end(line, start) else { return false };
-            at = end as u32;
-            *span = (start as u32, at);
+            let Some(end) = kind.find_end(line, start) else { break };
+            *span = (start as u32, end as u32);
+            at = end;
+            matched += 1;
         }
-        are_equal(&line[at as usize..], &self.last_literal)
+        spans.truncate(matched);
+        matched == self.steps.len() && are_equal(&line[at..], &self.last_literal)
+    }
+
+    /// Returns false if a line cannot match, judged by the `spans` with which another template has failed. Templates
+    /// often differ only near their ends, and this reads their common beginning no second time.
+    pub fn may_match_after(&self, failed: &LearnedTemplate, line: &[u8], spans: &[TextSpan]) -> bool {
+        let pairs = self.slots.iter().zip(&failed.slots);
+        let common = pairs.take_while(|(own, other)| own.beginning == other.beginning).count();
+        let Some(matched) = spans.get(..common) else { return false };
+
+        let at = matched.last().map_or(0, |(_, end)| *end as usize);
+        let literal = self.steps.get(common).map_or(&self.last_literal, |(literal, _)| literal);
+        line.get(at..at + literal.len()).is_some_and(|part| are_equal(part, literal))
     }
 }
 
@@ -267,6 +282,34 @@ pub const WORD_DELIMITERS: [bool; 256] = byte_set(b" \t\r\n\"'()[]{}<>=,;|");
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::line_splitter::json::NestedObjects;
+    use crate::line_splitter::words::{TextSkeletons, draft_template};
+
+    fn learn(line: &str) -> LearnedTemplate {
+        let mut draft = TemplateDraft::default();
+        assert!(draft_template(line.as_bytes(), NestedObjects::Split, &mut draft, &mut TextSkeletons::default()));
+        LearnedTemplate::new(line.as_bytes(), &draft, 0)
+    }
+
+    #[test]
+    fn a_failed_template_rules_out_only_those_that_fail_too() {
+        let lines = ["a 1 b 2", "a 1 b 2 c", "a 1 b 2 c 3", "a 1 c 2", "a 1 b x/y", "a 1", "b 1", "b"];
+        let templates = lines.map(learn);
+        let mut ruled_out = 0;
+        for line in lines.map(str::as_bytes) {
+            for failed in &templates {
+                let mut spans = Vec::new();
+                if failed.match_line(line, &mut spans) {
+                    continue;
+                }
+                for other in templates.iter().filter(|other| !other.may_match_after(failed, line, &spans)) {
+                    assert!(!other.match_line(line, &mut Vec::new()), "{}", String::from_utf8_lossy(line));
+                    ruled_out += 1;
+                }
+            }
+        }
+        assert!(ruled_out > 200, "{ruled_out}");
+    }
 
     proptest::proptest! {
         #[test]
