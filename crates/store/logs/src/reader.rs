@@ -56,6 +56,8 @@ struct LogPartState {
     layouts: Option<PartLayouts>,
     /// The only row groups whose pages are returned, in ascending order. `None` for all.
     chosen_groups: Option<Arc<[u32]>>,
+    /// Whether searches look up their texts in the keys of each row group.
+    reads_key_tables: bool,
 }
 
 impl LogPartReader {
@@ -88,6 +90,11 @@ impl LogPartReader {
         LogPartReader(Arc::new(LogPartState { chosen_groups: Some(groups.into()), ..LogPartState::clone(&self.0) }))
     }
 
+    /// Returns a reader whose searches rule out nothing by the keys of row groups, and do not fetch them.
+    pub fn without_key_tables(&self) -> LogPartReader {
+        LogPartReader(Arc::new(LogPartState { reads_key_tables: false, ..LogPartState::clone(&self.0) }))
+    }
+
     pub fn group_count(&self) -> usize {
         self.0.index.groups.len()
     }
@@ -103,6 +110,7 @@ impl LogPartReader {
             base,
             layouts: None,
             chosen_groups: None,
+            reads_key_tables: true,
         }))
     }
 

@@ -8,13 +8,16 @@ use block::PartSections;
 use bytes::Bytes;
 use encoding::cursor::ByteCursor;
 use log_columns::UsedColumns;
+use model::lock;
 use std::cell::RefCell;
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 
 /// A column is read in windows of this share of [`PartSections::read_size`].
 const WINDOWS_PER_READ: u64 = 4;
+/// Columns with up to this share of [`PartSections::read_size`] between them are fetched with one request.
+const GAPS_PER_READ: u64 = 64;
 /// With more, one request for the whole row group costs less than one for each column.
 pub const MAX_COLUMN_REQUESTS: usize = 12;
 
@@ -69,6 +72,8 @@ pub struct GroupData {
     used_columns: UsedColumns,
     /// Set once the scan has used too many columns to fetch them one by one.
     is_fetched_whole: AtomicBool,
+    /// The ranges of neighbouring columns that were prefetched together. A cache has them only as a whole.
+    joined_columns: Mutex<Vec<Range<u64>>>,
     pub group: usize,
     pub cache: Option<PartLayouts>,
 }
@@ -82,6 +87,7 @@ impl GroupData {
             access,
             used_columns: UsedColumns::default(),
             is_fetched_whole: AtomicBool::new(false),
+            joined_columns: Mutex::default(),
             group,
             cache: inner.layouts.clone(),
         }
@@ -105,18 +111,37 @@ impl GroupData {
         }
     }
 
-    fn is_one_read(&self, place: &ColumnPlace) -> bool {
-        place.bytes.end - place.bytes.start <= self.sections.read_size()
+    fn is_one_read(&self, range: &Range<u64>) -> bool {
+        range.end - range.start <= self.sections.read_size()
     }
 
-    pub fn prefetch_column(&self, place: &ColumnPlace) {
-        if place.bytes.is_empty() || self.is_fetched_whole.load(Ordering::Relaxed) {
+    /// Takes the ascending ranges of whole columns.
+    pub fn prefetch_columns(&self, columns: &[Range<u64>]) {
+        if self.is_fetched_whole.load(Ordering::Relaxed) {
             return;
         }
-        match self.is_one_read(place) {
-            true => self.sections.prefetch_exactly(DATA_SECTION, self.in_section(&place.bytes)),
-            false => self.sections.prefetch(DATA_SECTION, self.in_section(&place.bytes)),
+        let max_gap = self.sections.read_size() / GAPS_PER_READ;
+        for near in columns.chunk_by(|before, next| next.start.saturating_sub(before.end) <= max_gap) {
+            let joined = near[0].start..near[near.len() - 1].end;
+            if self.is_one_read(&joined) {
+                self.sections.prefetch_exactly(DATA_SECTION, self.in_section(&joined));
+                lock(&self.joined_columns).push(joined);
+                continue;
+            }
+            for column in near {
+                match self.is_one_read(column) {
+                    true => self.sections.prefetch_exactly(DATA_SECTION, self.in_section(column)),
+                    false => self.sections.prefetch(DATA_SECTION, self.in_section(column)),
+                }
+            }
         }
+    }
+
+    /// Reads a column together with the neighbours with which it was prefetched.
+    fn read_column(&self, column: &Range<u64>) -> Result<ReadWindow, LogStoreError> {
+        let has_column = |joined: &&Range<u64>| joined.start <= column.start && column.end <= joined.end;
+        let range = lock(&self.joined_columns).iter().find(has_column).unwrap_or(column).clone();
+        Ok(ReadWindow { start: range.start, bytes: self.sections.read_exactly(DATA_SECTION, self.in_section(&range))? })
     }
 
     /// Joins ascending ranges that are close to each other.
@@ -140,11 +165,10 @@ impl GroupData {
             used.add(place.name);
             if self.used_columns.add(place.name) > MAX_COLUMN_REQUESTS {
                 self.prefetch_whole();
-            } else if !self.is_one_read(place) {
-                self.prefetch_column(place);
+            } else if !self.is_one_read(&place.bytes) {
+                self.prefetch_columns(std::slice::from_ref(&place.bytes));
             } else if !self.is_fetched_whole.load(Ordering::Relaxed) {
-                let bytes = self.sections.read_exactly(DATA_SECTION, self.in_section(&place.bytes))?;
-                return Ok(ReadWindow { start: place.bytes.start, bytes });
+                return self.read_column(&place.bytes);
             }
         }
 

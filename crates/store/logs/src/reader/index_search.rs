@@ -50,7 +50,10 @@ impl KeyTest {
 }
 
 impl IndexSearch {
-    pub fn new(selection: &LineSelection) -> IndexSearch {
+    pub fn new(inner: &LogPartState, selection: &LineSelection) -> IndexSearch {
+        if !inner.reads_key_tables {
+            return IndexSearch(None);
+        }
         IndexSearch(required_texts(selection).and_then(|condition| KeyTest::new(&condition, selection)))
     }
 

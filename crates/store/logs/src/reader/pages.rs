@@ -105,7 +105,7 @@ impl LogPageIter {
         if let Some(chosen) = &reader.0.chosen_groups {
             order.retain(|group| chosen.binary_search(&(*group as u32)).is_ok());
         }
-        let search = IndexSearch::new(selection);
+        let search = IndexSearch::new(&reader.0, selection);
         search.prefetch(&reader.0, &order);
         let columns = selection.needs_lines || !selection.contains.is_empty();
         LogPageIter {

@@ -166,11 +166,8 @@ impl RowGroupReader {
         {
             self.data.prefetch_whole();
         }
-        for place in places {
-            if new_names.contains(&place.name) {
-                self.data.prefetch_column(place);
-            }
-        }
+        let new_places = places.filter(|place| new_names.contains(&place.name) && !place.bytes.is_empty());
+        self.data.prefetch_columns(&Vec::from_iter(new_places.map(|place| place.bytes.clone())));
         self.prefetched_names = names.len();
     }
 
