@@ -194,20 +194,23 @@ fn is_empty_field(after: &[u8]) -> bool {
 
 fn level_in_logfmt(line: &str, fields: &[String]) -> Option<LogLevel> {
     memchr::memchr_iter(b'=', line.as_bytes()).find_map(|at| {
-        let before = line.get(..at)?;
-        if !fields.iter().any(|field| before.as_bytes().last() == field.as_bytes().last() && before.ends_with(field)) {
-            return None;
-        }
-        let after = line.get(at + 1..)?;
-        let start = before.rfind(|c: char| c.is_whitespace()).map_or(0, |space| space + 1);
-        let key = before.get(start..)?;
-        if !fields.iter().any(|field| field == key) {
+        let before = &line[..at];
+        let after = &line[at + 1..];
+        if !fields.iter().any(|field| ends_with_key(before, field)) {
             return None;
         }
         let value = after.strip_prefix('"').unwrap_or(after);
         let end = value.find(|c: char| c.is_whitespace() || c == '"').unwrap_or(value.len());
-        LogLevel::parse(value.get(..end)?, LevelUse::Field)
+        LogLevel::parse(&value[..end], LevelUse::Field)
     })
+}
+
+/// Whether the last word of a text is this key. The last byte rules out most keys.
+fn ends_with_key(text: &str, key: &str) -> bool {
+    text.as_bytes().last() == key.as_bytes().last()
+        && text
+            .strip_suffix(key)
+            .is_some_and(|rest| rest.is_empty() || rest.ends_with(|c: char| c.is_ascii() && c.is_whitespace()))
 }
 
 fn level_in_json(line: &str, fields: &[String]) -> Option<LogLevel> {

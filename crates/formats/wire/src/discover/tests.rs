@@ -102,3 +102,12 @@ fn every_word_of_the_table_is_found_at_any_offset() {
         }
     }
 }
+
+#[test]
+fn a_key_is_a_whole_word_however_long_the_word_before_is() {
+    let fields = ["level".to_owned()];
+    // Searching backwards for the start of each of these keys would take minutes.
+    let word = "level=".repeat(200_000);
+    assert_eq!(level_in_logfmt(&word, &fields), None);
+    assert_eq!(level_in_logfmt(&format!("{word}info\tlevel=warn"), &fields), Some(LogLevel::Warn));
+}
