@@ -25,7 +25,7 @@ pub trait PatternSums {
 }
 
 /// Shortens the tail whenever the patterns have doubled, so that each costs a constant time.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct TailLimit {
     kept_patterns: usize,
 }

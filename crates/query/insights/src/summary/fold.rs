@@ -29,17 +29,7 @@ pub enum SummaryDetail {
     Habits,
 }
 
-impl SummaryDetail {
-    /// Returns the next detail, which keeps a part of what this one does.
-    pub fn lesser(self) -> Option<SummaryDetail> {
-        match self {
-            SummaryDetail::Full => Some(SummaryDetail::Patterns),
-            SummaryDetail::Patterns => Some(SummaryDetail::Habits),
-            SummaryDetail::Habits => None,
-        }
-    }
-}
-
+#[derive(Clone)]
 pub struct SummaryFold {
     detail: SummaryDetail,
     /// The coarsest of all inputs, in seconds.
@@ -53,6 +43,7 @@ pub struct SummaryFold {
     memory_bytes: usize,
 }
 
+#[derive(Clone)]
 struct StreamSums {
     labels: Labels,
     application: usize,
@@ -61,12 +52,13 @@ struct StreamSums {
     releases: BTreeMap<String, TimeRange>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct SeriesByPattern {
     sums: HashMap<LinePattern, SeriesSums>,
     tail: TailLimit,
 }
 
+#[derive(Clone)]
 struct SeriesSums {
     /// The time and the stream of a line.
     first: (i64, usize),
@@ -91,11 +83,19 @@ impl SummaryFold {
         }
     }
 
-    /// Begins with a summary; see [`SummaryFold::add`].
-    pub fn of_summary(summary: &LogSummary, detail: SummaryDetail) -> SummaryFold {
-        let mut fold = SummaryFold::new(detail);
-        fold.add(summary);
-        fold
+    /// Turns a fold with [`SummaryDetail::Full`] into the one that [`SummaryDetail::Patterns`] gives for the same
+    /// summaries. Both have the same patterns, and shortening their tail is most of the work.
+    pub fn reduce_to_patterns(&mut self) {
+        debug_assert_eq!(self.detail, SummaryDetail::Full);
+        self.detail = SummaryDetail::Patterns;
+        let mut removed_counts = 0;
+        for stream in &mut self.streams {
+            removed_counts += std::mem::take(&mut stream.lines).len();
+        }
+        for sums in self.series.values_mut().flat_map(|owned| owned.sums.values_mut()) {
+            removed_counts += std::mem::take(&mut sums.durations).len();
+        }
+        self.memory_bytes -= COUNT_BYTES * removed_counts;
     }
 
     pub fn detail(&self) -> SummaryDetail {
@@ -106,7 +106,7 @@ impl SummaryFold {
         self.memory_bytes + ITEM_BYTES * self.streams.len()
     }
 
-    /// Adds the summary of a row group, or one that was folded with at least this detail.
+    /// Adds the summary of a row group, or one that was folded with the same detail.
     pub fn add(&mut self, summary: &LogSummary) {
         self.resolution = self.resolution.max(summary.resolution_seconds as u32);
         let patterns: Vec<_> = summary.patterns.iter().map(|pattern| self.reduce_pattern(pattern)).collect();

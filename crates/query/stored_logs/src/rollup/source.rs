@@ -33,12 +33,12 @@ impl RollupSource {
         }
         drop(table);
 
-        let mut next = fold_summaries(reader)?;
-        while let Some(fold) = next {
-            let detail = fold.detail();
-            let summary = fold.finish();
-            source.add_frame(RollupSection::Summary(detail), encode_summary(&summary)?);
-            next = detail.lesser().map(|lesser| SummaryFold::of_summary(&summary, lesser));
+        for mut fold in fold_summaries(reader)? {
+            if fold.detail() == SummaryDetail::Full {
+                source.add_summary(fold.clone())?;
+                fold.reduce_to_patterns();
+            }
+            source.add_summary(fold)?;
         }
         Ok(source)
     }
@@ -58,6 +58,11 @@ impl RollupSource {
         Ok(source)
     }
 
+    fn add_summary(&mut self, fold: SummaryFold) -> Result<(), LogStoreError> {
+        self.add_frame(RollupSection::Summary(fold.detail()), encode_summary(&fold.finish())?);
+        Ok(())
+    }
+
     fn add_frame(&mut self, section: RollupSection, frame: EncodedFrame) {
         let max_bytes = FREE_FRAME_BYTES.saturating_add(self.rows);
         if frame.memory_bytes <= MAX_SOURCE_BYTES && frame.bytes.len() as u64 <= max_bytes {
@@ -66,17 +71,20 @@ impl RollupSource {
     }
 }
 
-/// Folds the summaries of all row groups with the most detail that fits into memory, if any does.
-fn fold_summaries(reader: &LogPartReader) -> Result<Option<SummaryFold>, LogStoreError> {
-    let mut fold = SummaryFold::new(SummaryDetail::Full);
+/// Folds the summaries of all row groups, as far as that fits into memory. A full fold also stands for the patterns.
+fn fold_summaries(reader: &LogPartReader) -> Result<Vec<SummaryFold>, LogStoreError> {
+    let mut folds = Vec::from([SummaryDetail::Full, SummaryDetail::Habits].map(SummaryFold::new));
     for group in 0..reader.group_count() {
-        fold.add(&read_or_compute_summary(reader, group)?);
-        while fold.memory_bytes() > MAX_SOURCE_BYTES {
-            let Some(lesser) = fold.detail().lesser() else { return Ok(None) };
-            fold = SummaryFold::of_summary(&fold.finish(), lesser);
+        let summary = read_or_compute_summary(reader, group)?;
+        for fold in &mut folds {
+            fold.add(&summary);
+            if fold.detail() == SummaryDetail::Full && fold.memory_bytes() > MAX_SOURCE_BYTES {
+                fold.reduce_to_patterns();
+            }
         }
+        folds.retain(|fold| fold.memory_bytes() <= MAX_SOURCE_BYTES);
     }
-    Ok(Some(fold))
+    Ok(folds)
 }
 
 #[cfg(test)]

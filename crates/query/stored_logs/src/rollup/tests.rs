@@ -4,7 +4,7 @@ use super::*;
 use crate::summaries::read_or_compute_summary;
 use crate::test_parts::{TestRow, fill_head, flush_head, noise};
 use block::MemorySections;
-use insights::{HealthInput, InsightInput, LogSummary, SecondsInterval, StepFold, SummaryDetail};
+use insights::{HealthInput, InsightInput, LogSummary, SecondsInterval, StepFold, SummaryDetail, SummaryFold};
 use logs::{LineSelection, LogPartReader, LogStoreError};
 use model::{Labels, Matcher, TimeGrid, TimeRange};
 use std::collections::BTreeMap;
@@ -143,6 +143,27 @@ fn each_detail_gives_the_answers_that_it_is_for() {
     for (detail, count) in [(SummaryDetail::Habits, 1), (SummaryDetail::Patterns, 2), (SummaryDetail::Full, 4)] {
         assert_eq!(answers(&folded(detail))[..count], expected[..count], "{detail:?}");
     }
+}
+
+#[test]
+fn a_reduced_fold_equals_one_that_began_with_patterns() {
+    let word = |at: u64| String::from_iter([at % 19, at / 19 % 19, at / 361 % 19].map(|n| char::from(b'g' + n as u8)));
+    let mut rows = test_rows(12_000..14_000);
+    rows.extend(
+        (0..1500).map(|at| (STREAMS[0], 7000 * SECOND, format!("user {} has left", word(at)), Labels::empty())),
+    );
+    let part = open_part(&rows);
+    let [mut reduced, direct] = [SummaryDetail::Full, SummaryDetail::Patterns].map(|detail| {
+        let mut fold = SummaryFold::new(detail);
+        for group in 0..part.group_count() {
+            fold.add(&read_or_compute_summary(&part, group).expect("a summary"));
+        }
+        fold
+    });
+    assert!(reduced.memory_bytes() > direct.memory_bytes());
+    reduced.reduce_to_patterns();
+    assert_eq!(reduced.memory_bytes(), direct.memory_bytes());
+    assert_eq!(reduced.finish(), direct.finish());
 }
 
 #[test]
