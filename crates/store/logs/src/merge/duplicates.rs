@@ -9,8 +9,8 @@ use hashbrown::{HashMap, HashSet};
 use model::TimeRange;
 use std::ops::Range;
 
-/// Runs are compared in windows of time with about this many rows.
-const ROWS_PER_WINDOW: u64 = 1 << 18;
+/// Runs are compared in windows of time with at most as many rows as this many pages have.
+const MAX_PAGES_PER_WINDOW: usize = 256;
 
 /// The ascending positions of the repeated rows of each row group that has some.
 pub type DuplicateRows = HashMap<GroupId, Vec<u32>>;
@@ -90,13 +90,22 @@ impl DuplicateSearch<'_> {
             return Ok(());
         }
         runs.sort_by_key(|own| (own.input, own.run.group));
-        let rows: u64 = runs.iter().map(|own| own.run.rows.len() as u64).sum();
-        let width = times.max.abs_diff(times.min) / rows.div_ceil(ROWS_PER_WINDOW).max(1);
+        let max_rows = MAX_PAGES_PER_WINDOW * self.inputs[runs[0].input].reader.index().page_rows as usize;
+        let rows: usize = runs.iter().map(|own| own.run.rows.len()).sum();
+        let mut width = times.max.abs_diff(times.min) / (2 * rows).div_ceil(max_rows).max(1) as u64;
 
+        // One late line can stretch the times, so the width follows the rows that are found.
         let mut start = times.min;
         loop {
             let window = TimeRange::new(start, start.saturating_add_unsigned(width).min(times.max));
-            self.compare_window(runs, window)?;
+            let Some(all) = self.read_window(runs, window, if width == 0 { usize::MAX } else { max_rows })? else {
+                width /= 2;
+                continue;
+            };
+            if all.iter().map(|own| own.times.len()).sum::<usize>() < max_rows / 4 {
+                width = width.saturating_mul(2).max(1);
+            }
+            self.compare_window(all)?;
             if window.max >= times.max {
                 return Ok(());
             }
@@ -104,17 +113,31 @@ impl DuplicateSearch<'_> {
         }
     }
 
-    fn compare_window(&mut self, runs: &[InputRun], window: TimeRange) -> Result<(), LogStoreError> {
+    /// Returns `None` if the window has more than `max_rows`.
+    fn read_window<'r>(
+        &mut self,
+        runs: &'r [InputRun],
+        window: TimeRange,
+        max_rows: usize,
+    ) -> Result<Option<Vec<WindowRows<'r>>>, LogStoreError> {
         let mut all = Vec::new();
+        let mut rows = 0;
         for run in runs.iter().filter(|own| own.run.times.overlaps(window)) {
             let group_times = match self.group_times.entry(GroupId { input: run.input, group: run.run.group }) {
                 Entry::Occupied(opened) => opened.into_mut(),
                 Entry::Vacant(place) => place.insert(self.inputs[run.input].reader.open_times(run.run.group)?),
             };
             let (first_row, times) = group_times.rows_within(&run.run, window)?;
+            rows += times.len();
+            if rows > max_rows {
+                return Ok(None);
+            }
             all.push(WindowRows { run, first_row, times, shared: 0..0 });
         }
+        Ok(Some(all))
+    }
 
+    fn compare_window(&mut self, mut all: Vec<WindowRows<'_>>) -> Result<(), LogStoreError> {
         let shared_times = find_shared_times(&mut all);
         let mut seen = HashSet::new();
         for own in all.iter().filter(|own| !own.shared.is_empty()) {

@@ -163,6 +163,17 @@ fn full_row_groups_are_copied_unless_they_must_change() {
 }
 
 #[test]
+fn duplicates_are_found_among_many_rows_after_a_late_one() {
+    // A window takes 1,792 rows of these pages. More than that have the last time.
+    let line = |n: i64| ("a".to_owned(), (1 << 50) + n.min(2000), format!("line {n}"), String::new());
+    let mut lines: Vec<LineTuple> = (0..4000).map(line).collect();
+    lines.insert(0, ("a".to_owned(), 1, "late".to_owned(), String::new()));
+    let retries: Vec<LineTuple> = lines.iter().step_by(500).cloned().collect();
+    let batches = lines.chunks(150).map(<[LineTuple]>::to_vec).collect();
+    check(&[batches, vec![retries]], TimeRange::ALL, u64::MAX);
+}
+
+#[test]
 fn empty_merges_have_no_parts() {
     assert!(merged(&[], TimeRange::ALL, 1).is_empty());
     let old = flushed(&[vec![("a".into(), 5, "old".into(), String::new())]]).expect("a part");
