@@ -1391,6 +1391,9 @@ pub struct RowGroupSpan {
     pub start: u32,
     #[prost(uint32, tag = "3")]
     pub end: u32,
+    /// Whether a period index has kept them for the texts of the query.
+    #[prost(bool, tag = "4")]
+    pub is_looked_up: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SearchTaskRequest {
@@ -1444,6 +1447,9 @@ pub struct SearchedObject {
     pub share_end: u64,
     #[prost(uint64, tag = "8")]
     pub share_total: u64,
+    /// Whether the texts of the query were looked up in a period index of the object.
+    #[prost(bool, tag = "9")]
+    pub is_looked_up: bool,
 }
 /// The caller adds up the counts of all replies.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -95,6 +95,10 @@ impl LogPartReader {
         LogPartReader(Arc::new(LogPartState { reads_key_tables: false, ..LogPartState::clone(&self.0) }))
     }
 
+    pub fn reads_key_tables(&self) -> bool {
+        self.0.reads_key_tables
+    }
+
     pub fn group_count(&self) -> usize {
         self.0.index.groups.len()
     }

@@ -111,7 +111,8 @@ fn row_group_request(scope: &UnitScope, units: &[ScanUnit], task: Vec<u8>) -> Lo
         if let UnitSource::RowGroups(scan) = &unit.source {
             let groups = scan.groups.groups();
             let object = scan.groups.name.to_string();
-            row_groups.push(RowGroupSpan { object, start: groups.start as u32, end: groups.end as u32 });
+            let is_looked_up = !scan.groups.reader.reads_key_tables();
+            row_groups.push(RowGroupSpan { object, start: groups.start as u32, end: groups.end as u32, is_looked_up });
         }
     }
 

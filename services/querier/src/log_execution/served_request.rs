@@ -115,11 +115,12 @@ impl LogSource for RequestedRows<'_> {
 /// Returns each object once, with the row groups of all its spans.
 fn group_by_object(spans: &[RowGroupSpan]) -> Vec<PendingObject> {
     let mut objects: Vec<PendingObject> = Vec::new();
-    for RowGroupSpan { object: name, start, end } in spans {
+    for RowGroupSpan { object: name, start, end, is_looked_up } in spans {
         let position = objects.iter().rposition(|object| object.name == *name).unwrap_or_else(|| {
             objects.push(PendingObject::new(name.clone(), TimeRange::ALL, objects.len() as u64));
             objects.len() - 1
         });
+        objects[position].is_looked_up = *is_looked_up;
         let groups = objects[position].groups.get_or_insert_default();
         groups.extend(*start..MAX_ROW_GROUPS.min(*end));
         groups.sort_unstable();
@@ -134,9 +135,15 @@ mod tests {
 
     #[test]
     fn the_spans_of_an_object_are_joined() {
-        let span = |(object, start, end): (&str, u32, u32)| RowGroupSpan { object: object.to_owned(), start, end };
+        let span = |(object, start, end): (&str, u32, u32)| RowGroupSpan {
+            object: object.to_owned(),
+            start,
+            end,
+            is_looked_up: object == "b",
+        };
         let objects = group_by_object(&[("a", 5, 7), ("b", 0, 1), ("a", 1, 2), ("c", 3, 2), ("a", 6, 8)].map(span));
         let found: Vec<_> = objects.iter().map(|object| (object.name.as_str(), object.groups.as_deref())).collect();
         assert_eq!(found, [("a", Some(&[1, 5, 6, 7][..])), ("b", Some(&[0])), ("c", Some(&[]))]);
+        assert_eq!(Vec::from_iter(objects.iter().map(|object| object.is_looked_up)), [false, true, false]);
     }
 }

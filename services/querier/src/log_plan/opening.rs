@@ -7,10 +7,6 @@ use crate::log_rows::duplicate_rows::StoredStreams;
 use crate::log_rows::pending_object::PendingObject;
 use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
 use crate::read_control::read_budget::MemoryCharge;
-use crate::rows::tenant_rows::TenantRows;
-use control::catalog::Catalog;
-use logs::LineSelection;
-use model::TimeRange;
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -74,32 +70,20 @@ fn select_groups(
     let mut ranges = Vec::new();
     let mut reader_bytes = 0usize;
     let mut charge = rows.budget.charge();
-    let catalog = rows.backends.catalog.last_fetched();
-    let indexed = list_indexed_objects(rows, &catalog, &selection);
 
     for some in objects.chunks(OBJECTS_PER_CHARGE) {
         let names: Vec<String> = some.iter().map(|object| object.name.clone()).collect();
         for mut opened in select_row_groups(rows.opener(), &names, &selection)? {
             reader_bytes += opened.reader.memory_bytes();
-            // A period index has chosen these row groups. Their own keys could only rule out some of their pages, and
-            // are larger than most columns.
-            if indexed.contains(&*opened.name) {
+            let object = some.iter().find(|object| *object.name == *opened.name);
+            // After a period index, the keys of a row group could only rule out some of its pages. They are larger than
+            // most columns.
+            if object.is_some_and(|object| object.is_looked_up) {
                 opened.reader = opened.reader.without_key_tables();
             }
-            let object = some.iter().find(|object| *object.name == *opened.name);
             ranges.extend(opened.keep_groups(object.and_then(|object| object.groups.as_deref())));
         }
         charge.resize(reader_bytes.saturating_sub(uncharged_bytes))?;
     }
     Ok((ranges, Arc::new(charge)))
-}
-
-/// Returns the sources of the period indexes in which a selection is looked up.
-fn list_indexed_objects<'c>(rows: &TenantRows, catalog: &'c Catalog, selection: &LineSelection) -> HashSet<&'c str> {
-    if selection.hints.condition.is_none() && selection.contains.is_empty() {
-        return HashSet::new();
-    }
-    let indexes = catalog.derived_objects(&rows.tenant, rows.signal, logs::LOG_INDEX_KIND);
-    let in_range = indexes.filter(|index| TimeRange::new(index.min, index.max).overlaps(selection.range));
-    in_range.flat_map(|index| &index.sources).map(String::as_str).collect()
 }

@@ -22,7 +22,9 @@ pub struct PendingObject {
     pub ordinal: u64,
     /// The row groups that a period index has left, in ascending order. `None` for all.
     pub groups: Option<Vec<u32>>,
-    /// The part of these that a search reads.
+    /// Whether the texts of the query were looked up in a period index of it.
+    pub is_looked_up: bool,
+    /// The part of its row groups that a search reads.
     pub share: GroupShare,
 }
 
@@ -33,7 +35,7 @@ pub fn is_stored(name: &str) -> bool {
 
 impl PendingObject {
     pub fn new(name: String, times: TimeRange, ordinal: u64) -> PendingObject {
-        PendingObject { name, times, ordinal, groups: None, share: GroupShare::ALL }
+        PendingObject { name, times, ordinal, groups: None, is_looked_up: false, share: GroupShare::ALL }
     }
 
     /// Returns the objects of a snapshot, oldest first.
@@ -47,6 +49,7 @@ impl PendingObject {
     /// Keeps the row groups that period indexes have left. Returns whether there are any.
     pub fn keep_candidates(&mut self, candidates: &CandidateGroups) -> bool {
         self.groups = candidates.groups_of(&self.name).map(<[u32]>::to_vec);
+        self.is_looked_up = candidates.is_looked_up(&self.name);
         candidates.has_object(&self.name)
     }
 
@@ -70,7 +73,7 @@ impl PendingObject {
     }
 
     pub fn encode(&self) -> SearchedObject {
-        let PendingObject { name, times, ordinal, groups, share } = self.clone();
+        let PendingObject { name, times, ordinal, groups, is_looked_up, share } = self.clone();
         SearchedObject {
             name,
             min_time: times.min,
@@ -80,6 +83,7 @@ impl PendingObject {
             share_start: share.start,
             share_end: share.end,
             share_total: share.total,
+            is_looked_up,
         }
     }
 
@@ -89,6 +93,7 @@ impl PendingObject {
             times: TimeRange::new(object.min_time, object.max_time),
             ordinal: object.ordinal,
             groups: Some(object.groups.clone()).filter(|groups| !groups.is_empty()),
+            is_looked_up: object.is_looked_up,
             share: GroupShare { start: object.share_start, end: object.share_end, total: object.share_total },
         }
     }

@@ -14,8 +14,8 @@ const MAX_PARALLEL_LOOKUPS: usize = 160;
 /// What the indexes leave of a query's objects.
 #[derive(Default)]
 pub struct CandidateGroups {
-    /// Has only the objects of which something is ruled out.
-    groups: HashMap<String, Vec<u32>>,
+    /// Has the objects whose index was read. `None` if it rules out nothing.
+    groups: HashMap<String, Option<Vec<u32>>>,
     pub skipped_objects: u64,
     pub skipped_groups: u64,
 }
@@ -52,11 +52,15 @@ impl CandidateGroups {
         )?;
 
         let sources = indexes.iter().zip(found).flat_map(|(entry, flags)| entry.sources.iter().zip(flags));
-        for (name, flags) in sources.filter(|(name, flags)| objects.contains(name) && flags.contains(&false)) {
+        for (name, flags) in sources.filter(|(name, _)| objects.contains(name)) {
+            if !flags.contains(&false) {
+                candidates.groups.entry(name.clone()).or_default();
+                continue;
+            }
             let groups: Vec<u32> = (0..flags.len() as u32).filter(|group| flags[*group as usize]).collect();
             candidates.skipped_objects += u64::from(groups.is_empty());
             candidates.skipped_groups += (flags.len() - groups.len()) as u64;
-            candidates.groups.insert(name.clone(), groups);
+            candidates.groups.insert(name.clone(), Some(groups));
         }
         Ok(candidates)
     }
@@ -67,7 +71,11 @@ impl CandidateGroups {
 
     /// Returns the row groups of an object in ascending order, or `None` for all.
     pub fn groups_of(&self, name: &str) -> Option<&[u32]> {
-        self.groups.get(name).map(Vec::as_slice)
+        self.groups.get(name)?.as_deref()
+    }
+
+    pub fn is_looked_up(&self, name: &str) -> bool {
+        self.groups.contains_key(name)
     }
 }
 

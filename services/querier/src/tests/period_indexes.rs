@@ -71,6 +71,35 @@ fn searches_read_only_the_row_groups_with_their_texts() {
 }
 
 #[test]
+fn a_count_reads_the_keys_of_row_groups_unless_a_period_index_has_answered() {
+    let mut world = TestWorld::new(Signal::Logs, 1);
+    let row = |at: i64| Row { stream: 0, time: at * SECOND, line: format!("GET /simple/package-{at}/"), trace: None };
+    let rows: Vec<Row> = (1..=1000).map(row).collect();
+    append_lines(&world, 0, &rows.iter().collect::<Vec<_>>());
+    world.write_segment(0);
+    world.drop_flushed(0);
+
+    let skips_rows = |world: &TestWorld| {
+        let _within = RUNTIME.enter();
+        let query = logql::parse(r#"sum(count_over_time({app="api"} |= "-777/" [1h]))"#).expect("a query");
+        let options = logql::LogqlOptions::default();
+        let end = 3000 * SECOND;
+        let count = |source: &dyn LogSource, options| logql::evaluate_range(source, &query, end, end, SECOND, options);
+        let plain_options = logql::LogqlOptions::default();
+        let want = count(&single_log_source(&rows), &plain_options).map(collect_points);
+        assert_eq!(find_difference(count(&world.lines(), &options).map(collect_points), want, 0.0), None);
+        options.scan_stats.counts().rows_skipped > 0
+    };
+    assert!(skips_rows(&world));
+    let index = world.derive_object(logs::LOG_INDEX_KIND).expect("an index");
+    world.restart_querier();
+    assert!(!skips_rows(&world));
+    world.lose_object(&index);
+    world.restart_querier();
+    assert!(skips_rows(&world));
+}
+
+#[test]
 fn a_search_that_ends_early_does_not_ask_for_older_objects() {
     let world = TestWorld::new(Signal::Logs, 1);
     let line = |at: i64| if at > 5 { "newer" } else { "older" }.to_owned();
