@@ -98,10 +98,19 @@ impl KeptVariants {
     /// Returns whether the variant has a new value for which there is room.
     fn admit(&mut self, variant: &LinePattern, general: &LinePattern) -> bool {
         let limit = if variant.kind == PatternKind::Request { KEPT_ROUTE_VARIANTS } else { KEPT_WORD_VARIANTS };
-        let words = split_words(&variant.title).zip(split_words(&general.title)).enumerate();
+        let ends = variant.title.bytes().rev().zip(general.title.bytes().rev());
+        let common_start = variant.title.len() - ends.take_while(|(own, other)| own == other).count();
 
         let mut is_new = false;
-        for (position, (word, _)) in words.filter(|(_, (word, general))| word != general) {
+        let mut start = 0;
+        for (position, (word, masked)) in split_words(&variant.title).zip(split_words(&general.title)).enumerate() {
+            if start > common_start {
+                break;
+            }
+            start += word.len();
+            if word == masked {
+                continue;
+            }
             let values = self.0.entry(position).or_default();
             is_new |= values.len() < limit && values.insert(word.to_owned());
         }

@@ -2,6 +2,7 @@
 
 use hashbrown::HashMap;
 use line_reading::{LinePattern, PatternKind, WILDCARD};
+use std::hint::select_unpredictable;
 
 /// The least fraction of words that the patterns of a cluster share with its first one.
 const MIN_SIMILARITY: f64 = 0.65;
@@ -13,7 +14,8 @@ const MAX_COMPARED_CLUSTERS: usize = 64;
 
 /// Returns the new title of each pattern that has a variable word. `patterns` must be sorted.
 pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
-    let words = number_words(patterns);
+    let mut buffer = Vec::new();
+    let words: Vec<Vec<u32>> = patterns.iter().map(|pattern| hash_words(&pattern.title, &mut buffer)).collect();
     let mut clusters: HashMap<_, Vec<Vec<usize>>> = HashMap::new();
     for (at, pattern) in patterns.iter().enumerate() {
         let request = pattern.request().map(|[method, _, status]| (method, status));
@@ -30,8 +32,9 @@ pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
         let least =
             if patterns[cluster[0]].kind == PatternKind::Request { MIN_ROUTE_VARIANTS } else { MIN_WORD_VARIANTS };
         let positions = 0..words[cluster[0]].len();
-        let is_variable: Vec<bool> =
+        let mut is_variable: Vec<bool> =
             positions.map(|position| has_distinct(cluster.iter().map(|at| words[*at][position]), least)).collect();
+        is_variable.truncate(is_variable.iter().rposition(|is_variable| *is_variable).map_or(0, |last| last + 1));
         for at in cluster {
             titles[*at] = Some(mask_words(&patterns[*at].title, &is_variable));
         }
@@ -39,20 +42,21 @@ pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
     titles
 }
 
-/// Returns the words of each title as numbers, which are equal for equal words and much faster to compare.
-fn number_words(patterns: &[&LinePattern]) -> Vec<Vec<u32>> {
-    let mut numbers: HashMap<&str, u32> = HashMap::new();
-    let mut titles = Vec::with_capacity(patterns.len());
-    let mut words = Vec::new();
-    for pattern in patterns {
-        words.clear();
-        for word in split_words(&pattern.title) {
-            let next = numbers.len() as u32;
-            words.push(*numbers.entry(word).or_insert(next));
-        }
-        titles.push(words.clone());
+/// Returns a hash for each of the words of [`split_words`]. They are much faster to compare, and two words with one hash
+/// only make their titles look more alike.
+fn hash_words(title: &str, buffer: &mut Vec<u32>) -> Vec<u32> {
+    buffer.resize(title.len(), 0);
+    let mut count = 0;
+    let mut hash = 0u32;
+    // Without branches, which could not be predicted.
+    for byte in title.bytes() {
+        hash = (hash.rotate_left(5) ^ u32::from(byte)).wrapping_mul(0x9e37_79b1);
+        buffer[count] = hash;
+        count += usize::from(is_separator(byte));
+        hash = select_unpredictable(is_separator(byte), 0, hash);
     }
-    titles
+    let has_open_word = title.bytes().next_back().is_some_and(|byte| !is_separator(byte));
+    buffer[..count + usize::from(has_open_word)].to_vec()
 }
 
 /// Whether at least `least` of the words differ from each other.
@@ -69,6 +73,7 @@ fn has_distinct(words: impl Iterator<Item = u32>, least: usize) -> bool {
     false
 }
 
+/// Words after the last flag stay.
 fn mask_words(title: &str, is_variable: &[bool]) -> String {
     let mut masked = String::with_capacity(title.len());
     let mut copied = 0;
@@ -87,11 +92,15 @@ fn mask_words(title: &str, is_variable: &[bool]) -> String {
 
 const SEPARATORS: [char; 3] = [' ', '=', '"'];
 
+fn is_separator(byte: u8) -> bool {
+    SEPARATORS.contains(&char::from(byte))
+}
+
 /// Each word includes the separator after it.
 pub fn split_words(title: &str) -> impl Iterator<Item = &str> {
     // Separators are ASCII, and bytes are several times as fast to search as characters.
     let mut rest = title;
-    title.as_bytes().split_inclusive(|byte| SEPARATORS.contains(&char::from(*byte))).map(move |bytes| {
+    title.as_bytes().split_inclusive(|byte| is_separator(*byte)).map(move |bytes| {
         let (word, after) = rest.split_at(bytes.len());
         rest = after;
         word
@@ -109,4 +118,21 @@ pub fn is_variant_of(title: &str, general: &str) -> bool {
 fn is_similar(first: &[u32], other: &[u32]) -> bool {
     let allowed = first.len() - (MIN_SIMILARITY * first.len() as f64).ceil() as usize;
     first.iter().zip(other).filter(|(a, b)| a != b).count() <= allowed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hashes_are_equal_for_equal_words() {
+        for title in ["", " ", "a", "a ", "a b=a a \"\"é\" b=", "ab ba ab  ab"] {
+            let words = Vec::from_iter(split_words(title));
+            let hashes = hash_words(title, &mut vec![7; 3]);
+            assert_eq!(hashes.len(), words.len(), "{title}");
+            for (word, hash) in words.iter().zip(&hashes) {
+                assert!(words.iter().zip(&hashes).all(|other| (other.0 == word) == (other.1 == hash)), "{title}");
+            }
+        }
+    }
 }

@@ -30,6 +30,7 @@ mod severity;
 mod stack_trace;
 mod stated_level;
 mod text_search;
+mod title_signs;
 mod word_map;
 
 pub use classifier::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS, stored_values};

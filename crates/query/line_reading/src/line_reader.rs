@@ -1,16 +1,16 @@
 //! Gives a line its pattern.
 
 use crate::field_role::KnownField;
-use crate::format_table::{FORMATS, TitleMeaning, is_client_fault};
+use crate::format_table::{TitleMeaning, is_client_fault};
 use crate::line_fields::{LineFields, unescape};
 use crate::line_pattern::{LinePattern, PatternKind};
 use crate::masking::{WILDCARD, endpoint_into, mask_into, route_into};
 use crate::severity::LineSeverity;
 use crate::stack_trace::{find_exception, is_indented};
 use crate::text_search::first_line;
+use crate::title_signs::{KnownTitles, TitleSigns};
 use model::Labels;
 use std::borrow::Cow;
-use wire::discover::level_in_text;
 
 /// How a title begins if its line begins with a time, and the number of wildcards in that.
 const MASKED_TIMES: [(&str, usize); 5] = [("<_> - ", 1), ("<_> ", 1), ("<_>\t", 1), ("[<_>] [<_>] ", 2), ("[<_>] ", 1)];
@@ -50,6 +50,7 @@ pub struct LineReader {
     pub seconds: Option<f64>,
     /// As in [`MaskedValues`](crate::MaskedValues). Only errors have them.
     pub values: String,
+    titles: KnownTitles,
 }
 
 impl LineReader {
@@ -176,9 +177,8 @@ impl LineReader {
         self.remove_time();
 
         let title = &self.pattern.title;
-        let level = level.or_else(|| LineSeverity::of_klog(text)).or_else(|| LineSeverity::of_header(title));
-        let is_notable =
-            matches!(level, None | Some(LineSeverity::Error)) && FORMATS.notable.is_match(title.as_bytes());
+        let stated = level.or_else(|| LineSeverity::of_klog(text));
+        let TitleSigns { level, is_notable, word_level } = self.titles.find_signs(title, stated);
         let means = |meaning: TitleMeaning| is_notable && meaning.is_in(title);
 
         if means(TitleMeaning::Frame) {
@@ -195,9 +195,7 @@ impl LineReader {
                 .or_else(|| means(TitleMeaning::Info).then_some(LineSeverity::Info))
                 .or_else(|| means(TitleMeaning::Warning).then_some(LineSeverity::Warning));
             let is_fault = || means(TitleMeaning::Error) || means(TitleMeaning::SystemFault);
-            let inferred = level
-                .or_else(|| level_in_text(title).map(LineSeverity::from))
-                .or_else(|| is_fault().then_some(LineSeverity::Error));
+            let inferred = level.or(word_level).or_else(|| is_fault().then_some(LineSeverity::Error));
             self.set_class(PatternKind::Message, level, inferred.unwrap_or_default());
         }
     }

@@ -1,6 +1,7 @@
 //! Replaces the variable words of a text by `<_>`.
 
 use crate::stack_trace::is_exception_name;
+use std::hint::select_unpredictable;
 
 pub const WILDCARD: &str = "<_>";
 /// The rest of a longer text becomes one wildcard.
@@ -51,6 +52,9 @@ pub fn mask_into(text: &str, out: &mut String, values: &mut String) {
     let mut copied = 0;
     let mut at = 0usize;
     while at < text.len() {
+        let fitting = (copied + MAX_MASKED_BYTES.saturating_sub(out.len())).clamp(at, text.len());
+        at += skip_plain_words(&text.as_bytes()[at..fitting]);
+
         let start = at + text.as_bytes()[at..].iter().take_while(|byte| is_delimiter(**byte)).count();
         let (word, flags) = leading_word(&text[start..]);
         let mask = is_variable(word, flags).then(|| mask_of(word));
@@ -75,6 +79,25 @@ pub fn mask_into(text: &str, out: &mut String, values: &mut String) {
         }
     }
     out.push_str(&text[copied..]);
+}
+
+/// Returns the end of the leading words that cannot be variable. Unlike a loop over words, this has only one branch that
+/// cannot be predicted.
+#[inline]
+fn skip_plain_words(text: &[u8]) -> usize {
+    let mut end = 0;
+    let mut hex_digits = 0;
+    let mut flags_before = DELIMITER;
+    for (at, byte) in text.iter().enumerate() {
+        let flags = BYTE_FLAGS[usize::from(*byte)];
+        hex_digits = select_unpredictable(flags & NOT_HEX == 0, hex_digits + 1, 0);
+        if flags & (VARIABLE | UPPER_CASE) != 0 || hex_digits == MIN_HEX_ID_BYTES {
+            break;
+        }
+        end = select_unpredictable(flags & !flags_before & DELIMITER != 0, at, end);
+        flags_before = flags;
+    }
+    end
 }
 
 /// Returns the first word and the flags of its bytes. A path and its query string are one word, with the path's flags.
@@ -213,6 +236,9 @@ mod tests {
                 ("at \"GET /s?q=red+hat&page=b HTTP\" or /s?a[]=b:c", "at \"GET <_> HTTP\" or <_>"),
                 ("[10:11:12,345: ERROR/ForkPoolWorker-1] ok?=yes", "[<_>: ERROR/<_>] ok?=yes"),
                 (&format!("long {}", "é".repeat(500)), "long <_>"),
+                (&"abcd, ".repeat(60), &format!("{}abcd <_>", "abcd, ".repeat(49))),
+                (&format!("7 {}", "wxyz ".repeat(70)), &format!("<_> {}<_>", "wxyz ".repeat(59))),
+                ("the facade is effaced, or so", "the facade is <_>, or so"),
             ],
         );
     }
