@@ -11,6 +11,7 @@ use crate::read_permits::{ReadPermit, ReadPermits};
 use crate::task_handle::spawn_blocking;
 use model::MemoryPool;
 use std::sync::Arc;
+use std::time::Duration;
 use telemetry::Exposition;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinError;
@@ -21,6 +22,10 @@ use work_pool::WorkPool;
 const RESERVED_READ_PERMITS: usize = 32;
 /// The same for the handlers of requests, which compute for a short time only.
 const RESERVED_REQUEST_PERMITS: usize = 16;
+
+/// Work that gives way to flushes looks this often whether they have caught up, and at most this many times in a row.
+const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const MAX_FLUSH_POLLS: usize = 200;
 
 /// Kinds of work that must not starve each other. Reads have their own permits ([`ComputePools::read_permits`]), so
 /// they cannot delay writes.
@@ -149,6 +154,22 @@ impl ComputePools {
         }
     }
 
+    /// Blocks until this process has encoded its recent rows, or for ten seconds. Long work that can wait calls it
+    /// between its steps. On few cores it would otherwise leave the encoder behind, and every query would then read
+    /// the backlog as lines, which takes yet more time from the encoder.
+    pub fn give_way_to_flushes(&self) {
+        self.poll_flushes(|| std::thread::sleep(FLUSH_POLL_INTERVAL));
+    }
+
+    fn poll_flushes(&self, mut pause: impl FnMut()) {
+        for _ in 0..MAX_FLUSH_POLLS {
+            if self.pools[WorkKind::Flushes as usize].is_idle() {
+                return;
+            }
+            pause();
+        }
+    }
+
     pub fn write_metrics(&self, out: &mut Exposition) {
         for pool in self.pools.iter() {
             pool.write_metrics(out);
@@ -181,6 +202,20 @@ mod tests {
         drop(c);
         let lent = compute.spare_core();
         assert!(lent.is_some() && compute.spare_core().is_none());
+    }
+
+    #[tokio::test]
+    async fn work_gives_way_to_flushes_for_a_limited_time() {
+        let compute = ComputePools::new(2);
+        for (flush_polls, want) in [(3, 3), (usize::MAX, MAX_FLUSH_POLLS)] {
+            let mut flush = Some(compute.pools[WorkKind::Flushes as usize].acquire().await);
+            let mut polls = 0;
+            compute.poll_flushes(|| {
+                polls += 1;
+                flush.take_if(|_| polls == flush_polls);
+            });
+            assert_eq!(polls, want);
+        }
     }
 
     #[tokio::test]

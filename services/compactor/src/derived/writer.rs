@@ -8,7 +8,7 @@ use crate::merger::{BlockMerger, MAX_WHOLE_READ_BYTES};
 use block::{PartSections, SegmentReader};
 use control::catalog::{Catalog, DerivedEntry, ObjectName};
 use model::Reason;
-use node::WorkKind;
+use node::{ComputePools, WorkKind};
 use objects::UploadBody;
 use signals::{DerivedInput, SignalError};
 use std::collections::HashMap;
@@ -35,8 +35,12 @@ pub async fn write_object(
     let inputs = open_inputs(merger, job);
 
     let caller = Arc::new(());
-    let task =
-        DerivedTask { scope: job.scope.clone(), scratch: merger.scratch.clone(), caller: Arc::downgrade(&caller) };
+    let task = DerivedTask {
+        scope: job.scope.clone(),
+        scratch: merger.scratch.clone(),
+        compute: merger.compute.clone(),
+        caller: Arc::downgrade(&caller),
+    };
     let written = merger.compute.run(WorkKind::DerivedObjects, move || task.run(sources, &inputs)).await;
     let (body, checksum) = written.map_err(|source| CompactorError::Derive { name: name.clone(), source })?;
 
@@ -59,6 +63,7 @@ fn open_inputs(merger: &BlockMerger, job: &DerivedJob) -> Vec<DerivedInput> {
 struct DerivedTask {
     scope: DerivedScope,
     scratch: PathBuf,
+    compute: ComputePools,
     /// Dropped when the lease is lost or the process stops.
     caller: Weak<()>,
 }
@@ -81,6 +86,7 @@ impl DerivedTask {
     }
 
     fn open_part(&self, source: BufferedObject) -> Result<Arc<dyn PartSections>, SignalError> {
+        self.compute.give_way_to_flushes();
         self.check_wanted()?;
         let reader = SegmentReader::open(source)?;
         let sections = match self.scope.kind.profile().reads_whole_sources {

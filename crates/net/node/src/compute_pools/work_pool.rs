@@ -33,6 +33,10 @@ impl WorkPool {
         (self.running.enter(), permit)
     }
 
+    pub fn is_idle(&self) -> bool {
+        self.permits.available_permits() == self.threads
+    }
+
     pub fn write_metrics(&self, out: &mut Exposition) {
         let labels = [("pool", self.name)];
         let [busy, waited] = [&self.running, &self.waiting].map(|meter| meter.advance().total.as_secs_f64());
