@@ -9,10 +9,17 @@ use crate::head::{IndexedBatch, LogGeneration, PartEncoder, StreamLabels, Tenant
 use crate::selection::{LineSelection, RowQuota};
 use duplicates::DuplicateFilter;
 use memchr::memmem::Finder;
-use model::{Labels, LogPage, Matcher, PackedLabels, TenantId, TimeRange};
+use model::{Labels, LogPage, Matcher, PackedLabels, TenantId, TimeRange, lock};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+
+/// A read with more batches than fit into this many row groups has met a backlog of the encoder.
+const MAX_PENDING_GROUPS: u64 = 4;
+
+/// Reads of a backlog take turns, batch by batch. They are slow, so they would otherwise pile up on all cores, and the
+/// encoder would never catch up.
+static BACKLOG_TURN: Mutex<()> = Mutex::new(());
 
 /// The rows that were in a head when the view was taken. They stay readable as long as the view exists.
 #[derive(Clone)]
@@ -116,7 +123,9 @@ impl LogHeadView {
             work.sort_by_key(|work| quota.rank(work.times));
         }
         let finders = selection.contains.iter().map(|text| Finder::new(text.as_bytes()).into_owned()).collect();
+        let bytes: u64 = work.iter().map(|work| u64::from(work.batch.body_len)).sum();
         HeadPages {
+            is_backlog: bytes > self.encoder.settings.row_group.0.saturating_mul(MAX_PENDING_GROUPS),
             pending: work.into(),
             finders,
             range: selection.range,
@@ -206,6 +215,7 @@ fn selected_times(batch: &IndexedBatch, wanted: &[bool], range: TimeRange) -> Ti
 /// Reads the selected rows of one batch after the other.
 pub struct HeadPages {
     pending: VecDeque<PendingBatch>,
+    is_backlog: bool,
     finders: Vec<Finder<'static>>,
     range: TimeRange,
     quota: Option<RowQuota>,
@@ -242,6 +252,7 @@ impl Iterator for HeadPages {
             }
             self.log_index = batch.index;
             self.time_bound = self.quota.as_ref().map_or(0, |quota| quota.best_time(times));
+            let _turn = if self.is_backlog { Some(lock(&BACKLOG_TURN)) } else { None };
             if let Err(error) = self.read_batch(&streams, &labels, &wanted, &batch) {
                 self.pending.clear();
                 return Some(Err(error));
@@ -342,5 +353,36 @@ impl HeadPages {
         }
         self.ready.retain(|page| !page.is_empty());
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{LogHead, LogStoreSettings};
+    use bytes::Bytes;
+    use model::{BatchId, ByteSize};
+    use wire::batch::BatchHeader;
+
+    #[test]
+    fn only_reads_of_a_backlog_take_turns() {
+        let head = LogHead::new(LogStoreSettings { row_group: ByteSize(1000), ..LogStoreSettings::default() });
+        let tenant = TenantId::anonymous();
+        for index in 1..=10 {
+            let mut builder = wire::loki::LokiPushBuilder::new();
+            builder.begin_stream(r#"{app="a"}"#).entry(index, &"x".repeat(900), []);
+            let body = builder.finish();
+            let header = BatchHeader::of_loki_push(BatchId(1), tenant.clone(), &body).expect("a push");
+            let payload = Bytes::from(encoding::snappy::compress(&body));
+            head.apply(index as u64, &header, &payload, Arc::new(payload.clone())).expect("applies");
+        }
+        let read_until =
+            |max| head.view().pages(&tenant, &LineSelection { range: TimeRange::new(0, max), ..LineSelection::all() });
+
+        let turn = lock(&BACKLOG_TURN);
+        assert_eq!(read_until(4).count(), 4);
+        drop(turn);
+        assert!(read_until(5).is_backlog);
+        assert_eq!(read_until(10).count(), 10);
     }
 }
