@@ -50,6 +50,8 @@ pub struct PlanArgs {
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub enum PlannedCompression {
     Snappy,
+    // A plan has three zones, where `auto` means the same.
+    #[value(alias = "auto")]
     Zstd,
 }
 
