@@ -112,7 +112,7 @@ def check_lifecycle(story: Story, name: str, bucket: str, options: Options) -> N
     status, text = request(f"{first.url}/loki/api/v1/delete", {"query": '{job="short"} |= "secret"', "start": int(at) - 1}, TENANT)
     story.check(f"{name}: a delete request is accepted", status == 204, text)
     wait_for("the delete request", lambda: "processed" in request(f"{first.url}/loki/api/v1/delete", headers=TENANT)[1])
-    [segment] = re.findall(r'bytes=\d{7} segment="([^"]+)"', first.child.output())
+    [segment] = re.findall(r'bytes=\d{7,} segment="([^"]+)"', first.child.output())
     wait_for("a delete", lambda: first.count_requests("delete", "done"))
     wait_for("the removal of the segment", lambda: "is not in the store" in run(story, "inspect", segment, "--config", first.config)[1])
     story.check(f"{name}: the compactor deletes objects", first.count_requests("delete", "failed") == 0)
