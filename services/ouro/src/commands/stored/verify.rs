@@ -6,9 +6,11 @@ use client::http::ApiClient;
 use control::catalog::ObjectName;
 use control::catalog::object_name::{OBJECT_FOLDERS, block_prefix, is_derived};
 use indicatif::{ProgressBar, ProgressStyle};
-use integrity::{BucketAudit, CatalogObject};
+use integrity::{BucketAudit, CatalogObject, LoadedObject, VerifiedObject};
 use model::{ByteSize, TenantId};
-use objects::{ListedObject, ObjectStorage};
+use objects::{ListedObject, ObjectHandle, ObjectStorage};
+
+const READ_BYTES: u64 = 8 << 20;
 
 /// Verifies the named objects, or all objects in the configured store.
 pub async fn verify_objects(args: VerifyArgs) -> anyhow::Result<()> {
@@ -112,6 +114,22 @@ fn new_progress_bar(objects: usize) -> anyhow::Result<ProgressBar> {
     Ok(ProgressBar::new(objects as u64).with_style(style))
 }
 
+/// Loads a remote object first, because decoding it would take a request for each column and each page of keys. Blocks.
+fn verify_whole(object: ObjectHandle, name: Option<&str>) -> anyhow::Result<VerifiedObject> {
+    let signals = builtin_signals::default_registry();
+    if object.is_local() {
+        return Ok(integrity::verify_object(object, name, &signals)?);
+    }
+
+    let size = object.size()?;
+    let mut data = Vec::with_capacity(size as usize);
+    for start in (0..size).step_by(READ_BYTES as usize) {
+        data.extend_from_slice(&object.read(start..size.min(start + READ_BYTES))?);
+    }
+    let loaded = LoadedObject { name: object.name().to_owned(), data: data.into() };
+    Ok(integrity::verify_object(loaded, name, &signals)?)
+}
+
 /// Reads whole objects and reports damaged ones. Returns their number.
 async fn read_objects(all: Vec<(String, LocatedObject)>) -> anyhow::Result<usize> {
     let progress = new_progress_bar(all.len())?;
@@ -120,8 +138,7 @@ async fn read_objects(all: Vec<(String, LocatedObject)>) -> anyhow::Result<usize
     let mut damaged = 0;
     let count = all.len();
     for (text, LocatedObject { object, name }) in all {
-        let signals = builtin_signals::default_registry();
-        match node::spawn_blocking(move || integrity::verify_object(object, name.as_deref(), &signals)).await? {
+        match node::spawn_blocking(move || verify_whole(object, name.as_deref())).await? {
             Ok(whole) => {
                 bytes += whole.bytes;
                 rows += whole.rows;
