@@ -16,9 +16,9 @@ pub struct WriteCosts {
 
 // The life of a package index's lines in one process. `loadtest/benchmark/life.py` prints each by its name.
 /// Ingest and flush, indexes and rollups, merges, and one scrub.
-pub const LIFE_CPU_SECONDS_PER_GB: f64 = 45.5;
+pub const LIFE_CPU_SECONDS_PER_GB: f64 = 45.0;
 /// The part of it up to the flush. The rest is the work of compactors.
-pub const INGEST_CPU_SECONDS_PER_GB: f64 = 25.7;
+pub const INGEST_CPU_SECONDS_PER_GB: f64 = 28.2;
 /// Blocks with their indexes and rollups.
 pub const STORED_BYTES_PER_RAW_BYTE: f64 = 0.069;
 
