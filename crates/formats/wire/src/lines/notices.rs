@@ -119,7 +119,7 @@ impl fmt::Display for LineNotice {
             }
             NoticeKind::FutureTime => (
                 "with a time in the future",
-                "stored with the time of arrival; set timezone if the times have no offset",
+                "stored with the time of the previous line or of arrival; set timezone if the times have no offset",
             ),
             NoticeKind::Windows1252 => ("not in UTF-8", "read as Windows-1252; set encoding if that is wrong"),
             NoticeKind::InvalidBytes => {
