@@ -6,7 +6,8 @@
 //! - `line_fields` finds level, message and request in JSON, logfmt and text. `access_line`, `duration`, `stated_level`
 //!   and `stack_trace` have the rules that hold for any program.
 //! - `line_reader` gives each line a `line_pattern`: its `severity`, and a title without variable words (`masking`,
-//!   `masked_values`). That depends on the line alone, so counts of different row groups can be added.
+//!   `masked_values`). That depends on the line alone, so counts of different row groups can be added. The title of a
+//!   `record` is its kind.
 //! - `event` joins an exception and its frames.
 //! - `classifier` turns all this into labels.
 //! - `row_reader` gives the same results while rows are encoded. It takes the fields of JSON from the slots of a template
@@ -25,6 +26,7 @@ mod line_pattern;
 mod line_reader;
 mod masked_values;
 mod masking;
+mod record;
 mod row_reader;
 mod severity;
 mod stack_trace;

@@ -1,7 +1,8 @@
 //! The pattern of a line: how severe it is, and what it says apart from its variable words.
 //!
 //! Patterns are stored. A change that gives a line another one must raise `insights::SUMMARY_VERSION`. One that
-//! gives it another level, kind or status must also raise [`crate::CLASS_VERSION`].
+//! gives it another level, kind or status must also raise [`crate::CLASS_VERSION`]. Only the titles of records differ
+//! within version 3: older summaries have their masked values.
 
 use crate::masking::WILDCARD;
 use crate::severity::LineSeverity;

@@ -5,6 +5,7 @@ use crate::format_table::{TitleMeaning, is_client_fault};
 use crate::line_fields::{LineFields, unescape};
 use crate::line_pattern::{LinePattern, PatternKind};
 use crate::masking::{WILDCARD, endpoint_into, mask_into, route_into};
+use crate::record::find_record_kind;
 use crate::severity::LineSeverity;
 use crate::stack_trace::{find_exception, is_indented};
 use crate::text_search::first_line;
@@ -171,6 +172,13 @@ impl LineReader {
     fn read_message(&mut self, text: &str, error: &str, level: Option<LineSeverity>) {
         if is_indented(text) && error.is_empty() {
             return self.set_frame();
+        }
+        if error.is_empty()
+            && !matches!(level, Some(LineSeverity::Error | LineSeverity::Warning))
+            && let Some(kind) = find_record_kind(first_line(text), &mut self.titles)
+        {
+            self.pattern.title.extend([kind, WILDCARD]);
+            return self.set_class(PatternKind::Message, level, LineSeverity::default());
         }
         self.add_to_title(strip_client_context(text));
         self.add_to_title(error);

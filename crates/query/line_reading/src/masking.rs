@@ -124,6 +124,12 @@ fn mask_of(word: &str) -> &'static str {
     masks.into_iter().find(|mask| word.starts_with(&mask[..mask.len() - WILDCARD.len()])).unwrap_or(WILDCARD)
 }
 
+/// Whether a text is a single word that [`mask_into`] replaces by a plain wildcard.
+pub fn is_variable_word(text: &str) -> bool {
+    let (word, flags) = leading_word(text);
+    word.len() == text.len() && is_variable(word, flags) && mask_of(word) == WILDCARD
+}
+
 #[inline(always)]
 fn is_variable(word: &str, flags: u8) -> bool {
     if flags & VARIABLE != 0 {

@@ -5,7 +5,7 @@ use crate::severity::LineSeverity;
 use hashbrown::HashMap;
 use wire::discover::level_in_text;
 
-/// Titles have up to about 300 bytes.
+/// Titles have up to about 300 bytes, and the values of records 1,024.
 const MAX_KNOWN_TITLES: usize = 4096;
 
 #[derive(Debug, Clone, Copy)]
@@ -19,6 +19,10 @@ pub struct TitleSigns {
 }
 
 impl TitleSigns {
+    pub fn is_empty(&self) -> bool {
+        self.level.is_none() && !self.is_notable && self.word_level.is_none()
+    }
+
     fn read(title: &str, stated: Option<LineSeverity>) -> TitleSigns {
         let level = stated.or_else(|| LineSeverity::of_header(title));
         TitleSigns {

@@ -103,6 +103,33 @@ fn lines_get_their_patterns() {
 }
 
 #[test]
+fn a_record_is_named_by_its_kind_unless_it_says_more() {
+    let record = |value: &str| {
+        format!("fetch|Wed, 03 Jul 2024 07:06:42 GMT|DE|/a/b-1.0.zip|TLSv1.3|{value}||sdist|tool/2.4 {{\"ci\":null}}")
+    };
+    for value in ["left-pad", "", "é", "New Zealand", "0.1"] {
+        assert_eq!(describe(&record(value), None), "Info Message fetch|<_>", "{value}");
+        assert_eq!(describe(&record(value).replace('|', "\t"), None), "Info Message fetch\t<_>", "{value}");
+    }
+    for (value, severity) in [
+        ("ERROR", "Error"),
+        (" warn ", "Warning"),
+        ("Connection refused", "Error"),
+        ("ERROR/Worker-1", "Error"),
+        (&format!("/{}: connection refused", "a/".repeat(200)), "Error"),
+        ("user signed in", "Info"),
+    ] {
+        let description = describe(&record(value), None);
+        assert!(description.starts_with(severity) && description.contains("|DE|"), "{description}");
+    }
+
+    let failed = Labels::from_pairs([("level", "error")]);
+    assert!(describe(&record("a"), Some(&failed)).contains("|DE|"));
+    assert_eq!(describe("fetch|DE|a|b", None), "Info Message fetch|DE|a|b");
+    assert_eq!(describe("|a|b|c|d|e|f|g|h", None), "Info Message |a|b|c|d|e|f|g|h");
+}
+
+#[test]
 fn opentelemetry_attributes_name_the_exception() {
     let metadata =
         Labels::from_pairs([("exception_type", "KeyError"), ("exception_message", "'A'"), ("severity_text", "WARN")]);
@@ -126,7 +153,7 @@ fn exceptions_have_names() {
 fn any_line() -> impl Strategy<Value = String> {
     const WORDS: &str =
         r#"{"|msg|path|status|level|500|GET /|2 stdout F|AError|12|ms|µs|http:/|host|Completed |<_>| [|] ""#;
-    const SIGNS: [&str; 11] = [" ", "=", "\"", ":", ",", "\\", "\n", "\x1b", "/", "é", "}"];
+    const SIGNS: [&str; 12] = [" ", "|", "=", "\"", ":", ",", "\\", "\n", "\x1b", "/", "é", "}"];
     // All signs together are as likely as one word.
     let pieces = Vec::from_iter(WORDS.split('|').flat_map(|word| [word; SIGNS.len()]).chain(SIGNS));
     prop::collection::vec(prop::sample::select(pieces), 0..=400).prop_map(|pieces| pieces.concat())
@@ -156,6 +183,21 @@ proptest! {
     ) {
         let line = lead + &level + &message;
         prop_assert!(describe(&line, None).starts_with("Warning Message"), "{}", line);
+    }
+
+    #[test]
+    fn a_short_title_hides_no_level(
+        kind in "fetch|error|panic|Note",
+        value in r"(a|17|/b|error|ERROR|warn|W|panic|Connection refused|Killed|null|[ =:./\[\]]){1,5}",
+        position in 0usize..8,
+    ) {
+        let mut values = ["x"; 8];
+        values[position] = &value;
+        let line = format!("{kind}|{}", values.join("|"));
+        if describe(&line, None) == format!("Info Message {kind}|<_>") {
+            // Behind a bracket, it is read like any other line.
+            prop_assert!(describe(&format!("({line}"), None).starts_with("Info Message"), "{}", line);
+        }
     }
 
     #[test]
