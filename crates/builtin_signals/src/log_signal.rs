@@ -142,10 +142,10 @@ impl SignalStore for LogSignal {
     }
 
     fn part_tasks(head: &LogShardHead) -> Vec<PartTask> {
-        let to_steps = |mut task: logs::PartTask| -> PartTask {
-            Box::new(move || task.run_step().map_err(|error| BuiltinSignalError::Logs(error).into()))
+        let erase = |task: logs::PartTask| -> PartTask {
+            Box::new(move || task.run().map_err(|error| BuiltinSignalError::Logs(error).into()))
         };
-        head.rows.part_tasks().into_iter().map(to_steps).collect()
+        head.rows.part_tasks().into_iter().map(erase).collect()
     }
 
     fn part_bytes(head: &LogShardHead) -> u64 {

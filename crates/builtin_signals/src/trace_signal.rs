@@ -126,10 +126,10 @@ impl SignalStore for TraceSignal {
     }
 
     fn part_tasks(head: &TraceShardHead) -> Vec<PartTask> {
-        let to_step = |task: SpanGroupTask| -> PartTask {
-            Box::new(move || task().map(|()| false).map_err(|error| BuiltinSignalError::Traces(error).into()))
+        let erase = |task: SpanGroupTask| -> PartTask {
+            Box::new(move || task().map_err(|error| BuiltinSignalError::Traces(error).into()))
         };
-        head.spans.group_tasks().into_iter().map(to_step).collect()
+        head.spans.group_tasks().into_iter().map(erase).collect()
     }
 
     fn part_bytes(head: &TraceShardHead) -> u64 {

@@ -159,7 +159,7 @@ impl HeadFlusher {
         self.commit_segment(shard, entry).instrument(child_span!("commit")).await
     }
 
-    /// Encodes on the pool that allows one flush at a time, to bound memory.
+    /// Encodes on the pool whose width bounds the memory of flushes.
     async fn encode_segment(
         &self,
         shard: &LocalShard,

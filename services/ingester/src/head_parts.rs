@@ -3,11 +3,14 @@
 use crate::open_shards::OpenShards;
 use crate::shard::LocalShard;
 use block::{HEAD_PART_LEASE, HeadPartPool};
+use futures::StreamExt;
+use futures::future::join_all;
+use futures::stream::FuturesUnordered;
 use node::{ComputePools, WorkKind};
-use signals::{PartTask, SignalError, SignalRegistry};
+use signals::{PartTask, SignalRegistry};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// The unit of time in which heads decide whether pending batches are due.
@@ -36,6 +39,8 @@ impl PartWorker {
     }
 
     async fn encode_parts(&self) {
+        // Tasks wait here and not in the pool, so that a flush waits for one of them at most.
+        let turns = Semaphore::new(self.compute.threads(WorkKind::Flushes));
         let mut next_tick = Instant::now();
         loop {
             tokio::select! {
@@ -48,35 +53,38 @@ impl PartWorker {
                 }
                 () = self.wakeups.notified() => {}
             }
-            for shard in self.shards_with_parts() {
-                self.encode_head(&shard).await;
-            }
+            join_all(self.shards_with_parts().map(|shard| self.encode_head(shard, &turns))).await;
         }
     }
 
-    async fn encode_head(&self, shard: &LocalShard) {
+    async fn encode_head(&self, shard: Arc<LocalShard>, turns: &Semaphore) {
         let awaited = shard.standby.awaited_parts();
         let has_awaited_rows = awaited.is_some_and(|index| shard.group().is_ok_and(|group| group.has_replayed(index)));
 
         let tasks = if self.pool.has_room() { shard.head().part_tasks() } else { Vec::new() };
-        for task in tasks {
-            if let Err(error) = self.run_task(task).await {
-                tracing::warn!(shard = %shard.id, %error, "cannot encode recent rows; queries are slower");
+        let mut waiting = tasks.into_iter();
+        let mut running = FuturesUnordered::new();
+        loop {
+            // Other shards get their turns between those of a long backlog.
+            let free_threads = self.compute.threads(WorkKind::Flushes) - running.len();
+            for task in waiting.by_ref().take(free_threads) {
+                running.push(self.run_task(&shard, task, turns));
+            }
+            if running.next().await.is_none() {
+                break;
             }
         }
+
         if has_awaited_rows {
             shard.standby.finish_parts();
         }
     }
 
-    /// Takes turns with flushes, so that only one row group is in memory.
-    async fn run_task(&self, mut task: PartTask) -> Result<(), SignalError> {
-        loop {
-            let step = move || task().map(|has_more| has_more.then_some(task));
-            match self.compute.run(WorkKind::Flushes, step).await? {
-                Some(rest) => task = rest,
-                None => return Ok(()),
-            }
+    /// Shares the threads of flushes, which bounds the row groups in memory.
+    async fn run_task(&self, shard: &LocalShard, task: PartTask, turns: &Semaphore) {
+        let _turn = turns.acquire().await;
+        if let Err(error) = self.compute.run(WorkKind::Flushes, task).await {
+            tracing::warn!(shard = %shard.id, %error, "cannot encode recent rows; queries are slower");
         }
     }
 

@@ -33,6 +33,7 @@ pub fn answer_query(
     emit: EmitReply<'_>,
 ) -> Result<(), BuiltinSignalError> {
     let ShardQuery { tenant, kind, matchers, range, limit, newest, .. } = query;
+    let view = &view.clone().with_cancellation(resources.is_cancelled.clone());
     match kind {
         v1::SelectKind::Series => emit_labels(view.series(tenant, matchers, *range), emit),
         v1::SelectKind::Tenants => emit_tenants(&view.tenants(), emit),

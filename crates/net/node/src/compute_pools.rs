@@ -9,7 +9,7 @@ pub use read_job::is_read_thread;
 
 use crate::read_permits::{ReadPermit, ReadPermits};
 use crate::task_handle::spawn_blocking;
-use model::MemoryPool;
+use model::{ByteSize, MemoryPool};
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::Exposition;
@@ -23,6 +23,9 @@ const RESERVED_READ_PERMITS: usize = 32;
 /// The same for the handlers of requests, which compute for a short time only.
 const RESERVED_REQUEST_PERMITS: usize = 16;
 
+/// Each thread that encodes rows needs this much of `memory.limit`. It uses up to a sixth of that.
+const MEMORY_PER_ENCODER: ByteSize = ByteSize::mib(1024);
+
 /// Work that gives way to flushes looks this often whether they have caught up, and at most this many times in a row.
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const MAX_FLUSH_POLLS: usize = 200;
@@ -32,6 +35,7 @@ const MAX_FLUSH_POLLS: usize = 200;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WorkKind {
     Writes,
+    /// Encodes the rows of heads, as parts and as segments.
     Flushes,
     Compactions,
     /// A short and a long job. The many short steps of a merge must not wait for these.
@@ -55,11 +59,22 @@ pub struct ComputePools {
 }
 
 impl ComputePools {
+    /// Creates pools with one encoder, and without a limit on the memory of queries.
     pub(crate) fn new(cores: usize) -> ComputePools {
+        ComputePools::with_encoders(cores, 1)
+    }
+
+    /// Creates pools for a process whose queries share the budget `memory`.
+    pub(crate) fn for_memory(cores: usize, memory: Arc<MemoryPool>) -> ComputePools {
+        let affordable = usize::try_from(memory.total().0 / MEMORY_PER_ENCODER.0).unwrap_or(usize::MAX);
+        ComputePools::with_encoders(cores, affordable.min(cores).max(1)).with_memory(memory)
+    }
+
+    fn with_encoders(cores: usize, encoders: usize) -> ComputePools {
         let width = cores.max(1);
         let pools = Arc::new([
             WorkPool::new("writes", width),
-            WorkPool::new("flushes", 1),
+            WorkPool::new("flushes", encoders),
             WorkPool::new("compactions", 1),
             WorkPool::new("derived_objects", 2),
         ]);
@@ -96,6 +111,11 @@ impl ComputePools {
 
     pub fn cores(&self) -> usize {
         self.cores
+    }
+
+    /// How many functions of a kind can run at once.
+    pub fn threads(&self, pool: WorkKind) -> usize {
+        self.pools[pool as usize].threads()
     }
 
     /// Returns a permit for one more thread of a running read if a core is idle. The core counts as used until the
@@ -154,7 +174,7 @@ impl ComputePools {
         }
     }
 
-    /// Blocks until this process has encoded its recent rows, or for ten seconds. Long work that can wait calls it
+    /// Blocks while all encoders of this process are busy, for at most ten seconds. Long work that can wait calls it
     /// between its steps. On few cores it would otherwise leave the encoder behind, and every query would then read
     /// the backlog as lines, which takes yet more time from the encoder.
     pub fn give_way_to_flushes(&self) {
@@ -163,7 +183,7 @@ impl ComputePools {
 
     fn poll_flushes(&self, mut pause: impl FnMut()) {
         for _ in 0..MAX_FLUSH_POLLS {
-            if self.pools[WorkKind::Flushes as usize].is_idle() {
+            if self.pools[WorkKind::Flushes as usize].has_idle_thread() {
                 return;
             }
             pause();
@@ -202,6 +222,14 @@ mod tests {
         drop(c);
         let lent = compute.spare_core();
         assert!(lent.is_some() && compute.spare_core().is_none());
+    }
+
+    #[test]
+    fn encoders_are_bounded_by_cores_and_memory() {
+        for (cores, memory_mib, want) in [(16, 128, 1), (16, 2047, 1), (16, 4096, 4), (2, 65536, 2), (0, 65536, 1)] {
+            let memory = MemoryPool::new(ByteSize::mib(64), ByteSize::mib(memory_mib));
+            assert_eq!(ComputePools::for_memory(cores, memory).threads(WorkKind::Flushes), want);
+        }
     }
 
     #[tokio::test]

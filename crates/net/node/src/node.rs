@@ -41,7 +41,7 @@ impl ProcessNode {
     /// adjusts the memory limit of queries.
     pub fn with_sources(cores: usize, sources: SettingsSources) -> ProcessNode {
         let memory = memory_watcher::create_pool(&sources);
-        let node = ProcessNode::from_parts(ComputePools::new(cores).with_memory(memory.clone()), sources, None);
+        let node = ProcessNode::from_parts(ComputePools::for_memory(cores, memory.clone()), sources, None);
         node.spawn_until_stop("memory", memory_watcher::adjust_limit(memory, node.compute().memory_uses()));
         node
     }

@@ -30,15 +30,16 @@ pub struct LogEncoder {
 /// Ratio of uncompressed bodies to the DATA section, for logs that compress moderately well.
 const TYPICAL_COMPRESSION_RATIO: u64 = 12;
 
-/// An encoder that is not in use, kept for the next row group because of the templates it has learned.
-static IDLE_ENCODER: Mutex<Option<LogEncoder>> = Mutex::new(None);
+/// The encoders that are not in use, kept because of the templates that they have learned. The last one is used next.
+static IDLE_ENCODERS: Mutex<Vec<LogEncoder>> = Mutex::new(Vec::new());
 
-/// Frees the buffers that a [`crate::PartTask`] left for the next one, if none has run since the last call.
+/// Frees the buffers that a [`crate::PartTask`] left for the next one, if none has used them since the last call.
 pub fn release_idle_buffers() {
-    if let Some(encoder) = lock(&IDLE_ENCODER).as_mut()
-        && !std::mem::take(&mut encoder.was_used)
-    {
-        encoder.release_memory();
+    for encoder in lock(&IDLE_ENCODERS).iter_mut() {
+        if !encoder.was_used {
+            encoder.release_memory();
+        }
+        encoder.was_used = false;
     }
 }
 
@@ -52,23 +53,23 @@ impl LogEncoder {
         })
     }
 
-    /// Takes the idle encoder, or creates one.
+    /// Takes an idle encoder, or creates one.
     pub fn acquire() -> Result<LogEncoder, LogStoreError> {
-        let idle = lock(&IDLE_ENCODER).take();
+        let idle = lock(&IDLE_ENCODERS).pop();
         idle.map_or_else(LogEncoder::new, Ok)
     }
 
-    /// Makes it the idle encoder, with its buffers: getting their pages from the kernel again would cost a tenth of the
+    /// Makes it an idle encoder, with its buffers: getting their pages from the kernel again would cost a tenth of the
     /// next row group.
     pub fn keep(mut self) {
         self.was_used = true;
-        *lock(&IDLE_ENCODER) = Some(self);
+        lock(&IDLE_ENCODERS).push(self);
     }
 
-    /// Makes it the idle encoder, without its buffers.
+    /// Makes it an idle encoder, without its buffers. One that has buffers is used first.
     pub fn release(mut self) {
         self.release_memory();
-        self.keep();
+        lock(&IDLE_ENCODERS).insert(0, self);
     }
 
     /// Frees the buffers, which are as large as the largest row group. The templates stay.
@@ -90,17 +91,13 @@ impl LogEncoder {
         let streams = SortedStreams::of_batches(&batches.streams, all)?;
         let mut builder = LogPartBuilder::new(settings, format, annotator, streams.labels());
         builder.reserve(bytes / TYPICAL_COMPRESSION_RATIO);
-        let parts = {
-            let mut progress = batches.progress();
-            progress.is_flushed = true;
-            progress.parts.clone()
-        };
+        batches.progress().is_flushed = true;
         for group in batches.groups() {
-            match parts
-                .find(&group)
-                .filter(|encoded| encoded.entry.as_ref().is_none_or(|entry| has_format(entry, format)))
-            {
-                Some(encoded) => builder.copy_row_group(encoded, &streams),
+            // Wait for a running task, whose part can then be copied.
+            drop(batches.lock_full_group(group.start));
+            let part = batches.progress().parts.find(&group).cloned();
+            match part.filter(|encoded| encoded.entry.as_ref().is_none_or(|entry| has_format(entry, format))) {
+                Some(encoded) => builder.copy_row_group(&encoded, &streams),
                 None => {
                     self.rows.load_batches(batches.slice(group), &batches.streams, &streams)?;
                     builder.add_row_group(self)?;

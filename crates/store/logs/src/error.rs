@@ -26,6 +26,8 @@ pub enum LogStoreError {
     Encode { what: &'static str, why: String },
     #[error("an encoded row group does not decode to its original rows (first difference in row {row})")]
     VerificationFailed { row: u64 },
+    #[error("the query was cancelled")]
+    Cancelled,
 }
 
 impl From<CursorError> for LogStoreError {
@@ -60,6 +62,7 @@ impl LogStoreError {
             LogStoreError::InvalidBody { .. }
             | LogStoreError::InvalidLabels { .. }
             | LogStoreError::WrongSignal { .. } => Reason::BadInput,
+            LogStoreError::Cancelled => Reason::Timeout,
             _ => Reason::Internal,
         }
     }

@@ -183,19 +183,23 @@ impl LogHead {
             let state = self.lock();
             (state.generations(), state.ticks)
         };
-        let tasks_of = |generation: &Arc<LogGeneration>| {
-            generation.filter_map_tenants(|batches| PartTask::find(&self.encoder, batches, now))
-        };
-        generations.iter().rev().flat_map(tasks_of).collect()
+        let mut tasks = Vec::new();
+        for generation in generations.iter().rev() {
+            generation.for_each_tenant(|batches| tasks.extend(PartTask::find(&self.encoder, batches, now)));
+        }
+        tasks
     }
 
     /// The memory of the parts in bytes. The cost grows with the number of tenants.
     pub fn part_bytes(&self) -> u64 {
-        let of_tenant = |batches: &TenantBatches| {
-            Some(batches.progress().parts.iter().map(|encoded| encoded.part.size()).sum::<u64>())
-        };
         let generations = self.lock().generations();
-        generations.iter().flat_map(|generation| generation.filter_map_tenants(of_tenant)).sum()
+        let mut bytes = 0;
+        for generation in &generations {
+            generation.for_each_tenant(|batches| {
+                bytes += batches.progress().parts.iter().map(|encoded| encoded.part.size()).sum::<u64>();
+            });
+        }
+        bytes
     }
 
     pub fn stats(&self) -> LogHeadStats {

@@ -21,6 +21,8 @@ const MAX_PENDING_GROUPS: u64 = 4;
 /// encoder would never catch up.
 static BACKLOG_TURN: Mutex<()> = Mutex::new(());
 
+type CancellationCheck = Arc<dyn Fn() -> bool + Send + Sync>;
+
 /// The rows that were in a head when the view was taken. They stay readable as long as the view exists.
 #[derive(Clone)]
 pub struct LogHeadView {
@@ -32,6 +34,7 @@ pub struct LogHeadView {
     encoder: Arc<PartEncoder>,
     /// Set by `split_parts`: for each generation, the positions of the tenant's batches that remain to be read.
     remaining: Option<Vec<Vec<Range<usize>>>>,
+    is_cancelled: Option<CancellationCheck>,
 }
 
 /// The batches of one tenant and generation that a view has.
@@ -54,7 +57,12 @@ impl LogHeadView {
         tick: u64,
         encoder: Arc<PartEncoder>,
     ) -> LogHeadView {
-        LogHeadView { generations, max_sequence, tick, encoder, remaining: None }
+        LogHeadView { generations, max_sequence, tick, encoder, remaining: None, is_cancelled: None }
+    }
+
+    /// Ends its pages with an error once `is_cancelled` says so. A search can read many batches without a page.
+    pub fn with_cancellation(self, is_cancelled: CancellationCheck) -> LogHeadView {
+        LogHeadView { is_cancelled: Some(is_cancelled), ..self }
     }
 
     /// Returns each tenant with rows at least once.
@@ -126,6 +134,7 @@ impl LogHeadView {
         let bytes: u64 = work.iter().map(|work| u64::from(work.batch.body_len)).sum();
         HeadPages {
             is_backlog: bytes > self.encoder.settings.row_group.0.saturating_mul(MAX_PENDING_GROUPS),
+            is_cancelled: self.is_cancelled.clone(),
             pending: work.into(),
             finders,
             range: selection.range,
@@ -216,6 +225,7 @@ fn selected_times(batch: &IndexedBatch, wanted: &[bool], range: TimeRange) -> Ti
 pub struct HeadPages {
     pending: VecDeque<PendingBatch>,
     is_backlog: bool,
+    is_cancelled: Option<CancellationCheck>,
     finders: Vec<Finder<'static>>,
     range: TimeRange,
     quota: Option<RowQuota>,
@@ -315,6 +325,10 @@ impl HeadPages {
         wanted: &[bool],
         batch: &IndexedBatch,
     ) -> Result<(), LogStoreError> {
+        if self.is_cancelled.as_ref().is_some_and(|is_cancelled| is_cancelled()) {
+            return Err(LogStoreError::Cancelled);
+        }
+
         let len = batch.body_len as usize;
         self.buffer.resize(self.buffer.len().max(len), 0);
         group_rows::inflate_into(batch, &mut self.buffer[..len])?;

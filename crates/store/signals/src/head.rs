@@ -22,8 +22,8 @@ pub struct HeadContext {
     pub feature_version: Arc<dyn Fn() -> FeatureVersion + Send + Sync>,
 }
 
-/// Each call runs one step of encoding a head part, and returns whether there are more. Steps take turns with flushes.
-pub type PartTask = Box<dyn FnMut() -> Result<bool, SignalError> + Send>;
+/// Encodes one head part. The tasks of a head can run at the same time, and beside its flush.
+pub type PartTask = Box<dyn FnOnce() -> Result<(), SignalError> + Send>;
 
 /// The result of checking a batch before it is logged.
 pub struct AdmittedBatch<D> {

@@ -279,8 +279,8 @@ impl TestWorld {
     /// Encodes the full row groups of a log head as parts.
     pub fn encode_parts(&self, shard: u32) {
         let TestHead::Logs(head) = &self.ingesters.lock().shards[shard as usize].head else { return };
-        for mut task in head.part_tasks() {
-            while task.run_step().expect("encodes") {}
+        for task in head.part_tasks() {
+            task.run().expect("encodes");
         }
     }
 

@@ -33,8 +33,12 @@ impl WorkPool {
         (self.running.enter(), permit)
     }
 
-    pub fn is_idle(&self) -> bool {
-        self.permits.available_permits() == self.threads
+    pub fn threads(&self) -> usize {
+        self.threads
+    }
+
+    pub fn has_idle_thread(&self) -> bool {
+        self.permits.available_permits() > 0
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {

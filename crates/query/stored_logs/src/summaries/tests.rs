@@ -82,8 +82,8 @@ fn stored_summaries_equal_those_of_the_lines() {
     check_summaries(&flushed);
 
     let head = build_head(MANY_ROWS, request_line);
-    for mut task in head.part_tasks() {
-        while task.run_step().expect("encodes") {}
+    for task in head.part_tasks() {
+        task.run().expect("encodes");
     }
     assert!(head.part_bytes() > 0);
     check_summaries(&flush_head(&head));

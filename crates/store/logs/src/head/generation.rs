@@ -124,9 +124,9 @@ impl LogGeneration {
         self.read_state().tenants.get(tenant).cloned()
     }
 
-    /// Returns what `inspect` finds in the batches of each tenant. No batch can be added meanwhile.
-    pub fn filter_map_tenants<T>(&self, inspect: impl FnMut(&TenantBatches) -> Option<T>) -> Vec<T> {
-        self.read_state().tenants.values().filter_map(inspect).collect()
+    /// Calls `inspect` with the batches of each tenant. No batch can be added meanwhile.
+    pub fn for_each_tenant(&self, inspect: impl FnMut(&TenantBatches)) {
+        self.read_state().tenants.values().for_each(inspect);
     }
 
     pub fn counts(&self) -> LogHeadCounts {

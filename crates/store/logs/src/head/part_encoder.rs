@@ -31,50 +31,61 @@ pub struct PartEncoder {
     pub annotator: Option<AnnotatorFactory>,
 }
 
-/// Batches of one tenant that are to be encoded in the background.
+/// Batches of one tenant that are to be encoded in the background. Tasks can run at the same time.
 pub struct PartTask {
     encoder: Arc<PartEncoder>,
-    batches: TenantBatches,
-    /// Full row groups without a part. If there are none, the pending batches are encoded.
-    groups: Vec<Range<usize>>,
+    batches: Arc<TenantBatches>,
+    /// `None` for the pending batches of the open row group.
+    full_group: Option<Range<usize>>,
 }
 
 impl PartTask {
-    /// Returns a task if some of the batches are due at the tick `now`.
-    pub(super) fn find(encoder: &Arc<PartEncoder>, batches: &TenantBatches, now: u64) -> Option<PartTask> {
+    /// Returns the tasks that are due at the tick `now`, newest batches first.
+    pub(super) fn find(encoder: &Arc<PartEncoder>, batches: &TenantBatches, now: u64) -> Vec<PartTask> {
         let progress = batches.progress();
         if progress.has_failed || progress.is_flushed {
-            return None;
+            return Vec::new();
         }
-        let groups: Vec<_> = batches.full_groups().filter(|group| progress.parts.find(group).is_none()).collect();
-        let was_read = progress.pending_read_at.is_some_and(|tick| now >= tick + MAX_PENDING_READ_TICKS);
-        let are_pending_due = || {
-            (was_read || batches.arrivals.has_paused(now, batches.len()))
-                && progress.parts.gaps(batches.open_group()).into_iter().any(|gap| is_worth_a_part(batches, &gap))
-        };
-        let is_due = !groups.is_empty() || are_pending_due();
-        is_due.then(|| PartTask { encoder: encoder.clone(), batches: batches.clone(), groups })
+
+        let unencoded = batches.full_groups().filter(|group| progress.parts.find(group).is_none());
+        let mut groups: Vec<_> = unencoded.map(Some).collect();
+        if groups.is_empty() {
+            let was_read = progress.pending_read_at.is_some_and(|tick| now >= tick + MAX_PENDING_READ_TICKS);
+            let are_pending_due = (was_read || batches.arrivals.has_paused(now, batches.len()))
+                && progress.parts.gaps(batches.open_group()).iter().any(|gap| is_worth_a_part(batches, gap));
+            if !are_pending_due {
+                return Vec::new();
+            }
+            groups.push(None);
+        }
+
+        let batches = Arc::new(batches.clone());
+        let new_task = |full_group| PartTask { encoder: encoder.clone(), batches: batches.clone(), full_group };
+        groups.into_iter().rev().map(new_task).collect()
     }
 
-    /// Encodes one row group at most. Returns whether the task has more. Blocks.
+    /// Encodes one row group at most. Blocks.
     ///
     /// # Errors
     /// A batch cannot be read or encoded. The tenant's batches then stay as they are until the flush.
-    pub fn run_step(&mut self) -> Result<bool, LogStoreError> {
-        let PartTask { encoder, batches, groups } = self;
-        if !encoder.pool.has_room() || batches.progress().is_flushed {
-            return Ok(false);
+    pub fn run(self) -> Result<(), LogStoreError> {
+        let PartTask { encoder, batches, full_group } = self;
+        let _group = full_group.as_ref().and_then(|group| batches.lock_full_group(group.start));
+        let is_wanted = {
+            let progress = batches.progress();
+            !progress.has_failed && !progress.is_flushed
+        };
+        if !is_wanted || !encoder.pool.has_room() {
+            return Ok(());
         }
+
         let mut buffers = LogEncoder::acquire()?;
-        let encoded = match groups.pop() {
-            Some(group) => {
-                let _group = batches.lock_full_group();
-                encoder.encode(&mut buffers, batches, group)
-            }
-            None => encoder.encode_pending(&mut buffers, batches),
+        let encoded = match full_group {
+            Some(group) => encoder.encode(&mut buffers, &batches, group),
+            None => encoder.encode_pending(&mut buffers, &batches),
         };
         buffers.keep();
-        encoded.map(|()| !groups.is_empty())
+        encoded
     }
 }
 
@@ -104,7 +115,7 @@ impl PartEncoder {
         {
             if is_backlog && !std::mem::replace(&mut has_waited, true) {
                 // A task is probably encoding that row group, and is done sooner.
-                drop(batches.lock_full_group());
+                drop(batches.lock_full_group(positions.start));
                 continue;
             }
             spent += batches.read_cost(positions.clone());

@@ -40,6 +40,8 @@ pub struct TenantBatches {
     chunks: Vec<Arc<Vec<IndexedBatch>>>,
     /// The positions at which full row groups end.
     group_ends: Vec<usize>,
+    /// One for each of them, held while a task encodes it.
+    group_locks: Vec<Arc<Mutex<()>>>,
     /// Bytes and rows since the last of them.
     open_bytes: u64,
     open_rows: u64,
@@ -51,8 +53,6 @@ struct EncodingState {
     progress: Mutex<EncodingProgress>,
     /// Held while pending batches are encoded, so that the panels of a dashboard share that work.
     pending_lock: Mutex<()>,
-    /// Held while a full row group is encoded.
-    full_group_lock: Mutex<()>,
 }
 
 #[derive(Default)]
@@ -74,6 +74,7 @@ impl TenantBatches {
             arrivals: ArrivalTicks { first: tick, last: tick },
             chunks: Vec::new(),
             group_ends: Vec::new(),
+            group_locks: Vec::new(),
             open_bytes: 0,
             open_rows: 0,
             encoding: Arc::default(),
@@ -89,6 +90,7 @@ impl TenantBatches {
         let ends_group = !fits && !self.open_group().is_empty();
         if ends_group {
             self.group_ends.push(self.len());
+            self.group_locks.push(Arc::default());
             self.open_bytes = 0;
             self.open_rows = 0;
         }
@@ -163,8 +165,9 @@ impl TenantBatches {
         lock(&self.encoding.pending_lock)
     }
 
-    /// Waits until nobody else encodes one of this tenant's full row groups.
-    pub fn lock_full_group(&self) -> MutexGuard<'_, ()> {
-        lock(&self.encoding.full_group_lock)
+    /// Waits until nobody else encodes the full row group of the batch at `position`. `None` for the open one.
+    pub fn lock_full_group(&self, position: usize) -> Option<MutexGuard<'_, ()>> {
+        let group = self.group_ends.partition_point(|end| *end <= position);
+        Some(lock(self.group_locks.get(group)?))
     }
 }

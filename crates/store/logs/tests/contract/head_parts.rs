@@ -28,8 +28,8 @@ impl TestStore {
     }
 
     fn run_tasks(&self) {
-        for mut task in self.head.part_tasks() {
-            while task.run_step().expect("encodes") {}
+        for task in self.head.part_tasks() {
+            task.run().expect("encodes");
         }
     }
 
@@ -78,11 +78,45 @@ fn the_flush_reads_no_batch_of_an_encoded_row_group_again() {
 fn what_the_flush_has_encoded_is_not_encoded_again() {
     let mut store = TestStore::new(small_settings());
     store.add_batches(34);
-    let mut begun = store.head.part_tasks();
+    let begun = store.head.part_tasks();
     store.encode();
-    assert!(!begun[0].run_step().expect("does nothing"));
+    assert_eq!(begun.len(), 3);
+    for task in begun {
+        task.run().expect("does nothing");
+    }
     store.tick(100);
     assert_eq!(store.reads.load(Ordering::Relaxed), 34);
+}
+
+#[test]
+fn tasks_and_the_flush_on_several_threads_encode_each_batch_once() {
+    let mut store = TestStore::new(small_settings());
+    let lines = store.add_batches(84);
+    let tasks = store.head.part_tasks();
+    let frozen = store.head.freeze(store.next);
+    let parts = std::thread::scope(|scope| {
+        for task in tasks {
+            scope.spawn(|| task.run().expect("encodes"));
+        }
+        frozen.encode().collect::<Result<Vec<_>, _>>().expect("encodes")
+    });
+
+    assert_eq!(store.reads.load(Ordering::Relaxed), 84);
+    assert_eq!(lines_of(open(parts[0].clone()).pages(&LineSelection::all())), sorted(&lines));
+    assert_eq!(lines_of_view(&store.head.view()), sorted(&lines));
+}
+
+#[test]
+fn a_cancelled_search_stops_reading_although_nothing_matches() {
+    let mut store = TestStore::new(small_settings());
+    store.add_batches(34);
+    let reads = store.reads.clone();
+    let view = store.head.view().with_cancellation(Arc::new(move || reads.load(Ordering::Relaxed) >= 5));
+    let absent = LineSelection { contains: vec!["absent".to_owned()], ..LineSelection::all() };
+
+    let pages: Vec<_> = view.pages(&tenant("a"), &absent).collect();
+    assert!(matches!(pages[..], [Err(ouro_logs::LogStoreError::Cancelled)]));
+    assert_eq!(store.reads.load(Ordering::Relaxed), 5);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use crate::error::TraceStoreError;
 use crate::settings::TraceStoreSettings;
 use block::HeadPart;
 use model::TimeRange;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use wire::batch::BatchHeader;
 
 /// Reading a batch from the journal costs as much as encoding this many bytes of spans.
@@ -57,6 +57,8 @@ pub(super) struct BatchGroup {
     pub starts: TimeRange,
     /// They cover the first batches without a gap. The other batches are pending.
     parts: Vec<GroupPart>,
+    /// Is held while one part is planned, encoded and added.
+    pub encoding: Arc<Mutex<()>>,
 }
 
 struct GroupPart {
@@ -82,6 +84,7 @@ impl BatchGroup {
             is_full: false,
             starts: TimeRange::EMPTY,
             parts: Vec::new(),
+            encoding: Arc::default(),
         }
     }
 

@@ -14,8 +14,6 @@ pub(super) struct TenantSpans {
     pub tenant: TenantId,
     /// Is held only briefly, since `apply` needs it.
     groups: Mutex<Vec<BatchGroup>>,
-    /// Is held while one part is planned, encoded and added.
-    encoding: Mutex<()>,
     /// The flush has encoded all batches, or a task has failed. Only queries encode parts then.
     skips_tasks: AtomicBool,
 }
@@ -28,7 +26,7 @@ pub(super) struct GroupContents {
 
 impl TenantSpans {
     pub fn new(tenant: TenantId) -> TenantSpans {
-        TenantSpans { tenant, groups: Mutex::default(), encoding: Mutex::default(), skips_tasks: false.into() }
+        TenantSpans { tenant, groups: Mutex::default(), skips_tasks: false.into() }
     }
 
     /// Returns whether a group became full.
@@ -63,7 +61,8 @@ impl TenantSpans {
     }
 
     pub fn encode_full_group(&self, group: usize, encoder: &SpanEncoder) -> Result<(), TraceStoreError> {
-        let _encoding = lock(&self.encoding);
+        let encoding = self.encoding_lock(group);
+        let _encoding = lock(&encoding);
         if !self.is_due(&lock(&self.groups)[group]) || !encoder.pool.has_room() {
             return Ok(());
         }
@@ -83,7 +82,8 @@ impl TenantSpans {
         if !is_needed() {
             return Ok(());
         }
-        let _encoding = lock(&self.encoding);
+        let encoding = self.encoding_lock(group);
+        let _encoding = lock(&encoding);
         // Another query may have encoded them meanwhile.
         if !is_needed() {
             return Ok(());
@@ -92,7 +92,11 @@ impl TenantSpans {
         self.encode_part(group, encoder)
     }
 
-    /// The caller holds `encoding`.
+    fn encoding_lock(&self, group: usize) -> Arc<Mutex<()>> {
+        lock(&self.groups)[group].encoding.clone()
+    }
+
+    /// The caller holds the group's `encoding`.
     fn encode_part(&self, group: usize, encoder: &SpanEncoder) -> Result<(), TraceStoreError> {
         let plan = lock(&self.groups)[group].plan_part();
         let part = encoder.encode_batches(&self.tenant, &plan.batches)?;
@@ -115,6 +119,8 @@ impl TenantSpans {
         let mut builder = SpanPartBuilder::new(encoder, &self.tenant);
         let group_count = lock(&self.groups).len();
         for group in 0..group_count {
+            // Wait for a running task, whose part can then be copied.
+            drop(lock(&self.encoding_lock(group)));
             let whole_part = lock(&self.groups)[group].whole_part().cloned();
             match whole_part {
                 Some(part) => builder.copy_part(part)?,
