@@ -3,7 +3,6 @@
 //! Their values are not variable words of a sentence. Masking would leave each country, name and client in the title,
 //! and give thousands of patterns for one kind of event.
 
-use crate::format_table::FORMATS;
 use crate::masking::is_variable_word;
 use crate::text_search::has_byte;
 use crate::title_signs::KnownTitles;
@@ -26,19 +25,26 @@ pub fn find_record_kind<'l>(line: &'l str, titles: &mut KnownTitles) -> Option<&
         return None;
     }
 
-    let is_plain = line.split(char::from(delimiter)).all(|value| is_plain_value(value.trim_ascii(), titles));
-    is_plain.then(|| &line[..=name_len])
+    let mut start = 0usize;
+    for end in memchr::memchr_iter(delimiter, line.as_bytes()).chain([line.len()]) {
+        // The delimiters beside a word decide whether it is a level.
+        let delimited = &line[start.saturating_sub(1)..line.len().min(end + 1)];
+        if !is_plain_value(line[start..end].trim_ascii(), delimited, titles) {
+            return None;
+        }
+        start = end + 1;
+    }
+    Some(&line[..=name_len])
 }
 
-fn is_plain_value(value: &str, titles: &mut KnownTitles) -> bool {
+fn is_plain_value(value: &str, delimited: &str, titles: &mut KnownTitles) -> bool {
     if value.is_empty() || is_variable_word(value) {
         return true;
     }
-    let is_pair = has_byte(value, b'=') || value.ends_with(':');
-    if value.len() > MAX_VALUE_BYTES || is_pair || begins_sentence(value) || FORMATS.levels.get(value).is_some() {
+    if delimited.len() > MAX_VALUE_BYTES || has_byte(value, b'=') || begins_sentence(value) {
         return false;
     }
-    titles.find_signs(value, None).is_empty()
+    titles.find_signs(delimited, None).is_empty()
 }
 
 fn begins_sentence(value: &str) -> bool {
