@@ -7,7 +7,7 @@
 use crate::error::IngesterError;
 use crate::guest_tenants::GuestTenants;
 use crate::shard::LocalShard;
-use block::HeadPart;
+use block::{HeadPart, HeadPartPool};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt};
 use model::{ByteSize, MemoryReservation, QueryMemory, Reason};
@@ -49,6 +49,7 @@ pub async fn select_from_head(
     shard.confirm_leadership(CONFIRM_TIMEOUT).await?;
     let scope = guests.find_query_scope(shard, &query.tenant).await?;
     let (flushed, applied, view) = shard.view()?;
+    let pool = shard.part_pool();
     let start = v1::HeadPosition {
         flushed: flushed.through,
         version: flushed.version.max(scope.catalog_version),
@@ -66,18 +67,21 @@ pub async fn select_from_head(
     }
     if is_empty || compute.is_inline() {
         let mut all = Vec::new();
-        HeadAnswer::new(start, view, query).send(&query_resources(Arc::new(|| false), memory, compute), |message| {
-            all.push(message);
-            true
-        });
+        HeadAnswer::new(start, view, query, pool).send(
+            &query_resources(Arc::new(|| false), memory, compute),
+            |message| {
+                all.push(message);
+                true
+            },
+        );
         return Ok(stream::iter(all).boxed());
     }
 
     let compute = compute.clone();
     let Some(reader) = reader.filter(|reader| reader.reads_whole_answer) else {
-        return Ok(stream_answer(move || HeadAnswer::new(start, view, query), permit, memory, compute));
+        return Ok(stream_answer(move || HeadAnswer::new(start, view, query, pool), permit, memory, compute));
     };
-    let answer = HeadAnswer::new(start, view, query);
+    let answer = HeadAnswer::new(start, view, query, pool);
     let collected = answer.collect(&query_resources(reader.is_cancelled, memory.clone(), &compute));
     Ok(collected.unwrap_or_else(|| stream_answer(move || answer, permit, memory, compute)))
 }
@@ -105,7 +109,10 @@ fn query_resources(
     memory: Arc<QueryMemory>,
     compute: &ComputePools,
 ) -> QueryResources {
-    QueryResources { is_cancelled, idle_threads: compute.spare_core_fn(), memory }
+    let idle_threads = compute.spare_core_fn();
+    let compute = compute.clone();
+    let give_way = Arc::new(move |worked| compute.give_way_to_flushes(worked));
+    QueryResources { is_cancelled, give_way, idle_threads, memory }
 }
 
 /// The position of a head with its parts, and a view of its other rows.
@@ -113,17 +120,36 @@ struct HeadAnswer {
     start: v1::HeadPosition,
     view: Box<dyn HeadView>,
     query: ShardQuery,
+    parts: Arc<ListedParts>,
+}
+
+/// Keeps the parts of an answer until that is read, and then leases them anew. A querier renews a lease only once it
+/// knows the part, and an answer can take longer than the first lease.
+struct ListedParts {
+    pool: Arc<HeadPartPool>,
+    parts: Vec<Arc<HeadPart>>,
+}
+
+impl Drop for ListedParts {
+    fn drop(&mut self) {
+        self.pool.lease(&self.parts);
+    }
 }
 
 impl HeadAnswer {
     /// May encode rows as parts. Blocks.
-    fn new(start: v1::HeadPosition, view: Box<dyn HeadView>, mut query: ShardQuery) -> HeadAnswer {
+    fn new(
+        start: v1::HeadPosition,
+        view: Box<dyn HeadView>,
+        mut query: ShardQuery,
+        pool: Arc<HeadPartPool>,
+    ) -> HeadAnswer {
         let (parts, view) = view.split_parts(&query);
         // Like an object, a part can have a line that was sent again later.
         let part_times = parts.iter().map(|part| part.times()).filter(|times| times.overlaps(query.range));
         query.stored_until = query.stored_until.max(part_times.map(|times| times.max).max());
-        let start = v1::HeadPosition { parts: parts.into_iter().map(|part| describe_part(&part)).collect(), ..start };
-        HeadAnswer { start, view, query }
+        let start = v1::HeadPosition { parts: parts.iter().map(|part| describe_part(part)).collect(), ..start };
+        HeadAnswer { start, view, query, parts: Arc::new(ListedParts { pool, parts }) }
     }
 
     fn send(&self, resources: &QueryResources, mut send: impl FnMut(SelectMessage) -> bool) {
@@ -153,7 +179,9 @@ impl HeadAnswer {
             return None;
         }
 
+        let parts = self.parts.clone();
         let messages = stream::iter(all).map(move |(message, bytes)| {
+            let _kept = &parts;
             unread.release(bytes);
             message
         });
@@ -241,8 +269,8 @@ mod tests {
     use model::{TenantId, TimeRange};
     use signals::{EmitReply, SignalError, SignalProfile};
 
-    /// Answers with four replies of 1 MiB.
-    struct LargeView;
+    /// Answers with four replies of 1 MiB, and has these parts.
+    struct LargeView(Vec<Arc<HeadPart>>);
 
     impl HeadView for LargeView {
         fn profile(&self) -> SignalProfile {
@@ -254,7 +282,7 @@ mod tests {
         }
 
         fn split_parts(self: Box<Self>, _: &ShardQuery) -> (Vec<Arc<HeadPart>>, Box<dyn HeadView>) {
-            (Vec::new(), self)
+            (self.0.clone(), self)
         }
 
         fn select(&self, _: &ShardQuery, _: &QueryResources, emit: EmitReply<'_>) -> Result<(), SignalError> {
@@ -268,6 +296,11 @@ mod tests {
     }
 
     fn collect_large_answer(account: &Arc<QueryMemory>, is_cancelled: bool) -> Option<SelectMessages> {
+        let resources = query_resources(Arc::new(move || is_cancelled), account.clone(), &ComputePools::inline());
+        new_answer(LargeView(Vec::new()), Arc::new(HeadPartPool::new(ByteSize(0)))).collect(&resources)
+    }
+
+    fn new_answer(view: LargeView, pool: Arc<HeadPartPool>) -> HeadAnswer {
         let query = ShardQuery {
             tenant: TenantId::anonymous(),
             kind: v1::SelectKind::Rows,
@@ -284,8 +317,32 @@ mod tests {
             parts: v1::PartUse::Unspecified,
             times_only: false,
         };
-        let resources = query_resources(Arc::new(move || is_cancelled), account.clone(), &ComputePools::inline());
-        HeadAnswer::new(v1::HeadPosition::default(), Box::new(LargeView), query).collect(&resources)
+        HeadAnswer::new(v1::HeadPosition::default(), Box::new(view), query, pool)
+    }
+
+    #[test]
+    fn parts_outlive_an_answer_that_takes_longer_than_their_lease() {
+        let pool = Arc::new(HeadPartPool::new(ByteSize::mib(1)));
+        let tenant = TenantId::anonymous();
+        let sections = vec![(1, Bytes::from_static(b"rows"))];
+        let times = TimeRange::new(1, 2);
+        let rows = block::TenantPart { tenant: tenant.clone(), rows: 1, raw_bytes: 4, series: 0, times, sections };
+        let parts = vec![pool.add(model::Signal::Logs, 0, rows)];
+        let id = parts[0].id();
+        pool.lease(&parts);
+        let resources =
+            query_resources(Arc::new(|| false), QueryMemory::with_limit(ByteSize::mib(64)), &ComputePools::inline());
+        let messages = new_answer(LargeView(parts), pool.clone()).collect(&resources).expect("there is room");
+
+        pool.expire_leases();
+        pool.expire_leases();
+        drop(messages);
+        pool.expire_leases();
+        assert!(pool.read(&tenant, id, 0..0).is_some());
+
+        pool.expire_leases();
+        pool.expire_leases();
+        assert_eq!(pool.used(), ByteSize(0));
     }
 
     #[tokio::test]

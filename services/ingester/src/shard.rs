@@ -6,6 +6,7 @@ use crate::error::IngesterError;
 use crate::settings::FlushSettings;
 use crate::shard_snapshot::{self, FlushPosition, RecentBatches};
 use crate::standby_lease::StandbyLease;
+use block::HeadPartPool;
 use bytes::Bytes;
 use consensus::RaftGroup;
 use model::{BatchId, ShardId, TenantId, lock};
@@ -245,6 +246,10 @@ impl LocalShard {
 
     pub fn head(&self) -> Arc<dyn ShardHead> {
         self.lock().head.clone()
+    }
+
+    pub fn part_pool(&self) -> Arc<HeadPartPool> {
+        self.head_context.pool.clone()
     }
 
     pub fn stats(&self) -> ShardHeadStats {

@@ -33,7 +33,9 @@ pub fn answer_query(
     emit: EmitReply<'_>,
 ) -> Result<(), BuiltinSignalError> {
     let ShardQuery { tenant, kind, matchers, range, limit, newest, .. } = query;
-    let view = &view.clone().with_cancellation(resources.is_cancelled.clone());
+    let control =
+        logs::HeadReadControl { is_cancelled: resources.is_cancelled.clone(), give_way: resources.give_way.clone() };
+    let view = &view.clone().with_control(control);
     match kind {
         v1::SelectKind::Series => emit_labels(view.series(tenant, matchers, *range), emit),
         v1::SelectKind::Tenants => emit_tenants(&view.tenants(), emit),
@@ -169,7 +171,12 @@ mod tests {
             parts: v1::PartUse::Unspecified,
             times_only: false,
         };
-        let resources = QueryResources { is_cancelled: Arc::new(|| false), idle_threads: Arc::new(|| None), memory };
+        let resources = QueryResources {
+            is_cancelled: Arc::new(|| false),
+            give_way: Arc::new(|_| ()),
+            idle_threads: Arc::new(|| None),
+            memory,
+        };
 
         let mut pages = 0;
         let mut end = None;

@@ -26,9 +26,11 @@ const RESERVED_REQUEST_PERMITS: usize = 16;
 /// Each thread that encodes rows needs this much of `memory.limit`. It uses up to a sixth of that.
 const MEMORY_PER_ENCODER: ByteSize = ByteSize::mib(1024);
 
-/// Work that gives way to flushes looks this often whether they have caught up, and at most this many times in a row.
+/// Work that gives way to flushes looks this often whether they have caught up.
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(50);
-const MAX_FLUSH_POLLS: usize = 200;
+/// It keeps a quarter of its time, so that it ends even if they never do.
+const PAUSE_PER_WORK: u32 = 3;
+const MAX_PAUSE: Duration = Duration::from_secs(10);
 
 /// Kinds of work that must not starve each other. Reads have their own permits ([`ComputePools::read_permits`]), so
 /// they cannot delay writes.
@@ -174,19 +176,22 @@ impl ComputePools {
         }
     }
 
-    /// Blocks while all encoders of this process are busy, for at most ten seconds. Long work that can wait calls it
-    /// between its steps. On few cores it would otherwise leave the encoder behind, and every query would then read
-    /// the backlog as lines, which takes yet more time from the encoder.
-    pub fn give_way_to_flushes(&self) {
-        self.poll_flushes(|| std::thread::sleep(FLUSH_POLL_INTERVAL));
+    /// Blocks while all encoders of this process are busy, for at most three times as long as the caller has `worked`.
+    /// Long work that can wait calls it between its steps. On few cores it would otherwise leave the encoders behind,
+    /// and every query would then read the backlog as lines, which takes yet more time from them.
+    pub fn give_way_to_flushes(&self, worked: Duration) {
+        self.poll_flushes(worked, std::thread::sleep);
     }
 
-    fn poll_flushes(&self, mut pause: impl FnMut()) {
-        for _ in 0..MAX_FLUSH_POLLS {
-            if self.pools[WorkKind::Flushes as usize].has_idle_thread() {
-                return;
-            }
-            pause();
+    fn poll_flushes(&self, worked: Duration, mut pause: impl FnMut(Duration)) {
+        let encoders = &self.pools[WorkKind::Flushes as usize];
+        if 2 * encoders.threads() < self.cores {
+            return;
+        }
+        let mut left = worked.saturating_mul(PAUSE_PER_WORK).min(MAX_PAUSE);
+        while !left.is_zero() && !encoders.has_idle_thread() {
+            pause(left.min(FLUSH_POLL_INTERVAL));
+            left = left.saturating_sub(FLUSH_POLL_INTERVAL);
         }
     }
 
@@ -233,16 +238,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn work_gives_way_to_flushes_for_a_limited_time() {
-        let compute = ComputePools::new(2);
-        for (flush_polls, want) in [(3, 3), (usize::MAX, MAX_FLUSH_POLLS)] {
+    async fn work_gives_way_to_flushes_for_a_limited_time_unless_cores_are_left() {
+        for (cores, worked_ms, flush_ms, want_ms) in
+            [(2, 1000, 150, 150), (2, 40, 999_000, 120), (2, 60_000, 999_000, 10_000), (3, 1000, 150, 0)]
+        {
+            let compute = ComputePools::new(cores);
             let mut flush = Some(compute.pools[WorkKind::Flushes as usize].acquire().await);
-            let mut polls = 0;
-            compute.poll_flushes(|| {
-                polls += 1;
-                flush.take_if(|_| polls == flush_polls);
+            let mut paused = Duration::ZERO;
+            compute.poll_flushes(Duration::from_millis(worked_ms), |pause| {
+                paused += pause;
+                flush.take_if(|_| paused.as_millis() >= flush_ms);
             });
-            assert_eq!(polls, want);
+            assert_eq!(paused.as_millis(), want_ms);
         }
     }
 

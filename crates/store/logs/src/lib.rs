@@ -44,4 +44,4 @@ pub use reader::{GroupTimes, LayoutCache, LogPageIter, LogPartReader, StreamRun,
 pub use search_keys::{LOG_INDEX_KIND, period_query};
 pub use selection::LineSelection;
 pub use settings::LogStoreSettings;
-pub use view::{HeadPages, LogHeadView};
+pub use view::{HeadPages, HeadReadControl, LogHeadView};

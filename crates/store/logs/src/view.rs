@@ -13,15 +13,24 @@ use model::{Labels, LogPage, Matcher, PackedLabels, TenantId, TimeRange, lock};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 /// A read with more batches than fit into this many row groups has met a backlog of the encoder.
 const MAX_PENDING_GROUPS: u64 = 4;
 
 /// Reads of a backlog take turns, batch by batch. They are slow, so they would otherwise pile up on all cores, and the
-/// encoder would never catch up.
-static BACKLOG_TURN: Mutex<()> = Mutex::new(());
+/// encoders would never catch up. The value is how long all of them have run since they last gave way.
+static BACKLOG_TURN: Mutex<Duration> = Mutex::new(Duration::ZERO);
+const BACKLOG_STEP: Duration = Duration::from_millis(50);
 
-type CancellationCheck = Arc<dyn Fn() -> bool + Send + Sync>;
+/// Lets the caller stop and slow down a search, which can read many batches without returning a page.
+#[derive(Clone)]
+pub struct HeadReadControl {
+    /// The pages end with an error once it returns true.
+    pub is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
+    /// Is called while a backlog is read, with the time since its last call. It may block.
+    pub give_way: Arc<dyn Fn(Duration) + Send + Sync>,
+}
 
 /// The rows that were in a head when the view was taken. They stay readable as long as the view exists.
 #[derive(Clone)]
@@ -34,7 +43,7 @@ pub struct LogHeadView {
     encoder: Arc<PartEncoder>,
     /// Set by `split_parts`: for each generation, the positions of the tenant's batches that remain to be read.
     remaining: Option<Vec<Vec<Range<usize>>>>,
-    is_cancelled: Option<CancellationCheck>,
+    control: Option<HeadReadControl>,
 }
 
 /// The batches of one tenant and generation that a view has.
@@ -57,12 +66,11 @@ impl LogHeadView {
         tick: u64,
         encoder: Arc<PartEncoder>,
     ) -> LogHeadView {
-        LogHeadView { generations, max_sequence, tick, encoder, remaining: None, is_cancelled: None }
+        LogHeadView { generations, max_sequence, tick, encoder, remaining: None, control: None }
     }
 
-    /// Ends its pages with an error once `is_cancelled` says so. A search can read many batches without a page.
-    pub fn with_cancellation(self, is_cancelled: CancellationCheck) -> LogHeadView {
-        LogHeadView { is_cancelled: Some(is_cancelled), ..self }
+    pub fn with_control(self, control: HeadReadControl) -> LogHeadView {
+        LogHeadView { control: Some(control), ..self }
     }
 
     /// Returns each tenant with rows at least once.
@@ -134,7 +142,7 @@ impl LogHeadView {
         let bytes: u64 = work.iter().map(|work| u64::from(work.batch.body_len)).sum();
         HeadPages {
             is_backlog: bytes > self.encoder.settings.row_group.0.saturating_mul(MAX_PENDING_GROUPS),
-            is_cancelled: self.is_cancelled.clone(),
+            control: self.control.clone(),
             pending: work.into(),
             finders,
             range: selection.range,
@@ -225,7 +233,7 @@ fn selected_times(batch: &IndexedBatch, wanted: &[bool], range: TimeRange) -> Ti
 pub struct HeadPages {
     pending: VecDeque<PendingBatch>,
     is_backlog: bool,
-    is_cancelled: Option<CancellationCheck>,
+    control: Option<HeadReadControl>,
     finders: Vec<Finder<'static>>,
     range: TimeRange,
     quota: Option<RowQuota>,
@@ -262,16 +270,30 @@ impl Iterator for HeadPages {
             }
             self.log_index = batch.index;
             self.time_bound = self.quota.as_ref().map_or(0, |quota| quota.best_time(times));
-            let _turn = if self.is_backlog { Some(lock(&BACKLOG_TURN)) } else { None };
+
+            let turn = if self.is_backlog { Some((lock(&BACKLOG_TURN), Instant::now())) } else { None };
             if let Err(error) = self.read_batch(&streams, &labels, &wanted, &batch) {
                 self.pending.clear();
                 return Some(Err(error));
+            }
+            if let Some((mut worked, started)) = turn {
+                self.count_backlog_time(&mut worked, started.elapsed());
             }
         }
     }
 }
 
 impl HeadPages {
+    /// Gives way after each step. The caller holds the turn, so all reads of a backlog pause.
+    fn count_backlog_time(&self, worked: &mut Duration, elapsed: Duration) {
+        let Some(control) = &self.control else { return };
+        *worked += elapsed;
+        if *worked >= BACKLOG_STEP {
+            (control.give_way)(*worked);
+            *worked = Duration::ZERO;
+        }
+    }
+
     /// Removes duplicates while reading. Must be called before the first read.
     fn drop_duplicates(&mut self) {
         let mut duplicates = DuplicateFilter::default();
@@ -325,7 +347,7 @@ impl HeadPages {
         wanted: &[bool],
         batch: &IndexedBatch,
     ) -> Result<(), LogStoreError> {
-        if self.is_cancelled.as_ref().is_some_and(|is_cancelled| is_cancelled()) {
+        if self.control.as_ref().is_some_and(|control| (control.is_cancelled)()) {
             return Err(LogStoreError::Cancelled);
         }
 
@@ -379,7 +401,7 @@ mod tests {
     use wire::batch::BatchHeader;
 
     #[test]
-    fn only_reads_of_a_backlog_take_turns() {
+    fn only_reads_of_a_backlog_take_turns_and_give_way() {
         let head = LogHead::new(LogStoreSettings { row_group: ByteSize(1000), ..LogStoreSettings::default() });
         let tenant = TenantId::anonymous();
         for index in 1..=10 {
@@ -398,5 +420,13 @@ mod tests {
         drop(turn);
         assert!(read_until(5).is_backlog);
         assert_eq!(read_until(10).count(), 10);
+
+        let pauses = Arc::new(Mutex::new(0));
+        let counted = pauses.clone();
+        let give_way = Arc::new(move |_| *lock(&counted) += 1);
+        let view = head.view().with_control(HeadReadControl { is_cancelled: Arc::new(|| false), give_way });
+        *lock(&BACKLOG_TURN) = BACKLOG_STEP;
+        assert!(view.pages(&tenant, &LineSelection::all()).next().is_some());
+        assert_eq!((*lock(&pauses), *lock(&BACKLOG_TURN)), (1, Duration::ZERO));
     }
 }

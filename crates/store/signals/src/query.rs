@@ -5,6 +5,7 @@ use model::{Labels, Matcher, PackedLabels, TenantId, TimeRange};
 use std::borrow::Cow;
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::Duration;
 use transport::v1;
 
 /// A querier's request to a head.
@@ -55,6 +56,8 @@ type ReserveThread = dyn Fn() -> Option<Box<dyn Send>> + Send + Sync;
 pub struct QueryResources {
     /// Returns true once the reader is gone.
     pub is_cancelled: Arc<dyn Fn() -> bool + Send + Sync>,
+    /// Pauses work that has run for this long, while the encoders need the cores.
+    pub give_way: Arc<dyn Fn(Duration) + Send + Sync>,
     /// Lends idle threads.
     pub idle_threads: Arc<ReserveThread>,
     /// The account of the request, or of this part of it if the querier is another process.

@@ -11,11 +11,13 @@ use model::Reason;
 use node::{ComputePools, WorkKind};
 use objects::UploadBody;
 use signals::{DerivedInput, SignalError};
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
+use std::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
 const WRITE_BUFFER_BYTES: usize = 256 << 10;
@@ -40,6 +42,7 @@ pub async fn write_object(
         scratch: merger.scratch.clone(),
         compute: merger.compute.clone(),
         caller: Arc::downgrade(&caller),
+        step_start: Cell::default(),
     };
     let written = merger.compute.run(WorkKind::DerivedObjects, move || task.run(sources, &inputs)).await;
     let (body, checksum) = written.map_err(|source| CompactorError::Derive { name: name.clone(), source })?;
@@ -66,6 +69,7 @@ struct DerivedTask {
     compute: ComputePools,
     /// Dropped when the lease is lost or the process stops.
     caller: Weak<()>,
+    step_start: Cell<Option<Instant>>,
 }
 
 impl DerivedTask {
@@ -86,8 +90,7 @@ impl DerivedTask {
     }
 
     fn open_part(&self, source: BufferedObject) -> Result<Arc<dyn PartSections>, SignalError> {
-        self.compute.give_way_to_flushes();
-        self.check_wanted()?;
+        self.end_step()?;
         let reader = SegmentReader::open(source)?;
         let sections = match self.scope.kind.profile().reads_whole_sources {
             true => reader.load_sections(&self.scope.tenant, MAX_WHOLE_READ_BYTES, &self.scratch)?,
@@ -96,7 +99,12 @@ impl DerivedTask {
         sections.ok_or_else(|| SignalError::new(Reason::Internal, "a source has no rows of the tenant"))
     }
 
-    fn check_wanted(&self) -> io::Result<()> {
+    /// Gives way to flushes, and fails if the job is no longer wanted.
+    fn end_step(&self) -> io::Result<()> {
+        if let Some(start) = self.step_start.get() {
+            self.compute.give_way_to_flushes(start.elapsed());
+        }
+        self.step_start.set(Some(Instant::now()));
         self.caller.upgrade().map(drop).ok_or_else(|| io::Error::other("the job was stopped"))
     }
 }
@@ -110,7 +118,7 @@ struct HashedFile<'a> {
 
 impl Write for HashedFile<'_> {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
-        self.task.check_wanted()?;
+        self.task.end_step()?;
         self.file.write_all(data)?;
         self.hasher.update(data);
         self.len += data.len();

@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex};
 
 /// The largest part that a query encodes. That takes about 50 ms and 25 MiB.
 const MAX_QUERY_PART_COST: u64 = 8 << 20;
-/// One query encodes no more than this of one generation, and reads the rest as lines.
+/// One query encodes no more than this, and reads the rest as lines.
 const MAX_QUERY_COST: u64 = 48 << 20;
 /// Pending batches that queries read are encoded after this many ticks. A busy tenant fills its row group sooner.
 const MAX_PENDING_READ_TICKS: u64 = BUSY_GROUP_TICKS;
@@ -104,12 +104,12 @@ impl PartEncoder {
         Ok(())
     }
 
-    /// Encodes the newest batches that have no part. That costs about as much as parsing their lines once.
-    pub fn encode_for_query(&self, batches: &TenantBatches) -> Result<(), LogStoreError> {
+    /// Encodes the newest batches that have no part. That costs about as much as parsing their lines once. `spent` is
+    /// the cost of what the query has encoded so far.
+    pub fn encode_for_query(&self, batches: &TenantBatches, spent: &mut u64) -> Result<(), LogStoreError> {
         let _pending = batches.lock_pending();
-        let mut spent = 0;
         let mut has_waited = false;
-        while spent < MAX_QUERY_COST
+        while *spent < MAX_QUERY_COST
             && self.pool.has_room()
             && let Some(QueryPart { positions, is_backlog }) = next_query_part(batches)
         {
@@ -118,7 +118,7 @@ impl PartEncoder {
                 drop(batches.lock_full_group(positions.start));
                 continue;
             }
-            spent += batches.read_cost(positions.clone());
+            *spent += batches.read_cost(positions.clone());
             self.encode_with_query_buffers(batches, positions)?;
         }
         Ok(())

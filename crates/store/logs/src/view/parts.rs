@@ -20,9 +20,13 @@ impl LogHeadView {
     /// # Errors
     /// A batch cannot be read or encoded. The view still has all rows.
     pub fn encode_selected(&self, tenant: &TenantId, selection: &LineSelection) -> Result<(), LogStoreError> {
-        let all = self.generations.iter().rev().filter_map(|generation| generation.batches(tenant));
-        all.filter(|batches| self.is_worth_encoding(batches, selection))
-            .try_for_each(|batches| self.encoder.encode_for_query(&batches))
+        let mut spent = 0;
+        for batches in self.generations.iter().rev().filter_map(|generation| generation.batches(tenant)) {
+            if self.is_worth_encoding(&batches, selection) {
+                self.encoder.encode_for_query(&batches, &mut spent)?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the tenant's parts in the order of the log, and a view of its other rows, which is valid for this tenant

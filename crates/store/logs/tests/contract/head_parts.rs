@@ -111,7 +111,8 @@ fn a_cancelled_search_stops_reading_although_nothing_matches() {
     let mut store = TestStore::new(small_settings());
     store.add_batches(34);
     let reads = store.reads.clone();
-    let view = store.head.view().with_cancellation(Arc::new(move || reads.load(Ordering::Relaxed) >= 5));
+    let is_cancelled = Arc::new(move || reads.load(Ordering::Relaxed) >= 5);
+    let view = store.head.view().with_control(ouro_logs::HeadReadControl { is_cancelled, give_way: Arc::new(|_| ()) });
     let absent = LineSelection { contains: vec!["absent".to_owned()], ..LineSelection::all() };
 
     let pages: Vec<_> = view.pages(&tenant("a"), &absent).collect();
