@@ -118,6 +118,9 @@ fn a_record_is_named_by_its_kind_unless_it_says_more() {
         ("ERROR/Worker-1", "Error"),
         (&format!("/{}: connection refused", "a/".repeat(200)), "Error"),
         ("user signed in", "Info"),
+        ("OUT_OF_MEMORY", "Info"),
+        ("denied", "Info"),
+        ("java.io.IOException", "Info"),
     ] {
         let description = describe(&record(value), None);
         assert!(description.starts_with(severity) && description.contains("|DE|"), "{description}");
