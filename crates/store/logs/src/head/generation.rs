@@ -125,8 +125,10 @@ impl LogGeneration {
     }
 
     /// Calls `inspect` with the batches of each tenant. No batch can be added meanwhile.
-    pub fn for_each_tenant(&self, inspect: impl FnMut(&TenantBatches)) {
-        self.read_state().tenants.values().for_each(inspect);
+    pub fn for_each_tenant(&self, mut inspect: impl FnMut(&TenantBatches)) {
+        for batches in self.read_state().tenants.values() {
+            inspect(batches);
+        }
     }
 
     pub fn counts(&self) -> LogHeadCounts {
