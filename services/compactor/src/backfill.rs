@@ -128,6 +128,7 @@ impl CheckedUpload {
             rows: entry.rows,
             raw_bytes: entry.raw_bytes,
             series: 0,
+            free_rows: 0,
             times: entry.times,
             sections,
         };

@@ -17,6 +17,7 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 use http_server::otlp::OtlpProtocol;
 use http_server::{POST, RouteTable};
 use model::Reason;
+use model::health_series::HEALTH_PUSH_HEADER;
 use outbound::backoff::retry_after_header;
 use std::sync::Arc;
 use tenancy::RequestCaller;
@@ -78,7 +79,7 @@ pub async fn handle_push(
 ) -> (Option<PushContent>, Result<PushResult, PushError>) {
     let (mut parts, body) = request.into_parts();
     let caller = RequestCaller::take_from(&mut parts.extensions);
-    let admitted = match caller.and_then(|caller| tenancy::admit_write(distributor.limits(), &caller)) {
+    let mut admitted = match caller.and_then(|caller| tenancy::admit_write(distributor.limits(), &caller)) {
         Ok(admitted) => admitted,
         Err(error) => return (None, Err(error.into())),
     };
@@ -87,8 +88,17 @@ pub async fn handle_push(
         Ok((content, encoding)) => {
             // The members that push are rulers, which write the results of a group one by one.
             let is_from_member = parts.extensions.get::<Arc<identity::PeerIdentity>>().is_some();
-            let may_linger = !is_from_member && parts.extensions.get::<InProcessPush>().is_none();
-            let push = PushRequest { content: content.clone(), encoding, headers: parts.headers, body, may_linger };
+            let is_from_client = !is_from_member && parts.extensions.get::<InProcessPush>().is_none();
+            if !is_from_client && parts.headers.contains_key(HEALTH_PUSH_HEADER) {
+                admitted = admitted.for_own_rows();
+            }
+            let push = PushRequest {
+                content: content.clone(),
+                encoding,
+                headers: parts.headers,
+                body,
+                may_linger: is_from_client,
+            };
             (Some(content), distributor.push(admitted.clone(), push).await)
         }
     };

@@ -173,11 +173,14 @@ impl HeadFlusher {
         self.compute
             .run(WorkKind::Flushes, move || {
                 let parts = frozen.rows.encode()?;
-                let series: HashMap<_, _> = parts.iter().map(|part| (part.tenant.clone(), part.series)).collect();
+                let usage: HashMap<_, _> =
+                    parts.iter().map(|part| (part.tenant.clone(), (part.series, part.free_rows))).collect();
                 let (pieces, directory) = block::write_segment_pieces(meta, parts);
                 let size_bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
                 let mut entry = integrity::segment_entry(&meta, &directory, size_bytes);
-                entry.tenants.iter_mut().for_each(|part| part.size.series = series[&part.tenant]);
+                for part in &mut entry.tenants {
+                    (part.size.series, part.size.free_rows) = usage[&part.tenant];
+                }
                 Ok((entry, pieces))
             })
             .await

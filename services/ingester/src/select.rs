@@ -326,7 +326,15 @@ mod tests {
         let tenant = TenantId::anonymous();
         let sections = vec![(1, Bytes::from_static(b"rows"))];
         let times = TimeRange::new(1, 2);
-        let rows = block::TenantPart { tenant: tenant.clone(), rows: 1, raw_bytes: 4, series: 0, times, sections };
+        let rows = block::TenantPart {
+            tenant: tenant.clone(),
+            rows: 1,
+            raw_bytes: 4,
+            series: 0,
+            free_rows: 0,
+            times,
+            sections,
+        };
         let parts = vec![pool.add(model::Signal::Logs, 0, rows)];
         let id = parts[0].id();
         pool.lease(&parts);

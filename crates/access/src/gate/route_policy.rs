@@ -97,6 +97,7 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "format_query" | "parse_query" | "ouro/usage" => (Authenticated, LOOKUP),
         "ouro/changes/fields" | "ouro/usage/applications" => (Tenant(Read), QUERY),
         "ouro/traces/operations" | "ouro/traces/export" => (Tenant(Read), QUERY),
+        "ouro/health" => (Authenticated, QUERY),
         "ouro/usage/links" => (Tenant(Manage), DOCUMENT),
         "status/buildinfo" => (Authenticated, CONSTANT),
         "ouro/refused" => (Tenant(Read), ACCOUNT),
@@ -128,9 +129,9 @@ fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         }
         "/auth/token" | "/auth/invitation" | "/auth/invitation/accept" => (Public, ACCOUNT),
         "/auth/github" | "/auth/github/callback" => (Public, ACCOUNT),
-        "/prometheus/rule_batch/1" => (Tenant(Read), QUERY),
+        "/prometheus/rule_batch/1" | "/health/verdicts" => (Tenant(Read), QUERY),
         "/compactor/import" => (Administrator, IMPORT),
-        "/ruler/groups" | "/ruler/alerts" => (Administrator, MEMBER),
+        "/ruler/groups" | "/ruler/alerts" | "/health/tenants" => (Administrator, MEMBER),
         _ => (Administrator, OPERATOR),
     }
 }

@@ -8,6 +8,7 @@ mod compact;
 pub mod duration;
 pub mod go_float;
 pub mod go_regex;
+pub mod health_series;
 pub mod histogram;
 pub mod id;
 mod invalid_setting;

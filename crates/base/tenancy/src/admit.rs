@@ -48,6 +48,20 @@ impl<A> TenantAccess<A> {
     }
 }
 
+impl TenantAccess<WriteAccess> {
+    /// For rows that Ouro itself stores in the tenant. No rate or relabeling applies to them.
+    pub fn for_own_rows(self) -> TenantAccess<WriteAccess> {
+        let defaults = TenantLimits::default();
+        let limits = TenantLimits {
+            shards: self.limits.shards,
+            retention: self.limits.retention.clone(),
+            max_label_value_length: self.limits.max_label_value_length.max(defaults.max_label_value_length),
+            ..defaults
+        };
+        TenantAccess { limits: Arc::new(limits), ..self }
+    }
+}
+
 /// Admits a push, which is for one tenant.
 pub fn admit_write(limits: &LimitTable, caller: &RequestCaller) -> Result<TenantAccess<WriteAccess>, TenancyError> {
     admit_one(limits, caller, TenantRight::Write)

@@ -53,6 +53,13 @@ pub struct PartSize {
     pub bytes: u64,
     /// Zero for logs, and in a rebuilt catalog.
     pub series: u64,
+    /// The rows that do not count as use. Zero in a rebuilt catalog.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub free_rows: u64,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 /// The order of rows within a signal. Of two samples with the same series and time, the one with the lower place is

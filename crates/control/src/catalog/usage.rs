@@ -58,7 +58,8 @@ impl RecentIntake {
         let tenants = find_or_push(&mut self.0, segment.created.div_euclid(DAY_MS));
         for part in &segment.tenants {
             let raw_bytes = share_of(segment.raw_bytes, segment, part, |part| part.size.raw_bytes);
-            let sent = SignalUsage { rows: part.rows, raw_bytes, series: part.size.series, stored_bytes: 0 };
+            let rows = part.rows.saturating_sub(part.size.free_rows);
+            let sent = SignalUsage { rows, raw_bytes, series: part.size.series, stored_bytes: 0 };
             tenants.entry(part.tenant.clone()).or_default().add(segment.shard, sent);
         }
         self.0.drain(..self.0.len().saturating_sub(RECENT_DAYS));
@@ -136,7 +137,7 @@ mod tests {
     use crate::catalog::{CatalogCommand, PartSize};
     use model::ShardId;
 
-    const SIZE: PartSize = PartSize { raw_bytes: 70, bytes: 40, series: 5 };
+    const SIZE: PartSize = PartSize { raw_bytes: 70, bytes: 40, series: 5, free_rows: 0 };
 
     /// Adds a segment of two tenants twice, as a leader does that gets no reply.
     fn add(catalog: &mut Catalog, (signal, index): (Signal, u32), day: i64, size: PartSize) {

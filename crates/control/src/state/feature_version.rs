@@ -64,6 +64,8 @@ impl FeatureVersion {
     pub const REPLACED_ROLLUPS: FeatureVersion = FeatureVersion(8);
     /// Logs are written in version 6 of their format, which older members cannot read.
     pub const LOG_COLUMNS: FeatureVersion = FeatureVersion(8);
+    /// Queriers judge applications for rulers, and the series of their health count against no limit or cost.
+    pub const HEALTH_SERIES: FeatureVersion = FeatureVersion(8);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(8);
 

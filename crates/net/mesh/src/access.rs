@@ -64,6 +64,8 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/snapshot", &[Querier]),
     ("/catalog", &[Querier]),
     ("/compactor/", &[Querier]),
+    // Rulers have queriers judge the applications of each tenant.
+    ("/health/", &[Ruler]),
     // Rule queries and their results use the same API as users.
     ("/loki/api/v1/push", &[Ruler]),
     ("/api/v1/push", &[Ruler]),

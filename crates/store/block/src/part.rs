@@ -14,8 +14,10 @@ pub struct TenantPart {
     pub rows: u64,
     /// The size of the rows before encoding: bytes of lines and metadata, or 16 bytes per sample.
     pub raw_bytes: u64,
-    /// The number of series of metrics. It is not written to the directory.
+    /// The number of series of metrics that count as use. It is not written to the directory.
     pub series: u64,
+    /// Those of `rows` that do not count as use. It is not written either.
+    pub free_rows: u64,
     /// First and last time in the signal's unit.
     pub times: TimeRange,
     /// The kind, as the signal numbers them, and the bytes. Each kind occurs at most once.

@@ -230,6 +230,7 @@ mod tests {
     fn test_part(tenant: &str, text: &str) -> TenantPart {
         TenantPart {
             series: 0,
+            free_rows: 0,
             tenant: TenantId::new(tenant).expect("a name"),
             rows: 3,
             raw_bytes: 9,

@@ -16,6 +16,7 @@ pub fn segment_entry(meta: &SegmentMeta, directory: &ContainerDirectory, bytes: 
             raw_bytes: part.raw_bytes,
             bytes: part.sections.iter().map(|section| section.len).sum(),
             series: 0,
+            free_rows: 0,
         },
     });
     SegmentEntry {

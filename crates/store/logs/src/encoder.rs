@@ -266,7 +266,7 @@ impl LogPartBuilder {
         let sections = sections.filter(|(_, data)| !data.is_empty());
         let sections = sections.map(|(kind, data)| (kind, data.into())).collect();
 
-        let mut part = TenantPart { tenant: tenant.clone(), rows, raw_bytes, series: 0, times, sections };
+        let mut part = TenantPart { tenant: tenant.clone(), rows, raw_bytes, series: 0, free_rows: 0, times, sections };
         if let Some(annotator) = annotator
             && (is_head_part || rows > MAX_UNSUMMARIZED_ROWS)
         {

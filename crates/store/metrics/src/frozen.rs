@@ -6,6 +6,7 @@ use crate::head::MetricHeadState;
 use crate::part::encoder::{MetricEncoder, PartCompressors};
 use crate::view::{SeriesSelector, sort_series};
 use block::TenantPart;
+use model::health_series::{HEALTH_METRICS, MAX_FREE_SERIES};
 use model::{CompactSort, SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -55,19 +56,28 @@ impl FrozenMetrics {
         let selector = SeriesSelector { shared: &self.shared, generations, range: TimeRange::ALL };
         let mut encoder = MetricEncoder::with_compressors(compressors, &self.shared.settings);
         let mut reader = SampleReader::default();
+        let mut free_series = 0;
+        let mut free_rows = 0;
         for number in sort_series(&self.shared, &selector.select(&tenant, &[])) {
-            let labels = Some(self.shared.registry().labels(number));
-            let series = SeriesSamples { labels, ..reader.read(generations, number, &[TimeRange::ALL]) };
+            let labels = self.shared.registry().labels(number);
+            let is_free = HEALTH_METRICS.contains(&labels.metric_name()) && free_series < MAX_FREE_SERIES;
+            let series = SeriesSamples { labels: Some(labels), ..reader.read(generations, number, &[TimeRange::ALL]) };
             let exemplars = self.generation.read(MetricGeneration::stripe_of(number)).exemplars(number).to_vec();
             if !series.is_empty() || !exemplars.is_empty() {
                 encoder.push(&series, &exemplars)?;
             }
+            if is_free && !series.is_empty() {
+                free_series += 1;
+                free_rows += series.times.len() as u64;
+            }
         }
+
         let number = self.shared.registry().tenant(&tenant);
         for metadata in number.into_iter().flat_map(|number| self.generation.metadata(number)) {
             encoder.push_metadata(metadata);
         }
-        encoder.finish_and_reuse(tenant)
+        let (part, compressors) = encoder.finish_and_reuse(tenant)?;
+        Ok((TenantPart { series: part.series - free_series, free_rows, ..part }, compressors))
     }
 }
 

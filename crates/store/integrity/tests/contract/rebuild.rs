@@ -24,7 +24,15 @@ use TestObject::*;
 
 fn part(rows: u64) -> TenantPart {
     let sections = vec![(1, Bytes::from_static(b"rows"))];
-    TenantPart { tenant: TenantId::anonymous(), rows, raw_bytes: 1, series: 0, times: TimeRange::new(1, 2), sections }
+    TenantPart {
+        tenant: TenantId::anonymous(),
+        rows,
+        raw_bytes: 1,
+        series: 0,
+        free_rows: 0,
+        times: TimeRange::new(1, 2),
+        sections,
+    }
 }
 
 /// `number` is the term of a segment, or the epoch of a block.

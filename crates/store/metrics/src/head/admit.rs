@@ -8,6 +8,7 @@ use crate::generation::SampleReader;
 use crate::registry::{RegistryEpoch, SeriesRegistry};
 use hashbrown::{HashMap, HashSet};
 use model::duration::saturating_millis;
+use model::health_series::{HEALTH_METRICS, MAX_FREE_SERIES};
 use model::{Histogram, Labels, SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
 use wire::batch::BodyFormat;
@@ -49,6 +50,8 @@ pub struct AdmittedSamples {
 struct NewSeries {
     keys: HashSet<u128>,
     by_metric: HashMap<String, u64>,
+    /// Those of `keys` that count against no limit.
+    free: u64,
 }
 
 /// What the head knows about a series.
@@ -336,13 +339,23 @@ fn look_up_series(
     if !is_limited || new.keys.contains(&series.key()) {
         return Ok(SeriesStatus::New);
     }
+
     let metric = labels.metric_name();
-    let existing = tenant.map_or(0, |tenant| registry.series_count(tenant)) + new.keys.len() as u64;
+    let count_series = |metric: &str| tenant.map_or(0, |tenant| registry.metric_series_count(tenant, metric));
+    let free = MAX_FREE_SERIES.min(HEALTH_METRICS.into_iter().map(count_series).sum::<u64>() + new.free);
+    if free < MAX_FREE_SERIES && HEALTH_METRICS.contains(&metric) {
+        new.free += 1;
+        new.keys.insert(series.key());
+        return Ok(SeriesStatus::New);
+    }
+
+    let existing =
+        (tenant.map_or(0, |tenant| registry.series_count(tenant)) + new.keys.len() as u64).saturating_sub(free);
     if bounds.series.is_some_and(|limit| existing >= bounds.per_shard(limit)) {
         return Ok(SeriesStatus::OverLimit(RefusalReason::SeriesLimit));
     }
     if let Some(limit) = bounds.series_per_metric {
-        let existing = tenant.map_or(0, |tenant| registry.metric_series_count(tenant, metric));
+        let existing = count_series(metric);
         let added = new.by_metric.entry(metric.to_owned()).or_default();
         if existing + *added >= bounds.per_shard(limit) {
             return Ok(SeriesStatus::OverLimit(RefusalReason::MetricSeriesLimit));

@@ -179,6 +179,7 @@ impl MetricEncoder {
             rows: self.rows,
             raw_bytes: self.rows * RAW_SAMPLE_BYTES,
             series: self.series.into(),
+            free_rows: 0,
             times: self.covered,
             sections,
         };

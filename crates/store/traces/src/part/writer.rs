@@ -59,7 +59,7 @@ impl TracePartWriter {
         sections.retain(|(_, bytes)| !bytes.is_empty());
         let raw_bytes = index.metas.iter().fold(0, |sum, meta| meta.raw_bytes.saturating_add(sum));
         let times = index.metas.iter().map(|meta| meta.starts).fold(TimeRange::EMPTY, TimeRange::union);
-        Ok(TenantPart { tenant, rows: self.rows, raw_bytes, series: 0, times, sections })
+        Ok(TenantPart { tenant, rows: self.rows, raw_bytes, series: 0, free_rows: 0, times, sections })
     }
 
     fn section_ends(&self) -> Vec<PerSpanSection<u64>> {
