@@ -26,6 +26,26 @@ paths:
           content:
             application/json: {schema: {$ref: "#/components/schemas/Overview"}}
 
+  /api/v1/ouro/health:
+    get:
+      operationId: listHealth
+      summary: List the applications of many tenants, from their stored verdicts
+      tags: [Insights]
+      x-traits: [authenticated, errors]
+      parameters:
+        - $ref: "#/components/parameters/Tenant"
+        - name: all
+          in: query
+          description: All tenants that the caller may read, in place of those in `X-Scope-OrgID`.
+          schema: {type: boolean, default: false}
+          example: true
+        - {name: time, in: query, description: Unix seconds., schema: {type: integer, minimum: 0, maximum: 4294967295}}
+      responses:
+        "200":
+          description: The worst first. Dismissed silent applications are left out.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/HealthListing"}}
+
   /api/v1/ouro/errors:
     get:
       operationId: listErrors
@@ -35,6 +55,16 @@ paths:
       parameters:
         - $ref: "#/components/parameters/InsightQuery"
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 5000, default: 20}}
+        - name: history
+          in: query
+          description: >-
+            Also lists resolved and ignored errors, and adds states and releases. `first_seen` and `last_seen` then cover
+            the last 90 days as well, or `limits.max_query_range` if that is shorter.
+          schema: {type: boolean, default: false}
+        - name: title
+          in: query
+          description: With `history`, returns only this error, even if it has no line in the range.
+          schema: {type: string}
       responses:
         "200":
           description: What `ouro errors` prints.
@@ -46,7 +76,8 @@ paths:
                   - type: object
                     required: [errors, omitted, warnings]
                     properties:
-                      errors: {type: array, items: {$ref: "#/components/schemas/LogPattern"}}
+                      errors: {type: array, items: {$ref: "#/components/schemas/TrackedError"}}
+                      history_start: {type: integer, description: "With `history`: earlier lines may be unknown."}
                       omitted: {type: integer, description: The number of patterns beyond the limit.}
                       warnings: {type: array, items: {type: string}}
 
@@ -197,6 +228,8 @@ components:
          has_only_tasks, newest_error, release, settings_url]
       properties:
         name: {type: string, description: The label `service_name`.}
+        tenant: {type: string}
+        namespace: {type: [string, "null"], description: "If it runs in several, the first by name."}
         selector: {type: string, description: A stream selector for its lines.}
         health:
           type: string
@@ -232,6 +265,37 @@ components:
         newest_error: {oneOf: [{$ref: "#/components/schemas/LogPattern"}, {type: "null"}]}
         release: {oneOf: [{$ref: "#/components/schemas/Release"}, {type: "null"}]}
         settings_url: {type: [string, "null"], description: From `web.settings_url`.}
+    HealthListing:
+      type: object
+      required: [applications, unknown_tenants]
+      properties:
+        applications: {type: array, items: {$ref: "#/components/schemas/ApplicationStatus"}}
+        unknown_tenants:
+          type: array
+          description: Those that have no stored verdicts and could not be judged.
+          items:
+            type: object
+            required: [tenant, error]
+            properties: {tenant: {type: string}, error: {type: string}}
+    ApplicationStatus:
+      type: object
+      required: [tenant, name, namespace, health, badge, details]
+      properties:
+        tenant: {type: string}
+        name: {type: string}
+        namespace: {type: [string, "null"]}
+        health: {type: string, enum: [failing, silent, slow, errors, ok]}
+        badge: {type: string}
+        details:
+          type: [object, "null"]
+          description: For the 30 worst tenants, and for those without stored verdicts.
+          required: [selector, reason, cause, since, last_seen]
+          properties:
+            selector: {type: string}
+            reason: {type: [string, "null"], description: The sentence of its tile.}
+            cause: {type: [string, "null"], description: "The error on its tile, unless `reason` quotes it."}
+            since: {type: [integer, "null"]}
+            last_seen: {type: integer}
     HealthFinding:
       type: object
       description: Why an application is failing, silent or slow.
@@ -250,13 +314,16 @@ components:
       type: object
       description: Lines of one application that differ only in their variable parts. A stack trace counts once.
       required:
-        [application, severity, title, text, explanation, count, counts, first_seen, last_seen, query, example,
-         settings_url]
+        [application, severity, title, text, headline, explanation, count, counts, first_seen, last_seen, query,
+         example, settings_url]
       properties:
         application: {type: string}
         severity: {$ref: "#/components/schemas/Severity"}
         title: {type: string, examples: ["KeyError: 'DATABASE_URL'", user <_> signed in]}
         text: {type: string, description: "The title to show. For an error, words that never varied are not masked."}
+        headline:
+          type: string
+          description: The message without its time, process and level, in about 100 characters.
         companions:
           type: array
           description: In the list of errors, the texts of those that were always written together with this one.
@@ -284,6 +351,17 @@ components:
         time:
           type: [integer, "null"]
           description: The time of its first line. Null if the application has no earlier lines in the range.
+    TrackedError:
+      allOf:
+        - $ref: "#/components/schemas/LogPattern"
+        - type: object
+          description: These fields need the parameter `history`.
+          properties:
+            state: {type: string, enum: [open, resolved, ignored, came_back]}
+            mark: {oneOf: [{$ref: "#/components/schemas/ErrorMark"}, {type: "null"}]}
+            first_release: {type: [string, "null"]}
+            last_release: {type: [string, "null"]}
+            companion_titles: {type: array, items: {type: string}, description: The titles by which to mark `companions`.}
     ErrorMark:
       type: object
       required: [application, title, time, until]

@@ -1,36 +1,46 @@
 //! How an application is doing now, judged by its own habits.
 //!
+//! `messages` lists what it logged, and `wording` says how grave each message sounds.
 //! `activity` counts what it did in each minute of its history, and `owners` finds its targets and containers.
-//! `processes`, `restarts`, `recurring`, `failures`, `failing_routes`, `silence`, `slowdown` and `missing_step` each look
+//! `processes`, `restarts`, `repeated_start`, `complaints`,
+//! `failures`, `failing_routes`, `silence`, `slowdown` and `missing_step` each look
 //! for one kind of trouble. `evidence` says what a verdict rests on. ARCHITECTURE.md states the rules.
 
 mod activity;
+mod complaints;
 mod episode;
 mod evidence;
 mod failing_routes;
 mod failures;
+mod hosts;
 mod measured;
+mod messages;
+mod minute_counts;
 mod missing_step;
 mod owners;
 mod processes;
-mod recurring;
+mod repeated_start;
 mod request_groups;
 mod restarts;
 mod silence;
 mod slowdown;
 mod wording;
+mod work_change;
 
 pub use evidence::HealthEvidence;
+pub use hosts::HostSignal;
 pub use measured::{
     DurationSample, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RequestFigures,
 };
 
-use crate::application::{ApplicationKey, application_of};
+use crate::application::{ApplicationKey, application_of, is_of_events};
 use crate::steps::{DAY_SECONDS, to_seconds};
 use crate::summary::{CountSeries, LogSummary, StreamTotals};
 use crate::tally::MAX_APPLICATIONS;
 use activity::ApplicationActivity;
+use complaints::ComplaintJudge;
 use line_reading::LinePattern;
+use messages::MessageHistory;
 use model::{Labels, Matcher, TimeRange};
 use owners::ProcessOwners;
 use serde::{Deserialize, Serialize};
@@ -81,11 +91,23 @@ pub struct HealthFinding {
     /// Whether the text names the cause, so that earlier errors would mislead.
     #[serde(skip)]
     pub names_cause: bool,
+    #[serde(skip)]
+    pub quote: Option<QuotedLine>,
+}
+
+/// The message that a finding quotes, and where its newest line is.
+#[derive(Debug, Clone, PartialEq)]
+pub struct QuotedLine {
+    /// As in the finding's text. Summaries lack the values that vary.
+    pub headline: String,
+    pub title: String,
+    pub time_ns: i64,
+    pub stream: Labels,
 }
 
 impl HealthFinding {
     fn new(kind: TroubleKind, since: i64, text: String) -> HealthFinding {
-        HealthFinding { kind, since, text, route: None, latency: Vec::new(), names_cause: false }
+        HealthFinding { kind, since, text, route: None, latency: Vec::new(), names_cause: false, quote: None }
     }
 }
 
@@ -94,6 +116,8 @@ pub struct HealthVerdict {
     /// The label that names the application, and its value.
     pub label: String,
     pub name: String,
+    /// If it runs in several, the first by name.
+    pub namespace: Option<String>,
     pub health: ApplicationHealth,
     pub finding: Option<HealthFinding>,
     /// The verdict in a few words.
@@ -176,21 +200,24 @@ fn judge_application(
         let heartbeats = processes.iter().flat_map(|series| &series.points).map(|(time, _)| *time).collect();
         ApplicationActivity::count(&[], Some(&MeasuredApplication { heartbeats, ..Default::default() }), now)
     })?;
-    let messages = recurring::find_recurring(&activity, streams);
+    let history = MessageHistory::read(&activity, streams);
+    let complaints = ComplaintJudge { activity: &activity, history: &history };
 
     let finding = processes::find_restart_loop(processes, now)
         .or_else(|| restarts::find_restart_loop(&activity))
-        .or_else(|| recurring::find_repeated_start(&activity, streams, &messages))
+        .or_else(|| repeated_start::find_repeated_start(&activity, streams, &history))
         .or_else(|| restarts::find_failed_start(&activity))
         .or_else(|| processes::find_outage(processes, now, |since| activity.has_served_since(since)))
         .or_else(|| failing_routes::find_failing_route(&activity, streams, measured))
         .or_else(|| failures::find_failure(&activity))
-        .or_else(|| recurring::find_stuck(&activity, streams, &messages))
+        .or_else(|| complaints.find_failure())
+        .or_else(|| failures::find_new_exception(&activity))
+        .or_else(|| failures::find_many_errors(&activity).filter(|found| !complaints.blames_clients(found.since)))
         .or_else(|| silence::find_silence(&activity))
         .or_else(|| slowdown::find_slowdown(streams, measured, now));
     let doubt = processes::find_incident(processes, now)
-        .or_else(|| recurring::find_complaint(&messages))
-        .or_else(|| missing_step::find_missing_step(&activity, streams));
+        .or_else(|| complaints.find_doubt())
+        .or_else(|| missing_step::find_missing_step(&history));
 
     let mut recent = activity.minutes.iter().rev().take(RECENT_ERROR_MINUTES);
     let has_errors = recent.any(|minute| minute.errors + minute.requests.failed > 0.0);
@@ -205,6 +232,7 @@ fn judge_application(
     let verdict = HealthVerdict {
         label: label.into(),
         name: name.into(),
+        namespace: find_namespace(streams, processes),
         health,
         badge: "",
         doubt: doubt.filter(|_| finding.is_none()),
@@ -215,9 +243,16 @@ fn judge_application(
     Some(HealthVerdict { badge: evidence::choose_badge(&verdict, has_errors, now), ..verdict })
 }
 
+fn find_namespace(streams: &[SummarizedStream<'_>], processes: &[&ProcessSeries]) -> Option<String> {
+    let all = streams.iter().map(|stream| stream.labels).chain(processes.iter().map(|series| &series.labels));
+    let namespaces = all.filter_map(|labels| owners::NAMESPACE_LABELS.iter().find_map(|name| labels.get(name)));
+    namespaces.min().map(str::to_owned)
+}
+
 fn group_by_application<'s>(input: &HealthInput<'s>) -> ApplicationMap<'s> {
     let mut applications = ApplicationMap::new();
     let streams = input.summaries.iter().flat_map(|summary| SummarizedStream::list(summary));
+    let streams = streams.filter(|stream| !is_of_events(stream.labels));
     for stream in streams.filter(|stream| Matcher::all_match(input.matchers, stream.labels)) {
         if let Some(data) = application_of(stream.labels).and_then(|key| admit(&mut applications, key)) {
             data.streams.push(stream);
@@ -242,6 +277,7 @@ fn add_processes<'s>(input: &HealthInput<'s>, applications: &mut ApplicationMap<
         let streams: hashbrown::HashSet<_> = data.streams.iter().map(|stream| stream.labels).collect();
         owners.add_application(name, streams.into_iter());
     }
+    owners.add_unstarted_pods(input.processes);
 
     let owned: Vec<_> = input.processes.iter().filter_map(|series| Some((owners.owner_of(series)?, series))).collect();
     for &(name, series) in &owned {

@@ -4,22 +4,31 @@
 //!   are stored and cached. Those of many row groups can be folded into one by application.
 //! - `marks` mutes the errors in them that a tenant has resolved or ignores.
 //! - `health` judges each application by the summaries and metrics of its last days.
-//! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns.
+//! - `tally` adds summaries up on the steps of a request (`steps`), and `variants` merges similar patterns, such as those
+//!   with `random_ids`.
 //!   `long_tail` bounds their number in tallies and folds, and `endpoints` that of the paths of requests.
-//! - `overview` and `changes` build their responses of a tally, with the tests in `statistics`.
+//! - `overview` and `changes` build their responses of a tally, with the tests in `statistics`. `headline` shortens
+//!   the messages in them.
+//! - `joint_overview` joins the overviews of several tenants, and `status` shortens a tile to what is stored and sent.
+//! - `error_history` adds the first and last line of each error, and its state.
 //! - [`traces`] tells from spans where the time of views and tasks goes.
 
 mod application;
 mod changes;
 mod companions;
 mod endpoints;
+mod error_history;
 mod explanation;
+mod headline;
 mod health;
+mod joint_overview;
 mod long_tail;
 mod marks;
 mod overview;
+mod random_ids;
 mod report;
 mod statistics;
+mod status;
 mod steps;
 mod summary;
 mod tally;
@@ -32,14 +41,17 @@ pub use changes::{
     compare_samples, compare_with_last_week, compared_interval, find_changes, find_error_rise, find_trouble,
     week_earlier,
 };
+pub use error_history::{ErrorHistoryReport, ErrorHistoryRequest, ErrorState, TrackedError, track_errors};
 pub use health::{
     ApplicationHealth, DETAIL_SECONDS, DurationSample, HABIT_SECONDS, HealthEvidence, HealthFinding, HealthInput,
-    HealthVerdict, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RequestFigures, TroubleKind,
-    judge_applications,
+    HealthVerdict, HostSignal, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RequestFigures,
+    TroubleKind, judge_applications,
 };
+pub use joint_overview::join_overviews;
 pub use line_reading::{LineSeverity, fold_event};
 pub use marks::{ActiveMarks, ErrorMark, MutedFailures};
 pub use overview::{ErrorReport, OverviewReport, build_overview, list_errors, overview_steps};
 pub use report::{InsightInput, PatternReport, format_pattern_filters};
+pub use status::{ApplicationStatus, STATUS_SELECTOR, StatusDetails, TenantStatus};
 pub use steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval};
 pub use summary::{LogSummary, SUMMARY_VERSION, StepFold, SummaryBuilder, SummaryDetail, SummaryFold};

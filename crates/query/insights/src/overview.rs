@@ -12,18 +12,21 @@ use crate::report::{
 use crate::statistics::duration_quantile;
 use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval, sum_of, to_seconds};
 use crate::tally::ApplicationTally;
+use crate::variants::is_variant_of;
 use line_reading::is_host_refusal;
-use model::{CompactSort, Labels};
+use model::{CompactSort, Labels, TenantId};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-const MAX_STEPS: i64 = 60;
+pub(crate) const MAX_STEPS: i64 = 60;
 /// Measured requests are known by the minute, for a day.
 const MINUTE_SECONDS: i64 = 60;
 const MAX_MEASURED_STEP_SECONDS: i64 = 1800;
 /// A failing request leaves several lines, of which the exception says most. It is shown unless it is this much older.
 const EXCEPTION_LEAD_SECONDS: i64 = 300;
+/// The cause of a failure can first appear this long before it.
+const CAUSE_LEAD_SECONDS: i64 = 120;
 
 #[derive(Debug, Serialize)]
 pub struct OverviewReport {
@@ -39,6 +42,9 @@ pub struct OverviewReport {
 #[derive(Debug, Serialize)]
 pub struct ApplicationReport {
     pub name: String,
+    /// Set by [`join_overviews`](crate::join_overviews).
+    pub tenant: Option<TenantId>,
+    pub namespace: Option<String>,
     pub selector: String,
     pub health: ApplicationHealth,
     pub finding: Option<HealthFinding>,
@@ -75,8 +81,10 @@ pub fn build_overview(
     input: &InsightInput<'_>,
     interval: SecondsInterval,
     measured: &BTreeMap<String, MeasuredApplication>,
-    verdicts: Vec<HealthVerdict>,
+    mut verdicts: Vec<HealthVerdict>,
 ) -> OverviewReport {
+    // A request reads few lines for headlines, and the worst tiles need them most.
+    verdicts.compact_sort_by_key(|verdict| verdict.health);
     let tally = input.tally(interval, MAX_STEPS);
     let steps = tally.steps;
     let describe = |verdict: HealthVerdict| {
@@ -101,16 +109,15 @@ fn describe_application(
     verdict: &HealthVerdict,
 ) -> ApplicationReport {
     let ApplicationTally { line_counts, error_counts, .. } = application;
-    let finding = verdict.finding.as_ref().map(|finding| match finding.kind {
-        TroubleKind::Errors => HealthFinding { since: application.start_of_errors(finding.since), ..finding.clone() },
-        _ => finding.clone(),
+    let finding = verdict.finding.clone().map(|finding| complete_finding(input, application, finding));
+    let newest_error = choose_error(application, verdict, steps).map(|found| {
+        let mut report = input.describe(found, steps, 0..steps.count());
+        if verdict.health != ApplicationHealth::Ok {
+            report.headline = input.complete_headline(&report.headline, &report.title, found.tally.example);
+        }
+        report
     });
-    let cause_since = verdict.finding.as_ref().filter(|finding| finding.names_cause).map(|finding| finding.since);
-    let newest_error = match finding.as_ref().map(|finding| finding.kind) {
-        Some(TroubleKind::Refusals) => most_refused_host(application),
-        _ => newest_error(application)
-            .filter(|found| cause_since.is_none_or(|since| to_seconds(found.tally.example.0) >= since)),
-    };
+
     let figures = measured.map(|measured| measured.figures).unwrap_or_default();
     let requests = request_figures(application, figures);
     let lines = line_counts.iter().sum();
@@ -119,6 +126,8 @@ fn describe_application(
     let charted = measured.filter(|_| is_measured).map(|measured| &measured.requests);
     ApplicationReport {
         name: application.name.to_owned(),
+        tenant: None,
+        namespace: verdict.namespace.clone(),
         selector: input.selector(application),
         health: verdict.health,
         errors_since: finding.as_ref().filter(|_| verdict.health == ApplicationHealth::Failing).map(|one| one.since),
@@ -135,10 +144,27 @@ fn describe_application(
         failed_request_counts: charted.map(|all| count_requests(all.iter().filter(|one| one.status >= 500), steps)),
         has_only_tasks: requests.is_of_spans && measured.is_some_and(|measured| measured.has_only_tasks),
         requests,
-        newest_error: newest_error.map(|found| input.describe(found, steps, 0..steps.count())),
+        newest_error,
         release: list_releases(application).next_back(),
         settings_url: expand_url(input.settings_url, application.newest_stream),
     }
+}
+
+/// Adds what the minutes of a verdict lack: the exact start, and the values in a quoted line.
+fn complete_finding(
+    input: &InsightInput<'_>,
+    application: &ApplicationTally<'_>,
+    mut finding: HealthFinding,
+) -> HealthFinding {
+    if finding.kind == TroubleKind::Errors {
+        finding.since = application.start_of_errors(finding.since);
+    }
+    if let Some(quote) = &mut finding.quote {
+        let headline = input.complete_headline(&quote.headline, &quote.title, (quote.time_ns, &quote.stream));
+        finding.text = finding.text.replacen(&quote.headline, &headline, 1);
+        quote.headline = headline;
+    }
+    finding
 }
 
 /// Spreads the requests of a minute evenly over the steps that are shorter.
@@ -165,6 +191,55 @@ fn round_keeping_sum(counts: &[f64]) -> Vec<u64> {
 
 fn count_lines(found: &CountedPattern<'_>) -> u64 {
     sum_of(&found.tally.counts, 0..found.tally.counts.len())
+}
+
+/// Returns the error that a tile shows.
+fn choose_error<'t>(
+    application: &'t ApplicationTally<'t>,
+    verdict: &HealthVerdict,
+    steps: CountSteps,
+) -> Option<CountedPattern<'t>> {
+    let Some(finding) = verdict.finding.as_ref().filter(|_| verdict.health == ApplicationHealth::Failing) else {
+        return newest_error(application);
+    };
+    if finding.kind == TroubleKind::Refusals {
+        return most_refused_host(application);
+    }
+
+    let cause = find_cause(application, finding, steps);
+    if finding.names_cause { cause } else { cause.or_else(|| newest_error(application)) }
+}
+
+/// Of the errors that came with a failure, returns the first among the most frequent.
+fn find_cause<'t>(
+    application: &'t ApplicationTally<'t>,
+    finding: &HealthFinding,
+    steps: CountSteps,
+) -> Option<CountedPattern<'t>> {
+    let during = steps.index(finding.since).unwrap_or(0)..steps.count();
+    let count = |found: &CountedPattern<'_>| sum_of(&found.tally.counts, during.clone());
+    let is_new = |found: &CountedPattern<'_>| to_seconds(found.tally.first_ns) >= finding.since - CAUSE_LEAD_SECONDS;
+    let has_risen = |found: &CountedPattern<'_>| {
+        let before = sum_of(&found.tally.counts, 0..during.start);
+        during.start == 0 || is_new(found) || count(found) * during.start as u64 > 2 * before * during.len() as u64
+    };
+
+    let mut errors: Vec<_> = patterns_of(application).filter(|found| found.pattern.is_error()).collect();
+    errors.retain(|found| count(found) > 0 && has_risen(found));
+    // An access line says least.
+    if errors.iter().any(|found| !found.pattern.is_failed_request()) {
+        errors.retain(|found| !found.pattern.is_failed_request());
+    }
+    let most = errors.iter().map(count).max()?;
+    errors.retain(|found| 3 * count(found) >= most);
+
+    errors.into_iter().min_by_key(|found| {
+        let is_quoted = finding.quote.as_ref().is_some_and(|quote| is_variant_of(&quote.title, &found.pattern.title));
+        // The last exception of a chain is the one that nothing has handled.
+        let first_ns = found.tally.first_ns;
+        let order = (to_seconds(first_ns), if found.pattern.is_exception() { -first_ns } else { first_ns });
+        (!found.pattern.is_exception(), !is_quoted, order, found.pattern)
+    })
 }
 
 fn newest_error<'t>(application: &'t ApplicationTally<'t>) -> Option<CountedPattern<'t>> {

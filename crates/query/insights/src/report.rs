@@ -1,6 +1,7 @@
 //! What all responses are built of, and the parts that they share.
 
 use crate::explanation::explain_error;
+use crate::headline::{ELLIPSIS, find_headline, format_headline};
 use crate::steps::{CountSteps, SecondsInterval, sum_of, to_seconds};
 use crate::summary::LogSummary;
 use crate::tally::{ApplicationTally, LogTally, MemoryReserver, PatternTally, TallySource};
@@ -37,6 +38,10 @@ pub struct PatternReport {
     /// The title to show. In that of an error, words that were the same in all lines are not masked.
     #[serde(default)]
     pub text: String,
+    /// The message without its header and wildcards, in about 100 characters. On a tile that is not green, it is that
+    /// of the newest line. Otherwise an ellipsis stands for each value that varies.
+    #[serde(default)]
+    pub headline: String,
     /// In the list of errors: the texts of those that were always written together with this one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub companions: Vec<String>,
@@ -76,7 +81,7 @@ pub(crate) struct CountedPattern<'t> {
 
 impl CountedPattern<'_> {
     pub fn text(&self) -> String {
-        if self.tally.is_merged { self.pattern.title.clone() } else { self.tally.values.fill(&self.pattern.title) }
+        self.tally.values.fill(&self.pattern.title)
     }
 }
 
@@ -146,6 +151,7 @@ impl InsightInput<'_> {
             severity: pattern.severity,
             title: pattern.title.clone(),
             text: found.text(),
+            headline: format_headline(&pattern.title, &tally.values),
             companions: Vec::new(),
             explanation: explain_error(&pattern.title, || (self.read_event)(stream, time_ns, &pattern.title)),
             count: sum_of(&tally.counts, counted),
@@ -158,9 +164,21 @@ impl InsightInput<'_> {
         };
 
         // Each report repeats the labels of its stream and the selector of the request.
-        let texts = [&report.application, &report.title, &report.text, &report.query, &report.example.stream];
+        let texts =
+            [&report.application, &report.title, &report.text, &report.headline, &report.query, &report.example.stream];
         (self.reserve)(texts.into_iter().map(String::capacity).sum());
         report
+    }
+
+    /// Fills the gaps of a headline from the line with this title, time and stream, if that can be read.
+    pub(crate) fn complete_headline(&self, headline: &str, title: &str, (time_ns, stream): (i64, &Labels)) -> String {
+        if headline.contains(ELLIPSIS)
+            && let Some(event) = (self.read_event)(stream, time_ns, title)
+            && let Some(complete) = find_headline(&event, title)
+        {
+            return complete;
+        }
+        headline.to_owned()
     }
 
     pub(crate) fn selector(&self, application: &ApplicationTally<'_>) -> String {

@@ -1,6 +1,6 @@
 //! Adds summaries up by application, on the steps of one request.
 
-use crate::application::{ApplicationKey, application_of};
+use crate::application::{ApplicationKey, application_of, is_of_events};
 use crate::long_tail::{PatternSums, TailLimit, add_sums, without_title};
 use crate::statistics::{BurstHistory, DURATION_BUCKETS};
 use crate::steps::{CountSteps, SecondsInterval, add_counts, to_seconds};
@@ -115,6 +115,7 @@ pub struct ApplicationTally<'s> {
     pub releases: BTreeMap<&'s str, TimeRange>,
 }
 
+#[derive(Clone)]
 pub struct PatternTally<'s> {
     /// Empty if all its lines are before the steps.
     pub counts: Vec<u64>,
@@ -311,6 +312,10 @@ impl<'s> ApplicationTally<'s> {
     }
 
     fn add_times(&mut self, stream: &'s StreamSummary, times: TimeRange, last_ns: i64) {
+        // Events precede an application's first line, and lack most of its labels.
+        if is_of_events(&stream.labels) {
+            return;
+        }
         if times.max > self.times.max {
             self.newest_stream = &stream.labels;
         }
@@ -335,7 +340,10 @@ impl<'s> ApplicationTally<'s> {
             if pattern.is_failed_request() {
                 self.first_failure_ns = self.first_failure_ns.min(tally.first_ns);
             }
-            tally.is_merged = title.as_ref().is_some_and(|title| *title != pattern.title);
+            if let Some(general) = title.as_ref().filter(|title| **title != pattern.title) {
+                tally.is_merged = true;
+                tally.values = tally.values.generalize(&pattern.title, general);
+            }
             let pattern = LinePattern { title: title.unwrap_or(pattern.title), has_level: false, ..pattern };
             add_sums(&mut self.patterns, pattern, tally);
         }

@@ -1,6 +1,7 @@
 //! Merges patterns that differ in words such as names, which masking cannot tell from other words.
 
-use hashbrown::HashMap;
+use crate::random_ids::mask_possible_ids;
+use hashbrown::{HashMap, HashSet};
 use line_reading::{LinePattern, PatternKind, WILDCARD};
 use std::hint::select_unpredictable;
 
@@ -14,8 +15,13 @@ const MAX_COMPARED_CLUSTERS: usize = 64;
 
 /// Returns the new title of each pattern that has a variable word. `patterns` must be sorted.
 pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
+    let mut titles = mask_ids(patterns);
     let mut buffer = Vec::new();
-    let words: Vec<Vec<u32>> = patterns.iter().map(|pattern| hash_words(&pattern.title, &mut buffer)).collect();
+    let mut words = Vec::with_capacity(patterns.len());
+    for (pattern, title) in patterns.iter().zip(&titles) {
+        words.push(hash_words(title.as_ref().unwrap_or(&pattern.title), &mut buffer));
+    }
+
     let mut clusters: HashMap<_, Vec<Vec<usize>>> = HashMap::new();
     for (at, pattern) in patterns.iter().enumerate() {
         let request = pattern.request().map(|[method, _, status]| (method, status));
@@ -27,7 +33,6 @@ pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
         }
     }
 
-    let mut titles = vec![None; patterns.len()];
     for cluster in clusters.values().flatten().filter(|cluster| cluster.len() >= MIN_WORD_VARIANTS) {
         let least =
             if patterns[cluster[0]].kind == PatternKind::Request { MIN_ROUTE_VARIANTS } else { MIN_WORD_VARIANTS };
@@ -36,7 +41,28 @@ pub fn generalize_titles(patterns: &[&LinePattern]) -> Vec<Option<String>> {
             positions.map(|position| has_distinct(cluster.iter().map(|at| words[*at][position]), least)).collect();
         is_variable.truncate(is_variable.iter().rposition(|is_variable| *is_variable).map_or(0, |last| last + 1));
         for at in cluster {
-            titles[*at] = Some(mask_words(&patterns[*at].title, &is_variable));
+            titles[*at] = Some(mask_words(titles[*at].as_ref().unwrap_or(&patterns[*at].title), &is_variable));
+        }
+    }
+    titles
+}
+
+/// Gives a pattern whose id has no digit the title of those whose ids have one.
+fn mask_ids(patterns: &[&LinePattern]) -> Vec<Option<String>> {
+    let known: HashSet<&str> = patterns.iter().map(|pattern| pattern.title.as_str()).collect();
+    let mut titles = vec![None; patterns.len()];
+    for (pattern, title) in patterns.iter().zip(&mut titles) {
+        if pattern.kind != PatternKind::Request {
+            let mut possible = mask_possible_ids(&pattern.title).into_iter();
+            *title = possible.find(|one| one.is_certain || known.contains(&*one.title)).map(|one| one.title);
+        }
+    }
+
+    // Where ids never have a digit, the certain ones show their place.
+    let found: HashSet<String> = titles.iter().flatten().cloned().collect();
+    for (pattern, title) in patterns.iter().zip(&mut titles) {
+        if title.is_none() && !found.is_empty() {
+            *title = mask_possible_ids(&pattern.title).into_iter().map(|one| one.title).find(|one| found.contains(one));
         }
     }
     titles
@@ -109,6 +135,14 @@ pub fn split_words(title: &str) -> impl Iterator<Item = &str> {
 
 /// Whether `general` is `title`, or could be made of it by [`generalize_titles`].
 pub fn is_variant_of(title: &str, general: &str) -> bool {
+    if has_words_of(title, general) {
+        return true;
+    }
+    let Some((start, _)) = general.split_once(WILDCARD) else { return false };
+    title.starts_with(start) && mask_possible_ids(title).iter().any(|masked| has_words_of(&masked.title, general))
+}
+
+fn has_words_of(title: &str, general: &str) -> bool {
     let mut words = title.split(SEPARATORS);
     let fits = |wanted: &str| words.next().is_some_and(|word| word == wanted || wanted == WILDCARD);
     general.split(SEPARATORS).all(fits) && words.next().is_none()

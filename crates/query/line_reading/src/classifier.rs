@@ -30,7 +30,7 @@ pub const STORED_LABELS: [&str; 3] = ["line_level", "line_kind", "request_status
 
 /// Stored labels of other versions are ignored. Raise it when a row gets other [`STORED_LABELS`].
 /// `detected_level` is the same in all versions so far, and is also read from older ones.
-pub const CLASS_VERSION: u8 = 2;
+pub const CLASS_VERSION: u8 = 3;
 
 /// Returns the values of [`STORED_LABELS`] for the lines of a pattern. That of an absent label is empty.
 pub fn stored_values(pattern: &LinePattern) -> [&str; 3] {

@@ -10,6 +10,8 @@ pub enum KnownField {
     Method,
     Path,
     Duration,
+    /// How work other than a request has ended.
+    Outcome,
     /// What a proxy has passed a request to, or the host that was asked for.
     Site,
 }
@@ -75,6 +77,7 @@ impl FieldRole {
             "method" => KnownField::Method,
             "path" => KnownField::Path,
             "duration" => KnownField::Duration,
+            "outcome" => KnownField::Outcome,
             "site" => KnownField::Site,
             _ => return TimeUnit::parse(name).map(FieldRole::duration_in),
         }))

@@ -7,7 +7,7 @@
 //!   and `stack_trace` have the rules that hold for any program.
 //! - `line_reader` gives each line a `line_pattern`: its `severity`, and a title without variable words (`masking`,
 //!   `masked_values`). That depends on the line alone, so counts of different row groups can be added. The title of a
-//!   `record` is its kind.
+//!   `record` is its kind. A message also keeps its `outcome`.
 //! - `event` joins an exception and its frames.
 //! - `classifier` turns all this into labels.
 //! - `row_reader` gives the same results while rows are encoded. It takes the fields of JSON from the slots of a template
@@ -26,6 +26,7 @@ mod line_pattern;
 mod line_reader;
 mod masked_values;
 mod masking;
+mod outcome;
 mod record;
 mod row_reader;
 mod severity;
@@ -43,6 +44,7 @@ pub use line_pattern::{LinePattern, PatternKind};
 pub use line_reader::LineReader;
 pub use masked_values::MaskedValues;
 pub use masking::WILDCARD;
+pub use outcome::GOOD_OUTCOME;
 pub use row_reader::{RowReader, RowReading};
 pub use severity::LineSeverity;
 pub use stack_trace::exception_name;

@@ -2,7 +2,7 @@
 
 use crate::access_line::read_access_line;
 use crate::duration::read_duration;
-use crate::field_role::KnownField::{Duration, Error, Level, Message, Method, Path, Status};
+use crate::field_role::KnownField::{Duration, Error, Level, Message, Method, Outcome, Path, Status};
 use crate::field_role::{FIELD_COUNT, FieldRole, KnownField, is_status};
 use crate::format_table::FORMATS;
 use crate::severity::LineSeverity;
@@ -95,9 +95,10 @@ impl<'l> LineFields<'l> {
     /// Values must be added in the order of the line.
     #[inline]
     pub fn add_value(&mut self, role: FieldRole, value: &'l str) {
-        let best = &mut self.values[role.field as usize];
+        let field = if role.field == Status && !is_status(value) { Outcome } else { role.field };
+        let best = &mut self.values[field as usize];
         let is_better = best.is_none_or(|(_, known)| (role.depth, role.is_general) < (known.depth, known.is_general));
-        if is_better && (role.field != Status || is_status(value)) {
+        if is_better {
             *best = Some((value, role));
         }
     }

@@ -1,8 +1,7 @@
 //! The pattern of a line: how severe it is, and what it says apart from its variable words.
 //!
 //! Patterns are stored. A change that gives a line another one must raise `insights::SUMMARY_VERSION`. One that
-//! gives it another level, kind or status must also raise [`crate::CLASS_VERSION`]. Only the titles of records differ
-//! within version 3: older summaries have their masked values.
+//! gives it another level, kind or status must also raise [`crate::CLASS_VERSION`].
 
 use crate::masking::WILDCARD;
 use crate::severity::LineSeverity;
@@ -29,7 +28,7 @@ pub struct LinePattern {
     /// Whether the program or a label states a level. Otherwise the severity is inferred.
     pub has_level: bool,
     /// The site and the masked path of a request: `wiki@file/shop/orders/<_>/pay`. The site may be missing. Empty for
-    /// other lines, and for a status of 404.
+    /// a status of 404. A message has its [`outcome`](LinePattern::outcome) here.
     pub endpoint: String,
 }
 
@@ -42,6 +41,12 @@ impl LinePattern {
             }
             None => LinePattern { severity: self.severity, ..LinePattern::default() },
         }
+    }
+
+    /// How the work ended that a message below the level of warnings reports: [`GOOD_OUTCOME`](crate::GOOD_OUTCOME), or
+    /// else a short value such as an exit code. Empty if it does not say.
+    pub fn outcome(&self) -> &str {
+        if self.kind == PatternKind::Message { &self.endpoint } else { "" }
     }
 
     pub fn is_error(&self) -> bool {

@@ -4,14 +4,18 @@ use crate::field_role::KnownField;
 use crate::format_table::{TitleMeaning, is_client_fault};
 use crate::line_fields::{LineFields, unescape};
 use crate::line_pattern::{LinePattern, PatternKind};
+use crate::masked_values::MaskedValues;
 use crate::masking::{WILDCARD, endpoint_into, mask_into, route_into};
+use crate::outcome::WorkOutcome;
 use crate::record::find_record_kind;
 use crate::severity::LineSeverity;
 use crate::stack_trace::{find_exception, is_indented};
+use crate::stated_level::MAX_HEADER_LINES;
 use crate::text_search::first_line;
 use crate::title_signs::{KnownTitles, TitleSigns};
 use model::Labels;
 use std::borrow::Cow;
+use wire::discover::level_in_text;
 
 /// How a title begins if its line begins with a time, and the number of wildcards in that.
 const MASKED_TIMES: [(&str, usize); 5] = [("<_> - ", 1), ("<_> ", 1), ("<_>\t", 1), ("[<_>] [<_>] ", 2), ("[<_>] ", 1)];
@@ -60,6 +64,13 @@ impl LineReader {
         self.read_line_with(line, None, &StatedFields::of_labels(metadata, level), |_| {});
     }
 
+    /// Reads a line, and returns the values of its title at any level.
+    pub fn read_with_values(&mut self, line: &str) -> MaskedValues {
+        self.clear();
+        self.read_fields(&LineFields::parse(&strip_colors(line)), None, |_| {});
+        MaskedValues(std::mem::take(&mut self.values).into())
+    }
+
     /// Also passes the fields of a request to `on_request`. The line is parsed unless its `fields` are given.
     pub(crate) fn read_line_with(
         &mut self,
@@ -68,11 +79,7 @@ impl LineReader {
         stated: &StatedFields<'_>,
         on_request: impl FnOnce(&LineFields<'_>),
     ) {
-        self.pattern.title.clear();
-        self.pattern.endpoint.clear();
-        self.values.clear();
-        self.seconds = None;
-
+        self.clear();
         if let Some(name) = stated.exception_type {
             self.set_class(PatternKind::AttachedException, stated.level, LineSeverity::Error);
             self.add_to_title(name);
@@ -90,6 +97,13 @@ impl LineReader {
         if !pattern.is_error() || self.values.len() > MAX_VALUES_BYTES || self.values.trim_ascii().is_empty() {
             self.values.clear();
         }
+    }
+
+    fn clear(&mut self) {
+        self.pattern.title.clear();
+        self.pattern.endpoint.clear();
+        self.values.clear();
+        self.seconds = None;
     }
 
     fn read_fields(
@@ -114,11 +128,9 @@ impl LineReader {
             self.read_request(fields, status, level);
             self.add_cause(exception.or(error).filter(|cause| !cause.ends_with(status)));
         } else if let Some(exception) = exception {
-            // A list of tags that ends with "error" outweighs the word before it.
-            let introduction = Some(first_line(text))
-                .filter(|first| !first.ends_with(exception) && !first.trim_ascii_end().ends_with(", error"));
-            let level =
-                level.or_else(|| LineSeverity::of_klog(text)).or_else(|| LineSeverity::of_header(introduction?));
+            let level = level
+                .or_else(|| LineSeverity::of_prefix(text))
+                .or_else(|| LineSeverity::of_introduction(text, exception));
             self.set_class(PatternKind::Exception, level, LineSeverity::Error);
             self.add_to_title(exception);
         } else if let Some(inner) = message.as_deref().map(LineFields::parse)
@@ -128,7 +140,9 @@ impl LineReader {
             self.read_request(&inner, status, level);
             self.seconds = self.seconds.or_else(|| fields.seconds());
         } else {
-            self.read_message(text, error.filter(|_| message.is_some()).unwrap_or_default(), level);
+            let stated_outcome = fields.get(KnownField::Outcome).or(fields.get(KnownField::Status));
+            let error = if message.is_some() { error.unwrap_or_default() } else { "" };
+            self.read_message(text, error, level, stated_outcome.and_then(WorkOutcome::of_field));
         }
     }
 
@@ -169,8 +183,14 @@ impl LineReader {
         }
     }
 
-    fn read_message(&mut self, text: &str, error: &str, level: Option<LineSeverity>) {
-        if is_indented(text) && error.is_empty() {
+    fn read_message(
+        &mut self,
+        text: &str,
+        error: &str,
+        level: Option<LineSeverity>,
+        stated_outcome: Option<WorkOutcome<'_>>,
+    ) {
+        if is_indented(text) && error.is_empty() && LineSeverity::of_first_word(first_line(text)).is_none() {
             return self.set_frame();
         }
         if error.is_empty()
@@ -180,13 +200,25 @@ impl LineReader {
             self.pattern.title.extend([kind, WILDCARD]);
             return self.set_class(PatternKind::Message, level, LineSeverity::default());
         }
-        self.add_to_title(strip_client_context(text));
+        let outcome = self.add_to_title(strip_client_context(text)).max(stated_outcome);
         self.add_to_title(error);
         self.remove_time();
 
         let title = &self.pattern.title;
-        let stated = level.or_else(|| LineSeverity::of_klog(text));
-        let TitleSigns { level, is_notable, word_level } = self.titles.find_signs(title, stated);
+        let stated = level.or_else(|| LineSeverity::of_prefix(text));
+        let signs = self.titles.find_signs(title, stated);
+        if signs.is_empty()
+            && let Some((line, level)) = find_later_level(text)
+        {
+            self.clear();
+            return self.read_message(line, error, Some(level), stated_outcome);
+        }
+
+        let TitleSigns { level, is_notable, mut word_level } = signs;
+        if word_level.is_some() && outcome == Some(WorkOutcome::Good) {
+            // The title hides the zero of `err=0`.
+            word_level = level_in_text(first_line(text)).or_else(|| level_in_text(error)).map(LineSeverity::from);
+        }
         let means = |meaning: TitleMeaning| is_notable && meaning.is_in(title);
 
         if means(TitleMeaning::Frame) {
@@ -205,6 +237,11 @@ impl LineReader {
             let is_fault = || means(TitleMeaning::Error) || means(TitleMeaning::SystemFault);
             let inferred = level.or(word_level).or_else(|| is_fault().then_some(LineSeverity::Error));
             self.set_class(PatternKind::Message, level, inferred.unwrap_or_default());
+            if let Some(outcome) = outcome
+                && self.pattern.severity > LineSeverity::Warning
+            {
+                self.pattern.endpoint.push_str(outcome.as_str());
+            }
         }
     }
 
@@ -219,15 +256,15 @@ impl LineReader {
         self.pattern.title.clear();
     }
 
-    fn add_to_title(&mut self, text: &str) {
+    fn add_to_title<'t>(&mut self, text: &'t str) -> Option<WorkOutcome<'t>> {
         let text = text.trim_ascii();
         if text.is_empty() {
-            return;
+            return None;
         }
         if !self.pattern.title.is_empty() {
             self.pattern.title.push_str(": ");
         }
-        mask_into(first_line(text), &mut self.pattern.title, &mut self.values);
+        mask_into(first_line(text), &mut self.pattern.title, &mut self.values)
     }
 
     fn remove_time(&mut self) {
@@ -237,6 +274,12 @@ impl LineReader {
             self.values.drain(..last_break.map_or(0, |at| at + 1));
         }
     }
+}
+
+/// Returns the line of an entry, below its first, that begins with a level.
+fn find_later_level(text: &str) -> Option<(&str, LineSeverity)> {
+    let later = text.get(first_line(text).len() + 1..)?;
+    later.lines().take(MAX_HEADER_LINES - 1).find_map(|line| Some((line, LineSeverity::of_first_word(line)?)))
 }
 
 /// Web servers append the request to a message, with a host and a referrer of the client's choice.

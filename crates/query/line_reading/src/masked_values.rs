@@ -24,6 +24,24 @@ impl MaskedValues {
         }
     }
 
+    /// Returns the values for a more general title. They are known only if it masks one more word.
+    pub fn generalize(&self, title: &str, general: &str) -> MaskedValues {
+        let mut values: Vec<&str> = split_values(&self.0).collect();
+        if values.len() + 1 != general.matches(WILDCARD).count() {
+            return MaskedValues::default();
+        }
+
+        for (position, (at, _)) in general.match_indices(WILDCARD).enumerate() {
+            let rest = title.strip_prefix(&general[..at]);
+            let word = rest.and_then(|rest| rest.strip_suffix(&general[at + WILDCARD.len()..]));
+            if word.is_some_and(|word| !word.contains(WILDCARD)) {
+                values.insert(position, "");
+                return MaskedValues((values.join("\n") + "\n").into());
+            }
+        }
+        MaskedValues::default()
+    }
+
     /// Returns the title with the values in the places of their wildcards.
     pub fn fill(&self, title: &str) -> String {
         if split_values(&self.0).count() != title.matches(WILDCARD).count() {

@@ -1,5 +1,6 @@
 //! Replaces the variable words of a text by `<_>`.
 
+use crate::outcome::{MAX_CODE_BYTES, WorkOutcome};
 use crate::stack_trace::is_exception_name;
 use std::hint::select_unpredictable;
 
@@ -46,8 +47,9 @@ fn is_delimiter(byte: u8) -> bool {
 }
 
 /// Appends `text` with its variable words masked. Neighbouring ones, such as the parts of a time, share a wildcard.
-/// `values` gets a line for each wildcard.
-pub fn mask_into(text: &str, out: &mut String, values: &mut String) {
+/// `values` gets a line for each wildcard. Returns the worst outcome among them.
+pub fn mask_into<'t>(text: &'t str, out: &mut String, values: &mut String) -> Option<WorkOutcome<'t>> {
+    let mut outcome = None;
     // The text between these offsets stays as it is, and is appended in one piece.
     let mut copied = 0;
     let mut at = 0usize;
@@ -60,7 +62,8 @@ pub fn mask_into(text: &str, out: &mut String, values: &mut String) {
         let mask = is_variable(word, flags).then(|| mask_of(word));
         if out.len() + (start - copied) + mask.unwrap_or(word).len() > MAX_MASKED_BYTES {
             values.push('\n');
-            return out.extend([&text[copied..at], " ", WILDCARD]);
+            out.extend([&text[copied..at], " ", WILDCARD]);
+            return outcome;
         }
 
         at = start + word.len();
@@ -70,6 +73,9 @@ pub fn mask_into(text: &str, out: &mut String, values: &mut String) {
                 values.pop();
                 values.push_str(&text[copied..at]);
             } else {
+                if word.len() <= MAX_CODE_BYTES {
+                    outcome = outcome.max(WorkOutcome::of_number(gap, word, &text[at..]));
+                }
                 out.push_str(gap);
                 out.push_str(mask);
                 values.push_str(&word[mask.len() - WILDCARD.len()..]);
@@ -79,6 +85,7 @@ pub fn mask_into(text: &str, out: &mut String, values: &mut String) {
         }
     }
     out.push_str(&text[copied..]);
+    outcome
 }
 
 /// Returns the end of the leading words that cannot be variable. Unlike a loop over words, this has only one branch that
@@ -234,7 +241,7 @@ mod tests {
     #[test]
     fn variable_words_are_masked() {
         check(
-            |text, out| mask_into(text, out, &mut String::new()),
+            |text, out| _ = mask_into(text, out, &mut String::new()),
             &[
                 ("Dec  5 10:11:12,345 job 17 of a@b.org took 3ms", "<_> job <_> of <_> took <_>"),
                 ("KeyError: 'S3_BUCKET' ORDER_20391", "KeyError: 'S3_BUCKET' <_>"),

@@ -6,6 +6,8 @@ use model::Labels;
 
 /// A time, a host, a thread and the name of a logger can come before the level.
 const MAX_HEADER_WORDS: usize = 12;
+/// Some loggers write the time and the source on lines of their own, above the level.
+pub const MAX_HEADER_LINES: usize = 4;
 
 impl LineSeverity {
     /// The level that stream labels or structured metadata state. `detected_level` is only a guess.
@@ -24,10 +26,38 @@ impl LineSeverity {
         FORMATS.levels.get(level).or_else(|| FORMATS.levels.get(name()))
     }
 
-    /// The level in the `E0301 ` with which Kubernetes' programs begin a line.
-    pub(crate) fn of_klog(text: &str) -> Option<LineSeverity> {
+    /// The level in the `E0301 ` with which Kubernetes' programs begin a line, or in the `<3>` of systemd's services.
+    pub(crate) fn of_prefix(text: &str) -> Option<LineSeverity> {
+        match text.as_bytes() {
+            [b'<', b'0'..=b'3', b'>', ..] => return Some(LineSeverity::Error),
+            [b'<', b'4', b'>', ..] => return Some(LineSeverity::Warning),
+            [b'<', b'5' | b'6', b'>', ..] => return Some(LineSeverity::Info),
+            [b'<', b'7', b'>', ..] => return Some(LineSeverity::Debug),
+            _ => {}
+        }
         let [_, b'0' | b'1', b'0'..=b'9', b'0'..=b'3', b'0'..=b'9', b' ', ..] = text.as_bytes() else { return None };
         FORMATS.levels.get(&text[..1])
+    }
+
+    /// The level with which a line begins after its indentation and time. Source code and dumps of objects have none.
+    pub(crate) fn of_first_word(line: &str) -> Option<LineSeverity> {
+        let is_time = |word: &&str| word.trim_start_matches('[').starts_with(|c: char| c.is_ascii_digit());
+        let mut words = line.split_ascii_whitespace().skip_while(is_time);
+        let word = words.next()?;
+        let name = word.trim_matches(['[', ']', ':']);
+        let is_marked = word.starts_with('[') || name.bytes().all(|byte| byte.is_ascii_uppercase());
+        if name.len() < 3 || !is_marked || words.next()?.starts_with('=') || line.ends_with(',') {
+            return None;
+        }
+        FORMATS.levels.get(name)
+    }
+
+    /// The level in the lines of a text above its exception.
+    pub(crate) fn of_introduction(text: &str, exception: &str) -> Option<LineSeverity> {
+        let mut lines = text.lines().take(MAX_HEADER_LINES).take_while(|line| !line.ends_with(exception));
+        // A list of tags that ends with "error" outweighs the word before it.
+        let first = lines.next().filter(|first| !first.trim_ascii_end().ends_with(", error"))?;
+        LineSeverity::of_header(first).or_else(|| lines.find_map(LineSeverity::of_first_word))
     }
 
     /// The first of the leading words that names a level, and is not part of a sentence.

@@ -27,12 +27,12 @@ pub use sums::{SumInterval, decode_sums, kinds_with_sums, select_sums};
 pub use writer::RollupWriter;
 
 /// The name of this kind of derived objects.
-pub const ROLLUP_KIND: &str = "rollup3";
+pub const ROLLUP_KIND: &str = "rollup4";
 /// The kinds whose streams and summaries are read, newest first. Older ones serve the sources that have no newer rollup
-/// yet. The sums of `rollup2` have the levels of fewer level fields, and those of `rollup` have other classes.
-pub const READABLE_ROLLUP_KINDS: [&str; 3] = [ROLLUP_KIND, "rollup2", "rollup"];
+/// yet. Their sums have other classes.
+pub const READABLE_ROLLUP_KINDS: [&str; 4] = [ROLLUP_KIND, "rollup3", "rollup2", "rollup"];
 
 const _: () = assert!(
-    line_reading::CLASS_VERSION == 2 && insights::SUMMARY_VERSION == 3,
+    line_reading::CLASS_VERSION == 3 && insights::SUMMARY_VERSION == 4,
     "rollups with other classes or summaries need another ROLLUP_KIND"
 );

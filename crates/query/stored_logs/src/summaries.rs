@@ -9,15 +9,19 @@ use std::ops::ControlFlow;
 
 pub use logs::MAX_UNSUMMARIZED_ROWS;
 
-/// Returns the stored summary of a row group, by the minute. `None` if it has none of this or the previous version.
+const OLDEST_SUMMARY_VERSION: u8 = 2;
+
+/// Returns the stored summary of a row group, by the minute. `None` if it has none of a known version.
 ///
 /// # Errors
 /// The summary cannot be read, or is damaged.
 pub fn read_summary(reader: &LogPartReader, group: usize) -> Result<Option<LogSummary>, LogStoreError> {
-    match read_version(reader, group, SUMMARY_VERSION)? {
-        None => read_version(reader, group, SUMMARY_VERSION - 1),
-        current => Ok(current),
+    for version in (OLDEST_SUMMARY_VERSION..=SUMMARY_VERSION).rev() {
+        if let Some(summary) = read_version(reader, group, version)? {
+            return Ok(Some(summary));
+        }
     }
+    Ok(None)
 }
 
 fn read_version(reader: &LogPartReader, group: usize, version: u8) -> Result<Option<LogSummary>, LogStoreError> {

@@ -20,7 +20,7 @@ const MIN_RISE: f64 = 0.2;
 /// Lines of a sample follow each other, and one event often leaves several.
 const BURST_LINES: f64 = 3.0;
 /// Fields that patterns or `fields` cover already, or that say when and where in the code a line was written.
-const KNOWN_FIELDS: [&str; 25] = [
+const KNOWN_FIELDS: [&str; 24] = [
     "line_",
     "level",
     "lvl",
@@ -32,7 +32,6 @@ const KNOWN_FIELDS: [&str; 25] = [
     "err",
     "exc",
     "stack",
-    "status",
     "method",
     "route",
     "path",
@@ -112,6 +111,11 @@ fn clearest_rise(name: &str, values: &ValueCounts<'_>) -> Option<SampledChange> 
     if all.min(all_before) < MIN_LINES {
         return None;
     }
+    // `fields` has the statuses of requests.
+    if name.starts_with("status") && values.keys().all(|value| matches!(value.parse::<u16>(), Ok(100..600))) {
+        return None;
+    }
+
     let rises =
         values.iter().filter(|(value, _)| value.len() <= MAX_VALUE_BYTES).filter_map(|(value, [now, before])| {
             let share = now / all;
@@ -147,6 +151,14 @@ mod tests {
         let changes = compare_samples(&sample(|_| 3, 1000), &usual);
         assert!(changes.iter().map(|one| (&*one.name, &*one.value, one.baseline_share)).eq([("backend", "3", 0.25)]));
         assert!(compare_samples(&usual, &[]).is_empty());
+    }
+
+    #[test]
+    fn a_status_counts_unless_it_is_that_of_a_request() {
+        let sample = |value: &str| vec![FieldSampler::default().reduce(&[("status".into(), value.into())]); 50];
+        for (before, now, want) in [("sent", "deferred", 1), ("0", "1", 1), ("200", "500", 0)] {
+            assert_eq!(compare_samples(&sample(now), &sample(before)).len(), want, "{now}");
+        }
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 /// Without a bad event for this long, an application has recovered, unless its bad events were always further apart.
 pub const RECOVERY_MINUTES: usize = 5;
-const MAX_RECOVERY_MINUTES: usize = 120;
+pub const MAX_RECOVERY_MINUTES: usize = 120;
 /// The evidence of good events, in units of one bad event, that separates two episodes.
 const MAX_SETBACK: f64 = 5.0;
 /// A deploy breaks requests for some seconds, which can lie on both sides of a minute's end.

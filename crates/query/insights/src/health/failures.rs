@@ -4,7 +4,9 @@ use super::activity::{ApplicationActivity, MINUTE_SECONDS, MinuteActivity, last_
 use super::episode::{
     BLIP_MINUTES, MinuteShare, RECOVERY_MINUTES, count_bad_minutes, find_episode, is_lasting, without_blip,
 };
+use super::minute_counts::{MinuteCounts, longest_pause};
 use super::silence::{MIN_MISSED_OCCASIONS, find_unusual_pause, occasions_per_minute};
+use super::wording::is_hang_up;
 use super::{HealthFinding, TroubleKind};
 use crate::statistics::g_squared;
 use crate::steps::to_seconds;
@@ -21,7 +23,7 @@ const MIN_ERROR_FACTOR: f64 = 4.0;
 /// A younger application has no habits yet, and failures are not taken for those of a deploy.
 const YOUNG_MINUTES: usize = 10;
 pub const MOST: f64 = 0.5;
-/// An exception is new for this long.
+/// An exception is new for this long, and then until it pauses.
 const NEW_SECONDS: i64 = 3600;
 /// An exception with this many messages has names in them.
 const MAX_MESSAGES_OF_A_TYPE: usize = 12;
@@ -31,15 +33,20 @@ const SERVED_MINUTES: usize = 60;
 const LONG_REFUSAL_MINUTES: usize = 30;
 
 pub fn find_failure(activity: &ApplicationActivity<'_>) -> Option<HealthFinding> {
-    let errors = shares(activity, error_share);
     let noun = if activity.has_only_tasks { "tasks" } else { "requests" };
     find_failed_work(activity, noun, |minute| MinuteShare::new(minute.requests.failed, minute.requests.all))
         .or_else(|| {
             find_failed_work(activity, "tasks", |minute| MinuteShare::new(minute.tasks.failed, minute.tasks.all))
         })
         .or_else(|| find_refusals(activity))
-        .or_else(|| find_new_exception(activity))
-        .or_else(|| find_more_errors(activity, &errors))
+}
+
+pub fn find_many_errors(activity: &ApplicationActivity<'_>) -> Option<HealthFinding> {
+    let errors = shares(activity, error_share);
+    let mean = MinuteShare::sum(&errors).bad / errors.len() as f64;
+    find_more_errors(activity, &errors, mean)
+        // A long outage raises the mean to its own level.
+        .or_else(|| find_more_errors(activity, &errors, mean / MIN_ERROR_FACTOR))
         .or_else(|| find_constant_errors(activity, &errors))
 }
 
@@ -108,14 +115,14 @@ fn are_visitors_missing(activity: &ApplicationActivity<'_>, rejected: &[MinuteSh
     are_fewer || last_served.and_then(have_stopped).is_some()
 }
 
-fn find_new_exception(activity: &ApplicationActivity<'_>) -> Option<HealthFinding> {
+pub fn find_new_exception(activity: &ApplicationActivity<'_>) -> Option<HealthFinding> {
     let type_of = |title: &'_ str| title.split(':').next().unwrap_or_default().to_owned();
     let has_names = |title: &str| {
         let prefix = type_of(title);
         activity.exceptions.keys().filter(|other| other.starts_with(&prefix)).nth(MAX_MESSAGES_OF_A_TYPE).is_some()
     };
     let new = activity.exceptions.iter().filter_map(|(title, series)| Some((first_of_new(activity, series)?, *title)));
-    let (since, title) = new.filter(|(_, title)| !has_names(title)).min()?;
+    let (since, title) = new.filter(|(_, title)| !has_names(title) && !is_hang_up(title)).min()?;
 
     let text = format!("it raises a new {}", line_reading::exception_name(title).unwrap_or("error"));
     Some(HealthFinding::new(TroubleKind::Errors, since, text))
@@ -125,10 +132,12 @@ fn find_new_exception(activity: &ApplicationActivity<'_>) -> Option<HealthFindin
 fn first_of_new(activity: &ApplicationActivity<'_>, series: &[&CountSeries]) -> Option<i64> {
     let now = activity.now;
     let first = series.iter().map(|series| to_seconds(series.times.min)).min()?;
-    if !(now - NEW_SECONDS..=now).contains(&first) {
+    let last = series.iter().filter_map(|series| last_second(series, now)).max()?;
+    let goes_on = now - last <= RECOVERY_MINUTES as i64 * MINUTE_SECONDS;
+    if !goes_on || (first < now - NEW_SECONDS && has_paused(activity, series)) {
         return None;
     }
-    let last = series.iter().filter_map(|series| last_second(series, now)).max()?;
+
     let counts = series.iter().flat_map(|series| &series.counts).filter(|(time, _)| i64::from(*time) <= now);
     let count: f64 = counts.map(|(_, count)| f64::from(*count)).sum();
     let by_time = (now - first).max(MINUTE_SECONDS) as f64 / (first - activity.first_seen).max(1) as f64;
@@ -136,12 +145,20 @@ fn first_of_new(activity: &ApplicationActivity<'_>, series: &[&CountSeries]) -> 
     let other_events = |minutes: &[MinuteActivity]| minutes.iter().map(|one| f64::from(one.routine_lines)).sum::<f64>();
     let (before, since) = activity.minutes.split_at(activity.minute_of(first)?);
     let ratio = by_time.max((other_events(since) / other_events(before).max(1.0)).min(1.0));
-    let goes_on = now - last <= RECOVERY_MINUTES as i64 * MINUTE_SECONDS;
-    (goes_on && count >= MIN_BAD_EVENTS && g_squared(count, 0.0, ratio) >= CONVINCING_SCORE).then_some(first)
+    (count >= MIN_BAD_EVENTS && g_squared(count, 0.0, ratio) >= CONVINCING_SCORE).then_some(first)
 }
 
-fn find_more_errors(activity: &ApplicationActivity<'_>, minutes: &[MinuteShare]) -> Option<HealthFinding> {
-    let usual_count = MinuteShare::sum(minutes).bad / minutes.len() as f64;
+fn has_paused(activity: &ApplicationActivity<'_>, series: &[&CountSeries]) -> bool {
+    let counts = series.iter().flat_map(|series| &series.counts);
+    let counts = counts.filter_map(|&(time, count)| Some((activity.minute_of(time.into())?, count)));
+    longest_pause(MinuteCounts::new(counts.collect()).all()) > RECOVERY_MINUTES + 1
+}
+
+fn find_more_errors(
+    activity: &ApplicationActivity<'_>,
+    minutes: &[MinuteShare],
+    usual_count: f64,
+) -> Option<HealthFinding> {
     let episode = find_episode(minutes, MIN_FAILING_FRACTION, usual_count)?;
     let before = &minutes[..episode.start];
     let lasting = without_blip(&minutes[episode.clone()], BLIP_MINUTES);

@@ -1,13 +1,7 @@
 //! Work that still begins but no longer ends: of two messages that came in step, only one goes on.
 
-use super::SummarizedStream;
-use super::activity::ApplicationActivity;
-use super::recurring::{MAX_MESSAGES, count_by_minute, is_message};
-use super::wording::{MessageTone, quote_message, tone_of};
-use hashbrown::HashMap;
-use line_reading::{LinePattern, LineSeverity};
-use model::CompactSort;
-use std::cmp::Reverse;
+use super::messages::{LoggedMessage, MessageHistory};
+use line_reading::LineSeverity;
 
 const COMPARED_MINUTES: usize = 180;
 /// Both the time in step and the time since need this many minutes with lines, and this many lines.
@@ -19,37 +13,37 @@ const LINES_PER_MISMATCH: u64 = 20;
 const TIMER_JITTER: u32 = 2;
 
 /// Describes a message that has stopped, which casts doubt on a green tile.
-pub fn find_missing_step(activity: &ApplicationActivity<'_>, streams: &[SummarizedStream<'_>]) -> Option<String> {
-    let first = activity.minutes.len().saturating_sub(COMPARED_MINUTES);
-    let messages = frequent_messages(streams, activity.start_of(first));
-    let counts = count_by_minute(activity, streams, messages.iter().copied(), first);
+pub fn find_missing_step(history: &MessageHistory<'_>) -> Option<String> {
+    let frequent = list_frequent_messages(history);
+    for (message, own) in &frequent {
+        let last = own.len() - 1 - history.quiet_minutes(message);
+        let others = frequent.iter().map(|(_, counts)| counts);
+        let ongoing: Vec<_> = others.filter(|other| is_frequent(&other[last + 1..])).collect();
 
-    let missing = messages.iter().find(|message| {
-        let own = &counts[*message];
-        let Some(last) = own.iter().rposition(|count| *count > 0) else { return false };
-        let goes_on = |other: &&Vec<u32>| is_frequent(&other[last + 1..]);
-        let others = || counts.values().filter(goes_on);
+        let had_partner = ongoing.iter().any(|other| are_in_step(&own[..last], &other[..last]));
         // A release can reword a message.
-        let is_replaced = || others().any(|other| !is_frequent(&other[..last]));
-        others().any(|other| are_in_step(&own[..last], &other[..last]))
-            && !is_replaced()
-            && tone_of(message) == MessageTone::Neutral
-    })?;
-    Some(format!("it no longer logs {}", quote_message(&missing.title)))
-}
-
-fn frequent_messages<'s>(streams: &[SummarizedStream<'s>], since: i64) -> Vec<&'s LinePattern> {
-    let mut lines: HashMap<&LinePattern, u64> = HashMap::new();
-    for (pattern, series) in streams.iter().flat_map(|stream| stream.series_since(since)) {
-        if is_message(pattern) && pattern.severity == LineSeverity::Info {
-            let recent = series.counts.iter().filter(|(time, _)| i64::from(*time) >= since);
-            *lines.entry(pattern).or_default() += recent.map(|(_, count)| u64::from(*count)).sum::<u64>();
+        let is_replaced = ongoing.iter().any(|other| !is_frequent(&other[..last]));
+        if had_partner && !is_replaced && message.is_routine() && !message.suggests_start() {
+            return Some(format!("it no longer logs \"{}\"", message.headline()));
         }
     }
+    None
+}
 
-    let mut frequent: Vec<_> = lines.into_iter().filter(|(_, lines)| *lines >= MIN_LINES).collect();
-    frequent.compact_sort_by_key(|&(pattern, lines)| (Reverse(lines), pattern));
-    frequent.into_iter().take(MAX_MESSAGES).map(|(pattern, _)| pattern).collect()
+/// Returns messages with their lines in each of the compared minutes.
+fn list_frequent_messages<'h>(history: &'h MessageHistory<'_>) -> Vec<(&'h LoggedMessage<'h>, Vec<u32>)> {
+    let compared = history.end.saturating_sub(COMPARED_MINUTES).max(history.first)..history.end;
+    let mut frequent = Vec::new();
+    for message in &history.messages {
+        if message.pattern.severity == LineSeverity::Info && message.counts.sum(&compared) >= MIN_LINES as f64 {
+            let mut minutes = vec![0; compared.len()];
+            for &(minute, count) in message.counts.within(&compared) {
+                minutes[minute - compared.start] = count;
+            }
+            frequent.push((message, minutes));
+        }
+    }
+    frequent
 }
 
 fn sum_lines(minutes: &[u32]) -> u64 {

@@ -1,8 +1,8 @@
 //! A server that starts again and again, or that has given up.
 
 use super::activity::{ApplicationActivity, DAY_MINUTES};
+use super::minute_counts::MinuteCounts;
 use super::{HealthFinding, TroubleKind};
-use model::CompactSort;
 
 /// Kubernetes waits up to five minutes before it starts a container again.
 pub const MAX_PAUSE_MINUTES: usize = 6;
@@ -25,15 +25,8 @@ pub struct EventChain {
 
 impl EventChain {
     /// Returns the chain that goes on. Each event is a minute and a count.
-    pub fn ongoing(activity: &ApplicationActivity<'_>, mut events: Vec<(usize, u32)>) -> Option<EventChain> {
-        events.compact_sort();
-        let events = events.chunk_by(|a, b| b.0 - a.0 <= MAX_PAUSE_MINUTES).next_back()?;
-        let chain = EventChain {
-            first: events.first()?.0,
-            last: events.last()?.0,
-            minutes: events.chunk_by(|a, b| a.0 == b.0).count(),
-            count: events.iter().fold(0, |sum, (_, count)| count.saturating_add(sum)),
-        };
+    pub fn ongoing(activity: &ApplicationActivity<'_>, events: Vec<(usize, u32)>) -> Option<EventChain> {
+        let chain = MinuteCounts::new(events).chains().next_back()?;
         (activity.minutes.len() - 1 - chain.last <= MAX_PAUSE_MINUTES).then_some(chain)
     }
 

@@ -1,43 +1,151 @@
-//! What the words of a message suggest, in any program. A verdict also needs the message to recur.
+//! What the words of a message suggest, in any program. Words alone never decide a verdict.
+//!
+//! No stored pattern depends on these lists, unlike on those of `formats.txt`.
 
-use line_reading::{LinePattern, LineSeverity, TitleMeaning, WILDCARD, is_client_fault};
+use line_reading::{LinePattern, LineSeverity, TitleMeaning, is_client_fault};
+use regex::bytes::{Regex, RegexBuilder};
+use std::sync::LazyLock;
+
+static FAILURE_WORDS: LazyLock<Regex> = LazyLock::new(|| {
+    compile_words(&[
+        "error|fatal|fail(s|ed|ing|ure)?|cannot|can ?not|can't|couldn't|could not|unable|unsuccessful|timed out",
+        "denied|refus(ed|ing)|unavailable|unreachable|unhealthy|killed|crashed|aborted|corrupt(ed)?|exhausted",
+        "no such file|gave up|giving up|not (responding|reachable|permitted)|is (down|full|dead)|has expired",
+    ])
+});
+/// Healthy programs use these too.
+static SETBACK_WORDS: LazyLock<Regex> = LazyLock::new(|| {
+    compile_words(&[
+        r"not|\w+n't|\w+fail(ed|ure)?|\w+error|err|exception|problem|time-?out|expired?|exceed(s|ed)|too \w+|limit reached",
+        r"bad|wrong|invalid|illegal|incorrect|mismatch|missing|insufficient|abnormal(ly)?|broken|lost|dead|offline|locked",
+        r"un(known|expected(ly)?|supported|recogni[sz]ed|authori[sz]ed|trusted|deliverable|defined)|forbidden|deny",
+        r"reject(ed|ing)?|defer(red|ring|ral)?|bounced?|discard(ed|ing)|dropping|suspended|abort(ing)?|reset|nack|nak",
+        r"retry(ing)?|reconnect(ing)?|requeue(d|ing)|try(ing)? again|back(ing)?[ -]?off|out of|non-?zero",
+        r#"no (such|response|reply|answer|route|connection|valid|free|usable|\w+ (available|left))|(success|ok)"?[=:] ?false"#,
+    ])
+});
+/// Counters, settings and denials that contain the words above.
+static HARMLESS_PHRASES: LazyLock<Regex> = LazyLock::new(|| {
+    compile(&[
+        r#"\w+(=|": ?)(<_>|""|null|<?nil>?|none)|, <_> \w+(,|\)|\.?$)|, \w+: <_>(,|\)|$)"#,
+        r"\b(no|without) ?(error|failure|problem)|error: (none|null|<?nil|success)|idle time-?out|unknown\[",
+        r"\bnot (modified|changed|needed)",
+    ])
+});
+static SUCCESS_WORDS: LazyLock<Regex> = LazyLock::new(|| {
+    compile_words(&["ok|success(ful(ly)?)?|succeeded|done|completed?|delivered|processed|saved|stored"])
+});
+static PARTING_WORDS: LazyLock<Regex> = LazyLock::new(|| compile_words(&["gave up|exiting|aborting|quitting"]));
+/// What a program itself depends on.
+static RESOURCE_WORDS: LazyLock<Regex> = LazyLock::new(|| {
+    compile_words(&[
+        r"upstream|backend|connect(ing|ion)? to|(to|not|cannot|can't) (connect|open|create|load|bind|resolve)",
+        r"config(uration)?|disk|storage|read-?only|unreachable|unavailable|has expired",
+    ])
+});
+/// What a careless or hostile client causes.
+static MISTAKE_WORDS: LazyLock<Regex> = LazyLock::new(|| {
+    compile_words(&[
+        r"auth|authenticat\w+|password|login|credentials|(un|not )authori[sz]ed|authori[sz]ation|access denied",
+        r"handshak\w+|(ssl|tls)[_ ]accept|wrong version number|protocol|malformed|syntax|parser? error|duplicate (key|entry)",
+        r"(bad|invalid|illegal|unknown|unrecogni[sz]ed|unexpected|unsupported|incomplete|no such|pars(e|ing)) (\w+ ){0,3}(user|client|command|request|method|packet|header|greeting|magic|frame)",
+    ])
+});
+static HANG_UP: LazyLock<Regex> =
+    LazyLock::new(|| compile(&[r"reset by peer|broken pipe|\beof\b|ECONNRESET|EPIPE|client (has )?(gone|went) away"]));
+
+fn compile(phrases: &[&str]) -> Regex {
+    RegexBuilder::new(&phrases.join("|")).unicode(false).case_insensitive(true).build().expect("a valid constant")
+}
+
+/// An underscore separates words too.
+fn compile_words(words: &[&str]) -> Regex {
+    compile(&[&format!(r"(\b|_)({})(\b|_)", words.join("|"))])
+}
 
 /// The gravest comes last.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MessageTone {
     Neutral,
-    ServerStart,
+    /// A warning, or a word such as "retrying".
+    Setback,
+    /// Both of these, or a bad outcome.
     Complaint,
+    /// An error, or a word such as "failed".
+    Failure,
     SystemFault,
 }
 
+/// What a message is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MessageSubject {
+    ClientMistake,
+    /// A client or its request, whoever is at fault.
+    Client,
+    /// Something that the program depends on.
+    Resource,
+    Other,
+}
+
 pub fn tone_of(pattern: &LinePattern) -> MessageTone {
-    let means = |meaning: TitleMeaning| meaning.is_in(&pattern.title);
-    let is_handled = pattern.is_exception() && !pattern.is_error() && !means(TitleMeaning::SystemFault);
+    let words = HARMLESS_PHRASES.replace_all(pattern.title.as_bytes(), b" ");
+    let is_warning = pattern.severity == LineSeverity::Warning;
     let is_fatal = pattern.is_error() && pattern.title.contains("FATAL");
 
-    if pattern.severity == LineSeverity::Debug || is_handled || is_client_fault(&pattern.title) {
-        MessageTone::Neutral
-    } else if is_fatal || means(TitleMeaning::SystemFault) {
-        MessageTone::SystemFault
-    } else if pattern.severity <= LineSeverity::Warning || means(TitleMeaning::Complaint) {
-        MessageTone::Complaint
-    } else if means(TitleMeaning::LikelyStart) {
-        MessageTone::ServerStart
-    } else {
-        MessageTone::Neutral
+    if pattern.severity == LineSeverity::Debug {
+        return if FAILURE_WORDS.is_match(&words) { MessageTone::Complaint } else { MessageTone::Neutral };
+    }
+    if is_fatal || TitleMeaning::SystemFault.is_in(&pattern.title) {
+        return MessageTone::SystemFault;
+    }
+    if pattern.is_exception() && !pattern.is_error() {
+        return MessageTone::Complaint;
+    }
+    if pattern.is_error() || FAILURE_WORDS.is_match(&words) {
+        return MessageTone::Failure;
+    }
+    match (is_warning, SETBACK_WORDS.is_match(&words) || is_objection(pattern)) {
+        (true, true) => MessageTone::Complaint,
+        (false, false) => MessageTone::Neutral,
+        _ => MessageTone::Setback,
     }
 }
 
-/// Whether a message could be all that a program prints when it gives up before its logger is set up.
-pub fn may_be_last_words(pattern: &LinePattern) -> bool {
-    let means = |meaning: TitleMeaning| meaning.is_in(&pattern.title);
-    !pattern.has_level
-        && means(TitleMeaning::Objection)
-        && !means(TitleMeaning::Visitor)
-        && !is_client_fault(&pattern.title)
+pub fn subject_of(pattern: &LinePattern) -> MessageSubject {
+    let title = &pattern.title;
+    if is_client_fault(title) {
+        MessageSubject::ClientMistake
+    } else if names_resource(title) {
+        MessageSubject::Resource
+    } else if is_hang_up(title) || (!pattern.is_exception() && MISTAKE_WORDS.is_match(title.as_bytes())) {
+        MessageSubject::ClientMistake
+    } else if TitleMeaning::Visitor.is_in(title) {
+        MessageSubject::Client
+    } else {
+        MessageSubject::Other
+    }
 }
 
-pub fn quote_message(text: &str) -> String {
-    format!("\"{}\"", text.replace(WILDCARD, "…"))
+fn names_resource(title: &str) -> bool {
+    TitleMeaning::SystemFault.is_in(title)
+        || TitleMeaning::Outgoing.is_in(title)
+        || RESOURCE_WORDS.is_match(title.as_bytes())
+}
+
+/// Whether a message only says that a client has left.
+pub fn is_hang_up(title: &str) -> bool {
+    HANG_UP.is_match(title.as_bytes()) && !names_resource(title)
+}
+
+pub fn reports_success(title: &str) -> bool {
+    SUCCESS_WORDS.is_match(title.as_bytes())
+}
+
+pub fn announces_exit(title: &str) -> bool {
+    PARTING_WORDS.is_match(title.as_bytes())
+}
+
+/// Whether a message could be all that a program prints when it gives up before its logger is set up.
+pub fn is_objection(pattern: &LinePattern) -> bool {
+    !pattern.has_level && TitleMeaning::Objection.is_in(&pattern.title)
 }

@@ -11,12 +11,12 @@ use encoding::varint::put_varint;
 use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind};
 use model::{Labels, TimeRange};
 
-/// Raise it when the encoding changes, or when a line gets another pattern or duration. Version 2 is still decoded, so
-/// that an upgrade keeps the history. It lacks `has_level`, endpoints and values.
-pub const SUMMARY_VERSION: u8 = 3;
+/// Raise it when the encoding changes, or when a line gets another pattern or duration. Older versions are still decoded,
+/// so that an upgrade keeps the history. Version 3 lacks outcomes, and 2 also `has_level`, endpoints and values.
+pub const SUMMARY_VERSION: u8 = 4;
 
 /// Begins the structure since version 3. Version 2 begins with the resolution, which is never 0.
-const VERSION_MARK: [u8; 2] = [0, SUMMARY_VERSION];
+const VERSION_MARK: [u8; 2] = [0, 3];
 
 /// By their codes.
 const KINDS: [PatternKind; 5] = [

@@ -2,7 +2,12 @@
 
 use crate::{input, summarize};
 use model::Labels;
-use ouro_insights::{InsightInput, LogSummary, SecondsInterval, SummaryDetail, SummaryFold, list_errors};
+use ouro_insights::{
+    ActiveMarks, ErrorMark, InsightInput, LogSummary, MutedFailures, SecondsInterval, SummaryDetail, SummaryFold,
+    list_errors,
+};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use std::sync::Arc;
 
 const STREAM: [(&str, &str); 1] = [("service_name", "shop")];
@@ -30,6 +35,25 @@ fn a_value_is_shown_exactly_if_all_lines_have_it() {
         summaries.iter().for_each(|summary| fold.add(summary));
         let stored = LogSummary::decode(&fold.finish().encode(), vec![Labels::from_pairs(STREAM)]).expect("decodes");
         assert_eq!(list_rows(&input(&[Arc::new(stored)])), want);
+    }
+}
+
+#[test]
+fn an_error_with_random_ids_is_one_row_that_a_mark_covers() {
+    let alphabet = Vec::from_iter(('a'..='z').chain('A'..='Z').chain(['-', '_']).chain('0'..='9'));
+    for (lines, symbols) in [(20, 64), (300, 64), (8, 52), (700, 52)] {
+        let mut random = StdRng::seed_from_u64(1);
+        let mut random_id = || String::from_iter((0..12).map(|_| alphabet[random.random_range(0..symbols)]));
+        let lines = (0..lines).map(|second| (second, format!("[error] [MainThread] [{}] no /a", random_id())));
+        let summaries = [summarize(&STREAM, lines.collect(), 60)];
+        let errors = list_errors(&input(&summaries), SecondsInterval { start: 0, end: 3600 }, 20).errors;
+        let title = "[error] [MainThread] [<_>] no <_>";
+        assert_eq!(Vec::from_iter(errors.iter().map(|error| &error.title)), [title]);
+        assert!(errors[0].count > 500 || errors[0].headline == "no /a");
+
+        let marks = [ErrorMark { application: "shop".into(), title: title.into(), time: 0, until: None }];
+        let muted = ActiveMarks::new(&marks, 3600).apply(&summaries[0], &mut MutedFailures::default());
+        assert_eq!(list_rows(&input(&[Arc::new(muted.expect("muted lines"))])), []);
     }
 }
 

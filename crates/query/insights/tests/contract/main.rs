@@ -1,10 +1,13 @@
 //! What people see for the logs of applications that work, and that break.
 
 mod any_program;
+mod ended_work;
+mod error_history;
 mod error_rows;
 mod health;
 mod healthy_community;
 mod healthy_days;
+mod kubernetes_events;
 mod long_tail;
 mod marks;
 mod memory;

@@ -253,13 +253,13 @@ fn sums_by_level_come_only_from_rollups_with_the_same_level_fields() {
     let kinds = |fields: Option<&[String]>| {
         kinds_with_sums(&LineSelection { level_fields: fields.map(Into::into), ..LineSelection::all() })
     };
-    assert_eq!(kinds(None), ["rollup3", "rollup2"]);
-    assert_eq!(kinds(Some(default)), ["rollup3"]);
+    assert_eq!(kinds(None), ["rollup4"]);
+    assert_eq!(kinds(Some(default)), ["rollup4"]);
     assert!(kinds(Some(&default[1..])).is_empty());
     assert_eq!(
         (ROLLUP_KIND, default.join(" ").as_str()),
         (
-            "rollup3",
+            "rollup4",
             "level LEVEL Level log.level severity SEVERITY Severity SeverityText lvl LVL Lvl \
              severity_text Severity_Text SEVERITY_TEXT"
         ),

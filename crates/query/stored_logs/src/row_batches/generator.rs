@@ -21,7 +21,7 @@ $FORMAT $object¦$time stdout F $object¦{"list":[$status,"$word"], "status": $s
 $name status¦status¦level¦text¦took¦id¦path¦at_ip¦app¦status_extracted¦took_extracted¦x¦detected_level¦line_level¦request_status¦__error__¦at_deep_text¦line_pattern
 $needle $word¦$text¦$ip¦$id¦ravis¦e0e4@@@¦@@@¦status=2¦":500¦" 30¦0¦ ¦¦error¦id'¦|$word|¦|$status|#¦$level|/¦"$word"¦/$word/¦1 $status ¦#.@¦ $ip 
 $regex (?i)KELVIN¦(?i)error|bravi¦[0-9]\.1[0-9]+¦^\{¦full$¦disk .* full¦\b500\b¦x*¦status.{1,2}20[04]¦(?i)ошибка¦charlie\d\d
-$filter |= `$needle`¦!= `$needle`¦|= `$needle` or `$needle`¦|~ `$regex`¦!~ `$regex`¦|= ip("10.0.0.0/27")¦|> `<_>disk <_> is<_>`¦| where `$name=$word`¦| where `id=$id`¦| where `text=$text`¦| where -`$name=$status`¦| where `status>=400` or `level=warn`¦| search `$needle`¦| search -`$needle` `DISK<_>full`¦| search "KeyError: alpha"¦| search words `$needle`¦| search words `#` -`$word`¦| search words `disk<_>$word`
+$filter |= `$needle`¦!= `$needle`¦|= `$needle` or `$needle`¦|~ `$regex`¦!~ `$regex`¦|= ip("10.0.0.0/27")¦|> `<_>disk <_> is<_>`¦| where `$name=$word`¦| where `at.ip=$ip/24`¦| where `$ip/14`¦| where `id=$id OR NOT status=200`¦| where `id=$id`¦| where `text=$text`¦| where -`$name=$status`¦| where `status>=400` or `level=warn`¦| search `$needle`¦| search -`$needle` `DISK<_>full`¦| search "KeyError: alpha"¦| search words `$needle`¦| search words `#` -`$word`¦| search words `disk<_>$word`
 $lead ¦¦^¦$¦\b¦ ¦status=¦"status":¦" ¦text.{1,3}¦(?:took|id)=¦,
 $part \S+¦\w*¦\d+¦[^"]+¦[^"]*"¦.*¦.+?¦ ¦\d{3}¦(?s:.*)\n¦(?:info|alpha)?¦[\d.]+¦(?i)[a-z]+¦(?:\S+ )+
 $piece {{.$name}}¦{{.text}}¦{{.status}}¦{{.level}}¦{{__line__}}¦ ¦ status=¦ text="¦"¦\¦=

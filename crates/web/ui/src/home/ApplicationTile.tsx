@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { ApplicationAlertButton } from "../alerts/AlertButton";
+import { ApplicationSwitch } from "../alerts/subscriptions/SubscriptionSwitch";
 import type { Application } from "../api/types";
 import { ExternalLink } from "../components/ExternalLink";
 import { Sparkline } from "../components/Sparkline";
@@ -28,6 +29,8 @@ export function ApplicationTile(props: TileProps) {
   const { name, selector: query, health, finding, newest_error, release, settings_url } = application;
   const { tone, text } = healthBadge(application);
   const reason = finding?.text ?? application.doubt;
+  // Older members send no headline.
+  const headline = newest_error?.headline || newest_error?.text || "";
   const hasFigures = application.lines > 0 || application.requests !== null;
   const dashboard =
     useSession().tenant === OWN_TENANT ? { id: "ouro" } : { id: "application", "var-application": name };
@@ -65,10 +68,14 @@ export function ApplicationTile(props: TileProps) {
       )}
       {newest_error && (
         <div>
-          <p class="row">
-            <code class="grow tile-error">{newest_error.text ?? newest_error.title}</code>
-            <span class="muted small">{formatAgo(newest_error.last_seen, now)}</span>
-          </p>
+          {!reason?.includes(headline) && (
+            <p class="row">
+              <code class="grow tile-error" title={headline}>
+                {headline}
+              </code>
+              <span class="muted small">{formatAgo(newest_error.last_seen, now)}</span>
+            </p>
+          )}
           {newest_error.explanation && health === "failing" && (
             <strong class="tile-explanation">{newest_error.explanation}</strong>
           )}
@@ -76,6 +83,7 @@ export function ApplicationTile(props: TileProps) {
       )}
       <p class="muted small">{describeEvidence(application)}</p>
       {isQuiet(application) && <Dismissal {...props} />}
+      <ApplicationSwitch name={name} />
       <footer class="row small">
         <span class="tile-release truncate muted">
           {release && `Release ${release.name}${release.time ? `, ${formatAgo(release.time, now)}` : ""}`}

@@ -1,0 +1,105 @@
+//! Programs without an access log, with one hour of history. Each story has the lines of one piece of work, before and
+//! after a change.
+
+use crate::{TimedLines, input, judge, summarize};
+use ouro_insights::{ApplicationHealth, InsightInput, LogSummary, SecondsInterval, build_overview};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+const CHANGE: i64 = 30 * 86_400 + 17;
+const GOOD: &str = "accepted 7\nchose a route\nclosed 7";
+
+/// Each phase has its last minute after the change, and its lines. Work comes at random, about thrice a minute.
+fn write_log(phases: &[(i64, &str)], once: &str) -> [Arc<LogSummary>; 1] {
+    let mut random = StdRng::seed_from_u64(1);
+    let mut second = CHANGE - 3600;
+    let mut lines: TimedLines = vec![(second - 1, "version 1".into()), (CHANGE, once.into())];
+    for (end, text) in phases {
+        while second < CHANGE + 60 * end {
+            let choices = Vec::from_iter(text.split('|'));
+            let name: String = (0..5).map(|_| random.random_range('g'..='z')).collect();
+            lines.push((second, choices[lines.len() % choices.len()].replace("NAME", &name)));
+            second += random.random_range(1..40);
+        }
+    }
+    lines.sort_by_key(|(second, _)| *second);
+    [summarize(&[("service_name", "app")], lines, 60)]
+}
+
+fn is_failing(log: &[Arc<LogSummary>], minute: i64) -> bool {
+    judge(log, &BTreeMap::new(), CHANGE + 60 * minute)[0].health == ApplicationHealth::Failing
+}
+
+#[test]
+fn an_outage_is_red_from_its_first_minutes_until_it_ends() {
+    let sometimes = format!("{}accepted 7\nWARN lost 7", format!("{GOOD}|").repeat(9));
+    for (before, after, once) in [
+        (GOOD, "accepted 7\nchose a route\nverify failed\nclosed early", ""),
+        (GOOD, "accepted 7\nchose a route\nWARN pool is away", ""),
+        (GOOD, "accepted 7\nwrong password, denied", ""),
+        (GOOD, "accepted 7\nchose a route\ncannot open the spool\nclosed 7", ""),
+        (&sometimes, "accepted 7\nWARN lost 7", ""),
+        ("mail for NAME has status=sent", "mail for NAME has status=deferred", ""),
+        ("INFO began\nINFO ended (exit status 0)", "INFO began\nINFO ended (exit status 3)", ""),
+        (r#"{"msg":"ended","result":"ok"}"#, r#"{"msg":"ended","result":"timeout"}"#, ""),
+        ("", "WARN could not renew the lease", ""),
+        (&"GET /a 200\n".repeat(25), &("GET /a 200\n".repeat(25) + "KeyError: 'a'"), ""),
+        ("passed to a", "passed to nobody", "WARN a: connection refused"),
+        (GOOD, "", "ERROR the journal is damaged"),
+    ] {
+        let log = write_log(&[(0, before), (150, after), (170, before)], once);
+        for minute in [-1, 7, 10, 30, 59, 62, 65, 100, 149, 160] {
+            assert_eq!(is_failing(&log, minute), (0..150).contains(&minute), "minute {minute}: {after}{once}");
+        }
+    }
+}
+
+#[test]
+fn harmless_changes_are_never_red() {
+    let beside_work = |line: &str| format!("{GOOD}\naccepted 7\n{line}");
+    for (before, after, once) in [
+        (GOOD, "accepted 7\nchose a route\nended 7 without error=0, retry=0", ""),
+        (GOOD, "took 7\nrouted\nended 7\nWARN this option is deprecated", ""),
+        (GOOD, "took 7\nrouted\nended 7", "ERROR accept: socket was closed\nversion 2"),
+        ("closed 7\nWARN lookup failed", "ended 7\nWARN could not look up", ""),
+        ("closed with code 11", "ended with code 11", ""),
+        (GOOD, GOOD, "ERROR signal, exiting\nversion 1"),
+        (GOOD, "waiting for work", ""),
+        (GOOD, &beside_work("ERROR handshake failed"), ""),
+        (GOOD, &beside_work("could not read a line"), ""),
+        (GOOD, &beside_work("BrokenPipeError: [Errno 32] Broken pipe"), ""),
+        ("", "ERROR wrong password", ""),
+        ("job done", "job done\nWARN failed to send statistics", ""),
+    ] {
+        let log = write_log(&[(0, before), (80, after)], once);
+        for minute in (0..13).chain([30, 79]) {
+            assert!(!is_failing(&log, minute), "minute {minute}: {after}{once}");
+        }
+    }
+}
+
+#[test]
+fn an_outage_can_change_its_words_and_return() {
+    let [first, second] = ["accepted 7\nWARN pool is away", "accepted 7\nWARN pool is not ready"];
+    let log = write_log(&[(0, GOOD), (20, first), (40, second), (70, GOOD), (90, first)], "");
+    for minute in (6..40).chain(77..90) {
+        assert!(is_failing(&log, minute), "minute {minute}");
+    }
+    assert!(!is_failing(&log, 47));
+}
+
+#[test]
+fn a_tile_quotes_a_real_line_of_the_main_error() {
+    let refused = |port: u16| format!("10:00:00 [7] ERROR dial db:{port}: connection refused");
+    let failures = format!("{}|{}|", refused(1), refused(2)).repeat(3) + "panic: nil map";
+    let log = write_log(&[(0, GOOD), (20, &failures)], "");
+    let input = InsightInput { read_event: &|_, _, _| Some(refused(2)), ..input(&log) };
+    let hour = SecondsInterval { start: CHANGE - 2400, end: CHANGE + 1200 };
+
+    let measured = BTreeMap::new();
+    let tile = build_overview(&input, hour, &measured, judge(&log, &measured, hour.end)).applications.remove(0);
+    assert_eq!(tile.finding.expect("a finding").text, "it keeps logging \"dial db:2: connection refused\"");
+    assert_eq!(tile.newest_error.expect("an error").headline, "dial db:2: connection refused");
+}
