@@ -114,6 +114,15 @@ access:
 # encryption. After a change, `helm upgrade` restarts the pods that use it.
 encryptionSecret: ""
 
+# The SMTP server for people who turn on "Tell me when something here breaks" (docs/guides/alerts.md#set-up-mail).
+mail:
+  # host:port. Empty: they can choose only chats and receivers.
+  smarthost: ""
+  from: ""
+  user: ""
+  # An existing Secret whose key `password` is the password of the user.
+  passwordSecret: ""
+
 # The certificates for mutual TLS between members. Members check the files every 30 s, so a renewal needs no restart.
 tls:
   # certManager: cert-manager issues one for each service. hook: the chart does, and a CronJob renews them.
@@ -261,7 +270,8 @@ agent:
   config:
     # The tenant of all that has no namespace, such as the agent's own metrics. A namespace of this name shares it.
     tenant: kube-system
-    # Its parts logs, cadvisor, pod_state, cluster_state, annotated_pods and monitors are on; `false` turns one off.
+    # Its parts logs, cadvisor, pod_state, cluster_state, events, annotated_pods and monitors are on; `false` turns one off.
+    # `probes: true` also probes the Services and Ingresses of all namespaces.
     kubernetes: {}
   # A Promtail file and a prometheus.yml, as texts (--set-file). The chart replaces their URLs. Every node runs them, so
   # jobs whose targets belong to no node go under `central`.

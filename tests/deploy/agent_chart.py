@@ -24,6 +24,8 @@ NEEDS = {
     "annotated_pods": ({"pods"}, set()),
     "cluster_state": ({"pods", "nodes", "deployments", "replicasets", "statefulsets", "daemonsets", "jobs"}, set()),
     "monitors": ({"pods", "services", "servicemonitors", "podmonitors"}, set()),
+    "events": ({"events", "pods", "deployments", "replicasets", "statefulsets", "daemonsets", "jobs"}, set()),
+    "probes": ({"pods", "services", "ingresses"}, set()),
     "none": (set(), set()),
 }
 
@@ -95,11 +97,13 @@ def rights_and_folders(documents: list[Json]) -> tuple[set[str], set[str]]:
 
 def check_least_rights(render: Renderer) -> None:
     def needs_of(only: str, **more: Any) -> tuple[set[str], set[str]]:
-        features = {name: name == only for name in FEATURES}
+        features = {name: name == only for name in [*FEATURES, "events", "probes"]}
         return rights_and_folders(render({"agent": {"enabled": True, "config": {"kubernetes": features}, **more}}, []))
 
     for feature, needs in NEEDS.items():
         expect(f"the feature {feature}", needs_of(feature) == needs, f"gets {needs_of(feature)}")
+    defaults, _ = rights_and_folders(render({"agent": {"enabled": True}}, []))
+    expect("the defaults", "events" in defaults and "ingresses" not in defaults, f"get {defaults}")
     job = needs_of("none", prometheus="scrape_configs: [{job_name: a, kubernetes_sd_configs: [{role: 'endpoints'}]}]")
     expect("a job with the role endpoints", job == ({"pods", "services", "endpointslices"}, set()), f"gets {job}")
     expect("StatsD", needs_of("none", statsd={"enabled": True}) == ({"pods"}, set()), "must know the pods of its senders")

@@ -3,13 +3,17 @@
 //! - [`logs`] reads files, containers, the journal, syslog and buckets.
 //! - [`scraper`] scrapes targets as Prometheus does.
 //! - [`pod_metrics`] has the built-in jobs for the pods of a Kubernetes node.
+//! - [`events`] sends the events of Kubernetes as lines.
+//! - [`probes`] checks services from the outside.
 //! - [`host_metrics`] measures the host.
 //! - [`receivers`] take StatsD, OTLP and Zipkin from applications.
 
+pub mod events;
 mod host;
 pub mod host_metrics;
 pub mod logs;
 pub mod pod_metrics;
+pub mod probes;
 pub mod receivers;
 pub mod scraper;
 

@@ -9,17 +9,18 @@
 //! The first two compute their samples, and `series` writes them. docs/reference/agent/pod-metrics.md is the manual.
 
 mod config;
-mod series;
+pub(crate) mod series;
 mod state;
 mod targets;
-mod timing;
+pub(crate) mod timing;
 mod usage;
 
 pub use config::PodMetrics;
+pub(crate) use state::{ClusterElection, Workload, WorkloadResource};
 #[doc(hidden)]
 pub use targets::{TargetPolicy, targets_of_objects};
 
 #[cfg(test)]
-mod test_objects;
+pub(crate) mod test_objects;
 #[cfg(test)]
 mod tests;

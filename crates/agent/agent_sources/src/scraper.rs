@@ -15,7 +15,7 @@ mod job;
 mod pool;
 mod registry;
 pub(crate) mod reserved_labels;
-mod schedule;
+pub(crate) mod schedule;
 mod scrape_loop;
 mod series;
 mod target;

@@ -87,6 +87,17 @@ impl DiscoveryHub {
         self.watches.watch(None, ObjectQuery::at(path).with_fields(field_selector.unwrap_or_default()))
     }
 
+    /// Like `watch_objects`. A missing right is no failure: it is logged once, and tried again each minute.
+    pub fn watch_optional_objects<T: DeserializeOwned + Send + Sync + 'static>(
+        &self,
+        path: &str,
+        field_selector: Option<&str>,
+    ) -> ObjectWatch<T> {
+        let mut query = ObjectQuery::at(path).with_fields(field_selector.unwrap_or_default());
+        query.is_optional = true;
+        self.watches.watch(None, query)
+    }
+
     fn start_job(&self, job: &str, config: &DiscoveryConfig, purpose: TargetPurpose) -> watch::Receiver<TargetSet> {
         let (merger, receiver) = TargetMerger::new(job, &self.board);
         let DiscoveryConfig { groups: _, files, dns, http, kubernetes, docker } = config.clone();

@@ -11,6 +11,7 @@ mod quantity;
 mod service;
 
 pub(crate) use ingress::Ingress;
+pub use ingress::{IngressRule, IngressSpec};
 pub(crate) use metadata::Namespace;
 pub use metadata::{ObjectCondition, ObjectMeta, ObjectTime, OwnerReference, null_as_default};
 pub use node::{DaemonEndpoint, DaemonEndpoints, Node, NodeAddress, NodeSpec, NodeStatus};

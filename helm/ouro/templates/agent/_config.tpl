@@ -77,6 +77,12 @@
 {{- if or (include "ouro.agent.isOn" (list $section "cluster_state")) (and (has "pod_state" $features) (not (hasKey $section "cluster_state"))) -}}
 {{- $features = append $features "cluster_state" -}}
 {{- end -}}
+{{- if or (include "ouro.agent.isOn" (list $section "events")) (and (has "cluster_state" $features) (not (hasKey $section "events"))) -}}
+{{- $features = append $features "events" -}}
+{{- end -}}
+{{- if include "ouro.agent.isOn" (list $section "probes") -}}
+{{- $features = append $features "probes" -}}
+{{- end -}}
 {{- end -}}
 {{- toJson $features -}}
 {{- end }}

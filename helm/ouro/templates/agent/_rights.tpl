@@ -21,6 +21,8 @@
   "annotated_pods" (list "/pods")
   "cadvisor" (list "/pods" "/nodes")
   "cluster_state" (list "/pods" "/nodes" "apps/deployments" "apps/replicasets" "apps/statefulsets" "apps/daemonsets" "batch/jobs")
+  "events" (list "/events" "/pods" "apps/deployments" "apps/replicasets" "apps/statefulsets" "apps/daemonsets" "batch/jobs")
+  "probes" (list "/pods" "/services" "networking.k8s.io/ingresses")
   "monitors" (list "/pods" "/services" "monitoring.coreos.com/servicemonitors" "monitoring.coreos.com/podmonitors")
   "attach_metadata" (list "/nodes" "/namespaces")
   "pod" (list "/pods")

@@ -6,10 +6,12 @@ use crate::args::AgentArgs;
 use agent_core::config::ConfigValue;
 use agent_core::context::{OutputRoute, TenantPolicy};
 use agent_core::outbox::{DEFAULT_MAX_SIZE, MIN_MAX_SIZE};
+use agent_sources::events::ClusterEvents;
 use agent_sources::host_metrics::HostMetrics;
 use agent_sources::logs::SourceJob;
 use agent_sources::logs::files::FileJob;
 use agent_sources::pod_metrics::PodMetrics;
+use agent_sources::probes::{ClusterProbes, ListedProbes};
 use agent_sources::receivers::{OtlpReceiver, StatsdReceiver};
 use agent_sources::scraper::ScrapeDefaults;
 use discovery::KubernetesAccess;
@@ -20,6 +22,9 @@ use telemetry::{LogFormat, LogSettings};
 /// The sources that are not jobs.
 pub struct BuiltinSources {
     pub pod_metrics: Option<Fingerprinted<PodMetrics>>,
+    pub events: Option<Fingerprinted<ClusterEvents>>,
+    pub cluster_probes: Option<Fingerprinted<ClusterProbes>>,
+    pub probes: Option<Fingerprinted<ListedProbes>>,
     pub statsd: Option<Fingerprinted<StatsdReceiver>>,
     pub otlp: Option<Fingerprinted<OtlpReceiver>>,
 }
@@ -38,6 +43,8 @@ impl BuiltinSources {
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         let all = [
             self.pod_metrics.is_some().then_some("pod metrics"),
+            self.events.is_some().then_some("events"),
+            (self.probes.is_some() || self.cluster_probes.is_some()).then_some("probes"),
             self.statsd.is_some().then_some("StatsD"),
             self.otlp.is_some().then_some("OTLP"),
         ];
@@ -61,8 +68,13 @@ pub fn read(root: &ConfigValue<'_>, args: &AgentArgs, server: &MainServer, defau
     own.read_log_jobs(&root.get("logs"), &[]);
     own.read_scrape_jobs(&root.get("metrics"), defaults, &kubernetes);
     own.host_metrics = Fingerprinted::read(feature("host_metrics"), HostMetrics::read);
+    let pod_metrics = cluster.as_ref().map(|cluster| read_pod_metrics(cluster, defaults));
+    let sends_cluster_state = pod_metrics.as_ref().is_some_and(|metrics| metrics.sends_cluster_state());
     let builtin = BuiltinSources {
-        pod_metrics: cluster.as_ref().map(|cluster| read_pod_metrics(cluster, defaults)),
+        pod_metrics,
+        events: cluster.as_ref().and_then(|cluster| read_events(cluster, sends_cluster_state)),
+        cluster_probes: cluster.as_ref().and_then(read_cluster_probes),
+        probes: read_probes(root.get("probes"), &kubernetes),
         statsd: Fingerprinted::read(feature("statsd"), StatsdReceiver::read),
         otlp: Fingerprinted::read(feature("otlp"), OtlpReceiver::read),
     };
@@ -89,6 +101,32 @@ fn read_pod_metrics(cluster: &ConfigValue<'_>, defaults: &ScrapeDefaults) -> Fin
     let source = PodMetrics::read(cluster, defaults);
     let values = PodMetrics::KEYS.map(|key| cluster.get(key)).map(|value| (value.is_written(), value.fingerprint()));
     Fingerprinted { source, fingerprint: defaults.fingerprint }.including(values)
+}
+
+fn read_events(cluster: &ConfigValue<'_>, is_on_by_default: bool) -> Option<Fingerprinted<ClusterEvents>> {
+    let source = ClusterEvents::read(cluster, is_on_by_default)?;
+    Some(
+        Fingerprinted { source, fingerprint: 0 }
+            .including(ClusterEvents::KEYS.map(|key| cluster.get(key).fingerprint())),
+    )
+}
+
+fn read_cluster_probes(cluster: &ConfigValue<'_>) -> Option<Fingerprinted<ClusterProbes>> {
+    let source = ClusterProbes::read(cluster)?;
+    Some(
+        Fingerprinted { source, fingerprint: 0 }
+            .including(ClusterProbes::KEYS.map(|key| cluster.get(key).fingerprint())),
+    )
+}
+
+fn read_probes(list: ConfigValue<'_>, kubernetes: &KubernetesAccess) -> Option<Fingerprinted<ListedProbes>> {
+    if !list.is_set() {
+        return None;
+    }
+    if kubernetes.node_name().is_some() {
+        list.warn("the agent of each node runs these probes; give them to an agent without kubernetes.node");
+    }
+    Fingerprinted::read(Some(list), ListedProbes::read)
 }
 
 /// Reads labels that are added to streams. One invalid name would make the server refuse all lines.

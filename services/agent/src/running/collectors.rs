@@ -120,6 +120,9 @@ impl CollectorSet {
                 source.start(context, &hub);
             }
             CollectorWork::HostMetrics(source) => source.on_node(hub.node_name()).start(context),
+            CollectorWork::Events(source) => source.start(context, &hub),
+            CollectorWork::ClusterProbes(source) => source.start(context, &hub),
+            CollectorWork::ListedProbes(source) => source.start(context),
             CollectorWork::OwnStatus(source) => status::start_sending(source, context, hub.node_name()),
         }
         Ok(RunningCollector { inputs, node, scrape_job })

@@ -3,10 +3,12 @@
 use crate::plan::{BuiltinSources, Fingerprinted, JobGroup};
 use crate::status::{StatusServer, StatusSource};
 use agent_core::context::{OutputRoute, SourceContext, TenantPolicy};
+use agent_sources::events::ClusterEvents;
 use agent_sources::host_metrics::HostMetrics;
 use agent_sources::logs::SourceJob;
 use agent_sources::logs::files::FileJob;
 use agent_sources::pod_metrics::PodMetrics;
+use agent_sources::probes::{ClusterProbes, ListedProbes};
 use agent_sources::receivers::{OtlpReceiver, StatsdReceiver};
 use agent_sources::scraper::ScrapeJob;
 use discovery::{DiscoveryHub, KubernetesAccess};
@@ -60,6 +62,9 @@ pub enum CollectorWork {
     Scrape(Box<ScrapeJob>),
     PodMetrics(Box<PodMetrics>),
     HostMetrics(Box<HostMetrics>),
+    Events(Box<ClusterEvents>),
+    ClusterProbes(Box<ClusterProbes>),
+    ListedProbes(Box<ListedProbes>),
     OwnStatus(StatusSource),
 }
 
@@ -72,7 +77,7 @@ pub struct SourceList {
 
 impl CollectorWork {
     pub fn needs_positions(&self) -> bool {
-        matches!(self, CollectorWork::Files(_) | CollectorWork::JournalOrBucket(_))
+        matches!(self, CollectorWork::Files(_) | CollectorWork::JournalOrBucket(_) | CollectorWork::Events(_))
     }
 }
 
@@ -111,6 +116,22 @@ impl SourceList {
             let inputs = self.sample_inputs(fingerprint, context);
             let planned = self.plan(CollectorWork::PodMetrics(source.into()), inputs, context);
             self.collectors.insert(("pod_metrics", String::new()), planned);
+        }
+        if let Some(Fingerprinted { source, fingerprint }) = sources.events {
+            let mut inputs = self.sample_inputs(fingerprint, context);
+            inputs.push(SourceInput::Routes(Arc::clone(&context.routes)));
+            let planned = self.plan(CollectorWork::Events(source.into()), inputs, context);
+            self.collectors.insert(("events", String::new()), planned);
+        }
+        if let Some(Fingerprinted { source, fingerprint }) = sources.cluster_probes {
+            let inputs = self.sample_inputs(fingerprint, context);
+            let planned = self.plan(CollectorWork::ClusterProbes(source.into()), inputs, context);
+            self.collectors.insert(("cluster_probes", String::new()), planned);
+        }
+        if let Some(Fingerprinted { source, fingerprint }) = sources.probes {
+            let inputs = self.sample_inputs(fingerprint, context);
+            let planned = self.plan(CollectorWork::ListedProbes(source.into()), inputs, context);
+            self.collectors.insert(("probes", String::new()), planned);
         }
 
         let knows_pods = self.cluster.is_enabled;

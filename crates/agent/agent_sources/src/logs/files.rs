@@ -20,6 +20,7 @@ mod start;
 mod unfinished_lines;
 
 pub use job::FileJob;
+pub(crate) use job::service_name_of;
 pub use limits::FileLimits;
 pub use start::{FileJobs, FileLogsError};
 

@@ -50,6 +50,10 @@ impl PodMetrics {
         }
     }
 
+    pub fn sends_cluster_state(&self) -> bool {
+        self.cluster_state.is_some()
+    }
+
     /// See [`ScrapeDefaults::share_series_with`].
     pub fn share_series_with(&mut self, other: &ScrapeDefaults) {
         self.defaults.share_series_with(other);

@@ -10,6 +10,8 @@ mod pod_series;
 mod workloads;
 
 pub use cluster::ClusterStateJob;
+pub use election::ClusterElection;
+pub use workloads::{Workload, WorkloadResource};
 
 use crate::pod_metrics::series::{ObjectSeriesSet, SeriesWriter};
 use crate::pod_metrics::timing::{CHANGE_DELAY, read_interval, ticks};

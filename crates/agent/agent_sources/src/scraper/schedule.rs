@@ -21,8 +21,14 @@ pub(crate) struct ScrapeSchedule {
 impl ScrapeSchedule {
     /// The external labels set agents with the same targets apart.
     pub fn new(target: &ScrapeTarget, external_labels: &Labels, now: i64) -> ScrapeSchedule {
-        let interval = target.settings.interval.clamp(MIN_INTERVAL, MAX_INTERVAL).as_millis() as u64;
-        let hash = xxh3_64(&[target.url.as_bytes(), target.labels.packed(), external_labels.packed()].concat());
+        let identity = [target.url.as_bytes(), target.labels.packed(), external_labels.packed()].concat();
+        ScrapeSchedule::with_identity(&identity, target.settings.interval, now)
+    }
+
+    /// The identity decides the offset.
+    pub fn with_identity(identity: &[u8], interval: Duration, now: i64) -> ScrapeSchedule {
+        let interval = interval.clamp(MIN_INTERVAL, MAX_INTERVAL).as_millis() as u64;
+        let hash = xxh3_64(identity);
         let mut schedule = ScrapeSchedule { interval: interval as i64, offset: (hash % interval) as i64, next_time: 0 };
         schedule.next_time = schedule.first_time_after(now);
         schedule

@@ -26,6 +26,7 @@ pub struct ListWatch {
     pub timing: DiscoveryTiming,
     /// Where the next watch begins. `None` if a list must come first.
     pub version: Option<String>,
+    pub has_warned_of_right: bool,
 }
 
 impl ListWatch {
@@ -60,6 +61,15 @@ impl ListWatch {
             Some(404) if self.query.is_custom_resource() => {
                 self.version = None;
                 self.store.finish_list(&HashSet::new());
+                self.status.record_success(0);
+                return self.timing.missing_resource_retry;
+            }
+            Some(403) if self.query.is_optional => {
+                if !self.has_warned_of_right {
+                    let needs = self.query.describe_needed_right();
+                    tracing::warn!(query = %self.query, needs, "the agent's account lacks a right; going on without it");
+                    self.has_warned_of_right = true;
+                }
                 self.status.record_success(0);
                 return self.timing.missing_resource_retry;
             }

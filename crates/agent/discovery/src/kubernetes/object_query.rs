@@ -8,11 +8,13 @@ pub struct ObjectQuery {
     /// Selectors; empty for all objects.
     labels: String,
     fields: String,
+    /// Whether a missing right is only worth a warning.
+    pub is_optional: bool,
 }
 
 impl ObjectQuery {
     pub fn at(path: &str) -> ObjectQuery {
-        ObjectQuery { path: path.to_owned(), labels: String::new(), fields: String::new() }
+        ObjectQuery { path: path.to_owned(), labels: String::new(), fields: String::new(), is_optional: false }
     }
 
     /// `api` is a path such as `/api/v1`.

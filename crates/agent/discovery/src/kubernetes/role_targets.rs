@@ -153,7 +153,7 @@ fn ingress_targets(ingress: &Ingress, mut labels: LabelsBuilder) -> impl Iterato
         let mut labels = labels.clone();
         labels.set(ADDRESS_LABEL, &rule.host);
         labels.set_kubernetes("ingress_host", &rule.host);
-        labels.set_kubernetes("ingress_scheme", if ingress.has_tls_for(&rule.host) { "https" } else { "http" });
+        labels.set_kubernetes("ingress_scheme", if ingress.spec.has_tls_for(&rule.host) { "https" } else { "http" });
         let paths = rule.http.paths.iter().map(|entry| entry.path.as_str());
         paths.chain(rule.http.paths.is_empty().then_some("")).map(move |path| {
             labels.set_kubernetes("ingress_path", if path.is_empty() { "/" } else { path });

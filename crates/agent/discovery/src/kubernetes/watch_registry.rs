@@ -84,7 +84,8 @@ impl WatchRegistry {
         let store = ObjectStore::new(decode, sender, self.timing);
         let name = query.to_string();
         let status = self.board.register(STATUS_KIND, STATUS_JOB, &name, None);
-        let watch = ListWatch { server, query, store, status, timing: self.timing, version: None };
+        let watch =
+            ListWatch { server, query, store, status, timing: self.timing, version: None, has_warned_of_right: false };
         self.node.spawn_until_stop(&format!("watch of {name}"), async move {
             tokio::select! {
                 () = watch.run() => {}

@@ -42,13 +42,26 @@ pub struct IngressPaths {
 #[serde(default)]
 pub struct IngressPath {
     pub path: String,
+    pub backend: IngressBackend,
 }
 
-impl Ingress {
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct IngressBackend {
+    pub service: BackendService,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct BackendService {
+    pub name: String,
+}
+
+impl IngressSpec {
     /// Whether a TLS section names the host. A wildcard stands for one part of the name.
     pub fn has_tls_for(&self, host: &str) -> bool {
         let domain = host.split_once('.').map(|(_, domain)| domain);
-        let mut patterns = self.spec.tls.iter().flat_map(|tls| &tls.hosts);
+        let mut patterns = self.tls.iter().flat_map(|tls| &tls.hosts);
         patterns.any(|pattern| pattern == host || (domain.is_some() && pattern.strip_prefix("*.") == domain))
     }
 }

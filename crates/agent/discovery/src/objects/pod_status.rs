@@ -58,6 +58,7 @@ pub struct ContainerState {
 #[serde(default)]
 pub struct WaitingState {
     pub reason: String,
+    pub message: String,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]

@@ -2,6 +2,8 @@
 
 mod built_in;
 
+pub use built_in::service_name_of;
+
 use crate::logs::files::encoding::parse_encoding;
 use crate::logs::files::finder::{FolderScan, FolderWatch, PATH_EXCLUDE_LABEL, PATH_LABEL, PathGlob, PodJob};
 use agent_core::config::ConfigValue;

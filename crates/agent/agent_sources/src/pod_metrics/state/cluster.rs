@@ -1,6 +1,6 @@
 //! Watches the objects that belong to no node, and sends their series while this agent is elected.
 
-use super::election::{PeerPod, PodName};
+use super::election::ClusterElection;
 use super::nodes::add_nodes;
 use super::workloads::{Workload, WorkloadResource};
 use super::{DEFAULT_INTERVAL, PodStateJob};
@@ -19,9 +19,7 @@ const MIN_UNSCHEDULED_SECONDS: i64 = 10;
 #[derive(Debug)]
 pub struct ClusterStateJob {
     interval: Duration,
-    /// By default, an agent that has a node name is one of many.
-    elects: Option<bool>,
-    own_pod: Option<String>,
+    election: ClusterElection,
     pod_state: Option<PodStateJob>,
 }
 
@@ -36,8 +34,7 @@ impl ClusterStateJob {
     pub fn read(section: &ConfigValue<'_>, pod_state: Option<PodStateJob>) -> ClusterStateJob {
         ClusterStateJob {
             interval: read_interval(&section.get("interval"), DEFAULT_INTERVAL),
-            elects: section.get("elect").boolean(),
-            own_pod: section.get("pod").non_empty_text().map(str::to_owned),
+            election: ClusterElection::read(section),
             pod_state,
         }
     }
@@ -48,26 +45,7 @@ impl ClusterStateJob {
 
     async fn run(self, context: SourceContext, hub: DiscoveryHub) {
         let status = context.status.register("state", "cluster_state", "workloads and nodes", None);
-        if !self.elects.unwrap_or(hub.node_name().is_some()) {
-            return self.send_series(&context, &hub, &status).await;
-        }
-        let own = match PodName::find_own(self.own_pod.as_deref()) {
-            Ok(own) => own,
-            Err(error) => {
-                status.record_error(error);
-                return std::future::pending().await;
-            }
-        };
-        let mut peers = hub.watch_objects(&format!("/api/v1/namespaces/{}/pods", own.namespace), None);
-        loop {
-            wait_for_election(&own, &mut peers, true, &status).await;
-            tracing::info!("elected to send the state of the cluster");
-            // No series is marked as stale at the end, since another agent continues them.
-            tokio::select! {
-                () = wait_for_election(&own, &mut peers, false, &status) => {}
-                () = self.send_series(&context, &hub, &status) => {}
-            }
-        }
+        self.election.run_while_elected(&hub, &status, || self.send_series(&context, &hub, &status)).await;
     }
 
     /// Never returns.
@@ -88,22 +66,6 @@ impl ClusterStateJob {
             let set = node::run_blocking(|| watches.collect(&context.tenants, unix_millis() / 1000));
             status.record_success(writer.write_all(set, unix_millis()).await);
         }
-    }
-}
-
-async fn wait_for_election(own: &PodName, peers: &mut ObjectWatch<PeerPod>, wanted: bool, status: &SourceStatus) {
-    loop {
-        if let Some(set) = peers.current().synced() {
-            let outcome = own.is_elected(set.iter());
-            match &outcome {
-                Ok(_) => status.record_success(0),
-                Err(error) => status.record_error(error),
-            }
-            if outcome.unwrap_or(false) == wanted {
-                return;
-            }
-        }
-        peers.changed().await;
     }
 }
 

@@ -1,10 +1,19 @@
-//! Picks the one agent of a DaemonSet that sends the state of the cluster.
+//! Picks the one agent of a DaemonSet that sends the state and the events of the cluster, and probes it.
 //!
 //! All agents see the same pods and apply the same rule, so none needs the right to write a lease. While their views
 //! differ, two may send the same series, which does no harm.
 
-use discovery::{ObjectCondition, ObjectMeta};
+use agent_core::config::ConfigValue;
+use agent_core::status::SourceStatus;
+use discovery::{DiscoveryHub, ObjectCondition, ObjectMeta, ObjectWatch};
 use serde::Deserialize;
+
+#[derive(Debug, Default)]
+pub struct ClusterElection {
+    /// By default, an agent that has a node name is one of many.
+    elects: Option<bool>,
+    own_pod: Option<String>,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodName {
@@ -31,6 +40,68 @@ struct PeerSpec {
 #[serde(default)]
 struct PeerStatus {
     conditions: Vec<ObjectCondition>,
+}
+
+impl ClusterElection {
+    /// Reads the section `cluster_state`.
+    pub fn read(section: &ConfigValue<'_>) -> ClusterElection {
+        ClusterElection {
+            elects: section.get("elect").boolean(),
+            own_pod: section.get("pod").non_empty_text().map(str::to_owned),
+        }
+    }
+
+    /// Reads the section `kubernetes`.
+    pub fn of_cluster(cluster: &ConfigValue<'_>) -> ClusterElection {
+        let section = cluster.get("cluster_state");
+        if section.is_section() { ClusterElection::read(&section) } else { ClusterElection::default() }
+    }
+
+    /// Starts endless work whenever this agent wins, and drops it when another does.
+    pub async fn run_while_elected<F: Future<Output = ()>>(
+        &self,
+        hub: &DiscoveryHub,
+        status: &SourceStatus,
+        work: impl Fn() -> F,
+    ) {
+        if !self.elects.unwrap_or(hub.node_name().is_some()) {
+            return work().await;
+        }
+        let own = match PodName::find_own(self.own_pod.as_deref()) {
+            Ok(own) => own,
+            Err(error) => {
+                status.record_error(error);
+                return std::future::pending().await;
+            }
+        };
+
+        let mut peers = hub.watch_objects(&format!("/api/v1/namespaces/{}/pods", own.namespace), None);
+        loop {
+            wait_for_election(&own, &mut peers, true, status).await;
+            tracing::info!(job = status.report().job, "elected to send the state of the cluster");
+            // No series is marked as stale at the end, since another agent continues them.
+            tokio::select! {
+                () = wait_for_election(&own, &mut peers, false, status) => {}
+                () = work() => {}
+            }
+        }
+    }
+}
+
+async fn wait_for_election(own: &PodName, peers: &mut ObjectWatch<PeerPod>, wanted: bool, status: &SourceStatus) {
+    loop {
+        if let Some(set) = peers.current().synced() {
+            let outcome = own.is_elected(set.iter());
+            match &outcome {
+                Ok(_) => status.record_success(0),
+                Err(error) => status.record_error(error),
+            }
+            if outcome.unwrap_or(false) == wanted {
+                return;
+            }
+        }
+        peers.changed().await;
+    }
 }
 
 impl PodName {

@@ -4,7 +4,7 @@ use super::STATE_JOB;
 use super::pod_series::{add_condition, add_owner};
 use crate::pod_metrics::series::{ObjectSeries, ObjectSeriesSet};
 use agent_core::context::TenantPolicy;
-use discovery::{ObjectCondition, ObjectMeta, Pod};
+use discovery::{ObjectCondition, ObjectMeta, OwnerReference, Pod};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub enum WorkloadResource {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct Workload {
-    metadata: ObjectMeta,
+    pub metadata: ObjectMeta,
     spec: WorkloadSpec,
     status: WorkloadStatus,
 }
@@ -81,6 +81,16 @@ impl WorkloadResource {
         }
     }
 
+    pub fn kind_name(self) -> &'static str {
+        match self {
+            WorkloadResource::Deployment => "Deployment",
+            WorkloadResource::ReplicaSet => "ReplicaSet",
+            WorkloadResource::StatefulSet => "StatefulSet",
+            WorkloadResource::DaemonSet => "DaemonSet",
+            WorkloadResource::Job => "Job",
+        }
+    }
+
     fn name_label(self) -> &'static str {
         match self {
             WorkloadResource::Deployment => "deployment",
@@ -110,6 +120,18 @@ impl Workload {
             WorkloadResource::Job => self.add_job_results(series),
             _ => {}
         }
+    }
+
+    /// A pod with the labels and the controller of those that the workload makes.
+    pub fn example_pod(&self, kind: WorkloadResource) -> Pod {
+        let (kind, name) = match kind {
+            // Its pods belong to a ReplicaSet, whose name ends in a hash.
+            WorkloadResource::Deployment => (WorkloadResource::ReplicaSet, format!("{}-00000", self.metadata.name)),
+            _ => (kind, self.metadata.name.clone()),
+        };
+        let mut pod = self.template_pod();
+        pod.metadata.owner_references.push(OwnerReference { kind: kind.kind_name().into(), name, controller: true });
+        pod
     }
 
     fn template_pod(&self) -> Pod {

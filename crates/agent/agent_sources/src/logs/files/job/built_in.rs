@@ -1,7 +1,9 @@
 //! The rules and stages of the jobs for pods and for Docker, in the YAML that an operator would write.
 
-use discovery::sanitize_label_name;
-use tenancy::{RelabelAction, RelabelSettings};
+use agent_core::config::ConfigFile;
+use discovery::{Pod, sanitize_label_name};
+use std::sync::LazyLock;
+use tenancy::{RelabelAction, RelabelRules, RelabelSettings};
 
 const KUBERNETES: &str = "__meta_kubernetes_";
 /// The discovered labels that are known without the API server.
@@ -54,6 +56,18 @@ pub(crate) fn pod_label_name(name: &str) -> Result<String, String> {
 pub fn pod_rules(pod_labels: &[String]) -> Vec<String> {
     let chosen = pod_labels.iter().map(|name| rule_text(KUBERNETES, (&format!("pod_label_{name}"), ANY_VALUE, name)));
     chosen.chain(POD_RULES.map(|rule| rule_text(KUBERNETES, rule))).collect()
+}
+
+/// Returns the `service_name` that the built-in rules give the lines of a container, by default the pod's first.
+pub fn service_name_of(pod: &Pod, container: Option<&str>) -> String {
+    static RULES: LazyLock<RelabelRules> = LazyLock::new(|| {
+        let file = ConfigFile::parse("built-in rules", &job_text(&pod_rules(&[]), ""));
+        file.root().get("relabel_configs").relabel_rules()
+    });
+
+    let first = pod.spec.containers.first().map_or("", |container| &container.name);
+    let labels = RULES.relabel(&pod.container_labels(container.unwrap_or(first)));
+    labels.map(|labels| labels.value("service_name").to_owned()).unwrap_or_default()
 }
 
 pub fn docker_rules() -> Vec<String> {

@@ -1,0 +1,123 @@
+//! Keeps one loop running for each target of a changing set.
+
+use super::outcome::{CERTIFICATE_EXPIRY, ProbeFailure, ProbeValues};
+use super::target::{ProbeCheck, ProbeTarget};
+use super::tcp::connect_to_any;
+use crate::pod_metrics::series::{ObjectSeriesSet, SeriesKey, SeriesWriter};
+use crate::scraper::schedule::ScrapeSchedule;
+use agent_core::context::SourceContext;
+use model::clock::unix_millis;
+use outbound::AddressPolicy;
+use std::collections::HashMap;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
+
+/// Dropping it ends the loops but not their series, which another agent may continue.
+pub struct ProbePool {
+    /// Is dropped before `running`, so that no loop takes its target as removed.
+    loops: JoinSet<()>,
+    running: HashMap<SeriesKey, watch::Sender<ProbeTarget>>,
+    context: SourceContext,
+}
+
+impl ProbePool {
+    pub fn new(context: &SourceContext) -> ProbePool {
+        ProbePool { loops: JoinSet::new(), running: HashMap::new(), context: context.clone() }
+    }
+
+    /// Of the targets with the same tenant and labels, the first is probed.
+    pub fn update(&mut self, targets: Vec<ProbeTarget>) {
+        while self.loops.try_join_next().is_some() {}
+
+        let mut previous = std::mem::take(&mut self.running);
+        for target in targets {
+            let key = (target.tenant.clone(), target.labels.clone());
+            if let Some(sender) = previous.remove(&key) {
+                sender.send_replace(target);
+                self.running.insert(key, sender);
+                continue;
+            }
+            self.running.entry(key).or_insert_with(|| {
+                let (sender, receiver) = watch::channel(target);
+                self.loops.spawn(probe_until_removed(self.context.clone(), receiver));
+                sender
+            });
+        }
+    }
+}
+
+async fn probe_until_removed(context: SourceContext, updates: watch::Receiver<ProbeTarget>) {
+    let ProbeTarget { labels, timing, .. } = updates.borrow().clone();
+    // Only the operator can mend what keeps the agent from probing, so the status has no tenant.
+    let status = context.status.register("probe", labels.value("job"), labels.value("instance"), None);
+    let identity = [labels.packed(), context.external_labels.packed()].concat();
+    let mut schedule = ScrapeSchedule::with_identity(&identity, timing.interval, unix_millis());
+    let mut writer = SeriesWriter::new(&context);
+
+    loop {
+        let time = schedule.wait().await;
+        if updates.has_changed().is_err() {
+            writer.write_all(ObjectSeriesSet::default(), time).await;
+            return;
+        }
+
+        let target = updates.borrow().clone();
+        // An attempt needs a large future, which a waiting target should not keep.
+        let (values, result) = Box::pin(probe_once(&target)).await;
+        if let Err(ProbeFailure::NotAttempted(why)) = result {
+            status.record_error(why);
+            continue;
+        }
+        status.record_success(writer.write_all(list_series(&target, values, result), time).await);
+    }
+}
+
+pub async fn probe_once(target: &ProbeTarget) -> (ProbeValues, Result<(), ProbeFailure>) {
+    let begun = Instant::now();
+    let deadline = begun + target.timing.timeout;
+    let mut values = ProbeValues::new();
+    let mut expiry = None;
+
+    let (result, duration) = match &target.check {
+        ProbeCheck::Http(check) => {
+            let mut last_url = check.url.clone();
+            let result = timeout_at(deadline, check.run(&mut values, &mut last_url)).await;
+            let duration = begun.elapsed();
+            expiry = timeout_at(deadline, check.read_expiry(&last_url)).await.unwrap_or_default();
+            (result, duration)
+        }
+        ProbeCheck::Tcp(check) => {
+            let result = timeout_at(deadline, check.run(AddressPolicy::Any, &mut values)).await;
+            let duration = begun.elapsed();
+            if matches!(&result, Ok(Err(failure)) if failure.is_of_certificate()) {
+                expiry = timeout_at(deadline, check.clone().read_expiry(AddressPolicy::Any)).await.unwrap_or_default();
+            }
+            (result, duration)
+        }
+        ProbeCheck::Pods(addresses) if addresses.is_empty() => (Ok(Err(ProbeFailure::NoReadyPod)), begun.elapsed()),
+        ProbeCheck::Pods(addresses) => {
+            let result = timeout_at(deadline, async { connect_to_any(addresses).await.map(drop) }).await;
+            (result, begun.elapsed())
+        }
+    };
+
+    values.insert("probe_duration_seconds", duration.as_secs_f64());
+    if let Some(expiry) = expiry {
+        values.insert(CERTIFICATE_EXPIRY, expiry);
+    }
+    (values, result.unwrap_or(Err(ProbeFailure::Timeout)))
+}
+
+fn list_series(target: &ProbeTarget, values: ProbeValues, result: Result<(), ProbeFailure>) -> ObjectSeriesSet {
+    let mut set = ObjectSeriesSet::default();
+    let mut series = set.object(target.tenant.clone(), &target.labels.iter().collect::<Vec<_>>());
+    series.add("probe_success", &[], result.is_ok());
+    for (name, value) in values {
+        series.add(name, &[], value);
+    }
+    if let Err(failure) = result {
+        series.add("probe_failure_info", &[("reason", &failure.to_string())], 1);
+    }
+    set
+}

@@ -1,0 +1,150 @@
+//! Probes of servers on this machine.
+
+use super::ListedProbes;
+use super::outcome::{CERTIFICATE_EXPIRY, ProbeFailure};
+use super::pool::{ProbePool, probe_once};
+use super::target::ProbeTarget;
+use agent_core::config::ConfigFile;
+use axum::Router;
+use axum::http::StatusCode;
+use axum::response::Redirect;
+use axum::routing::get;
+use model::rows::STALE_NAN_BITS;
+use source_fixture::{AgentFixture, RecordedSample, read_settings, serve_routes, wait_for};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpSocket};
+use tokio_rustls::TlsAcceptor;
+
+fn read_target(url: &str, keys: &str) -> ProbeTarget {
+    let text = format!("probes: [{{targets: ['{url}'], {keys}}}]");
+    read_settings(&text, |root| ListedProbes::read(&root.get("probes"))).targets.remove(0)
+}
+
+async fn serve_site() -> String {
+    let routes = Router::new()
+        .route("/", get("all is well"))
+        .route("/busy", get(StatusCode::SERVICE_UNAVAILABLE))
+        .route("/moved", get(Redirect::to("/")))
+        .route("/loop", get(Redirect::to("/loop")))
+        .route("/long", get("x".repeat(2 << 20) + "well"))
+        .route("/hang", get(std::future::pending::<()>));
+    serve_routes(routes).await
+}
+
+/// Serves a greeting, and then HTTPS. Returns its address and its certificate, which expires at the start of a year.
+async fn serve_tls(year: i32, greeting: &'static str) -> (SocketAddr, String) {
+    let key = rcgen::KeyPair::generate().unwrap();
+    let mut parameters = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+    parameters.not_after = rcgen::date_time_ymd(year, 1, 1);
+    let certificate = parameters.self_signed(&key).unwrap();
+    let config = rustls::ServerConfig::builder_with_provider(outbound::provider());
+    let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+    let config = config.with_single_cert(vec![certificate.der().clone()], key.serialize_der().try_into().unwrap());
+    let acceptor = TlsAcceptor::from(Arc::new(config.unwrap()));
+
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let _ = stream.write_all(greeting.as_bytes()).await;
+            let Ok(stream) = acceptor.accept(stream).await else { continue };
+            let mut lines = BufReader::new(stream).lines();
+            while let Ok(Some(line)) = lines.next_line().await {
+                if line.is_empty() {
+                    let _ = lines.get_mut().write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await;
+                }
+            }
+        }
+    });
+    (address, certificate.pem())
+}
+
+#[tokio::test]
+async fn a_failure_has_its_reason() {
+    use ProbeFailure::*;
+
+    let site = serve_site().await;
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let closed = socket.local_addr().unwrap();
+    let tcp = site.replace("http", "tcp");
+    let dialog = |path| format!(r#"query_response: [{{send: "GET {path} HTTP/1.0\r\n\r"}}, {{expect: well}}]"#);
+
+    for (url, keys, want) in [
+        (format!("{site}/moved"), "fail_if_body_not_matches_regexp: [well]", None),
+        (format!("{site}/long"), "fail_if_body_not_matches_regexp: [well]", Some(UnexpectedResponse)),
+        (format!("{site}/moved"), "follow_redirects: false", Some(Status(303))),
+        (format!("{site}/busy"), "", Some(Status(503))),
+        (format!("{site}/busy"), "valid_status_codes: [503]", None),
+        (format!("{site}/loop"), "", Some(Redirects)),
+        (format!("{site}/hang"), "timeout: 50ms", Some(Timeout)),
+        (format!("http://{closed}"), "", Some(Refused)),
+        (format!("tcp://{closed}"), "", Some(Refused)),
+        (tcp.clone(), &dialog("/"), None),
+        (tcp.clone(), &dialog("/long"), Some(UnexpectedResponse)),
+        (site.replace("http", "tls"), "", Some(Handshake)),
+    ] {
+        assert_eq!(probe_once(&read_target(&url, keys)).await.1.err(), want, "{url} {keys}");
+    }
+}
+
+#[tokio::test]
+async fn the_expiry_is_known_also_for_a_rejected_certificate() {
+    let starttls = "query_response: [{expect: '^220 ', starttls: true}]";
+    for (scheme, greeting, keys) in [("https", "", ""), ("tls", "", ""), ("tcp", "220-a\r\n220 b\r\n", starttls)] {
+        for (year, expiry, name, want) in [
+            (2100, 4_102_444_800.0, "", None),
+            (2100, 4_102_444_800.0, "server_name: other", Some(ProbeFailure::WrongName)),
+            (2000, 946_684_800.0, "", Some(ProbeFailure::ExpiredCertificate)),
+        ] {
+            let (address, ca) = serve_tls(year, greeting).await;
+            let keys = format!("tls_config: {{ca: {ca:?}, {name}}}, {keys}");
+            let (values, result) = probe_once(&read_target(&format!("{scheme}://{address}"), &keys)).await;
+            assert_eq!((result.err(), values.get(CERTIFICATE_EXPIRY)), (want, Some(&expiry)), "{scheme}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn samples_go_to_the_tenant_until_the_target_is_removed() {
+    let agent = AgentFixture::start().await;
+    let url = serve_site().await + "/busy";
+    let mut pool = ProbePool::new(&agent.context);
+    pool.update(vec![read_target(&url, "interval: 50ms, timeout: 1m, tenant: shop, labels: {service_name: web}")]);
+    let wait_for_sample = async |name: &str, bits: u64| {
+        let is_wanted = |sample: &RecordedSample| sample.labels.metric_name() == name && sample.value.to_bits() == bits;
+        wait_for(name, || agent.server.samples().into_iter().find(is_wanted)).await
+    };
+
+    let failure = wait_for_sample("probe_failure_info", 1f64.to_bits()).await;
+    assert_eq!(failure.tenant, "shop");
+    assert_eq!(
+        ["instance", "service_name", "reason"].map(|name| failure.labels.value(name)),
+        [&url, "web", "status 503"]
+    );
+    assert!(agent.context.status.sources().iter().all(|source| source.last_error.is_none()));
+
+    pool.update(Vec::new());
+    wait_for_sample("probe_success", STALE_NAN_BITS).await;
+}
+
+#[test]
+fn mistakes_are_reported() {
+    for (job, want) in [
+        ("", "needs `targets`"),
+        ("targets: ['db:5432']", "tcp://HOST:PORT"),
+        ("targets: ['tcp://db']", "tcp://HOST:PORT"),
+        ("targets: ['http://me:secret@a']", "basic_auth"),
+        ("targets: ['http://a', 'http://a']", "twice"),
+        ("targets: ['http://a'], valid_status_codes: [7]", "100 to 599"),
+        ("targets: ['http://a'], labels: {a-b: c}", "name of a label"),
+        ("targets: ['http://a'], interval: 1h", "5m"),
+    ] {
+        let file = ConfigFile::parse("agent.yaml", &format!("probes: [{{{job}}}]"));
+        ListedProbes::read(&file.root().get("probes"));
+        let findings = format!("{:?}", file.finish());
+        assert!(findings.contains(want) && !findings.contains("secret"), "{job}: {findings}");
+    }
+}

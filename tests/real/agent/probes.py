@@ -1,0 +1,73 @@
+#!/usr/bin/env python3
+"""Debian's blackbox exporter and the agent probe the same servers, and must report the same values."""
+
+import json
+import re
+import subprocess
+import sys
+from pathlib import Path
+from urllib.parse import urlencode
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from agent.process import Agent
+from harness import Story, ask, free_ports, install, request, wait_for
+
+TENANT = {"X-Scope-OrgID": "shop"}
+
+
+def start_https(story: Story, port: int) -> Path:
+    """Returns the server's certificate, which expires in five days."""
+    certificate = story.folder / "tls.crt"
+    key = story.folder / "tls.key"
+    create = "openssl req -x509 -newkey rsa:2048 -nodes -days 5 -subj /CN=shop -addext subjectAltName=IP:127.0.0.1".split()
+    subprocess.run([*create, "-keyout", key, "-out", certificate], check=True, capture_output=True)
+    server = story.start("https", "openssl", "s_server", "-www", "-accept", f"127.0.0.1:{port}", "-cert", certificate, "-key", key)
+    story.ready(server, "the HTTPS server", lambda: "ACCEPT" in server.output())
+    return certificate
+
+
+def start_exporter(story: Story, port: int, tls: dict[str, str]) -> str:
+    http = {"prober": "http", "http": {"tls_config": tls}}
+    modules = {"http": http, "https": http, "tcp": {"prober": "tcp"}, "tls": {"prober": "tcp", "tcp": {"tls": True, "tls_config": tls}}}
+    config = story.write("blackbox.yml", json.dumps({"modules": modules}))
+    exporter = story.start("blackbox", "prometheus-blackbox-exporter", f"--config.file={config}", f"--web.listen-address=127.0.0.1:{port}")
+    url = f"http://127.0.0.1:{port}"
+    story.ready(exporter, "the exporter", lambda: request(url)[0] == 200)
+    return url
+
+
+def compare(story: Story, ouro: str, exporter: str, target: str) -> None:
+    query = {"query": f'{{instance="{target}", __name__!="probe_failure_info"}}'}
+    series = wait_for(target, lambda: ask(f"{ouro}/prometheus/api/v1/query", query, TENANT)["result"])
+    ours = {one["metric"]["__name__"]: float(one["value"][1]) for one in series}
+
+    scheme, _, address = target.partition("://")
+    parameters = urlencode({"module": scheme, "target": target if scheme.startswith("http") else address})
+    theirs = {name: float(value) for name, value in re.findall(r"(?m)^(\w+) (\S+)$", request(f"{exporter}/probe?{parameters}")[1])}
+    different = [name for name in ours if name not in theirs or (ours[name] != theirs[name] and not name.endswith("_seconds"))]
+    missing = {"probe_success", "probe_http_status_code", "probe_ssl_earliest_cert_expiry"} & theirs.keys() - ours.keys()
+    story.check(f"{target} has the same {len(ours)} metrics", not different and not missing, f"{ours} instead of {theirs}")
+
+
+def main() -> None:
+    with Story("agent_probes", __doc__) as story:
+        install({name: name for name in ("openssl", "prometheus-blackbox-exporter")})
+        https_port, exporter_port, closed_port = free_ports(3)
+        tls = {"ca_file": str(start_https(story, https_port))}
+        exporter = start_exporter(story, exporter_port, tls)
+        ouro = story.ouro().url
+
+        # Without a target, the exporter responds with 400.
+        targets = [f"{exporter}/-/healthy", f"{exporter}/probe"]
+        targets += [f"{scheme}://127.0.0.1:{port}" for port in (https_port, closed_port) for scheme in ("https", "tcp", "tls")]
+        probes = [{"targets": targets, "interval": "1s", "timeout": "30s", "tls_config": tls}]
+        Agent(story, "--config", story.write("agent.yaml", json.dumps({"address": ouro, "tenant": "shop", "probes": probes})))
+        for target in targets:
+            compare(story, ouro, exporter, target)
+        for sentence in ("fails: status 400", "fails: connection refused", "expires in 5 days"):
+            wait_for(f"Home to say {sentence!r}", lambda: sentence in request(f"{ouro}/api/v1/ouro/overview", headers=TENANT)[1])
+
+
+if __name__ == "__main__":
+    main()
