@@ -4,6 +4,7 @@
 //! - `dashboards` and `links` keep a tenant's dashboards and public links in the object store (`documents`).
 //! - `searches` keeps its saved searches there too, and `dismissals` the tiles that it has dismissed.
 //! - `error_marks` keeps the errors that it has resolved or ignores.
+//! - `health` judges a tenant for the rulers, and lists the verdicts of many tenants.
 //! - `public` shows the dashboard of a link to anyone who has its secret.
 //! - `usage` reports what tenants send and store, and what that costs.
 //! - `offboarding` lists and ends the credentials and links of a person who leaves.
@@ -14,6 +15,7 @@ mod dismissals;
 mod documents;
 mod error;
 mod error_marks;
+mod health;
 mod links;
 mod offboarding;
 mod operator;
@@ -26,6 +28,7 @@ mod usage;
 
 pub use dashboards::to_classic_dashboard;
 pub use documents::WriteLocks;
+pub use health::health_router;
 pub use operator::tenant_router;
 pub use request::WebBackends;
 pub use settings::WebSettings;
@@ -50,6 +53,7 @@ pub fn router(backends: WebBackends) -> Router {
 
     let api = RouteTable::new(backends.clone())
         .route("/api/v1/ouro/session", GET, session::describe_session)
+        .route("/api/v1/ouro/health", GET, health::listing::list_health)
         .route("/api/v1/ouro/dashboards", GET, dashboards::list_dashboards)
         .route("/api/v1/ouro/dashboards/{id}", GET, dashboards::read_dashboard)
         .route("/api/v1/ouro/dashboards/{id}", PUT, dashboards::save_dashboard)

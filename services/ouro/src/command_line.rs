@@ -1,9 +1,9 @@
 //! Parses the command line, and lists the commands in the help.
 
 use crate::args::{
-    BackupArgs, CatalogSubcommand, CertsSubcommand, CompactorSubcommand, DevArgs, GroupsSubcommand, InsightArgs,
-    InspectArgs, LabelsArgs, LoginArgs, MetricsArgs, PeopleSubcommand, QueryArgs, RestoreArgs, RunArgs, SalvageArgs,
-    ServeArgs, SessionsSubcommand, ShowArgs, TailArgs, TokensSubcommand, VerifyArgs,
+    BackupArgs, CatalogSubcommand, CertsSubcommand, CompactorSubcommand, DevArgs, GroupsSubcommand, HealthArgs,
+    InsightArgs, InspectArgs, LabelsArgs, LoginArgs, MetricsArgs, PeopleSubcommand, QueryArgs, RestoreArgs, RunArgs,
+    SalvageArgs, ServeArgs, SessionsSubcommand, ShowArgs, TailArgs, TokensSubcommand, VerifyArgs,
 };
 use crate::commands::cluster::{ConvertArgs, DrainArgs, PlanArgs, RecoverArgs, RolloutArgs};
 use crate::commands::rows::RulesSubcommand;
@@ -99,7 +99,7 @@ pub enum OuroCommand {
     /// Send lines from a file or standard input.
     Push(PushArgs),
     /// Show how each service is doing, and what that rests on.
-    Health(InsightArgs),
+    Health(HealthArgs),
     /// Count recent errors by service and message.
     Errors(InsightArgs),
     /// Show which log messages are new or unusual, and since when.

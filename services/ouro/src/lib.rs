@@ -29,7 +29,10 @@ pub fn run(args: OuroArgs) -> ExitCode {
         OuroCommand::Query(query) => run_command(rows::run_query(query)),
         OuroCommand::Changed(changed) => run_command(rows::show_changes(changed)),
         OuroCommand::Errors(errors) => run_command(rows::show_errors(errors)),
-        OuroCommand::Health(health) => run_command(rows::show_health(health)),
+        OuroCommand::Health(health) if health.has_several_tenants() => {
+            run_command(rows::show_health_of_tenants(health))
+        }
+        OuroCommand::Health(health) => run_command(rows::show_health(health.insight)),
         OuroCommand::Labels(labels) => run_command(rows::show_labels(labels)),
         OuroCommand::Metrics(metrics) => run_command(rows::show_metrics(metrics)),
         OuroCommand::Import(import) => run_command(client::import_rows(*import)),

@@ -39,6 +39,8 @@ pub struct QueryOptions {
     pub require_complete: bool,
     /// Answer even so if the catalog has a gap. It lasts until an operator acts, and may concern every tenant.
     pub allows_gaps: bool,
+    /// Fail if a shard has no leader, even if the answer may lack damaged objects.
+    pub needs_heads: bool,
     /// A timeout shorter than the tenant's limit.
     pub timeout: Option<Duration>,
     /// Do not evaluate again without an unreadable object, because output was already sent.
@@ -96,7 +98,13 @@ impl QueryExecutor {
         let deadline = QueryDeadline::new(timeout);
         let partials: Vec<Arc<PartialResponse>> = admitted
             .iter()
-            .map(|_| Arc::new(PartialResponse::new(options.require_complete).allow_gaps(options.allows_gaps)))
+            .map(|_| {
+                Arc::new(
+                    PartialResponse::new(options.require_complete)
+                        .allow_gaps(options.allows_gaps)
+                        .need_heads(options.needs_heads),
+                )
+            })
             .collect();
         let context = Arc::new(self.new_context(&admitted, &partials, limits, &deadline));
         let holder = permit_holder(&admitted);

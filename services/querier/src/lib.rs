@@ -54,8 +54,10 @@ mod tail;
 mod tests;
 mod trace_rows;
 
-pub use api::insight_api::{MarkedErrors, insight_router};
+pub use api::insight_api::insight_router;
+pub use api::insight_api::reader::MarkedErrors;
 pub use api::{router, ruler_router};
 pub use error::QueryError;
+pub use execution::request_scope::run_in_scope;
 pub use querier::Querier;
 pub use settings::QuerierSettings;

@@ -292,6 +292,7 @@ def documents() -> Iterator[WorstRequest]:
     yield WorstRequest("all documents", "GET", under("/api/v1/ouro/", "links dashboards dashboards/{id}"), is_ordinary=True)
     for method in ("GET", "DELETE"):
         yield WorstRequest("a search of all links", method, ["/api/v1/ouro/people/{id}/creations"], is_ordinary=True)
+    yield WorstRequest("the health of all tenants", "GET", ["/api/v1/ouro/health"], {"all": "true"}, is_ordinary=True)
     reports = under("/api/v1/ouro/", "usage usage/applications")
     yield WorstRequest("a long report", "GET", reports, {"from": time.strftime("%F", time.gmtime(time.time() - 3e7))})
     token = fill(b'{"name":"t","rights":["read"],"tenants":[', b'"hostile",', b'"hostile"]}', 256 << 10)
@@ -348,6 +349,11 @@ def alerting(inhibitions: int) -> Iterator[WorstRequest]:
     yield send("many routes", "POST", ["/api/v1/alerts"], {"alertmanager_config": json.dumps(config), "template_files": templates})
     yield send("many routes", "GET", ["/api/v1/alerts/config"])
     yield send("many routes", "POST", ["/api/v1/alerts/test"], {"receiver": "r", "config": config})
+    subscriptions = "/api/v1/alerts/subscriptions"
+    changes = [subscriptions, *under(subscriptions, "/{id}/switch /{id}/confirm")]
+    yield send("a long name", "POST", changes, {"application": "x" * 1_000_000}, "limit")
+    yield send("many routes", "GET", [subscriptions])
+    yield send("no such subscription", "DELETE", [subscriptions + "/{id}"], refusal="no subscription")
     api = "/alertmanager/api/v2/"
     times = {"startsAt": time.strftime("%FT%TZ", time.gmtime()), "endsAt": time.strftime("%FT%TZ", time.gmtime(time.time() + 3600))}
     silence = {"matchers": [{"name": "a", "value": "[ab]*b[ab]{14}", "isRegex": True, "isEqual": False}], "createdBy": "x",

@@ -24,7 +24,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     (EVERYONE, "/auth/", "page.js page.css link login callback handover logout"),
     (EVERYONE, "/auth/", "token invitation invitation/accept github github/callback"),
     (VALID_CREDENTIALS, "/api/v1/ouro/", "people people/{id} people/{id}/creations"),
-    (VALID_CREDENTIALS, "/api/v1/ouro/", "whoami tokens tokens/{id} session usage"),
+    (VALID_CREDENTIALS, "/api/v1/ouro/", "whoami tokens tokens/{id} session usage health"),
     (VALID_CREDENTIALS, "/loki/api/v1/", "format_query status/buildinfo"),
     (VALID_CREDENTIALS, "/prometheus/api/v1/", "format_query parse_query status/buildinfo"),
     ("writer admin", "", "/loki/api/v1/push /api/prom/push /ingest/lines"),
@@ -68,6 +68,8 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("reader admin", "/api/v1/ouro/dashboards/{id}/", "versions versions/{number}"),
     (EDITABLE, "/api/", "dashboards/db dashboards/uid/{uid} search"),
     ("manager admin", "", "/api/v1/alerts /api/v1/alerts/config /api/v1/alerts/test"),
+    (EDITABLE, "", "/api/v1/alerts/subscriptions"),
+    ("editor manager admin", "/api/v1/alerts/subscriptions/", "{id} {id}/switch {id}/confirm"),
     ("monitor admin", "", "/metrics"),
     ("admin", "", "/config /flush /snapshot /catalog /catalog/adopt /ring /ring/drain/{member} /ring/recover"),
     ("reader admin", "/api/v1/ouro/", "usage/applications traces/operations"),
@@ -78,7 +80,9 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("admin", "/api/v1/ouro/", "sessions sessions/{id} groups groups/{name}"),
 ];
 /// Served only on the port for members.
-const MEMBER_ROUTES: [&str; 8] = [
+const MEMBER_ROUTES: [&str; 10] = [
+    "/health/tenants",
+    "/health/verdicts",
     "/ruler/groups",
     "/ruler/alerts",
     "/ruler/encryption-key",

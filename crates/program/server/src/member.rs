@@ -155,7 +155,7 @@ impl MemberServer {
         let store = BucketGuard::for_member(store, joining.mesh(), node).store();
         let gate = starter.start_gate(Arc::default())?;
         let querier = starter.start_querier(Some(joining.mesh().clone()), &store);
-        let for_rulers = gate.protect_internal(querier::ruler_router(querier.clone()));
+        let for_rulers = gate.protect_internal(starter.query_routes_for_rulers(&querier, &store, &gate));
         let mesh = joining.serve(querier.peer_services(), for_rulers, node);
 
         let directory = &starter.directory;
@@ -166,7 +166,7 @@ impl MemberServer {
             .start_user_api(&querier, &store, &gate)
             .merge(ingester::drain_router(mesh.clone(), directory.clone()))
             .merge(operator_routes::refuse_tenants(for_operators, settings.access.mode))
-            .merge(ruler::proxy_router(mesh.clone()))
+            .merge(ruler::proxy_router(mesh.clone(), gate.clone()))
             .merge(access::accounts::refusal_router(gate.clone(), Some(mesh.clone())));
         let measured = querier.clone();
         let write_metrics = with_store_metrics(store, move |out| measured.write_metrics(out));
@@ -191,7 +191,7 @@ impl MemberServer {
     async fn start_ruler(&self) -> anyhow::Result<StartedMember> {
         let (joining, starter) = self.join().await?;
         let gate = starter.start_gate(Arc::default())?;
-        let ruler = starter.start_ruler(RulerBackend::Cluster(joining.mesh().clone()))?;
+        let ruler = starter.start_ruler(RulerBackend::Cluster(joining.mesh().clone()), &gate)?;
 
         let routes = ruler::router(ruler.clone());
         let measured = ruler.clone();

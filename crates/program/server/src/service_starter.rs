@@ -54,15 +54,24 @@ impl ServiceStarter<'_> {
             node.spawn_until_stop("usage by application", recording);
         }
 
-        let backends = web::api::WebBackends {
-            settings: settings.web.clone(),
+        let backends = self.web_backends(querier, store, gate);
+        querier::router(querier.clone()).merge(web::api::router(backends)).merge(access::accounts::router(gate.clone()))
+    }
+
+    /// Returns the routes by which rulers query and have applications judged.
+    pub fn query_routes_for_rulers(&self, querier: &Querier, store: &ObjectStorage, gate: &Arc<AccessGate>) -> Router {
+        querier::ruler_router(querier.clone()).merge(web::api::health_router(self.web_backends(querier, store, gate)))
+    }
+
+    fn web_backends(&self, querier: &Querier, store: &ObjectStorage, gate: &Arc<AccessGate>) -> web::api::WebBackends {
+        web::api::WebBackends {
+            settings: self.settings.web.clone(),
             querier: querier.clone(),
             store: store.clone(),
             gate: gate.clone(),
-            is_exposed: settings.is_open_to_network(),
+            is_exposed: self.settings.is_open_to_network(),
             write_locks: web::api::WriteLocks::default(),
-        };
-        querier::router(querier.clone()).merge(web::api::router(backends)).merge(access::accounts::router(gate.clone()))
+        }
     }
 
     /// [`crate::fallback::spawn_compactor`] runs it.
@@ -74,8 +83,8 @@ impl ServiceStarter<'_> {
         Compactor::new(own, signals, directory.clone(), scratch, limits.clone(), node.compute().clone())
     }
 
-    pub fn start_ruler(&self, backend: RulerBackend) -> anyhow::Result<Ruler> {
+    pub fn start_ruler(&self, backend: RulerBackend, gate: &Arc<AccessGate>) -> anyhow::Result<Ruler> {
         let ServiceStarter { settings, node, directory, limits } = self;
-        Ok(Ruler::open(&settings.ruler, backend, directory.control_link(), limits.clone(), node)?)
+        Ok(Ruler::open(&settings.ruler, backend, directory.control_link(), limits.clone(), gate.clone(), node)?)
     }
 }

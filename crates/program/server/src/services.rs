@@ -48,9 +48,9 @@ impl ServiceRoles {
         querier.read_heads_directly(ingester.head_parts());
         let compactor = starter.create_compactor(&store);
         fallback::spawn_compactor(compactor.clone(), node);
-        let for_ruler =
-            distributor::in_process_router(distributor.clone()).merge(querier::ruler_router(querier.clone()));
-        let ruler = starter.start_ruler(RulerBackend::InProcess(gate.protect_internal(for_ruler)))?;
+        let for_ruler = distributor::in_process_router(distributor.clone())
+            .merge(starter.query_routes_for_rulers(&querier, &store, &gate));
+        let ruler = starter.start_ruler(RulerBackend::InProcess(gate.protect_internal(for_ruler)), &gate)?;
 
         let routes = distributor::router(distributor.clone())
             .merge(starter.start_user_api(&querier, &store, &gate))

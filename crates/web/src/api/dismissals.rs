@@ -47,7 +47,7 @@ pub async fn change_dismissal(request: WebRequest, json: Bytes) -> Result<Status
     Ok(StatusCode::NO_CONTENT)
 }
 
-async fn read_dismissals(documents: &TenantDocuments) -> Result<DismissalTimes, WebError> {
+pub async fn read_dismissals(documents: &TenantDocuments) -> Result<DismissalTimes, WebError> {
     documents.read(DOCUMENT_ID).await?.map_or_else(|| Ok(DismissalTimes::new()), |json| decode(&json))
 }
 

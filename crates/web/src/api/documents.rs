@@ -17,7 +17,7 @@ use tokio::sync::Semaphore;
 /// A listing reads all documents.
 const MAX_DOCUMENTS: usize = 200;
 const MAX_TOTAL_BYTES: u64 = 32 << 20;
-const MAX_CONCURRENT_READS: usize = 8;
+pub const MAX_CONCURRENT_READS: usize = 8;
 /// A listing reads fewer documents at once if they are large.
 const MAX_READING_BYTES: u64 = 2 << 20;
 const MAX_ID_BYTES: usize = 64;

@@ -23,6 +23,8 @@ pub enum WebError {
     Store(#[from] objects::ObjectStorageError),
     #[error("the server is stopping; try again")]
     Stopping,
+    #[error("no answer in time; try again")]
+    Late,
     #[error(transparent)]
     Memory(#[from] model::MemoryError),
     #[error(transparent)]
@@ -45,6 +47,7 @@ impl IntoResponse for WebError {
                 Reason::Unavailable
             }
             WebError::Stopping | WebError::Busy => Reason::Unavailable,
+            WebError::Late => Reason::Timeout,
             WebError::Memory(error) => error.reason(),
             WebError::Access(error) => error.reason(),
             WebError::Tenancy(error) => error.reason(),

@@ -1,6 +1,6 @@
 //! The errors that a tenant has marked as resolved or ignored.
 
-use crate::api::documents::{TenantDocuments, decode};
+use crate::api::documents::{MAX_CONCURRENT_READS, TenantDocuments, decode};
 use crate::api::error::WebError;
 use crate::api::request::{WebBackends, WebRequest};
 use axum::body::Bytes;
@@ -10,12 +10,14 @@ use axum::middleware::Next;
 use axum::response::Response;
 use axum::{Json, Router};
 use control::catalog::object_name::DISMISSAL_FOLDER;
+use futures::{StreamExt, TryStreamExt, stream};
 use insights::ErrorMark;
 use model::clock::unix_millis;
 use querier::MarkedErrors;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
+use tenancy::{ReadAccess, TenantAccess};
 
 /// All marks of a tenant are one document, beside its dismissals.
 const DOCUMENT_ID: &str = "errors";
@@ -27,7 +29,7 @@ const MAX_MARK_BYTES: usize = 2048;
 /// Home must answer while the bucket hangs.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub struct MarkDocument {
     /// Oldest first.
     marks: Vec<ErrorMark>,
@@ -52,7 +54,7 @@ enum ErrorStatus {
 }
 
 pub async fn list_marks(request: WebRequest) -> Result<Json<MarkDocument>, WebError> {
-    Ok(Json(read_marks(&request, &request.readable_documents(DISMISSAL_FOLDER)?).await?))
+    Ok(Json(MarkDocument { marks: read_marks(&request, &request.readable_documents(DISMISSAL_FOLDER)?).await? }))
 }
 
 pub async fn change_mark(request: WebRequest, json: Bytes) -> Result<StatusCode, WebError> {
@@ -61,13 +63,13 @@ pub async fn change_mark(request: WebRequest, json: Bytes) -> Result<StatusCode,
     let turn = request.backends.write_locks.for_folder(format!("{DISMISSAL_FOLDER} of {}", documents.tenant));
     let _turn = turn.lock().await;
 
-    let mut document = read_marks(&request, &documents).await?;
+    let mut document = MarkDocument { marks: read_marks(&request, &documents).await? };
     apply_change(&mut document.marks, change, unix_millis() / 1000)?;
     documents.write_within_quota(DOCUMENT_ID, serde_json::to_vec(&document)?.into()).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Passes the marks to the querier's routes. A request that does not read exactly one tenant gets none.
+/// Passes the marks of a request's tenants to the querier's routes.
 pub fn with_marks(routes: Router, backends: Arc<WebBackends>) -> Router {
     http_server::wrap_routes(routes, move |request, next| attach_marks(backends.clone(), request, next))
 }
@@ -76,22 +78,33 @@ async fn attach_marks(backends: Arc<WebBackends>, request: Request, next: Next) 
     let (mut parts, body) = request.into_parts();
     if MARKED_ROUTES.iter().any(|route| parts.uri.path().ends_with(route))
         && let Ok(request) = WebRequest::from_request_parts(&mut parts.clone(), &backends).await
-        && let Ok(documents) = request.readable_documents(DISMISSAL_FOLDER)
+        && let Ok(admitted) = tenancy::admit_reads(backends.gate.store.limits(), &request.caller)
     {
-        let mut marked = MarkedErrors::default();
-        match tokio::time::timeout(READ_TIMEOUT, read_marks(&request, &documents)).await {
-            Ok(Ok(document)) => marked.marks = document.marks,
-            _ => marked.warning = Some("resolved and ignored errors count too: their marks cannot be read now".into()),
-        }
-        parts.extensions.insert(marked);
+        parts.extensions.insert(read_marks_of_tenants(&request, &admitted).await);
     }
     next.run(Request::from_parts(parts, body)).await
 }
 
-async fn read_marks(request: &WebRequest, documents: &TenantDocuments) -> Result<MarkDocument, WebError> {
-    let Some(json) = documents.read(DOCUMENT_ID).await? else { return Ok(MarkDocument::default()) };
+async fn read_marks_of_tenants(request: &WebRequest, admitted: &[TenantAccess<ReadAccess>]) -> MarkedErrors {
+    let mut reads = Vec::new();
+    for one in admitted {
+        let documents = TenantDocuments::new(&request.backends.store, DISMISSAL_FOLDER, one.tenant());
+        reads.push(async move { read_marks(request, &documents).await.map(|marks| (documents.tenant, marks)) });
+    }
+    let reading = stream::iter(reads).buffer_unordered(MAX_CONCURRENT_READS).try_collect();
+    match tokio::time::timeout(READ_TIMEOUT, reading).await {
+        Ok(Ok(marks)) => MarkedErrors { marks, warning: None },
+        _ => MarkedErrors {
+            warning: Some("resolved and ignored errors count too: their marks cannot be read now".into()),
+            ..MarkedErrors::default()
+        },
+    }
+}
+
+pub async fn read_marks(request: &WebRequest, documents: &TenantDocuments) -> Result<Vec<ErrorMark>, WebError> {
+    let Some(json) = documents.read(DOCUMENT_ID).await? else { return Ok(Vec::new()) };
     request.memory.charge(2 * json.len() as u64)?;
-    decode(&json)
+    Ok(decode::<MarkDocument>(&json)?.marks)
 }
 
 /// The oldest mark that has ended makes room.

@@ -9,8 +9,9 @@ use axum::http::request::Parts;
 use model::{CompactCollect, MemoryPool, QueryMemory, TenantId};
 use objects::ObjectStorage;
 use querier::Querier;
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use tenancy::{AccessGrants, RequestCaller, TenantRight};
+use tenancy::{AccessGrants, ReadAccess, RequestCaller, TenantAccess, TenantRight};
 
 pub struct WebBackends {
     pub settings: WebSettings,
@@ -52,12 +53,27 @@ impl WebRequest {
         Ok(AccessGrants { admin, tenants, ..AccessGrants::default() })
     }
 
+    pub async fn list_readable_tenants(&self) -> Result<BTreeSet<TenantId>, WebError> {
+        let grants = self.grants()?;
+        let mut tenants: BTreeSet<TenantId> = grants.tenants.keys().cloned().compact_collect();
+        if grants.allows_everywhere(TenantRight::Read) {
+            tenants.extend(self.backends.querier.list_tenants().await);
+            tenants.insert(TenantId::ouro());
+        }
+        tenants.retain(|tenant| grants.allows(tenant, TenantRight::Read));
+        Ok(tenants)
+    }
+
     /// Admits a read of `what`, which is for one tenant.
-    pub fn readable_tenant(&self, what: &str) -> Result<TenantId, WebError> {
+    pub fn admit_one_read(&self, what: &str) -> Result<TenantAccess<ReadAccess>, WebError> {
         match &*tenancy::admit_reads(self.backends.gate.store.limits(), &self.caller)? {
-            [only] => Ok(only.tenant().clone()),
+            [only] => Ok(only.clone()),
             _ => Err(WebError::Invalid(format!("{what} belong to one tenant, so X-Scope-OrgID must name one"))),
         }
+    }
+
+    pub fn readable_tenant(&self, what: &str) -> Result<TenantId, WebError> {
+        Ok(self.admit_one_read(what)?.tenant().clone())
     }
 
     pub fn readable_documents(&self, folder: &'static str) -> Result<TenantDocuments, WebError> {

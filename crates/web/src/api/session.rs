@@ -3,21 +3,14 @@
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
 use axum::Json;
-use model::{CompactCollect, TenantId};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
 use tenancy::TenantRight;
 
 pub async fn describe_session(request: WebRequest) -> Result<Json<Value>, WebError> {
     let WebRequest { backends, caller, .. } = &request;
     let settings = &backends.settings;
     let grants = request.grants()?;
-    let mut tenants: BTreeSet<TenantId> = grants.tenants.keys().cloned().compact_collect();
-    if grants.allows_everywhere(TenantRight::Read) {
-        tenants.extend(backends.querier.list_tenants().await);
-        tenants.insert(TenantId::ouro());
-    }
-    tenants.retain(|tenant| grants.allows(tenant, TenantRight::Read));
+    let tenants = request.list_readable_tenants().await?;
 
     let describe = |tenant| {
         json!({

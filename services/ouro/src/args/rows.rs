@@ -33,6 +33,21 @@ pub struct InsightArgs {
 }
 
 #[derive(Debug, clap::Args)]
+pub struct HealthArgs {
+    #[command(flatten)]
+    pub insight: InsightArgs,
+    /// Show the services of all tenants that you may read, the worst first.
+    #[arg(long, conflicts_with = "tenant")]
+    pub all_tenants: bool,
+}
+
+impl HealthArgs {
+    pub fn has_several_tenants(&self) -> bool {
+        self.all_tenants || self.insight.look.server.tenant.as_ref().is_some_and(|names| names.contains('|'))
+    }
+}
+
+#[derive(Debug, clap::Args)]
 pub struct LabelsArgs {
     /// Show all values of this label.
     pub name: Option<String>,

@@ -12,6 +12,7 @@ mod result_table;
 mod rules;
 mod search_progress;
 mod tail;
+mod tenant_health;
 mod trace_tree;
 mod traces;
 
@@ -22,3 +23,4 @@ pub use query::run_query;
 pub use refusals::show_refusals;
 pub use rules::{RulesSubcommand, run_rules_command};
 pub use tail::tail_lines;
+pub use tenant_health::show_health_of_tenants;

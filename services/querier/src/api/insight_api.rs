@@ -1,42 +1,35 @@
 //! The routes behind the home page, "What changed?" and the query editor. proto/openapi describes them.
 
+mod error_history;
 mod field_samples;
+pub mod reader;
+mod statuses;
 mod trace_operations;
 
 use crate::api::api_request::ApiRequest;
-use crate::api::loki::request::{LokiRequest, check_query_range, failure, parse_logql, parse_selector, query_options};
+use crate::api::loki::request::{LokiRequest, check_query_range, failure, parse_logql, parse_selector};
 use crate::api::loki_json::json_response;
-use crate::api::request_metrics::{MeasuredApplications, measure_figures, measure_history, measure_processes};
+use crate::api::request_metrics::{MeasuredApplications, measure_figures};
 use crate::api::request_params::parse_loki_time;
 use crate::api::tempo::response::json_bytes;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use crate::execution::{QueryOptions, request_scope};
-use crate::log_rows::summaries::summarize_logs;
-use crate::log_rows::summary_request::{SummaryRequest, judged_second};
+use crate::log_rows::summary_request::SummaryRequest;
 use crate::querier::Querier;
-use crate::rows::signal_reader::SignalReader;
 use axum::{Extension, Router};
-use eval::source::LogDirection;
 use http_server::{GET, RouteTable, wrap_routes};
-use insights::{
-    ActiveMarks, ApplicationFinding, ErrorMark, HABIT_SECONDS, HealthInput, HealthVerdict, InsightInput, LogSummary,
-    MutedFailures, SecondsInterval,
-};
-use logql::ast::{LogExpr, LogqlExpr};
-use model::{CompactSort, Labels, LogPage, Matcher, Reason, TimeRange};
+use insights::{ApplicationFinding, HABIT_SECONDS, InsightInput, OverviewReport, SecondsInterval};
+use logql::ast::LogqlExpr;
+use model::{Matcher, Reason, TimeRange};
+use reader::{InsightReader, MarkedErrors, read_event};
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 
 /// A pattern is new if it has no line for this long before the selection.
 const HISTORY_SECONDS: i64 = 24 * 3600;
-/// The lines of a stack trace are looked for within this time and number of lines on either side.
-const EVENT_SPAN_NS: i64 = 1_000_000_000;
-const MAX_EVENT_LINES: usize = 500;
 const MAX_WEEKLY_SECONDS: i64 = 6 * 86_400;
-const MAX_EVENT_READS: usize = 20;
 const DEFAULT_ERRORS: usize = 20;
 const MAX_ERRORS: u32 = 5000;
 
@@ -44,21 +37,6 @@ struct InsightRequest {
     request: LokiRequest,
     settings_url: Arc<str>,
     marked: MarkedErrors,
-}
-
-/// The tenant's marks, which a layer around [`insight_router`] adds to the extensions of a request.
-#[derive(Clone, Default)]
-pub struct MarkedErrors {
-    pub marks: Vec<ErrorMark>,
-    /// Says why marks are missing.
-    pub warning: Option<String>,
-}
-
-/// Summaries, and the second since which they have all selected lines.
-struct SummarizedLogs {
-    summaries: Vec<Arc<LogSummary>>,
-    complete_since: i64,
-    muted: MutedFailures,
 }
 
 type InsightHandler = fn(&InsightRequest, &QueryContext) -> Result<Value, QueryError>;
@@ -74,8 +52,16 @@ pub fn insight_router(querier: Querier, settings_url: &str) -> Router {
             answer.map_or_else(|error| failure(&error), json_response)
         }
     };
+    let overview = {
+        let settings_url: Arc<str> = settings_url.into();
+        async move |marked: Option<Extension<MarkedErrors>>, request: ApiRequest| {
+            let insight =
+                InsightRequest { request: request.into(), settings_url, marked: marked.unwrap_or_default().0 };
+            report_overview(Arc::new(insight)).await.map_or_else(|error| failure(&error), json_response)
+        }
+    };
     let routes = RouteTable::new(querier)
-        .route("/api/v1/ouro/overview", GET, endpoint(InsightRequest::overview))
+        .route("/api/v1/ouro/overview", GET, overview)
         .route("/api/v1/ouro/errors", GET, endpoint(InsightRequest::errors))
         .route("/api/v1/ouro/changes", GET, endpoint(InsightRequest::changes))
         .route("/api/v1/ouro/changes/fields", GET, endpoint(InsightRequest::field_changes))
@@ -98,22 +84,36 @@ async fn run_handler(insight: Arc<InsightRequest>, handler: InsightHandler) -> R
     Ok(answer.to_string())
 }
 
+/// Judges each tenant alone, so that applications of the same name are not added up.
+async fn report_overview(insight: Arc<InsightRequest>) -> Result<String, QueryError> {
+    let mut overviews = Vec::new();
+    for admitted in insight.request.admit_tenants()? {
+        let tenant = admitted.tenant().clone();
+        let shared = insight.clone();
+        let work = Arc::new(move |context: &QueryContext| shared.overview(context));
+        let executor = insight.request.querier.executor();
+        let (mut overview, missing_rows) = executor.run_query(vec![admitted], QueryOptions::default(), work).await?;
+        overview.warnings.extend(missing_rows);
+        overviews.push((tenant, overview));
+    }
+
+    let mut joint = insights::join_overviews(overviews);
+    joint.warnings.extend(insight.marked.warning.clone());
+    Ok(json!(joint).to_string())
+}
+
 impl InsightRequest {
-    fn overview(&self, context: &QueryContext) -> Result<Value, QueryError> {
-        let interval = self.interval(context)?;
+    fn overview(&self, context: &QueryContext) -> Result<OverviewReport, QueryError> {
+        let reader = self.reader(context)?;
         let matchers = self.matchers()?;
-        let logs =
-            self.summarize(context, &SummaryRequest::for_overview(&matchers, interval, interval.end - HABIT_SECONDS))?;
         let mut measured = MeasuredApplications::new();
-        let mut warnings = Vec::new();
-        if let Err(error) = measure_figures(context, interval, &mut measured) {
-            warnings.push(format!("metrics of requests are missing: {error}"));
+        let figures = measure_figures(context, reader.interval, &mut measured);
+        let mut overview = reader.build_overview(&matchers, measured)?;
+        if let Err(error) = figures {
+            overview.warnings.push(format!("metrics of requests are missing: {error}"));
         }
-        let verdicts = judge(context, &logs, &matchers, interval, &mut measured, &mut warnings);
-        let build = |input: &InsightInput<'_>| insights::build_overview(input, interval, &measured, verdicts);
-        let mut overview = self.with_input(context, &logs, &matchers, interval.start, build)?;
-        overview.warnings.extend(warnings);
-        charged_json(context, overview)
+        context.reserve_answer(2 * json_bytes(&overview)?)?;
+        Ok(overview)
     }
 
     fn trace_operations(&self, context: &QueryContext) -> Result<Value, QueryError> {
@@ -124,28 +124,34 @@ impl InsightRequest {
     }
 
     fn errors(&self, context: &QueryContext) -> Result<Value, QueryError> {
-        let interval = self.interval(context)?;
+        let reader = self.reader(context)?;
+        let interval = reader.interval;
         let matchers = self.matchers()?;
         let limit = self.request.parse_count("limit", DEFAULT_ERRORS, MAX_ERRORS)?;
-        let logs = self.summarize(context, &SummaryRequest::for_overview(&matchers, interval, interval.start))?;
+        let params = &self.request.params;
+        if params.get("history") == Some("true") {
+            let report = error_history::report_history(&reader, &matchers, limit, params.get("title"))?;
+            return charged_json(context, report);
+        }
+
+        let logs = reader.summarize(&SummaryRequest::for_overview(&matchers, interval, interval.start))?;
         let list = |input: &InsightInput<'_>| insights::list_errors(input, interval, limit);
-        charged_json(context, self.with_input(context, &logs, &matchers, interval.start, list)?)
+        charged_json(context, reader.with_input(&logs, &matchers, interval.start, list)?)
     }
 
     fn changes(&self, context: &QueryContext) -> Result<Value, QueryError> {
-        let interval = self.interval(context)?;
+        let reader = self.reader(context)?;
+        let interval = reader.interval;
         let matchers = self.matchers()?;
         let wants_last_week = self.wants_last_week(interval)?;
         let compared = insights::compared_interval(interval);
         let history_start = compared.start.min(interval.start - HISTORY_SECONDS);
-        let logs = self.summarize(
-            context,
-            &SummaryRequest::new(&matchers, compared, history_start, interval.end - HABIT_SECONDS),
-        )?;
+        let logs =
+            reader.summarize(&SummaryRequest::new(&matchers, compared, history_start, interval.end - HABIT_SECONDS))?;
         let mut warnings = Vec::new();
-        let verdicts = judge(context, &logs, &matchers, interval, &mut MeasuredApplications::new(), &mut warnings);
+        let verdicts = reader.judge(&logs, &matchers, &mut MeasuredApplications::new(), &mut warnings)?;
         let findings = ApplicationFinding::list(verdicts);
-        let mut report = self.with_input(context, &logs, &matchers, history_start, |input| {
+        let mut report = reader.with_input(&logs, &matchers, history_start, |input| {
             let selection = match self.request.params.get("find") {
                 Some("true") => insights::find_trouble(input, interval, &findings).unwrap_or(interval),
                 _ => interval,
@@ -155,7 +161,7 @@ impl InsightRequest {
             }
             let baseline = insights::week_earlier(selection);
             let earlier =
-                self.summarize(context, &SummaryRequest::new(&matchers, baseline, baseline.start, baseline.start))?;
+                reader.summarize(&SummaryRequest::new(&matchers, baseline, baseline.start, baseline.start))?;
             Ok::<_, QueryError>(insights::compare_with_last_week(input, &earlier.summaries, selection))
         })??;
         report.findings = findings;
@@ -186,6 +192,11 @@ impl InsightRequest {
         Ok(json!(logql::completion::complete(self.request.params.get("query").unwrap_or_default())))
     }
 
+    fn reader<'a>(&'a self, context: &'a QueryContext) -> Result<InsightReader<'a>, QueryError> {
+        let InsightRequest { marked, settings_url, .. } = self;
+        Ok(InsightReader { context, interval: self.interval(context)?, marked, settings_url, needs_metrics: false })
+    }
+
     fn interval(&self, context: &QueryContext) -> Result<SecondsInterval, QueryError> {
         let (start, end) = self.request.time_range()?;
         check_query_range(&context.limits, start, end)?;
@@ -197,122 +208,10 @@ impl InsightRequest {
         let query = self.request.params.get("query").map(parse_logql).transpose()?;
         Ok(query.as_ref().and_then(LogqlExpr::first_selector).unwrap_or_default().to_vec())
     }
-
-    fn summarize(&self, context: &QueryContext, request: &SummaryRequest) -> Result<SummarizedLogs, QueryError> {
-        let mut logs = SummarizedLogs {
-            summaries: Vec::new(),
-            complete_since: request.history_start,
-            muted: MutedFailures::default(),
-        };
-        let range = request.minutes_since(request.history_start);
-        let found = context
-            .logs
-            .map_tenants(range, |reader| summarize_logs(reader.rows(), request, &*context.spare_threads))?;
-        for (summaries, since) in found {
-            logs.summaries.extend(summaries);
-            logs.complete_since = logs.complete_since.max(since);
-        }
-
-        let marks = ActiveMarks::new(&self.marked.marks, self.interval(context)?.end);
-        for summary in &mut logs.summaries {
-            context.budget.check()?;
-            if let Some(marked) = marks.apply(summary, &mut logs.muted) {
-                context.budget.hold(marked.memory_bytes().saturating_sub(summary.memory_bytes()))?;
-                *summary = Arc::new(marked);
-            }
-        }
-        Ok(logs)
-    }
-
-    /// Calls `answer` with the summaries that have lines since the Unix second `since`.
-    fn with_input<T>(
-        &self,
-        context: &QueryContext,
-        logs: &SummarizedLogs,
-        matchers: &[Matcher],
-        since: i64,
-        answer: impl FnOnce(&InsightInput<'_>) -> T,
-    ) -> Result<T, QueryError> {
-        let since_ns = SecondsInterval { start: since, end: since }.aligned(60).nanoseconds().min;
-        let summaries: Vec<_> =
-            logs.summaries.iter().filter(|summary| summary.times().max >= since_ns).cloned().collect();
-
-        // Without its traceback, an error only lacks the explanation.
-        let reads_left = Cell::new(MAX_EVENT_READS);
-        let read_event = &|stream: &Labels, time_ns, title: &str| {
-            reads_left.set(reads_left.get().checked_sub(1)?);
-            read_event(
-                context,
-                stream.iter().map(|(name, value)| Matcher::equal(name, value)).collect(),
-                time_ns,
-                title,
-            )
-            .ok()?
-        };
-
-        let refusal = OnceCell::new();
-        let reserve = &|bytes| {
-            if let Err(error) = context.budget.check().and_then(|()| context.budget.hold(bytes)) {
-                refusal.get_or_init(|| error);
-            }
-            refusal.get().is_none()
-        };
-
-        let report = answer(&InsightInput {
-            summaries: &summaries,
-            complete_since: logs.complete_since.max(since),
-            matchers,
-            settings_url: &self.settings_url,
-            read_event,
-            reserve,
-        });
-        refusal.into_inner().map_or(Ok(report), Err)
-    }
 }
 
 /// Charges the tree of a report and its text before either exists.
 fn charged_json(context: &QueryContext, report: impl Serialize) -> Result<Value, QueryError> {
     context.reserve_answer(2 * json_bytes(&report)?)?;
     Ok(json!(report))
-}
-
-fn judge(
-    context: &QueryContext,
-    logs: &SummarizedLogs,
-    matchers: &[Matcher],
-    interval: SecondsInterval,
-    measured: &mut MeasuredApplications,
-    warnings: &mut Vec<String>,
-) -> Vec<HealthVerdict> {
-    let now = judged_second(interval);
-    if let Err(error) = measure_history(context, now, measured) {
-        warnings.push(format!("health is judged without metrics: {error}"));
-    }
-    logs.muted.excuse(measured);
-    let processes = &measure_processes(context, now).unwrap_or_else(|error| {
-        warnings.push(format!("health is judged without targets and containers: {error}"));
-        Vec::new()
-    });
-    insights::judge_applications(&HealthInput { summaries: &logs.summaries, matchers, measured, processes, now })
-}
-
-fn read_event(
-    context: &QueryContext,
-    matchers: Vec<Matcher>,
-    time_ns: i64,
-    title: &str,
-) -> Result<Option<String>, QueryError> {
-    let expr = LogqlExpr::Log(LogExpr { matchers, stages: Vec::new() });
-    let options = query_options(context);
-    let read = |start, end, direction| {
-        logql::select_entries(&context.logs.lines(), &expr, start, end, MAX_EVENT_LINES, direction, &options)
-    };
-    let before = read(time_ns.saturating_sub(EVENT_SPAN_NS), time_ns, LogDirection::Backward)?;
-    let after = read(time_ns, time_ns.saturating_add(EVENT_SPAN_NS), LogDirection::Forward)?;
-    let before = before.into_iter().flat_map(|stream| stream.entries.into_iter().rev());
-    let mut entries: Vec<_> = before.chain(after.into_iter().flat_map(|stream| stream.entries)).collect();
-    entries.compact_sort_by_key(|entry| entry.time_ns);
-    let mut page = LogPage::new(Labels::empty());
-    entries.into_iter().for_each(|entry| page.push(entry.time_ns, &entry.line, entry.structured_metadata));
-    Ok(insights::fold_event(&page, time_ns, title))
 }

@@ -1,6 +1,7 @@
 //! What the metrics of servers, proxies and containers, or else spans, say about applications: their requests, their
 //! latency, and that they run.
 
+mod conditions;
 mod conventions;
 mod job_names;
 mod processes;
@@ -8,6 +9,7 @@ mod reader;
 mod routes;
 
 pub use processes::measure_processes;
+pub use reader::MetricReader;
 
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
@@ -15,7 +17,7 @@ use conventions::{REQUEST_CONVENTIONS, RequestConvention, RequestReporter};
 use insights::{HABIT_SECONDS, MeasuredApplication, RequestFigures, SecondsInterval};
 use job_names::{JobNames, MAX_NAMES_WITH_SLASH};
 use model::{CompactCollect, Labels};
-use reader::{HISTORY_SECONDS, MetricReader, list_requests};
+use reader::{HISTORY_SECONDS, list_requests};
 use std::collections::BTreeMap;
 
 /// By the name of the application.

@@ -12,6 +12,7 @@ pub struct PartialResponse {
     /// Whether the client wants an error instead of a partial answer.
     pub require_complete: bool,
     allows_gaps: bool,
+    needs_heads: bool,
     missing_shards: Mutex<BTreeMap<ShardId, String>>,
     unreadable_objects: Mutex<BTreeMap<String, UnreadableObject>>,
     lasting_gaps: Mutex<BTreeSet<String>>,
@@ -36,10 +37,15 @@ impl PartialResponse {
         PartialResponse { allows_gaps, ..self }
     }
 
+    /// With `true`, no shard is skipped.
+    pub fn need_heads(self, needs_heads: bool) -> PartialResponse {
+        PartialResponse { needs_heads, ..self }
+    }
+
     /// Skips a shard whose leader cannot be reached. Returns the error if the answer must be complete, or if a retry
     /// would not help.
     pub fn skip_shard(&self, shard: ShardId, error: QueryError) -> Result<(), QueryError> {
-        if self.require_complete || !error.is_transient() {
+        if self.require_complete || self.needs_heads || !error.is_transient() {
             return Err(error);
         }
         lock(&self.missing_shards).insert(shard, error.text);
@@ -125,6 +131,7 @@ mod tests {
         let warnings = partial.warnings();
         assert!(warnings.len() == 1 && warnings[0].contains("logs-3") && warnings[0].contains("no leader"));
         assert!(partial.skip_shard(shard, QueryError::bad_input("too much")).is_err());
+        assert!(PartialResponse::new(false).need_heads(true).skip_shard(shard, away.clone()).is_err());
         assert_eq!(PartialResponse::new(true).skip_shard(shard, away.clone()), Err(away));
     }
 }

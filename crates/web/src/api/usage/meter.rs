@@ -89,7 +89,8 @@ impl ApplicationMeter {
         retained_seconds: i64,
     ) -> Result<BTreeMap<String, ApplicationWeights>, BoxError> {
         let sum_lines = |function| format!(r#"sum by (service_name) ({function}({{service_name=~".+"}}[{seconds}s]))"#);
-        let count_series = format!(r#"count by (service_name, job) (last_over_time({{__name__=~".+"}}[{seconds}s]))"#);
+        let series = format!(r#"{{__name__=~".+", __name__!~"{}"}}"#, model::health_series::HEALTH_METRICS.join("|"));
+        let count_series = format!("count by (service_name, job) (last_over_time({series}[{seconds}s]))");
         let mut measured = BTreeMap::<String, ApplicationWeights>::new();
         for (name, lines) in self.query(tenant, "loki", &sum_lines("count_over_time"), end).await? {
             measured.entry(name).or_default().lines += lines;

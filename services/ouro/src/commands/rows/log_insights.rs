@@ -1,7 +1,8 @@
 //! `ouro health`, `ouro errors` and `ouro changed`: the home page and "What changed?" in a terminal.
 
 use crate::args::InsightArgs;
-use crate::commands::rows::query_response::format_local_time;
+use crate::commands::rows::empty_result::list_similar;
+use crate::commands::rows::query_response::{fetch_names, format_local_time};
 use crate::output::print_warnings;
 use crate::output::table::format_table;
 use client::http::ApiClient;
@@ -55,7 +56,11 @@ pub async fn show_errors(args: InsightArgs) -> anyhow::Result<()> {
     let report: ErrorReport = fetch_report(&args, "errors", Some(("limit", args.limit.to_string()))).await?;
     print_warnings(&report.warnings);
     let Some(first) = report.errors.first() else {
-        println!("{}", args.look.no_rows_message("errors"));
+        if let Some(message) = describe_unknown_service(&args).await {
+            println!("{message}");
+            return Ok(());
+        }
+        println!("{}", describe_empty(&args, "errors"));
         eprintln!("errors are known by levels, exceptions and statuses; `ouro health` shows which services have these");
         return Ok(());
     };
@@ -74,7 +79,7 @@ pub async fn show_changes(args: InsightArgs) -> anyhow::Result<()> {
         println!("{application}, since {}: {}", format_time(finding.since), finding.text);
     }
     if report.line_counts.iter().all(|count| *count == 0) {
-        println!("{}", args.look.no_rows_message("lines"));
+        println!("{}", describe_unknown_service(&args).await.unwrap_or_else(|| describe_empty(&args, "lines")));
         return Ok(());
     }
     let baseline =
@@ -103,6 +108,26 @@ pub async fn show_changes(args: InsightArgs) -> anyhow::Result<()> {
         None => {}
     }
     Ok(())
+}
+
+fn describe_empty(args: &InsightArgs, what: &str) -> String {
+    match &args.service {
+        Some(service) => format!("the service {service:?} has no {what} {}", args.look.range.describe_empty()),
+        None => args.look.no_rows_message(what),
+    }
+}
+
+/// Returns `None` if the service has lines in the range, or if that cannot be asked.
+async fn describe_unknown_service(args: &InsightArgs) -> Option<String> {
+    let service = args.service.as_ref()?;
+    let client = ApiClient::new(&args.look.server).ok()?;
+    let range = args.look.range.resolve().ok()?.params();
+    let names = fetch_names(&client, "/loki/api/v1/label/service_name/values", &range).await.ok()?;
+    if names.contains(service) {
+        return None;
+    }
+    let similar = list_similar("services with lines", service, &names);
+    Some(format!("found no service {service:?} in the logs {}\n{similar}", args.look.range.describe_empty()))
 }
 
 async fn fetch_report<T: DeserializeOwned>(
@@ -144,11 +169,11 @@ fn format_message(PatternReport { title, text, companions, explanation, .. }: &P
     shortened + &explanation.as_ref().map(|text| format!(" ({text})")).unwrap_or_default()
 }
 
-fn format_time(seconds: i64) -> String {
+pub fn format_time(seconds: i64) -> String {
     format_local_time(seconds.saturating_mul(1_000_000_000)).replace(".000", "")
 }
 
-fn print_table(header: &[&str], rows: Vec<Vec<String>>, omitted: usize) {
+pub fn print_table(header: &[&str], rows: Vec<Vec<String>>, omitted: usize) {
     print!("{}", format_table(header, &rows));
     if omitted > 0 {
         println!("{omitted} more; use --limit to show them");

@@ -59,8 +59,12 @@ impl PrometheusRequest {
         let admitted = self.admit_tenants()?;
         let timeout = self.params.get_parsed("timeout", request_params::parse_prometheus_duration)?;
         let timeout = timeout.map(|millis| Duration::from_millis(millis.max(0) as u64));
-        let options =
-            QueryOptions { require_complete, allows_gaps: self.params.allows_gaps()?, timeout, no_retry: false };
+        let options = QueryOptions {
+            require_complete,
+            allows_gaps: self.params.allows_gaps()?,
+            timeout,
+            ..QueryOptions::default()
+        };
         self.querier.executor().run_query(admitted, options, work).await
     }
 }

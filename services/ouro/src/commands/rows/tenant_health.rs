@@ -1,0 +1,59 @@
+//! `ouro health` for several tenants, from their stored verdicts.
+
+use super::log_insights::{format_time, print_table};
+use crate::args::HealthArgs;
+use client::http::ApiClient;
+use insights::{ApplicationStatus, StatusDetails};
+use serde::Deserialize;
+
+#[derive(Deserialize)]
+struct HealthListing {
+    applications: Vec<ListedApplication>,
+    unknown_tenants: Vec<UnknownTenant>,
+}
+
+#[derive(Deserialize)]
+struct ListedApplication {
+    tenant: String,
+    #[serde(flatten)]
+    status: ApplicationStatus,
+}
+
+#[derive(Deserialize)]
+struct UnknownTenant {
+    tenant: String,
+    error: String,
+}
+
+pub async fn show_health_of_tenants(HealthArgs { insight: args, all_tenants }: HealthArgs) -> anyhow::Result<()> {
+    let mut params = vec![("all", all_tenants.to_string())];
+    if !args.look.range.ends_now() {
+        params.push(("time", args.look.range.resolve()?.end.as_secs().to_string()));
+    }
+    let HealthListing { mut applications, unknown_tenants } =
+        ApiClient::new(&args.look.server)?.get_json("/api/v1/ouro/health", &params).await?;
+    for UnknownTenant { tenant, error } in unknown_tenants {
+        eprintln!("warning: the health of tenant {tenant} is unknown: {error}");
+    }
+
+    if let Some(service) = &args.service {
+        applications.retain(|one| one.status.name == *service);
+    }
+    if applications.is_empty() {
+        let wanted = args.service.map_or("services".to_owned(), |service| format!("service {service:?}"));
+        println!("these tenants have no {wanted}");
+        return Ok(());
+    }
+
+    let omitted = applications.len().saturating_sub(args.limit);
+    let rows = applications.into_iter().take(args.limit).map(format_row).collect();
+    print_table(&["tenant", "service", "health", "reason"], rows, omitted);
+    Ok(())
+}
+
+fn format_row(ListedApplication { tenant, status }: ListedApplication) -> Vec<String> {
+    let StatusDetails { reason, cause, since, .. } = status.details.unwrap_or_default();
+    let since = since.map(|since| format!("since {}", format_time(since)));
+    let parts = Vec::from_iter([since, reason, cause].into_iter().flatten());
+    vec![tenant, status.name, status.badge, parts.join(": ")]
+}

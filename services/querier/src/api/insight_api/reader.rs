@@ -1,0 +1,198 @@
+//! Reads the summaries, metrics and events that the crate `insights` works on.
+
+use crate::api::loki::request::query_options;
+use crate::api::request_metrics::{MeasuredApplications, measure_history, measure_processes};
+use crate::error::QueryError;
+use crate::execution::query_context::QueryContext;
+use crate::log_rows::summaries::summarize_logs;
+use crate::log_rows::summary_request::{SummaryRequest, judged_second};
+use crate::rows::signal_reader::SignalReader;
+use eval::source::LogDirection;
+use insights::{
+    ActiveMarks, ErrorMark, HABIT_SECONDS, HealthInput, HealthVerdict, InsightInput, LogSummary, MutedFailures,
+    OverviewReport, SecondsInterval,
+};
+use logql::ast::{LogExpr, LogqlExpr};
+use model::{CompactSort, Labels, LogPage, Matcher, TenantId};
+use std::cell::{Cell, OnceCell};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The lines of a stack trace are looked for within this time and number of lines on either side.
+const EVENT_SPAN_NS: i64 = 1_000_000_000;
+const MAX_EVENT_LINES: usize = 500;
+const MAX_EVENT_READS: usize = 20;
+
+/// The tenants' marks, which a layer around the routes adds to the extensions of a request.
+#[derive(Clone, Default)]
+pub struct MarkedErrors {
+    pub marks: BTreeMap<TenantId, Vec<ErrorMark>>,
+    /// Says why marks are missing.
+    pub warning: Option<String>,
+}
+
+/// Summaries, and the second since which they have all selected lines.
+pub struct SummarizedLogs {
+    pub summaries: Vec<Arc<LogSummary>>,
+    complete_since: i64,
+    muted: MutedFailures,
+}
+
+pub struct InsightReader<'a> {
+    pub context: &'a QueryContext,
+    pub interval: SecondsInterval,
+    pub marked: &'a MarkedErrors,
+    pub settings_url: &'a str,
+    /// Whether to fail, and not warn, if metrics cannot be read that another attempt could read.
+    pub needs_metrics: bool,
+}
+
+impl InsightReader<'_> {
+    /// `measured` has the figures of requests, if they are wanted.
+    pub fn build_overview(
+        &self,
+        matchers: &[Matcher],
+        mut measured: MeasuredApplications,
+    ) -> Result<OverviewReport, QueryError> {
+        let interval = self.interval;
+        let logs = self.summarize(&SummaryRequest::for_overview(matchers, interval, interval.end - HABIT_SECONDS))?;
+        let mut warnings = Vec::new();
+        let verdicts = self.judge(&logs, matchers, &mut measured, &mut warnings)?;
+
+        let build = |input: &InsightInput<'_>| insights::build_overview(input, interval, &measured, verdicts);
+        let mut overview = self.with_input(&logs, matchers, interval.start, build)?;
+        overview.warnings.extend(warnings);
+        Ok(overview)
+    }
+
+    pub fn summarize(&self, request: &SummaryRequest) -> Result<SummarizedLogs, QueryError> {
+        let context = self.context;
+        let range = request.minutes_since(request.history_start);
+        let found = context
+            .logs
+            .map_tenants(range, |reader| summarize_logs(reader.rows(), request, &*context.spare_threads))?;
+
+        let mut logs = SummarizedLogs {
+            summaries: Vec::new(),
+            complete_since: request.history_start,
+            muted: MutedFailures::default(),
+        };
+        for (tenant, (summaries, since)) in context.tenants.iter().zip(found) {
+            let marks = self.marked.marks.get(tenant).map_or(&[][..], Vec::as_slice);
+            let marks = ActiveMarks::new(marks, self.interval.end);
+            logs.complete_since = logs.complete_since.max(since);
+            for mut summary in summaries {
+                context.budget.check()?;
+                if let Some(marked) = marks.apply(&summary, &mut logs.muted) {
+                    context.budget.hold(marked.memory_bytes().saturating_sub(summary.memory_bytes()))?;
+                    summary = Arc::new(marked);
+                }
+                logs.summaries.push(summary);
+            }
+        }
+        Ok(logs)
+    }
+
+    pub fn judge(
+        &self,
+        logs: &SummarizedLogs,
+        matchers: &[Matcher],
+        measured: &mut MeasuredApplications,
+        warnings: &mut Vec<String>,
+    ) -> Result<Vec<HealthVerdict>, QueryError> {
+        let now = judged_second(self.interval);
+        if let Err(error) = measure_history(self.context, now, measured) {
+            warnings.push(self.do_without("metrics", error)?);
+        }
+        logs.muted.excuse(measured);
+
+        let processes = &match measure_processes(self.context, now) {
+            Ok(processes) => processes,
+            Err(error) => {
+                warnings.push(self.do_without("targets and containers", error)?);
+                Vec::new()
+            }
+        };
+        Ok(insights::judge_applications(&HealthInput {
+            summaries: &logs.summaries,
+            matchers,
+            measured,
+            processes,
+            now,
+        }))
+    }
+
+    /// Returns a warning. After the error of an unreadable object, the query runs again with what is left of it.
+    fn do_without(&self, what: &str, error: QueryError) -> Result<String, QueryError> {
+        if self.needs_metrics && (error.is_transient() || error.unreadable_object().is_some()) {
+            return Err(error);
+        }
+        Ok(format!("health is judged without {what}: {error}"))
+    }
+
+    /// Calls `answer` with the summaries that have lines since the Unix second `since`.
+    pub fn with_input<T>(
+        &self,
+        logs: &SummarizedLogs,
+        matchers: &[Matcher],
+        since: i64,
+        answer: impl FnOnce(&InsightInput<'_>) -> T,
+    ) -> Result<T, QueryError> {
+        let context = self.context;
+        let since_ns = SecondsInterval { start: since, end: since }.aligned(60).nanoseconds().min;
+        let summaries: Vec<_> =
+            logs.summaries.iter().filter(|summary| summary.times().max >= since_ns).cloned().collect();
+
+        // Without its traceback, an error only lacks the explanation.
+        let reads_left = Cell::new(MAX_EVENT_READS);
+        let read_event = &|stream: &Labels, time_ns, title: &str| {
+            reads_left.set(reads_left.get().checked_sub(1)?);
+            read_event(
+                context,
+                stream.iter().map(|(name, value)| Matcher::equal(name, value)).collect(),
+                time_ns,
+                title,
+            )
+            .ok()?
+        };
+
+        let refusal = OnceCell::new();
+        let reserve = &|bytes| {
+            if let Err(error) = context.budget.check().and_then(|()| context.budget.hold(bytes)) {
+                refusal.get_or_init(|| error);
+            }
+            refusal.get().is_none()
+        };
+
+        let report = answer(&InsightInput {
+            summaries: &summaries,
+            complete_since: logs.complete_since.max(since),
+            matchers,
+            settings_url: self.settings_url,
+            read_event,
+            reserve,
+        });
+        refusal.into_inner().map_or(Ok(report), Err)
+    }
+}
+
+pub fn read_event(
+    context: &QueryContext,
+    matchers: Vec<Matcher>,
+    time_ns: i64,
+    title: &str,
+) -> Result<Option<String>, QueryError> {
+    let expr = LogqlExpr::Log(LogExpr { matchers, stages: Vec::new() });
+    let options = query_options(context);
+    let read = |start, end, direction| {
+        logql::select_entries(&context.logs.lines(), &expr, start, end, MAX_EVENT_LINES, direction, &options)
+    };
+    let before = read(time_ns.saturating_sub(EVENT_SPAN_NS), time_ns, LogDirection::Backward)?;
+    let after = read(time_ns, time_ns.saturating_add(EVENT_SPAN_NS), LogDirection::Forward)?;
+    let before = before.into_iter().flat_map(|stream| stream.entries.into_iter().rev());
+    let mut entries: Vec<_> = before.chain(after.into_iter().flat_map(|stream| stream.entries)).collect();
+    entries.compact_sort_by_key(|entry| entry.time_ns);
+    let mut page = LogPage::new(Labels::empty());
+    entries.into_iter().for_each(|entry| page.push(entry.time_ns, &entry.line, entry.structured_metadata));
+    Ok(insights::fold_event(&page, time_ns, title))
+}
