@@ -24,6 +24,12 @@ max_size = "1GiB"
 reserve = "2MiB"
 "#;
 
+/// The series of health would add rows after about a minute, so they are off unless a test has settings for them.
+fn add_test_settings(settings: &str) -> String {
+    let health = if settings.contains("health") { "" } else { "[ruler.health]\nenabled = false\n" };
+    format!("{settings}\n{TEST_SETTINGS}{health}")
+}
+
 /// The data folder and settings of a program under test. They outlive its processes, so a test can restart it.
 pub struct ProgramHome {
     program: PathBuf,
@@ -42,7 +48,7 @@ impl ProgramHome {
 
     /// Adds settings, as TOML. They must not repeat a table of `TEST_SETTINGS`.
     pub fn with_settings(program: &str, settings: &str) -> ProgramHome {
-        ProgramHome::without_settings(program).replace_settings(&format!("{settings}\n{TEST_SETTINGS}"))
+        ProgramHome::without_settings(program).replace_settings(&add_test_settings(settings))
     }
 
     /// Creates an empty data folder and no settings file.
@@ -66,7 +72,7 @@ impl ProgramHome {
 
     /// Replaces the settings by these and `TEST_SETTINGS`.
     pub fn write_test_settings(&mut self, settings: &str) {
-        self.write_settings(&format!("{settings}\n{TEST_SETTINGS}"));
+        self.write_settings(&add_test_settings(settings));
     }
 
     /// Replaces all settings.

@@ -8,7 +8,10 @@ use control::state::FeatureVersion;
 use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
 use mesh::Mesh;
-use model::{Role, TenantId};
+use model::health_series::HEALTH_PUSH_HEADER;
+use model::{CompactCollect, Role, TenantId};
+use serde::de::DeserializeOwned;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::timeout;
 use tower::ServiceExt;
@@ -68,6 +71,51 @@ impl RulerBackend {
         members.with_role(Role::Ruler).all(|ruler| spreads(&ruler.version))
     }
 
+    /// Returns the slots that the ring assigns to this ruler.
+    pub(crate) fn assigned_slots(&self) -> BTreeSet<u32> {
+        let RulerBackend::Cluster(mesh) = self else {
+            return (0..control::rule_leases::SLOT_COUNT).compact_collect();
+        };
+        let members = mesh.members().borrow().clone();
+        let me = mesh.me();
+        let rulers = members.with_role(Role::Ruler).filter(|member| !member.draining && member.name != me.name);
+        let rulers = rulers.map(|member| (member.name.clone(), member.zone.clone()));
+        let rulers = rulers.chain([(me.name.clone(), me.zone.clone())]);
+        let ring = control::ring::HashRing::new(rulers.map(|(name, zone)| control::ring::RingMember { name, zone }));
+        let is_mine = |slot: &u32| ring.replicas(format!("rules-{slot}").as_bytes(), 1) == [me.name.as_str()];
+        (0..control::rule_leases::SLOT_COUNT).filter(is_mine).compact_collect()
+    }
+
+    /// Whether all live members know a feature.
+    pub(crate) fn is_supported_by_all(&self, feature: FeatureVersion) -> bool {
+        let RulerBackend::Cluster(mesh) = self else { return true };
+        let members = mesh.members().borrow().clone();
+        let mut all = Role::ALL.into_iter().flat_map(|role| members.with_role(role));
+        all.all(|member| FeatureVersion::from_announcement(&member.version) >= feature)
+    }
+
+    /// Posts an empty request to a querier, and parses its answer.
+    pub(crate) async fn fetch_json<T: DeserializeOwned>(
+        &self,
+        path: &'static str,
+        tenant: &TenantId,
+        deadline: Duration,
+    ) -> Result<T, RulerError> {
+        let answer = self.post(path, "application/json", tenant.as_str(), Vec::new(), deadline).await?;
+        serde_json::from_slice(&answer).map_err(|error| RulerError::InvalidAnswer(error.to_string()))
+    }
+
+    /// Pushes a body of remote write, to which the tenant's rate and relabeling do not apply.
+    pub(crate) async fn push_health(
+        &self,
+        tenant: &TenantId,
+        body: Vec<u8>,
+        deadline: Duration,
+    ) -> Result<(), RulerError> {
+        let headers = [("content-type", "application/x-protobuf"), (HEALTH_PUSH_HEADER, "true")];
+        self.post_with_headers(PUSH_PATH, &headers, tenant.as_str(), body, deadline).await.map(drop)
+    }
+
     /// Posts to a querier or a distributor, for the tenants `a` or `a|b`. Instant PromQL queries are answered with a
     /// `prometheus.QueryResult`.
     pub(crate) async fn post(
@@ -78,9 +126,23 @@ impl RulerBackend {
         body: Vec<u8>,
         deadline: Duration,
     ) -> Result<Bytes, RulerError> {
+        self.post_with_headers(path, &[("content-type", content_type)], tenants, body, deadline).await
+    }
+
+    async fn post_with_headers(
+        &self,
+        path: &'static str,
+        headers: &[(&str, &str)],
+        tenants: &str,
+        body: Vec<u8>,
+        deadline: Duration,
+    ) -> Result<Bytes, RulerError> {
         let unreachable = |why: String| RulerError::Unreachable { path, why };
-        let request = Request::post(path)
-            .header("content-type", content_type)
+        let mut request = Request::post(path);
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
+        let request = request
             .header(tenancy::TENANT_HEADER, tenants)
             .header("accept", QUERY_RESULT_TYPE)
             .body(Bytes::from(body))

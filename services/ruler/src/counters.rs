@@ -20,6 +20,10 @@ pub struct RulerCounters {
     pub evaluation_micros: AtomicU64,
     /// Failed attempts to save alerts in the control group.
     pub unsaved_checkpoints: AtomicU64,
+    /// A round judges the applications of one tenant.
+    pub health_rounds: AtomicU64,
+    pub failed_health_rounds: AtomicU64,
+    pub missed_health_rounds: AtomicU64,
 }
 
 impl RulerCounters {
@@ -42,6 +46,13 @@ impl RulerCounters {
                 "ouro_rule_state_save_failures_total",
                 "Evaluations of groups whose alert state could not be saved.",
                 &self.unsaved_checkpoints,
+            ),
+            ("ouro_health_rounds_total", "Times that the applications of a tenant were judged.", &self.health_rounds),
+            ("ouro_health_round_failures_total", "Rounds of health that failed.", &self.failed_health_rounds),
+            (
+                "ouro_health_rounds_missed_total",
+                "Rounds of health that did not begin in time.",
+                &self.missed_health_rounds,
             ),
         ] {
             out.counter(name, help, &[], count.load(Ordering::Relaxed));

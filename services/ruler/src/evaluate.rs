@@ -402,7 +402,7 @@ fn series_bytes<'l>(series: impl IntoIterator<Item = &'l Labels>) -> usize {
 }
 
 /// Returns the labels of an alert that are sent to Alertmanagers.
-fn outgoing_labels(settings: &RulerSettings, tenant: &TenantId, labels: &Labels) -> BTreeMap<String, String> {
+pub fn outgoing_labels(settings: &RulerSettings, tenant: &TenantId, labels: &Labels) -> BTreeMap<String, String> {
     let mut all = settings.external_labels.clone();
     all.extend(labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())));
     all.extend(settings.tenant_labels(tenant));

@@ -1,0 +1,103 @@
+//! The labels and texts of the alert of a broken application.
+
+use crate::evaluate::outgoing_labels;
+use crate::settings::RulerSettings;
+use crate::subscriptions::HEALTH_ALERT_NAME;
+use alerting::notifications::{LabelMap, PostedAlert};
+use insights::{ApplicationHealth, ApplicationStatus};
+use model::percent::encode_query;
+use model::{Labels, TenantId};
+use wire::discover::SERVICE_NAME;
+
+const OUTAGE_LABEL: &str = "outage";
+const HEALTH_ANNOTATION: &str = "health";
+const SUMMARY_ANNOTATION: &str = "summary";
+/// An alert that expired would tell its subscribers that the outage is over, so it outlasts a long failure of Ouro.
+const LIFETIME_MS: i64 = 24 * 3_600_000;
+/// The page of a link begins this long before the trouble.
+const LINK_LEAD_SECONDS: i64 = 3600;
+
+/// What all alerts of a round share.
+pub struct AlertTemplate<'a> {
+    pub settings: &'a RulerSettings,
+    pub tenant: &'a TenantId,
+    pub now_ms: i64,
+}
+
+impl AlertTemplate<'_> {
+    /// Returns an alert for each application of a new outage. They all have the same health.
+    pub fn begin_outage(&self, members: &[&ApplicationStatus]) -> Vec<PostedAlert> {
+        let mut alerts = Vec::new();
+        for status in members {
+            let outage = format!("{}-{}", status.health.name(), self.now_ms / 1000);
+            let labels = Labels::from_pairs([
+                ("alertname", HEALTH_ALERT_NAME),
+                (SERVICE_NAME, &status.name),
+                (OUTAGE_LABEL, &outage),
+                ("severity", "critical"),
+            ]);
+            let since = status.details.as_ref().and_then(|details| details.since);
+            let mut alert = PostedAlert {
+                labels: outgoing_labels(self.settings, self.tenant, &labels),
+                annotations: LabelMap::from([(SUMMARY_ANNOTATION.to_owned(), summarize(status, members.len()))]),
+                starts_at: since.map_or(self.now_ms, |since| self.now_ms.min(since * 1000)),
+                ..PostedAlert::default()
+            };
+            self.describe(&mut alert, status);
+            alerts.push(self.prolong(alert));
+        }
+        alerts
+    }
+
+    /// Replaces the texts of an alert with those of its application's tile.
+    pub fn describe(&self, alert: &mut PostedAlert, status: &ApplicationStatus) {
+        let details = status.details.clone().unwrap_or_default();
+        let base = self.settings.external_url.trim_end_matches('/');
+        let tenant = encode_query(self.tenant.as_str());
+        let query = encode_query(&details.selector);
+        let from_ms = alert.starts_at - LINK_LEAD_SECONDS * 1000;
+        alert.generator_url = format!("{base}/ui/changes?tenant={tenant}&query={query}&find=true&from={from_ms}");
+
+        alert.annotations.retain(|name, _| name == SUMMARY_ANNOTATION);
+        for (name, text) in [
+            (HEALTH_ANNOTATION, Some(status.health.name().to_owned())),
+            ("description", details.reason),
+            ("cause", details.cause),
+            ("link", Some(alert.generator_url.clone())),
+        ] {
+            if let Some(text) = text {
+                alert.annotations.insert(name.to_owned(), text);
+            }
+        }
+    }
+
+    pub fn prolong(&self, alert: PostedAlert) -> PostedAlert {
+        PostedAlert { ends_at: self.now_ms + LIFETIME_MS, ..alert }
+    }
+
+    pub fn end(&self, alert: PostedAlert) -> PostedAlert {
+        PostedAlert { ends_at: self.now_ms, ..alert }
+    }
+}
+
+fn summarize(status: &ApplicationStatus, member_count: usize) -> String {
+    match (status.health, member_count) {
+        (ApplicationHealth::Silent, 1) => format!("{} has gone silent", status.name),
+        (ApplicationHealth::Silent, _) => format!("{member_count} applications stopped sending at once"),
+        (_, 1) => format!("{} is {}", status.name, status.badge),
+        _ => format!("{member_count} applications are failing"),
+    }
+}
+
+pub fn application_of(alert: &PostedAlert) -> &str {
+    alert.labels.get(SERVICE_NAME).map_or("", String::as_str)
+}
+
+pub fn outage_of(alert: &PostedAlert) -> &str {
+    alert.labels.get(OUTAGE_LABEL).map_or("", String::as_str)
+}
+
+/// Whether the application was silent when it was last broken.
+pub fn was_silent(alert: &PostedAlert) -> bool {
+    alert.annotations.get(HEALTH_ANNOTATION).is_some_and(|health| health == ApplicationHealth::Silent.name())
+}

@@ -1,0 +1,131 @@
+use super::*;
+use crate::settings::RulerSettings;
+use insights::StatusDetails;
+use model::TenantId;
+use proptest::prelude::*;
+
+const START: i64 = 1_800_000_000;
+
+/// An application has a letter for each round: `.` ok, `F` failing, `S` silent, `q` ok but without data, `D` dismissed,
+/// and `-` without a tile.
+fn status_at(stories: &[(&str, &str)], round: usize) -> TenantStatus {
+    let mut status = TenantStatus::default();
+    for (name, story) in stories {
+        let health = match story.as_bytes()[round] {
+            b'F' => ApplicationHealth::Failing,
+            b'S' => ApplicationHealth::Silent,
+            b'D' => {
+                status.dismissed.insert(name.to_string());
+                continue;
+            }
+            b'-' => continue,
+            _ => ApplicationHealth::Ok,
+        };
+        let last_seen = START + 60 * story[..=round].rfind(['.', 'F']).unwrap_or(0) as i64;
+        let details = Some(StatusDetails { last_seen, since: Some(last_seen), ..StatusDetails::default() });
+        let badge = health.name().to_owned();
+        status.applications.push(ApplicationStatus { name: name.to_string(), namespace: None, health, badge, details });
+    }
+    status
+}
+
+/// Returns the messages as `round+began` or `round-ended`. Another ruler takes over in the round `takeover`.
+fn play(stories: &[(&str, &str)], named: &[&str], takeover: usize) -> Vec<String> {
+    let mut subscribed = SubscribedApplications::default();
+    subscribed.add(named.is_empty(), &named.iter().map(|name| name.to_string()).collect());
+    let settings = RulerSettings::default();
+    let mut tracker = OutageTracker::default();
+    let mut firing = Vec::<PostedAlert>::new();
+    let mut messages = Vec::new();
+    for round in 0..stories[0].1.len() {
+        if round == takeover {
+            tracker = OutageTracker::default();
+        }
+        let now_ms = (START + 60 * round as i64) * 1000;
+        let template = AlertTemplate { settings: &settings, tenant: &TenantId::anonymous(), now_ms };
+        let known = BTreeSet::from_iter(firing.iter().map(PostedAlert::fingerprint));
+        firing = tracker.advance(firing, &status_at(stories, round), &subscribed, &template);
+
+        let mut changes = BTreeMap::<_, BTreeSet<&str>>::new();
+        for alert in firing.iter().filter(|alert| !alert.is_firing(now_ms) || !known.contains(&alert.fingerprint())) {
+            let sign = if alert.is_firing(now_ms) { '+' } else { '-' };
+            changes.entry((outage_of(alert), sign)).or_default().insert(application_of(alert));
+        }
+        for ((_, sign), names) in changes {
+            messages.push(format!("{round}{sign}{}", String::from_iter(names)));
+        }
+        firing.retain(|alert| alert.is_firing(now_ms));
+    }
+    messages
+}
+
+#[track_caller]
+fn check(stories: &[(&str, &str)], expected: &str) {
+    assert_eq!(play(stories, &[], 0).join(" "), expected);
+}
+
+#[test]
+fn an_outage_is_one_message_and_another_at_its_end() {
+    check(&[("a", ".F.....F....")], "");
+    check(&[("a", ".FFF........")], "2+a 7-a");
+    check(&[("a", ".FF...FSS.F.....")], "2+a 14-a");
+    check(&[("a", ".FF....FF")], "2+a 6-a 8+a");
+    check(&[("a", ".FFF......"), ("b", "..FFF.....")], "2+ab 8-ab");
+    check(&[("a", ".FFFFFFFFF"), ("b", ".....FFFFF")], "2+a 6+b");
+}
+
+#[test]
+fn a_lost_agent_is_one_message() {
+    let quick = ("a", ".qqSSSSSSSSSS......");
+    let slower = ("b", ".qqqqSSSSSSSSS.....");
+    let hourly = ("c", "qqqqqqqqqSSSS......");
+    let scraped = ("d", ".qqSSSS------......");
+    let elsewhere = ("e", "...................");
+    check(&[quick, slower, hourly, scraped, elsewhere], "5+abd 17-abd");
+    check(&[quick, hourly], "5+a 16-a");
+    assert_eq!(play(&[quick, slower, hourly, scraped], &["a", "b", "c"], 0), ["5+ab", "11+c", "16-c", "17-ab"]);
+}
+
+#[test]
+fn a_silence_hides_no_other_trouble() {
+    let lost = [("a", ".SSSSSSSSSS"), ("b", ".SSSSSSSSSS")];
+    check(&[lost[0], lost[1], ("c", "......SSSSS")], "3+ab 8+c");
+    check(&[lost[0], lost[1], ("c", "......FFFFF")], "3+ab 7+c");
+    check(&[lost[0], ("c", "qqqqqqSSSSS"), ("d", "...........")], "3+a 8+c");
+    check(&[lost[0], ("b", ".SSS.....FF")], "3+ab 7-b 10+b");
+}
+
+#[test]
+fn a_dismissal_ends_an_outage() {
+    check(&[("a", ".SSSSDD")], "3+a 5-a");
+}
+
+proptest! {
+    #[test]
+    fn every_lasting_failure_is_told_once_across_a_takeover(
+        stories in prop::collection::vec("(F{1,5}|S{1,5}|\\.{1,6}){8}", 3),
+        takeover in 0..40_usize,
+    ) {
+        let stories = Vec::from_iter(stories.iter().map(|story| format!("{story:.<60}")));
+        let stories = Vec::from_iter(["a", "b", "c"].into_iter().zip(stories.iter().map(String::as_str)));
+        let messages = play(&stories, &[], takeover);
+
+        for (name, story) in stories {
+            let mut is_told = false;
+            for round in 0..story.len() {
+                let has = |sign| messages.iter().any(|one| one.starts_with(&format!("{round}{sign}")) && one.contains(name));
+                let so_far = &story[..=round];
+                if has('+') {
+                    prop_assert!(!is_told && !so_far.ends_with('.'));
+                    is_told = true;
+                }
+                if has('-') {
+                    prop_assert!(is_told && so_far.ends_with("...."));
+                    is_told = false;
+                }
+                prop_assert!(is_told || !so_far.ends_with("FFF"));
+            }
+            prop_assert!(!is_told);
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! One round of one tenant: fetches its verdicts, stores them, and updates its alerts.
+
+use super::outage_alerts::AlertTemplate;
+use super::outages::OutageTracker;
+use crate::counters::increment;
+use crate::error::RulerError;
+use crate::memory_account::MemoryReservation;
+use crate::record::{self, RecordedValue};
+use crate::ruler::Ruler;
+use crate::storage::QueryTenants;
+use crate::subscriptions::HEALTH_ALERT_NAME;
+use insights::{ApplicationStatus, STATUS_SELECTOR, TenantStatus};
+use model::clock::unix_millis;
+use model::health_series::MAX_FREE_SERIES;
+use model::{Labels, TenantId};
+use std::collections::HashSet;
+
+const VERDICTS_PATH: &str = "/health/verdicts";
+/// Fewer failures in a row are normal while members restart.
+const FAILURES_BEFORE_WARNING: u64 = 3;
+
+pub struct TenantJudge {
+    ruler: Ruler,
+    tenant: TenantId,
+    /// The series that have no stale marker yet. `None` if only a query can tell.
+    live_series: Option<HashSet<Labels>>,
+    outages: OutageTracker,
+    may_have_alerts: bool,
+    failures_in_a_row: u64,
+}
+
+impl TenantJudge {
+    pub fn new(ruler: Ruler, tenant: TenantId) -> TenantJudge {
+        let outages = OutageTracker::default();
+        TenantJudge { ruler, tenant, live_series: None, outages, may_have_alerts: true, failures_in_a_row: 0 }
+    }
+
+    /// `time_ms` is that of the samples.
+    pub async fn run_round(&mut self, time_ms: i64) {
+        let result = self.judge(time_ms).await;
+        let counters = &self.ruler.inner.services.evaluator.counters;
+        increment(&counters.health_rounds);
+        let Err(error) = result else {
+            self.failures_in_a_row = 0;
+            return;
+        };
+
+        increment(&counters.failed_health_rounds);
+        self.failures_in_a_row += 1;
+        if self.failures_in_a_row == FAILURES_BEFORE_WARNING {
+            tracing::warn!(tenant = %self.tenant, %error, "failed to judge the applications; will retry");
+        }
+    }
+
+    async fn judge(&mut self, time_ms: i64) -> Result<(), RulerError> {
+        let timeout = self.ruler.settings().timeout;
+        let status = self.ruler.inner.backend.fetch_json(VERDICTS_PATH, &self.tenant, timeout).await;
+        let alerted = self.update_alerts(status.as_ref().ok()).await;
+        self.store_series(&status?.applications, time_ms).await?;
+        alerted
+    }
+
+    async fn store_series(&mut self, applications: &[ApplicationStatus], time_ms: i64) -> Result<(), RulerError> {
+        let current: HashSet<Labels> = applications.iter().flat_map(ApplicationStatus::to_series).collect();
+        let previous = match self.live_series.take() {
+            // If all applications are gone, the tenant may have been deleted. Stale markers would bring it back.
+            Some(known) if known.is_empty() || !current.is_empty() => known,
+            _ => self.query_live_series(time_ms).await?,
+        };
+
+        let mut samples = Vec::from_iter(current.iter().map(|labels| (labels.clone(), RecordedValue::Float(1.0))));
+        samples.extend(previous.difference(&current).map(|labels| (labels.clone(), RecordedValue::stale())));
+        if !samples.is_empty() {
+            let body = encoding::snappy::compress(&record::encode_push(&samples, time_ms));
+            self.ruler.inner.backend.push_health(&self.tenant, body, self.ruler.settings().timeout).await?;
+        }
+        self.live_series = Some(current);
+        Ok(())
+    }
+
+    async fn query_live_series(&self, time_ms: i64) -> Result<HashSet<Labels>, RulerError> {
+        let storage = &self.ruler.inner.services.evaluator.storage;
+        let tenants = QueryTenants { owner: &self.tenant, sources: &[] };
+        // A client can push any number of series with these names.
+        let query = format!("topk({MAX_FREE_SERIES}, {STATUS_SELECTOR})");
+        let samples = storage.query_floats(tenants, &query, time_ms, &mut MemoryReservation::default()).await?;
+        Ok(samples.into_iter().map(|(labels, _)| Labels::from_pairs(labels)).collect())
+    }
+
+    /// Without a status, the alerts go on as they are.
+    async fn update_alerts(&mut self, status: Option<&TenantStatus>) -> Result<(), RulerError> {
+        let Some(subscribed) = self.ruler.subscribed_applications(&self.tenant) else { return Ok(()) };
+        if subscribed.is_empty() && !(self.may_have_alerts && self.ruler.is_in_use()) {
+            return Ok(());
+        }
+
+        let dispatchers = &self.ruler.inner.services.dispatchers;
+        let mut firing = Vec::new();
+        for alert in dispatchers.call_owner(&self.tenant, None).await?.firing {
+            if alert.posted.labels.get("alertname").is_some_and(|name| name == HEALTH_ALERT_NAME) {
+                firing.push(alert.posted.clone());
+            }
+        }
+
+        let template = AlertTemplate { settings: self.ruler.settings(), tenant: &self.tenant, now_ms: unix_millis() };
+        let alerts = match status {
+            Some(status) => self.outages.advance(firing, status, &subscribed, &template),
+            None => firing.into_iter().map(|alert| template.prolong(alert)).collect(),
+        };
+        self.may_have_alerts = !alerts.is_empty();
+        if self.may_have_alerts {
+            dispatchers.call_owner(&self.tenant, Some(alerts)).await?;
+        }
+        Ok(())
+    }
+}
