@@ -3,6 +3,7 @@
 //! - `issuing` creates and revokes credentials, each time with an audit line.
 //! - `delegation` bounds how long they last.
 //! - `creator` records who created them, `creator_text` describes that, and `departure` finds them by it.
+//! - `lasting_access` tells whether the owner of a subscription still has access.
 //! - `token_api`, `people_api` and `group_api` manage tokens, sessions, invited people and groups.
 //! - `sign_in` starts and ends sessions; `page` is what a browser shows.
 //! - `login_socket` lets the owner of the data folder in as the administrator.
@@ -14,6 +15,7 @@ mod delegation;
 mod departure;
 mod group_api;
 mod issuing;
+mod lasting_access;
 pub mod login_socket;
 mod page;
 mod people_api;
@@ -27,6 +29,7 @@ pub use delegation::watch_invitations;
 pub use departure::{CreationSummary, DEPARTURE_WARNING_HEADER, DepartureSearch, FoundCreations, ManagedLink};
 pub use group_api::GroupSummary;
 pub use issuing::{check_revocable, issue_link, revoke_credential};
+pub use lasting_access::{AccessHolder, NewestSessions};
 pub use people_api::{IssuedInvitation, PersonSummary};
 pub use refusal_api::{RefusalReport, refusal_router};
 pub use token_api::{CredentialSummary, TokenRequest};

@@ -8,7 +8,7 @@
 //! - `dispatch` has the alerts and the notification log of one tenant, and plans notifications. It sends nothing and
 //!   has no clock, so that its caller can save it and continue on another machine.
 //! - `match_cost` bounds the work of applying all matchers of a tenant to an alert.
-//! - `config` reads Alertmanager's configuration file.
+//! - `config` reads Alertmanager's configuration file, and adds subscribers to it.
 //! - `integration` has the clients for webhooks, mail, chats and pagers.
 //! - `message` renders a `planned` notification.
 //! - `shared_fields` has the parts of a configuration that all integrations use.
@@ -33,8 +33,8 @@ mod shared_fields;
 mod silence;
 mod time_interval;
 
-pub use alert::{LabelMap, PostedAlert, PostedBatch, TrackedAlert, format_api_time, format_time};
-pub use config::NotificationConfig;
+pub use alert::{LabelMap, OUTAGE_ALERT_NAME, PostedAlert, PostedBatch, TrackedAlert, format_api_time, format_time};
+pub use config::{NotificationConfig, OutageSubscriber, SubscribedApplications};
 pub use config_check::{ConfigWarning, find_config_warnings};
 pub use delivery::{SendOptions, plan_test_notifications, send_notification};
 pub use dispatch::{DispatchState, IntegrationGates, StateRevision, describe_failure};

@@ -10,12 +10,16 @@ mod request;
 mod rule_config;
 mod rule_state;
 mod silences;
+mod subscriber;
+mod subscriptions;
 
 use crate::ruler::Ruler;
+use access::gate::AccessGate;
 use axum::Router;
 use http_server::{DELETE, GET, POST, PUT};
 use mesh::Mesh;
 use request::{ApiTarget, RulerRoutes};
+use std::sync::Arc;
 
 /// Returns the routes for users.
 pub fn router(ruler: Ruler) -> Router {
@@ -23,8 +27,8 @@ pub fn router(ruler: Ruler) -> Router {
 }
 
 /// Returns the routes for users, on a member that is no ruler.
-pub fn proxy_router(mesh: Mesh) -> Router {
-    user_routes(ApiTarget::AnyRuler(mesh)).into_router()
+pub fn proxy_router(mesh: Mesh, gate: Arc<AccessGate>) -> Router {
+    user_routes(ApiTarget::AnyRuler(mesh, gate)).into_router()
 }
 
 /// Returns the routes for other members.
@@ -67,6 +71,11 @@ fn user_routes(target: ApiTarget) -> RulerRoutes {
         .route("/api/v1/alerts/config", GET, config_editing::get)
         .route("/api/v1/alerts/config", PUT, config_editing::put)
         .route("/api/v1/alerts/test", POST, receiver_test::send)
+        .route("/api/v1/alerts/subscriptions", GET, subscriptions::list)
+        .route("/api/v1/alerts/subscriptions", POST, subscriptions::create)
+        .route("/api/v1/alerts/subscriptions/{id}", DELETE, subscriptions::delete)
+        .route("/api/v1/alerts/subscriptions/{id}/switch", POST, subscriptions::switch)
+        .route("/api/v1/alerts/subscriptions/{id}/confirm", POST, subscriptions::confirm)
         .route("/api/v2/alerts", GET, alerts::list_at_root)
         .route("/api/v2/alerts", POST, alerts::post)
         .route("/alertmanager/api/v2/alerts", GET, alerts::list)

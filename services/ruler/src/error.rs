@@ -23,6 +23,15 @@ pub enum RulerError {
     Undecryptable(String),
     #[error("the tenant has sent its {limit} test notifications of this minute; try again in {wait_seconds}s")]
     TooManyTests { limit: usize, wait_seconds: i64 },
+    #[error("the limit for {scope} is {limit} confirmation mails an hour; try again later")]
+    TooManyConfirmations { scope: &'static str, limit: usize },
+    #[error(
+        "the subscriptions cannot be read. They are kept, and get no messages until the operator restores their key \
+         (ruler.notifications.encryption_key_file), or a manager deletes them (DELETE /api/v1/alerts/subscriptions/all)"
+    )]
+    UnreadableSubscriptions,
+    #[error(transparent)]
+    Access(#[from] access::gate::AccessError),
     #[error("the body is incomplete, or larger than the limit of {0}")]
     BodyTooLarge(model::ByteSize),
     #[error("the answer would be larger than the limit of {0}; select less with the parameters of the request")]
@@ -79,7 +88,8 @@ impl RulerError {
         match self {
             RulerError::NotFound(_) => Reason::NotFound,
             RulerError::BodyTooLarge(_) => Reason::TooLarge,
-            RulerError::TooManyTests { .. } => Reason::OverLimit,
+            RulerError::TooManyTests { .. } | RulerError::TooManyConfirmations { .. } => Reason::OverLimit,
+            RulerError::Access(error) => error.reason(),
             RulerError::Tenancy(error) => error.reason(),
             RulerError::Memory(error) => error.reason(),
             RulerError::File { .. }
@@ -97,6 +107,7 @@ impl RulerError {
             | RulerError::ManyTenants
             | RulerError::ConfigChanged
             | RulerError::Undecryptable(_)
+            | RulerError::UnreadableSubscriptions
             | RulerError::DuplicateSeries(_)
             | RulerError::CheckpointsFull { .. } => Reason::Unprocessable,
             RulerError::InvalidAnswer(_) => Reason::Internal,

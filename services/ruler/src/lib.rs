@@ -11,6 +11,7 @@
 //!   each tenant.
 //! - `storage` queries and writes rows: through a `backend`, or in memory for the `unit_test`s of rules.
 //! - `dispatcher` sends the notifications of each tenant from one ruler. `notify` is the client for Alertmanagers.
+//! - `subscriptions` says who is told when an application breaks.
 //! - `api` has the routes of Prometheus, Mimir, Loki and Alertmanager.
 
 mod alert;
@@ -23,6 +24,7 @@ mod evaluate;
 mod files;
 mod group;
 mod group_task;
+mod health;
 mod memory;
 mod memory_account;
 mod notify;
@@ -34,6 +36,7 @@ mod settings;
 mod slot_lease;
 mod sources;
 mod storage;
+mod subscriptions;
 mod unit_test;
 mod view;
 
@@ -45,4 +48,5 @@ pub use files::{GroupText, LintedFile, NamespaceTexts, check_folder, lint_file, 
 pub use ruler::Ruler;
 pub use settings::{AlertmanagerSettings, RulerSettings};
 pub use sources::keyring::ConfigKeyring;
+pub use subscriptions::{HEALTH_ALERT_NAME, SubscribedApplications};
 pub use unit_test::{RuleTestReport, run_test_file};

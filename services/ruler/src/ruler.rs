@@ -15,10 +15,12 @@ use crate::sources::encryption::ConfigEncryption;
 use crate::sources::keyring::ConfigKeyring;
 use crate::sources::{RuleSet, RuleSources};
 use crate::storage::{RemoteRows, RuleStorage};
+use crate::subscriptions::upkeep::maintain_subscriptions;
 use crate::view::{GroupViews, SharedGroupView};
+use access::gate::AccessGate;
 use model::clock::unix_millis;
 use model::duration::saturating_millis;
-use model::{CompactCollect, MemoryPool, Role, TenantId, lock};
+use model::{CompactCollect, MemoryPool, TenantId, lock};
 use node::{ProcessNode, StopSignal, TaskHandle};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -82,13 +84,14 @@ impl Ruler {
         backend: RulerBackend,
         control: ServiceLink,
         limits: Arc<LimitTable>,
+        gate: Arc<AccessGate>,
         node: &ProcessNode,
     ) -> Result<Ruler, RulerError> {
         let keyring = Arc::new(ConfigKeyring::read(&settings.notifications)?);
         let documents =
             Arc::new(DocumentCopy::new(control.clone(), backend.clone(), settings.interval, keyring.clone()));
         let encryption = Arc::new(ConfigEncryption::new(keyring, documents.clone(), backend.clone()));
-        let services = Arc::new(start_services(settings, &backend, &documents, &limits, node)?);
+        let services = Arc::new(start_services(settings, &backend, &documents, &limits, gate, node)?);
         node.spawn_until_stop("ruler: saved documents", documents.clone().follow());
         node.spawn_until_stop("ruler: encryption", encryption.clone().follow());
         let sources = RuleSources::start(settings, documents.clone(), limits, node);
@@ -126,7 +129,11 @@ impl Ruler {
             wanted_since: Instant::now(),
             lease_duration,
         };
+        node.spawn_until_stop("ruler: subscriptions", maintain_subscriptions(ruler.clone()));
         node.spawn("ruler", work.run(node.stop_signal()));
+        if settings.health.enabled {
+            node.spawn_until_stop("ruler: health", crate::health::judge_tenants(ruler.clone()));
+        }
         Ok(ruler)
     }
 
@@ -179,9 +186,10 @@ fn start_services(
     backend: &RulerBackend,
     documents: &Arc<DocumentCopy>,
     limits: &Arc<LimitTable>,
+    gate: Arc<AccessGate>,
     node: &ProcessNode,
 ) -> Result<GroupServices, RulerError> {
-    let dispatch = Arc::new(DispatchServices::new(settings, documents.clone(), limits.clone())?);
+    let dispatch = Arc::new(DispatchServices::new(settings, documents.clone(), limits.clone(), gate)?);
     let notifier = AlertNotifier::new(settings)?;
     notifier.start(node);
     if dispatch.has_operator_config() {
@@ -236,7 +244,7 @@ impl RulerTask {
 
     /// Renews the leases. Returns when to do so again.
     async fn renew_leases(&mut self) -> Instant {
-        let wanted = self.wanted();
+        let wanted = self.ruler.inner.backend.assigned_slots();
         if wanted != self.wanted_slots {
             (self.wanted_slots, self.wanted_since) = (wanted, Instant::now());
         }
@@ -262,21 +270,6 @@ impl RulerTask {
         let alone = matches!(self.ruler.inner.backend, RulerBackend::InProcess(_));
         Instant::now()
             + if soon && alone { self.lease_duration / 300 } else { self.lease_duration / if soon { 10 } else { 3 } }
-    }
-
-    /// Returns the slots that the ring assigns to this ruler.
-    fn wanted(&self) -> BTreeSet<u32> {
-        let RulerBackend::Cluster(mesh) = &self.ruler.inner.backend else {
-            return (0..control::rule_leases::SLOT_COUNT).compact_collect();
-        };
-        let members = mesh.members().borrow().clone();
-        let me = mesh.me();
-        let rulers = members.with_role(Role::Ruler).filter(|member| !member.draining && member.name != me.name);
-        let rulers = rulers.map(|member| (member.name.clone(), member.zone.clone()));
-        let rulers = rulers.chain([(me.name.clone(), me.zone.clone())]);
-        let ring = control::ring::HashRing::new(rulers.map(|(name, zone)| control::ring::RingMember { name, zone }));
-        let is_mine = |slot: &u32| ring.replicas(format!("rules-{slot}").as_bytes(), 1) == [me.name.as_str()];
-        (0..control::rule_leases::SLOT_COUNT).filter(is_mine).compact_collect()
     }
 
     /// Starts and stops tasks according to the rules and leases.

@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenancy::RelabelRules;
 
+const MAX_HEALTH_INTERVAL: Duration = Duration::from_mins(4);
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RulerSettings {
@@ -48,6 +50,24 @@ pub struct RulerSettings {
     pub alertmanagers: Vec<AlertmanagerSettings>,
     /// The [notifications](../guides/notifications.md) that Ouro sends itself.
     pub notifications: NotificationSettings,
+    /// The [stored health](health.md#the-series) of applications.
+    pub health: HealthSettings,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct HealthSettings {
+    /// Judge the applications of all tenants, store the verdicts as series, and tell subscribers when one breaks.
+    pub enabled: bool,
+    /// How often each tenant is judged. At most 4m, so that queries always find a sample.
+    #[serde(with = "settings::duration")]
+    pub interval: Duration,
+}
+
+impl Default for HealthSettings {
+    fn default() -> HealthSettings {
+        HealthSettings { enabled: true, interval: Duration::from_secs(60) }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -67,6 +87,67 @@ pub struct NotificationSettings {
     pub encryption_key_file: PathBuf,
     /// The keys themselves, separated by commas, instead of `encryption_key_file`.
     pub encryption_key: EncryptionKeyText,
+    /// The server for mail to [subscribers](../guides/alerts.md#set-up-mail).
+    pub mail: MailSettings,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct MailSettings {
+    /// The SMTP server, as `host:port`. Empty for none.
+    pub smarthost: String,
+    /// The sender's address.
+    pub from: String,
+    /// The user name. Empty for none.
+    pub user: String,
+    /// The file with the password. It is read for each mail.
+    pub password_file: PathBuf,
+    /// If true, the server must offer STARTTLS. Port 465 always uses TLS.
+    pub require_tls: bool,
+    /// The file with the CA certificates for the server. Empty for those of the system.
+    pub ca: PathBuf,
+}
+
+impl Default for MailSettings {
+    fn default() -> MailSettings {
+        MailSettings {
+            smarthost: String::new(),
+            from: String::new(),
+            user: String::new(),
+            password_file: PathBuf::new(),
+            require_tls: true,
+            ca: PathBuf::new(),
+        }
+    }
+}
+
+impl MailSettings {
+    pub(crate) fn is_set(&self) -> bool {
+        !self.smarthost.is_empty()
+    }
+
+    /// Empty if `from` has none.
+    pub(crate) fn sender_domain(&self) -> &str {
+        self.from.rsplit_once('@').map_or("", |(_, domain)| domain.trim_end_matches('>'))
+    }
+
+    fn check(&self) -> Result<(), InvalidSetting> {
+        if !self.is_set() {
+            return Ok(());
+        }
+        if !self
+            .smarthost
+            .rsplit_once(':')
+            .is_some_and(|(host, port)| !host.contains('/') && port.parse::<u16>().is_ok())
+        {
+            return Err(InvalidSetting::new("ruler.notifications.mail.smarthost", "must be host:port"));
+        }
+        let domain = self.sender_domain();
+        if domain.is_empty() || !domain.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return Err(InvalidSetting::new("ruler.notifications.mail.from", "must be a mail address"));
+        }
+        Ok(())
+    }
 }
 
 impl Default for NotificationSettings {
@@ -77,6 +158,7 @@ impl Default for NotificationSettings {
             timeout: Duration::from_secs(10),
             encryption_key_file: PathBuf::new(),
             encryption_key: EncryptionKeyText::default(),
+            mail: MailSettings::default(),
         }
     }
 }
@@ -182,6 +264,7 @@ impl Default for RulerSettings {
             alert_relabel_configs: RelabelRules::default(),
             alertmanagers: Vec::new(),
             notifications: NotificationSettings::default(),
+            health: HealthSettings::default(),
         }
     }
 }
@@ -214,6 +297,7 @@ impl RulerSettings {
     pub fn check(&self) -> Result<(), InvalidSetting> {
         for (name, duration, least) in [
             ("ruler.interval", self.interval, Duration::from_secs(1)),
+            ("ruler.health.interval", self.health.interval, Duration::from_secs(1)),
             ("ruler.reload", self.reload, Duration::from_millis(100)),
             ("ruler.lease", self.lease, Duration::from_secs(1)),
             ("ruler.notifications.timeout", self.notifications.timeout, Duration::from_millis(100)),
@@ -223,9 +307,14 @@ impl RulerSettings {
                 return Err(InvalidSetting::new(name, format!("is {duration:?}, it must be at least {least:?}")));
             }
         }
+        if self.health.interval > MAX_HEALTH_INTERVAL {
+            let why = format!("is {:?}, it must be at most {MAX_HEALTH_INTERVAL:?}", self.health.interval);
+            return Err(InvalidSetting::new("ruler.health.interval", why));
+        }
         if self.concurrency == 0 {
             return Err(InvalidSetting::new("ruler.concurrency", "is 0, it must be at least 1"));
         }
+        self.notifications.mail.check()?;
         for alertmanager in &self.alertmanagers {
             let url = alertmanager.shown_url();
             let key = "ruler.alertmanagers";

@@ -19,8 +19,8 @@ SETTINGS = {
 METHOD_ORDER = ["PUT", "POST", "GET", "DELETE"]
 # A querier answers these differently than a single process.
 CLUSTER_PATHS = ("/ring", "/compactor/status", "/doctor", "/api/v1/ouro/cluster", "/ready", "/openapi.json")
-# It contacts the receivers of the request.
-NOT_GENERATED = "POST /api/v1/alerts/test"
+# They contact the receivers of the request.
+NOT_GENERATED = ("POST /api/v1/alerts/test", "POST /api/v1/alerts/subscriptions")
 
 
 def check_api(story: Story, is_full: bool, seed: int) -> None:
@@ -34,7 +34,7 @@ def check_api(story: Story, is_full: bool, seed: int) -> None:
     single = [name for name in names if " /ring" not in name]
     send_examples(api, single)
     for name in single:
-        if name != NOT_GENERATED and (is_full or not is_repetition(api, name)):
+        if name not in NOT_GENERATED and (is_full or not is_repetition(api, name)):
             send_generated(api, name, FULL if is_full else SHORT, seed)
 
     api.url = story.cluster("--ingesters", "4").query
@@ -76,7 +76,7 @@ def send_examples(api: CheckedClient, names: list[str]) -> None:
     bodies = stored_data.binary_examples()
     for name in names:
         has_whole_path = name.count("{") == len(api.example(name).path_parameters)
-        if name == NOT_GENERATED or not has_whole_path:
+        if name in NOT_GENERATED or not has_whole_path:
             continue
 
         body = bodies.get(api.description.operation(name)["operationId"].split("Alias")[0])

@@ -41,6 +41,7 @@ def find_what_broke(api: CheckedClient) -> None:
     read_filled(api, "changes", "baseline", "patterns", "fields", "findings", **selection)
     read_filled(api, "changes/fields", "lines", baseline_start=released - 600, baseline_end=released, **selection)
     error = read_filled(api, "errors", "errors", **selection)["errors"][0]
+    read_filled(api, "errors", "errors", "history_start", history="true", title=error["title"], **selection)
     read_filled(api, "event", "text", title=error["title"], **error["example"])
 
 
@@ -95,6 +96,16 @@ def test_a_receiver(api: CheckedClient) -> None:
     api.call("POST /api/v1/alerts/test", body={"receiver": "team", "config": config | {"receivers": [receiver]}})
 
 
+def subscribe(api: CheckedClient) -> None:
+    route = "/api/v1/alerts/subscriptions"
+    destination = {"kind": "webhook", "target": serve_json({"hook": {}}) + "/hook"}
+    created = {"id": api.call(f"POST {route}", body={"destination": destination}).json()["id"]}
+    api.call(f"POST {route}/{{id}}/confirm", path=created)
+    api.call(f"POST {route}/{{id}}/switch", path=created)
+    api.call(f"GET {route}")
+    api.call(f"DELETE {route}/{{id}}", path=created)
+
+
 def invite_and_remove(api: CheckedClient) -> None:
     invitation = api.call(f"POST {OURO}/people").json()
     form = {"token": invitation["link"].split("=")[1]}
@@ -136,6 +147,7 @@ def play(api: CheckedClient, provider: IdentityProvider, login_link: str) -> Non
     edit_a_dashboard(api)
     open_public_links(api)
     test_a_receiver(api)
+    subscribe(api)
     invite_and_remove(api)
     sign_in(api, provider, login_link)
     parse_all_kinds_of_nodes(api)

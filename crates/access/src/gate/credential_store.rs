@@ -41,6 +41,7 @@ struct CredentialStoreState {
     fetch_wanted: Notify,
     /// The table has everything that was committed before this time. At first, the start of the process.
     current_as_of: watch::Sender<Instant>,
+    started: Instant,
     unreported_uses: Mutex<BTreeSet<String>>,
 }
 
@@ -52,6 +53,7 @@ impl CredentialStore {
             settings.session_idle_timeout,
         );
         table.configured.log_problems();
+        let started = Instant::now();
         CredentialStore(Arc::new(CredentialStoreState {
             table: ArcSwap::from_pointee(table),
             rebuilding: Mutex::default(),
@@ -59,7 +61,8 @@ impl CredentialStore {
             limits,
             control: CredentialClient::new(control),
             fetch_wanted: Notify::new(),
-            current_as_of: watch::Sender::new(Instant::now()),
+            current_as_of: watch::Sender::new(started),
+            started,
             unreported_uses: Mutex::default(),
         }))
     }
@@ -87,6 +90,11 @@ impl CredentialStore {
         // The command has succeeded even if this fails.
         let _ = self.current_table().await;
         Ok(())
+    }
+
+    /// Whether the control group has ever confirmed the table.
+    pub fn is_loaded(&self) -> bool {
+        *self.0.current_as_of.borrow() > self.0.started
     }
 
     /// How long ago the control group last confirmed the table.

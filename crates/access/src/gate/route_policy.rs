@@ -174,6 +174,8 @@ fn alerting_access(route: &str, editor: AccessPolicy) -> Option<AccessPolicy> {
         // Whoever posts alerts can also resolve them.
         "/api/v2/alerts" | "/api/v2/alerts/" => Some(editor),
         "/api/v2/silences" | "/api/v2/silences/" | "/api/v2/silence/{id}" => Some(editor),
+        "/api/v1/alerts/subscriptions" | "/api/v1/alerts/subscriptions/{id}" => Some(editor),
+        "/api/v1/alerts/subscriptions/{id}/switch" | "/api/v1/alerts/subscriptions/{id}/confirm" => Some(editor),
         // The notification configuration contains secrets.
         "/api/v1/alerts" | "/api/v1/alerts/config" | "/api/v1/alerts/test" => Some(Tenant(Manage)),
         _ => None,

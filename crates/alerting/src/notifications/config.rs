@@ -1,5 +1,9 @@
 //! Reads Alertmanager's configuration file. Fields that Ouro does not have are refused by name.
 
+mod subscribers;
+
+pub use subscribers::{OutageSubscriber, SubscribedApplications};
+
 use crate::notifications::alert::{LabelMap, PostedAlert};
 use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::inhibition::{InhibitRule, InhibitRuleText};
@@ -17,12 +21,17 @@ use serde::de::IgnoredAny;
 use serde_json::json;
 use settings::yaml::{self, YamlError, YamlLimits, YamlNode};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
+use subscribers::SubscriberTable;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// All configurations share one parsed copy.
-static DEFAULT_TEMPLATES: LazyLock<Result<TemplateLibrary, String>> =
-    LazyLock::new(|| TemplateLibrary::default().with_files([("default", include_str!("config/default.tmpl"))]));
+static DEFAULT_TEMPLATES: LazyLock<Result<TemplateLibrary, String>> = LazyLock::new(|| {
+    TemplateLibrary::default().with_files([
+        ("default", include_str!("config/default.tmpl")),
+        ("ouro.outage", include_str!("config/outage.tmpl")),
+    ])
+});
 const DEFAULT_RESOLVE_TIMEOUT_MS: i64 = 5 * 60_000;
 /// The receiver of tenants without a configuration.
 const NOBODY: &str = "nobody";
@@ -50,16 +59,18 @@ struct ConfigText {
 }
 
 /// A validated configuration. The default notifies nobody.
+#[derive(Clone)]
 pub struct NotificationConfig {
-    pub route: AlertRoute,
-    pub(crate) receivers: HashMap<String, Vec<ReceiverIntegration>>,
+    pub route: Arc<AlertRoute>,
+    subscriber_table: Option<Arc<SubscriberTable>>,
+    pub(crate) receivers: Arc<HashMap<String, Vec<ReceiverIntegration>>>,
     pub(crate) templates: TemplateLibrary,
     pub(crate) resolve_timeout_ms: i64,
     pub is_from_operator: bool,
     /// The size of its compiled regular expressions.
     pub regex_size: ByteSize,
-    pub(crate) inhibit_rules: Vec<InhibitRule>,
-    time_intervals: TimeIntervalTable,
+    pub(crate) inhibit_rules: Arc<[InhibitRule]>,
+    time_intervals: Arc<TimeIntervalTable>,
     /// Equal for configurations that have the same kind of source, the same text and the same template files.
     pub digest: u64,
 }
@@ -67,14 +78,15 @@ pub struct NotificationConfig {
 impl Default for NotificationConfig {
     fn default() -> NotificationConfig {
         NotificationConfig {
-            route: AlertRoute::to_receiver(NOBODY),
-            receivers: HashMap::new(),
+            route: Arc::new(AlertRoute::to_receiver(NOBODY)),
+            subscriber_table: None,
+            receivers: Arc::default(),
             templates: TemplateLibrary::default(),
             resolve_timeout_ms: DEFAULT_RESOLVE_TIMEOUT_MS,
             is_from_operator: false,
             regex_size: ByteSize(0),
-            inhibit_rules: Vec::new(),
-            time_intervals: TimeIntervalTable::default(),
+            inhibit_rules: Arc::default(),
+            time_intervals: Arc::default(),
             digest: 0,
         }
     }
@@ -128,13 +140,14 @@ impl NotificationConfig {
             return invalid(format!("a route names the receiver {name:?}, which is not defined"));
         }
         Ok(NotificationConfig {
-            route,
-            receivers,
+            route: Arc::new(route),
+            subscriber_table: None,
+            receivers: Arc::new(receivers),
             templates,
             resolve_timeout_ms: global.resolve_timeout.map_or(DEFAULT_RESOLVE_TIMEOUT_MS, |timeout| timeout.0),
             is_from_operator: matches!(source, ConfigSource::Operator { .. }),
             inhibit_rules: inhibit_rules.collect::<Result<_, _>>()?,
-            time_intervals,
+            time_intervals: Arc::new(time_intervals),
             regex_size: budget.used(),
             digest,
         })
@@ -164,7 +177,7 @@ impl NotificationConfig {
     }
 
     pub(crate) fn integrations(&self, receiver: &str) -> &[ReceiverIntegration] {
-        self.receivers.get(receiver).map_or(&[], Vec::as_slice)
+        self.defining(receiver).receivers.get(receiver).map_or(&[], Vec::as_slice)
     }
 
     pub(crate) fn matcher_sets(&self) -> Vec<&MatcherSet> {
@@ -176,7 +189,7 @@ impl NotificationConfig {
     /// Returns for each of a tenant's alerts the one that inhibits it.
     pub fn find_inhibitors<'a>(&self, alerts: &[&'a PostedAlert], now: i64) -> Vec<Option<&'a PostedAlert>> {
         let mut sources = vec![None; alerts.len()];
-        for rule in &self.inhibit_rules {
+        for rule in self.inhibit_rules.iter() {
             rule.add_sources(alerts, &mut sources, now);
         }
         sources

@@ -1,6 +1,6 @@
 //! The routing tree, which assigns alerts to receivers and groups them.
 
-use crate::notifications::alert::LabelMap;
+use crate::notifications::alert::{LabelMap, OUTAGE_LABEL};
 use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::matchers::{MatcherSet, MatcherTexts};
 use crate::notifications::time_interval::{RouteSchedule, TimeInterval, TimeIntervalTable};
@@ -128,6 +128,17 @@ impl AlertRoute {
             repeat_interval_ms: 4 * 3_600_000,
             schedule: RouteSchedule::default(),
             children: Vec::new(),
+        }
+    }
+
+    /// The route of a subscriber, who gets one message when an outage begins and one when it ends.
+    pub(crate) fn for_outages(receiver: &str) -> AlertRoute {
+        AlertRoute {
+            group_by: GroupBy::new(vec!["alertname".into(), OUTAGE_LABEL.into()]),
+            group_wait_ms: 1000,
+            group_interval_ms: 3000,
+            repeat_interval_ms: i64::MAX,
+            ..AlertRoute::to_receiver(receiver)
         }
     }
 

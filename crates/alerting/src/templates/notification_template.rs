@@ -22,7 +22,7 @@ const SYNTAX: TemplateSyntax = TemplateSyntax {
 pub struct NotificationTemplate(GoTemplate);
 
 /// The templates that files define.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct TemplateLibrary(Arc<DefinedTemplates>);
 
 impl NotificationTemplate {

@@ -22,6 +22,13 @@ pub enum DocumentKey {
     Silence {
         id: String,
     },
+    /// Who is told when an application breaks.
+    Subscriptions,
+}
+
+impl DocumentKey {
+    /// The documents that rulers encrypt if they have a key.
+    pub const WITH_SECRETS: [DocumentKey; 2] = [DocumentKey::NotificationConfig, DocumentKey::Subscriptions];
 }
 
 /// A document's new text, or `None` to delete it.

@@ -65,15 +65,16 @@ impl AlertingStore {
         self.tenants.map().get(tenant)
     }
 
-    /// Returns the stored text of each tenant's notification configuration.
-    pub fn notification_configs(&self) -> impl Iterator<Item = (&TenantId, &Arc<str>)> {
-        let tenants = self.tenants.map().iter();
-        tenants.filter_map(|(tenant, documents)| Some((tenant, documents.get(&DocumentKey::NotificationConfig)?)))
+    /// Returns the stored text of each document with secrets.
+    pub fn secret_documents(&self) -> impl Iterator<Item = (&TenantId, &Arc<str>)> {
+        self.tenants.map().iter().flat_map(|(tenant, documents)| {
+            DocumentKey::WITH_SECRETS.into_iter().filter_map(move |key| Some((tenant, documents.get(&key)?)))
+        })
     }
 
-    /// Returns the keys with which notification configurations are encrypted, and `None` if any is plain.
+    /// Returns the keys with which documents with secrets are encrypted, and `None` if any is plain.
     pub fn key_ids(&self) -> BTreeSet<Option<String>> {
-        let envelopes = self.notification_configs().map(|(_, text)| DocumentEnvelope::parse(text));
+        let envelopes = self.secret_documents().map(|(_, text)| DocumentEnvelope::parse(text));
         envelopes.map(|envelope| Some(envelope?.key_id.to_owned())).compact_collect()
     }
 
@@ -92,8 +93,18 @@ impl AlertingStore {
 
     /// Applies a committed command. Returns false if it is malformed or its condition does not hold.
     pub fn apply(&mut self, command: &[u8]) -> bool {
+        self.apply_with_features(command, FeatureVersion::SUPPORTED)
+    }
+
+    fn apply_with_features(&mut self, command: &[u8], features: FeatureVersion) -> bool {
         match serde_json::from_slice(command) {
             Ok(AlertingCommand::Change { tenant, planned_on, changes, now }) => {
+                // An older replica cannot parse such a command.
+                let has_subscriptions = changes.iter().any(|(key, _)| *key == DocumentKey::Subscriptions);
+                if has_subscriptions && features < FeatureVersion::SUBSCRIPTIONS {
+                    return false;
+                }
+
                 let before = self.documents(&tenant).cloned().unwrap_or_default();
                 if before.version != planned_on {
                     return false;
@@ -144,8 +155,8 @@ impl ControlPart for AlertingStore {
         role == Role::Ruler
     }
 
-    fn apply_command(&mut self, command: &[u8], _: FeatureVersion) -> Vec<u8> {
-        self.apply(command).to_string().into_bytes()
+    fn apply_command(&mut self, command: &[u8], features: FeatureVersion) -> Vec<u8> {
+        self.apply_with_features(command, features).to_string().into_bytes()
     }
 
     fn version(&self) -> u64 {

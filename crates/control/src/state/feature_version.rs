@@ -66,6 +66,8 @@ impl FeatureVersion {
     pub const LOG_COLUMNS: FeatureVersion = FeatureVersion(8);
     /// Queriers judge applications for rulers, and the series of their health count against no limit or cost.
     pub const HEALTH_SERIES: FeatureVersion = FeatureVersion(8);
+    /// Tenants can save subscriptions. An older ingester or ruler could not read their documents.
+    pub const SUBSCRIPTIONS: FeatureVersion = FeatureVersion(8);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(8);
 

@@ -44,6 +44,7 @@ const PARTS: &[(&str, &str)] = embed! {
     "web-links.yaml",
     "web-usage.yaml",
     "web-notifications.yaml",
+    "web-subscriptions.yaml",
     "web-interface.yaml",
 };
 

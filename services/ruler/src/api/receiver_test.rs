@@ -92,7 +92,8 @@ fn plan(
 ) -> Result<Vec<PlannedNotification>, RulerError> {
     let labels = request.ruler.settings().tenant_labels(&request.tenant);
     // The operator's file also has the receivers of other tenants. The answer must not tell whether one exists.
-    let is_allowed = !config.is_from_operator || config.route.reachable_receivers(&labels).contains(&receiver);
+    let is_of_tenant = !config.is_from_operator && config.has_own_receiver(receiver);
+    let is_allowed = is_of_tenant || config.route.reachable_receivers(&labels).contains(&receiver);
     let planned = plan_test_notifications(config, receiver, labels, unix_millis());
     if !is_allowed || planned.is_empty() {
         return Err(RulerError::NotFound(format!(

@@ -3,9 +3,11 @@
 //! The gate polls handlers on a compute pool, so they may parse and serialize. Long loops must yield, for its deadline.
 
 use super::answer::JsonAnswer;
+use super::subscriber::{SUBSCRIBER_HEADER, SUBSCRIPTIONS_PATH, SubscriberIdentity};
 use crate::error::RulerError;
 use crate::ruler::Ruler;
 use crate::sources::saved::SavedAlerting;
+use access::gate::AccessGate;
 use axum::body::{Body, Bytes};
 use axum::extract::{FromRequestParts, RawPathParams, Request, State};
 use axum::response::{IntoResponse, Response};
@@ -34,7 +36,7 @@ const TRUE_WORDS: [&str; 10] = ["true", "t", "1", "yes", "y", "on", "ok", "enabl
 pub enum ApiTarget {
     ForUsers(Ruler),
     ForMembers(Ruler),
-    AnyRuler(Mesh),
+    AnyRuler(Mesh, Arc<AccessGate>),
 }
 
 pub struct RulerRequest {
@@ -45,6 +47,8 @@ pub struct RulerRequest {
     pub path: Vec<String>,
     pub body: Bytes,
     pub memory: Arc<QueryMemory>,
+    /// The default, unless the request is about subscriptions.
+    pub subscriber: SubscriberIdentity,
     actor: String,
 }
 
@@ -88,8 +92,17 @@ async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> Ru
     let [tenant] = tenants.try_into().map_err(|_| RulerError::ManyTenants)?;
     let limit = if let ApiTarget::ForMembers(_) = target { MAX_MEMBER_BODY_BYTES } else { MAX_BODY_BYTES };
     let body = read_body(body, limit).await?;
+
+    let subscriber = match &target {
+        ApiTarget::AnyRuler(_, gate) => SubscriberIdentity::of_caller(gate, &caller, &tenant, &parts).await?,
+        ApiTarget::ForUsers(ruler) => {
+            let gate = &ruler.inner.services.dispatchers.services.subscribers.gate;
+            SubscriberIdentity::of_caller(gate, &caller, &tenant, &parts).await?
+        }
+        ApiTarget::ForMembers(_) => SubscriberIdentity::from_headers(&parts.headers).unwrap_or_default(),
+    };
     let (ruler, actor) = match target {
-        ApiTarget::AnyRuler(mesh) => return forward(mesh, parts, body, &tenant, caller.name()).await,
+        ApiTarget::AnyRuler(mesh, _) => return forward(mesh, parts, body, &tenant, caller.name(), &subscriber).await,
         ApiTarget::ForUsers(ruler) => (ruler, caller.name().to_owned()),
         ApiTarget::ForMembers(ruler) => (ruler, mesh::forwarded_actor(&parts.headers)),
     };
@@ -99,21 +112,24 @@ async fn serve(target: ApiTarget, handler: RulerHandler, request: Request) -> Ru
     let queue = is_change.then(|| ruler.inner.services.scheduler.tenant_queue(&tenant));
     let _turn = OptionFuture::from(queue.as_ref().map(|queue| queue.change_turn.acquire())).await;
     let memory = parts.extensions.get().cloned().unwrap_or_else(|| ruler.inner.memory.new_query());
-    handler(RulerRequest { ruler, tenant, parts, path, body, memory, actor }).await
+    handler(RulerRequest { ruler, tenant, parts, path, body, memory, subscriber, actor }).await
 }
 
 fn required_right(parts: &Parts) -> TenantRight {
     // The notification configuration contains secrets.
-    if parts.uri.path().starts_with("/api/v1/alerts") {
+    if parts.uri.path().starts_with("/api/v1/alerts") && !parts.uri.path().starts_with(SUBSCRIPTIONS_PATH) {
         return TenantRight::Manage;
     }
     if parts.method.is_safe() { TenantRight::Read } else { TenantRight::Edit }
 }
 
-/// A test saves nothing, and changes must not wait for its receiver.
+/// Changes must not wait for the receiver of a test, or for that of a new subscription.
 fn is_change(parts: &Parts) -> bool {
     let path = parts.uri.path();
-    !parts.method.is_safe() && !path.starts_with("/ruler/") && path != "/api/v1/alerts/test"
+    !parts.method.is_safe()
+        && !path.starts_with("/ruler/")
+        && path != "/api/v1/alerts/test"
+        && path != SUBSCRIPTIONS_PATH
 }
 
 async fn read_body(body: Body, limit: usize) -> Result<Bytes, RulerError> {
@@ -121,9 +137,18 @@ async fn read_body(body: Body, limit: usize) -> Result<Bytes, RulerError> {
 }
 
 /// Rulers trust queriers, so they get the admitted tenant and never the client's header.
-async fn forward(mesh: Mesh, parts: Parts, body: Bytes, tenant: &TenantId, actor: &str) -> RulerResponse {
+async fn forward(
+    mesh: Mesh,
+    parts: Parts,
+    body: Bytes,
+    tenant: &TenantId,
+    actor: &str,
+    subscriber: &SubscriberIdentity,
+) -> RulerResponse {
     let tenant = HeaderValue::try_from(tenant.as_str()).map_err(RulerError::invalid)?;
-    let request = ForwardedRequest::new(&parts, body, actor, RULER_TIMEOUT).with_header(TENANT_HEADER, tenant);
+    let request = ForwardedRequest::new(&parts, body, actor, RULER_TIMEOUT)
+        .with_header(TENANT_HEADER, tenant)
+        .with_header(SUBSCRIBER_HEADER, subscriber.to_header()?);
     request.send_to_any(&mesh, Role::Ruler).await.map_err(|error| RulerError::Unavailable(error.to_string()))
 }
 

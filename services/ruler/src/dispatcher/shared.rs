@@ -9,6 +9,9 @@ use crate::settings::RulerSettings;
 use crate::slot_lease::SlotLease;
 use crate::sources::document_copy::DocumentCopy;
 use crate::sources::saved::SavedAlerting;
+use crate::subscriptions::confirmation::ConfirmationQuota;
+use crate::subscriptions::routing::SubscriberRouter;
+use access::gate::AccessGate;
 use alerting::notifications::{
     ConfigSource, INTEGRATION_KINDS, IntegrationGates, NotificationConfig, NotificationError, PlannedNotification,
     SendOptions,
@@ -31,6 +34,8 @@ pub struct DispatchServices {
     pub counters: Arc<RulerCounters>,
     pub refused_alerts: AtomicU64,
     pub test_quota: TestNotificationQuota,
+    pub confirmation_quota: ConfirmationQuota,
+    pub subscribers: SubscriberRouter,
     pub gates: IntegrationGates,
     settings: RulerSettings,
     operator_config: Mutex<Arc<NotificationConfig>>,
@@ -56,6 +61,7 @@ impl DispatchServices {
         settings: &RulerSettings,
         documents: Arc<DocumentCopy>,
         limits: Arc<LimitTable>,
+        gate: Arc<AccessGate>,
     ) -> Result<DispatchServices, RulerError> {
         let owners = INTEGRATION_KINDS.iter().flat_map(|&kind| [(kind, "operator"), (kind, "tenant")]);
         let labels = owners.flat_map(|(kind, owner)| [[kind, owner, "sent"], [kind, owner, "failed"]]);
@@ -67,6 +73,8 @@ impl DispatchServices {
             counters: Arc::default(),
             refused_alerts: AtomicU64::new(0),
             test_quota: TestNotificationQuota::default(),
+            confirmation_quota: ConfirmationQuota::default(),
+            subscribers: SubscriberRouter { gate, settings: settings.clone() },
             gates: IntegrationGates::default(),
             settings: settings.clone(),
             operator_config: Mutex::new(Arc::new(operator_config)),
@@ -80,12 +88,25 @@ impl DispatchServices {
         !self.settings.notifications.file.as_os_str().is_empty()
     }
 
+    /// Returns the tenant's documents, once it is also known which of its subscribers have access.
+    pub fn find_loaded(&self, tenant: &TenantId) -> Option<Arc<SavedAlerting>> {
+        let saved = self.documents.last_parsed(tenant)?;
+        if saved.subscriptions.is_some() && !self.subscribers.knows_credentials() {
+            return None;
+        }
+        Some(saved)
+    }
+
     /// A tenant whose own configuration is unusable gets one that notifies nobody.
     pub fn config(&self, saved: &SavedAlerting) -> Arc<NotificationConfig> {
         if saved.config_fault().is_some() {
             return Arc::default();
         }
-        saved.config.clone().unwrap_or_else(|| lock(&self.operator_config).clone())
+        let base = saved.config.clone().unwrap_or_else(|| lock(&self.operator_config).clone());
+        match &saved.subscriptions {
+            Some(subscriptions) => self.subscribers.extend_config(&base, subscriptions),
+            None => base,
+        }
     }
 
     pub async fn follow_operator_config(self: Arc<Self>) {
@@ -121,7 +142,7 @@ impl DispatchServices {
             return None;
         }
         let sent = self.deliver(tenant, config, planned).await;
-        let owner = if config.is_from_operator { "operator" } else { "tenant" };
+        let owner = if config.defining(&planned.receiver).is_from_operator { "operator" } else { "tenant" };
         increment(&self.attempts[&[planned.kind, owner, if sent.is_ok() { "sent" } else { "failed" }]]);
         Some(sent)
     }

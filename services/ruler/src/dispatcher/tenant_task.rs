@@ -119,7 +119,7 @@ impl TenantDispatchTask {
             }
             self.forget_deleted_tenant();
             let TaskContext { services, tenant, lease, .. } = &self.context;
-            wake_at = match services.documents.last_parsed(tenant).filter(|_| lease.check().is_ok()) {
+            wake_at = match services.find_loaded(tenant).filter(|_| lease.check().is_ok()) {
                 Some(saved) => self.advance(&saved, batch).await,
                 None => Some(unix_millis() + RETRY_DELAY_MS),
             };

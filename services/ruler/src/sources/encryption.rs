@@ -5,6 +5,7 @@
 
 use super::document_copy::DocumentCopy;
 use super::keyring::{ConfigKey, ConfigKeyring};
+use super::saved::SavedAlerting;
 use crate::backend::{RulerBackend, call_ruler};
 use crate::error::RulerError;
 use control::alerting_store::{DocumentEnvelope, DocumentKey};
@@ -100,12 +101,18 @@ impl ConfigEncryption {
     /// Returns false if the tenant or another ruler came first. The next check sees what they have stored.
     async fn encrypt_again(&self, tenant: &TenantId, key: &ConfigKey) -> Result<bool, RulerError> {
         let documents = self.documents.fetch_texts(tenant).await?;
-        let stored = documents.get(&DocumentKey::NotificationConfig);
-        let Some(stored) = stored.filter(|stored| StoredForm::of(stored, &self.keyring).is_outdated()) else {
+        let mut changes = Vec::new();
+        for document in DocumentKey::WITH_SECRETS {
+            if let Some(stored) = documents.get(&document)
+                && StoredForm::of(stored, &self.keyring).is_outdated()
+            {
+                changes.push((document, Some(key.encrypt(tenant, &self.keyring.decrypt(tenant, stored)?)?)));
+            }
+        }
+        if changes.is_empty() {
             return Ok(false);
-        };
-        let encrypted = key.encrypt(tenant, &self.keyring.decrypt(tenant, stored)?)?;
-        self.documents.commit(tenant, documents.version, vec![(DocumentKey::NotificationConfig, Some(encrypted))]).await
+        }
+        self.documents.commit(tenant, documents.version, changes).await
     }
 
     async fn agreed_key(&self) -> Result<&ConfigKey, RulerError> {
@@ -125,7 +132,7 @@ impl ConfigEncryption {
         Ok(key)
     }
 
-    async fn fetch_feature_version(&self) -> Result<FeatureVersion, RulerError> {
+    pub async fn fetch_feature_version(&self) -> Result<FeatureVersion, RulerError> {
         let RulerBackend::Cluster(mesh) = &self.backend else { return Ok(FeatureVersion::SUPPORTED) };
         let reports = GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await;
         reports.feature_version().ok_or_else(|| RulerError::ControlGroup("it has no leader".into()))
@@ -133,8 +140,10 @@ impl ConfigEncryption {
 
     fn find_tenants(&self, is_wanted: impl Fn(StoredForm) -> bool) -> Vec<TenantId> {
         let store = self.documents.last_store();
-        let found = store.notification_configs().filter(|(_, text)| is_wanted(StoredForm::of(text, &self.keyring)));
-        found.map(|(tenant, _)| tenant.clone()).collect()
+        let found = store.secret_documents().filter(|(_, text)| is_wanted(StoredForm::of(text, &self.keyring)));
+        let mut tenants = Vec::from_iter(found.map(|(tenant, _)| tenant.clone()));
+        tenants.dedup();
+        tenants
     }
 
     pub fn write_metrics(&self, out: &mut Exposition) {
@@ -143,7 +152,9 @@ impl ConfigEncryption {
         out.gauge("ouro_notification_configs_unencrypted", help, &[], count(StoredForm::Plain));
         let help = "Notification configurations of tenants that are encrypted with another key than the first.";
         out.gauge("ouro_notification_configs_older_key", help, &[], count(StoredForm::OlderKey));
-        let faults = self.documents.all_parsed().iter().filter(|(_, saved)| saved.config_fault().is_some()).count();
+        let has_fault =
+            |saved: &SavedAlerting| saved.config_fault().is_some() || saved.readable_subscriptions().is_err();
+        let faults = self.documents.all_parsed().iter().filter(|(_, saved)| has_fault(saved)).count();
         let help = "Notification configurations of tenants that this ruler cannot decrypt or parse.";
         out.gauge("ouro_notification_configs_unreadable", help, &[], faults as f64);
     }

@@ -1,8 +1,8 @@
-//! Encrypts and decrypts the notification configurations of tenants.
+//! Encrypts and decrypts the notification configurations and subscriptions of tenants.
 //!
 //! The payload of format 1 is Base64 of a random salt, the text encrypted with AES-256-GCM, and its tag. HKDF-SHA256
 //! derives a key for each text from the salt and the operator's key, so no number of saves wears that key out. The tag
-//! covers the kind of document and the tenant: a text that is copied to another tenant does not decrypt.
+//! covers the tenant: a text that is copied to another tenant does not decrypt.
 
 use crate::error::RulerError;
 use crate::files;

@@ -5,6 +5,7 @@ use crate::error::RulerError;
 use crate::files::yaml::{RULE_FILE_LIMITS, read_groups};
 use crate::files::{GroupOrigin, GroupText, MAX_LOADED_REGEX_SIZE};
 use crate::group::{GroupSource, RuleGroup};
+use crate::subscriptions::document::{SavedSubscriptions, Subscription};
 use alerting::notifications::{ConfigSource, NotificationConfig, Silence};
 use control::alerting_store::{DocumentKey, TenantDocuments};
 use model::{ByteSize, CompactSort, RuleLanguage, TenantId};
@@ -26,6 +27,7 @@ pub struct SavedAlerting {
     pub config: Option<Arc<NotificationConfig>>,
     /// Sorted by id.
     pub silences: Vec<Silence>,
+    pub subscriptions: Option<Arc<SavedSubscriptions>>,
     /// Documents that this ruler cannot read.
     pub faults: BTreeMap<DocumentKey, String>,
 }
@@ -35,6 +37,7 @@ pub enum ParsedDocument {
     Group(Arc<SavedGroup>),
     Config(Arc<NotificationConfig>),
     Silence(Silence),
+    Subscriptions(Arc<SavedSubscriptions>),
     Fault(String),
 }
 
@@ -96,6 +99,7 @@ impl SavedAlerting {
                 ParsedDocument::Group(group) => drop(saved.groups.insert(key, group)),
                 ParsedDocument::Config(config) => saved.config = Some(config),
                 ParsedDocument::Silence(silence) => saved.silences.push(silence),
+                ParsedDocument::Subscriptions(subscriptions) => saved.subscriptions = Some(subscriptions),
                 ParsedDocument::Fault(why) => drop(saved.faults.insert(key, why)),
             }
         }
@@ -113,6 +117,18 @@ impl SavedAlerting {
         self.faults.get(&DocumentKey::NotificationConfig).map(String::as_str)
     }
 
+    /// Empty if this ruler cannot read them.
+    pub fn subscription_list(&self) -> &[Subscription] {
+        self.subscriptions.as_ref().map_or(&[], |saved| &saved.list)
+    }
+
+    pub fn readable_subscriptions(&self) -> Result<&[Subscription], RulerError> {
+        if self.faults.contains_key(&DocumentKey::Subscriptions) {
+            return Err(RulerError::UnreadableSubscriptions);
+        }
+        Ok(self.subscription_list())
+    }
+
     pub fn silence(&self, id: &str) -> Option<&Silence> {
         let at = self.silences.binary_search_by_key(&Some(id), |silence| silence.id.as_deref()).ok()?;
         Some(&self.silences[at])
@@ -124,6 +140,7 @@ impl SavedAlerting {
         let parsed = match key {
             DocumentKey::RuleGroup { .. } => self.groups.get(key).cloned().map(ParsedDocument::Group),
             DocumentKey::NotificationConfig => self.config.clone().map(ParsedDocument::Config),
+            DocumentKey::Subscriptions => self.subscriptions.clone().map(ParsedDocument::Subscriptions),
             DocumentKey::Silence { id } => self.silence(id).cloned().map(ParsedDocument::Silence),
         };
         parsed.or_else(|| self.faults.get(key).cloned().map(ParsedDocument::Fault))
@@ -145,6 +162,7 @@ impl ParsedDocument {
                 parse_group(&namespace_origin(tenant, *api, namespace, interval), text)
             }
             DocumentKey::NotificationConfig => keyring.decrypt(tenant, text).and_then(|text| parse_saved_config(&text)),
+            DocumentKey::Subscriptions => parse_subscriptions(tenant, text, keyring),
             DocumentKey::Silence { .. } => {
                 Silence::parse(text.as_bytes(), None).map(ParsedDocument::Silence).map_err(RulerError::invalid)
             }
@@ -160,6 +178,11 @@ fn parse_saved_config(text: &str) -> Result<ParsedDocument, RulerError> {
     let document = serde_json::from_str::<ConfigDocument>(text).ok();
     let config = document.and_then(|document| document.parse_config(None).ok());
     config.map(|config| ParsedDocument::Config(Arc::new(config))).ok_or_else(|| RulerError::invalid(INVALID_CONFIG))
+}
+
+fn parse_subscriptions(tenant: &TenantId, stored: &str, keyring: &ConfigKeyring) -> Result<ParsedDocument, RulerError> {
+    let saved = keyring.decrypt(tenant, stored).ok().and_then(|text| SavedSubscriptions::parse(tenant, &text));
+    Ok(ParsedDocument::Subscriptions(Arc::new(saved.ok_or(RulerError::UnreadableSubscriptions)?)))
 }
 
 fn parse_group(origin: &GroupOrigin<'_>, text: &str) -> Result<ParsedDocument, RulerError> {

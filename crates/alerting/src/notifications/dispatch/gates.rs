@@ -56,6 +56,8 @@ pub struct GateTicket {
     key: GateKey,
     pub lane: SendLane,
     pub config_digest: u64,
+    /// That of the configuration which defines the receiver. Tenants with different subscribers share its gates.
+    receiver_digest: u64,
     probe: Option<Arc<()>>,
 }
 
@@ -96,7 +98,7 @@ impl IntegrationGates {
             let ticket = self.ticket(config, &planned.integration_id(), SendLane::First);
             let mut closed = lock(&self.closed);
             let gate = close_gate(&mut closed, &ticket, now);
-            gate.follow_config(config.digest);
+            gate.follow_config(ticket.receiver_digest);
             gate.pause(*retry_after, false, now);
         }
     }
@@ -122,7 +124,7 @@ impl IntegrationGates {
         let ticket = self.ticket(config, integration, lane);
         let mut closed = lock(&self.closed);
         let Some(gate) = closed.get_mut(&ticket.key) else { return Ok(ticket) };
-        gate.follow_config(config.digest);
+        gate.follow_config(ticket.receiver_digest);
         gate.follow_clock(now);
         if gate.probe_at(lane) > now {
             return Err(gate.probe_at(lane));
@@ -138,7 +140,7 @@ impl IntegrationGates {
     pub(super) fn record(&self, ticket: &GateTicket, outcome: &Result<(), NotificationError>, now: i64) {
         let mut closed = lock(&self.closed);
         let known = closed.get(&ticket.key);
-        if known.is_some_and(|gate| gate.config_digest != ticket.config_digest) {
+        if known.is_some_and(|gate| gate.config_digest != ticket.receiver_digest) {
             return;
         }
         let is_paused = known.is_some_and(|gate| gate.paused_until > now);
@@ -157,11 +159,18 @@ impl IntegrationGates {
     }
 
     fn ticket(&self, config: &NotificationConfig, integration: &IntegrationId, lane: SendLane) -> GateTicket {
-        GateTicket { key: self.key(config, integration), lane, config_digest: config.digest, probe: None }
+        let receiver_digest = config.defining(&integration.receiver).digest;
+        GateTicket {
+            key: self.key(config, integration),
+            lane,
+            config_digest: config.digest,
+            receiver_digest,
+            probe: None,
+        }
     }
 
     fn key(&self, config: &NotificationConfig, integration: &IntegrationId) -> GateKey {
-        ((!config.is_from_operator).then(|| self.tenant.clone()), integration.clone())
+        ((!config.defining(&integration.receiver).is_from_operator).then(|| self.tenant.clone()), integration.clone())
     }
 
     fn read<T>(
@@ -172,7 +181,7 @@ impl IntegrationGates {
     ) -> Option<T> {
         lock(&self.closed)
             .get(&self.key(config, integration))
-            .filter(|gate| gate.config_digest == config.digest)
+            .filter(|gate| gate.config_digest == config.defining(&integration.receiver).digest)
             .map(read)
     }
 }
@@ -181,7 +190,7 @@ fn close_gate<'a>(closed: &'a mut HashMap<GateKey, ClosedGate>, ticket: &GateTic
     if closed.len() == closed.capacity() {
         closed.retain(|_, gate| now - gate.failed_at < GATE_RETENTION_MS);
     }
-    let new_gate = || ClosedGate { config_digest: ticket.config_digest, ..ClosedGate::default() };
+    let new_gate = || ClosedGate { config_digest: ticket.receiver_digest, ..ClosedGate::default() };
     closed.entry(ticket.key.clone()).or_insert_with(new_gate)
 }
 

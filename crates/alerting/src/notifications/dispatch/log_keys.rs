@@ -23,7 +23,7 @@ impl<'c> LogKeyFinder<'c> {
     /// Returns the first log entries of an alert, each with its route and the position of its integration.
     pub fn find(&mut self, labels: &LabelMap, max_count: usize) -> Vec<(u64, &'c AlertRoute, usize)> {
         let mut keys = Vec::new();
-        for route in self.config.route.find_routes(labels) {
+        for route in self.config.find_routes(labels) {
             let mut kinds = self.config.integration_kinds(&route.receiver);
             kinds.truncate(max_count - keys.len());
             if kinds.is_empty() {
@@ -38,7 +38,7 @@ impl<'c> LogKeyFinder<'c> {
     /// Returns the routes that lead an alert to an entry. There are several only if they have equal matchers.
     pub fn find_routes(&mut self, labels: &LabelMap, key: u64, integration: &IntegrationId) -> Vec<&'c AlertRoute> {
         let kinds = self.config.integration_kinds(&integration.receiver);
-        let mut routes = self.config.route.find_routes(labels);
+        let mut routes = self.config.find_routes(labels);
         routes.retain(|route| {
             route.receiver == integration.receiver
                 && entry_key(&self.hash_group(route, labels), &kinds, integration.position) == key

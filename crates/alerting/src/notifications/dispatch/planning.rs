@@ -5,7 +5,7 @@ use super::log_entry::{LogEntryTarget, NotificationLogEntry};
 use super::log_keys::LogKeyFinder;
 use super::muting::MutedAlerts;
 use super::posting::RESOLVED_RETENTION_MS;
-use crate::notifications::alert::TrackedAlert;
+use crate::notifications::alert::{TrackedAlert, is_of_outage};
 use crate::notifications::config::NotificationConfig;
 use crate::notifications::planned::{AlertsByFingerprint, PlannedNotification};
 use crate::notifications::route::AlertRoute;
@@ -132,7 +132,7 @@ impl DispatchState {
             match (alert.posted.is_firing(context.now), is_muted) {
                 (true, false) => drop(sorted.firing.insert(fingerprint, alert.clone())),
                 (true, true) => {}
-                (false, false) if integration.sends_resolved => {
+                (false, false) if integration.sends_resolved || is_of_outage(&alert.posted.labels) => {
                     sorted.resolved.insert(fingerprint, alert.clone());
                 }
                 (false, _) => sorted.unreported.push(fingerprint),

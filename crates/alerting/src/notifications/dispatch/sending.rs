@@ -6,6 +6,7 @@ use super::planning::{GroupNews, PlanContext};
 use super::problems::describe_failure;
 use super::schedule::SendAttempt;
 use super::{DispatchState, MAX_ALERT_BYTES};
+use crate::notifications::alert::is_of_outage;
 use crate::notifications::error::NotificationError;
 use crate::notifications::planned::{IntegrationId, PlannedNotification};
 use model::CompactCollect;
@@ -21,6 +22,8 @@ const CROWDED_SENDS: usize = 8;
 const MAX_SENDING_BYTES: usize = 2 * MAX_ALERT_BYTES;
 /// Finding a destination expands templates, so a plan leaves further entries to the next one.
 const MAX_DEFERRED_PER_PLAN: usize = 32;
+/// The group interval of subscribers is too short to repeat a message that was refused.
+const REFUSED_OUTAGE_RETRY_MS: i64 = 5 * 60_000;
 
 impl DispatchState {
     pub(super) fn start_queued(&mut self, context: &mut PlanContext<'_>, max_count: usize) -> Vec<PlannedNotification> {
@@ -174,6 +177,7 @@ impl DispatchState {
                 NotificationError::Undelivered(_) => now + retry_delay_ms(entry.failures),
                 // The gate holds it back.
                 NotificationError::Throttled { .. } => now,
+                _ if is_of_outage(&notification.group_labels) => now + REFUSED_OUTAGE_RETRY_MS,
                 NotificationError::Refused(_) | NotificationError::Invalid(_) => notification.next_due_at,
             };
         });

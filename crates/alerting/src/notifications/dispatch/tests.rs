@@ -2,6 +2,7 @@
 
 mod checkpoints;
 mod failures;
+mod outages;
 
 use super::routing::MAX_LOG_MEMBERS;
 use super::sending::MAX_SENDS_PER_INTEGRATION;

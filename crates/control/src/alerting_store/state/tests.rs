@@ -13,6 +13,17 @@ fn changed_since(store: &AlertingStore, known: u64) -> Option<Vec<bool>> {
 }
 
 #[test]
+fn subscriptions_wait_for_all_members_and_count_as_secrets() {
+    let changes = vec![(DocumentKey::Subscriptions, Some("{}".into()))];
+    let command = AlertingCommand::Change { tenant: TenantId::anonymous(), planned_on: 0, changes, now: 1 }.encode();
+    let mut store = AlertingStore::default();
+    assert_eq!(store.apply_command(&command, FeatureVersion::EDIT_RIGHT), b"false");
+    assert_eq!(store, AlertingStore::default());
+    assert_eq!(store.apply_command(&command, FeatureVersion::SUBSCRIPTIONS), b"true");
+    assert_eq!(store.key_ids(), BTreeSet::from([None]));
+}
+
+#[test]
 fn changes_apply_only_to_the_version_that_they_were_planned_on() {
     let mut store = AlertingStore::default();
     assert!(change(&mut store, "a", 0, Some("one")) && change(&mut store, "b", 0, Some("one")));

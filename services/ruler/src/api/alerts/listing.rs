@@ -131,7 +131,7 @@ impl TenantAlerts {
                 continue;
             }
             let mut routes = Vec::new();
-            for route in self.config.route.find_routes(&alert.posted.labels) {
+            for route in self.config.find_routes(&alert.posted.labels) {
                 let known = routes_by_address.entry(std::ptr::from_ref(route).addr());
                 routes.push(known.or_insert_with(|| self.show_route(route, now)).clone());
             }

@@ -1,0 +1,64 @@
+//! The ways in which access ends, and those in which it does not.
+
+use super::*;
+use crate::accounts::departure::DepartureSearch;
+use crate::gate::credential_name;
+use control::credentials::CredentialState;
+use serde_json::{from_value, json};
+use std::sync::Arc;
+use std::time::Duration;
+
+fn table(records: &[&CredentialRecord]) -> CredentialTable {
+    let mut state = CredentialState::default();
+    state.groups = from_value(json!({"web": {"tenants": ["anonymous"], "rights": ["read", "edit"]}})).expect("groups");
+    for record in records {
+        state.records.insert(record.id.clone(), (*record).clone());
+    }
+    CredentialTable::new(Arc::new(state), Arc::default(), Duration::from_hours(1))
+}
+
+fn verify(record: &CredentialRecord) -> Arc<VerifiedCredential> {
+    table(&[record]).find_by_name(&credential_name(record)).expect("stored").verified.clone()
+}
+
+fn session(created: u64, group: &str) -> CredentialRecord {
+    let new = NewCredential::new(CredentialKind::Session, "Ada", AccessScope::default(), None, "oidc:ada");
+    CredentialRecord { created, groups: vec![group.into()], ..new.record }
+}
+
+#[test]
+fn a_token_holds_access_until_it_is_revoked_or_expires() {
+    let tenant = TenantId::anonymous();
+    let scope = from_value(json!({"tenants": ["anonymous"], "rights": ["read", "edit"]})).expect("a scope");
+    let mut token = NewCredential::new(CredentialKind::Token, "Ada", scope, None, "").record;
+    token.expires = Some(100);
+    let stored = table(&[&token]);
+    let holder = AccessHolder::identify(&stored, &verify(&token), &tenant).expect("stored");
+
+    assert_eq!([99, 100].map(|now| holder.is_editor(&stored, &tenant, now)), [true, false]);
+    assert!(!holder.is_editor(&stored, &TenantId::ouro(), 0));
+    assert!(!holder.is_editor(&table(&[]), &tenant, 0));
+    assert!(!AccessHolder::Anyone.is_editor(&stored, &tenant, 0));
+}
+
+#[test]
+fn a_person_from_a_provider_outlasts_their_sessions_but_not_offboarding() {
+    let tenant = TenantId::anonymous();
+    let first = session(0, "web");
+    let marker = new_marker(&table(&[&first]), &verify(&first), "oidc:ada", &tenant).expect("a marker").record;
+    let mut holder = AccessHolder::identify(&table(&[&first, &marker]), &verify(&first), &tenant).expect("stored");
+
+    let signed_out = table(&[&marker]);
+    let end = SIGN_IN_VALIDITY_SECONDS;
+    assert_eq!([end - 1, end].map(|now| holder.is_editor(&signed_out, &tenant, now)), [true, false]);
+
+    let admin = NewCredential::for_local_owner(CredentialKind::Token, "login", Duration::from_hours(1)).record;
+    let found = DepartureSearch::new("Ada".into(), [].into()).find_creations(&signed_out, Vec::new(), &verify(&admin));
+    assert_eq!(found.expect("one person").credentials[0], marker);
+    assert!(!holder.is_editor(&table(&[&first]), &tenant, 0));
+
+    for (later, is_editor) in [(session(5, "web"), true), (session(6, "other"), false)] {
+        holder.renew(&NewestSessions::new(&table(&[&first, &later])), &tenant);
+        assert_eq!(holder.is_editor(&signed_out, &tenant, end), is_editor);
+    }
+}

@@ -1,0 +1,105 @@
+//! Adds subscribers to a configuration. The alerts of outages go to them alone, and all others down the routing tree.
+
+use super::NotificationConfig;
+use crate::notifications::alert::{LabelMap, is_of_outage};
+use crate::notifications::route::AlertRoute;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+const APPLICATION_LABEL: &str = "service_name";
+
+/// The applications of a tenant whose outages somebody wants to hear of.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct SubscribedApplications {
+    has_all: bool,
+    named: BTreeSet<String>,
+}
+
+pub struct OutageSubscriber {
+    route: AlertRoute,
+    applications: SubscribedApplications,
+    /// Defines the receiver, and thereby its templates and the addresses that it may reach.
+    config: Arc<NotificationConfig>,
+    /// Where the subscriber reaches Ouro, or empty.
+    base_url: String,
+}
+
+/// What a configuration with subscribers was made of.
+pub(super) struct SubscriberTable {
+    base: Arc<NotificationConfig>,
+    subscribers: Vec<OutageSubscriber>,
+}
+
+impl SubscribedApplications {
+    pub fn add(&mut self, has_all: bool, named: &BTreeSet<String>) {
+        self.has_all |= has_all;
+        self.named.extend(named.iter().cloned());
+    }
+
+    pub fn contains(&self, name: &str) -> bool {
+        self.has_all || self.names(name)
+    }
+
+    /// Whether the application is subscribed to by its name.
+    pub fn names(&self, name: &str) -> bool {
+        self.named.contains(name)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        !self.has_all && self.named.is_empty()
+    }
+}
+
+impl OutageSubscriber {
+    /// `config` must define the receiver.
+    pub fn new(
+        receiver: &str,
+        applications: SubscribedApplications,
+        config: Arc<NotificationConfig>,
+        base_url: &str,
+    ) -> Self {
+        OutageSubscriber { route: AlertRoute::for_outages(receiver), applications, config, base_url: base_url.into() }
+    }
+}
+
+impl NotificationConfig {
+    /// `digest` must change with this configuration and with the subscribers.
+    pub fn with_subscribers(self: &Arc<Self>, subscribers: Vec<OutageSubscriber>, digest: u64) -> NotificationConfig {
+        let table = SubscriberTable { base: self.clone(), subscribers };
+        NotificationConfig { subscriber_table: Some(Arc::new(table)), digest, ..NotificationConfig::clone(self) }
+    }
+
+    /// Returns the routes of an alert. Only that of an outage can have none.
+    pub fn find_routes(&self, labels: &LabelMap) -> Vec<&AlertRoute> {
+        if !is_of_outage(labels) {
+            return self.route.find_routes(labels);
+        }
+
+        let Some(table) = &self.subscriber_table else { return Vec::new() };
+        let application = labels.get(APPLICATION_LABEL).map_or("", String::as_str);
+        let subscribers = table.subscribers.iter().filter(|subscriber| subscriber.applications.contains(application));
+        subscribers.map(|subscriber| &subscriber.route).collect()
+    }
+
+    /// False for the personal destination of a subscriber.
+    pub fn has_own_receiver(&self, name: &str) -> bool {
+        self.receivers.contains_key(name)
+    }
+
+    /// Returns the configuration that defines a receiver. Subscribers change nothing about the other receivers.
+    pub fn defining(&self, receiver: &str) -> &NotificationConfig {
+        let Some(table) = &self.subscriber_table else { return self };
+        if self.has_own_receiver(receiver) {
+            return &table.base;
+        }
+        self.find_subscriber(receiver).map_or(&table.base, |subscriber| &subscriber.config)
+    }
+
+    pub(crate) fn subscriber_url(&self, receiver: &str) -> &str {
+        self.find_subscriber(receiver).map_or("", |subscriber| &subscriber.base_url)
+    }
+
+    fn find_subscriber(&self, receiver: &str) -> Option<&OutageSubscriber> {
+        self.subscriber_table.as_ref()?.subscribers.iter().find(|subscriber| subscriber.route.receiver == receiver)
+    }
+}
