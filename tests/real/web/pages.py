@@ -22,6 +22,7 @@ DEMO_REQUIREMENTS = (ROOT / "deploy/demo/requirements.txt").read_text().split()
 SITES_REQUIREMENTS = ("django>=5.2,<7", "gunicorn>=23", "celery[redis]>=5.5,<6")
 # Slow files, whose pages have other tests too.
 WEEKLY_TESTS = {"alerts-editing", "dashboards-editing", "dashboards-numbers", "dashboards-shipped", "logs-search", "recipes", "sites"}
+WEEKLY_TESTS |= {"subscriptions"}
 
 
 def read_files(folder: Path) -> dict[Path, bytes]:

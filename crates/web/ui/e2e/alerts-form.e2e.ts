@@ -39,7 +39,7 @@ async function feedShop() {
 test("a new tenant gets from a tile to a delivered message, and edits the alert again", async () => {
   await feedShop();
   const page = await open("", "shop");
-  await button(page.getByRole("article", { name: "checkout" }), "Alert on this").click();
+  await button(page.getByRole("article", { name: "checkout" }), "Custom alert").click();
   for (const offer of ["Refused requests", "Silence", "Slowness"]) {
     await button(page, offer).click();
     await expectPreview(page).toContain("It would not have fired.");
@@ -73,7 +73,7 @@ test("a site that only Traefik measures offers an alert on its failed requests",
   const labels = { service: "wiki@file", code: "502" };
   await pushMetrics(ouro, "proxied", [{ name: "traefik_service_request_duration_seconds_count", labels, samples }]);
   const page = await open("", "proxied");
-  await button(page.getByRole("article", { name: "wiki" }), "Alert on this").click();
+  await button(page.getByRole("article", { name: "wiki" }), "Custom alert").click();
   await expectPreview(page).toContain("It would be firing now");
 });
 
@@ -160,4 +160,23 @@ test("Home shows the alerts that fire and are not silenced", async () => {
   await checkAccessibility(page);
   await page.getByRole("link", { name: "Loud" }).click();
   await rowOf(page, "Loud").waitFor();
+});
+
+test("on an open server without mail, the switch takes a chat", async () => {
+  const tenant = "chat";
+  ouro.run(["push", "--tenant", tenant, "-l", "service_name=wiki"], { input: "started\n" });
+  const page = await openPage(ouro.pageUrl("", { tenant }), { expectedErrors: /status of 400/ });
+  await page.getByRole("switch", { name: "something here" }).click();
+  await page.getByText("the operator has set up no mail server").waitFor();
+  await submit(page, "Turn on", { URL: `${webhook.url}/gone` }, /did not arrive.*410/);
+  await submit(page, "Turn on", { URL: webhook.url });
+  expect(webhook.bodies.at(-1)).toContain("Ouro is connected");
+  await page.getByRole("article").getByRole("switch", { checked: true }).waitFor();
+
+  await page.getByRole("switch", { name: "something here" }).click();
+  await page.getByRole("article").getByRole("switch", { checked: false }).waitFor();
+  await page.getByRole("link", { name: "Slack" }).click();
+  page.on("dialog", (dialog) => void dialog.accept());
+  await button(rowOf(page, "switched off"), "Remove").click();
+  await page.getByText("You are not told").waitFor();
 });

@@ -132,6 +132,27 @@ test("GitHub's organisations, teams and accounts are groups", async () => {
   expect(await (await signInWithGithub()).text()).toMatch(/pycon has rights for no tenant.*github:user:8/);
 });
 
+test("a subscription outlasts a session from GitHub, and ends with offboarding", async () => {
+  const call = (headers: Headers, path: string, body?: unknown) =>
+    fetch(`${ouro.url}/api/v1/${path}`, {
+      method: body ? "POST" : "GET",
+      headers: { ...headers, "X-Scope-OrgID": "b" },
+      body: JSON.stringify(body),
+    });
+  const list = async () => (await (await call(bearer(admin.token), "alerts/subscriptions")).json()).subscriptions;
+  github.account = { id: 9, login: "joan", organisations: ["PyCon"], teams: ["PyCon/team-149"] };
+  const session = cookieOf(await signInWithGithub());
+  const config = { route: { receiver: "r" }, receivers: [{ name: "r", webhook_configs: [{ url: github.url }] }] };
+  await call(session, "alerts", { alertmanager_config: JSON.stringify(config) });
+  await call(session, "alerts/subscriptions", { destination: { kind: "receiver", target: "r" } });
+
+  await post("logout", "", session);
+  expect(await rightsOf(session)).toBe(401);
+  expect(await list()).toMatchObject([{ owner: "joan" }]);
+  run("people offboard joan --end");
+  expect(await list()).toEqual([]);
+});
+
 test("the sign-in page offers GitHub, and returns to the page that was asked for", async () => {
   github.account = { id: 7, login: "grace", organisations: [], teams: [] };
   const page = await openPage(ouro.pageUrl("alerts", { tenant: "c" }), { expectedErrors: /status of 401/ });

@@ -104,7 +104,7 @@ test("a trace without its root names the host that it waits for, and its downloa
 test("the tile of a consumer leads to an alert, and through its dashboard to its failed trace", async () => {
   const page = await openPage(urlOf(""), { expectedErrors: /status of 404/ });
   const tile = page.getByRole("article", { name: "mailer" });
-  await click(tile.getByRole("button", { name: "Alert on this" }));
+  await click(tile.getByRole("button", { name: "Custom alert" }));
   await pollTexts(page.locator(".alert-offers button")).toEqual(["Failed requests", "Silence", "Slowness"]);
   await page.getByRole("dialog").getByRole("button", { name: /^Save/ }).click();
   await page.getByText("The alert is saved").waitFor();

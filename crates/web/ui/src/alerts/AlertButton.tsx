@@ -23,7 +23,7 @@ export function ApplicationAlertButton(props: AlertedApplication & { class?: str
   const open = async () => (await loadDialogs()).openApplicationAlert(application);
   return (
     <button type="button" class={className} aria-haspopup="dialog" onClick={open}>
-      Alert on this
+      Custom alert
     </button>
   );
 }

@@ -19,10 +19,12 @@ import { RuleFilters, RuleList } from "./RuleList";
 import { listRules } from "./rules";
 import { SilenceButton } from "./silences/SilenceForm";
 import { SilenceList } from "./silences/SilenceList";
+import { SubscriptionSection } from "./subscriptions/SubscriptionSection";
 
 export function AlertsPage() {
   const state = useData((signal) => getJson("prometheus/api/v1/rules", { signal }), [useTimeRange()]);
   const delivery = useDelivery();
+  const { canEdit } = useSession();
   const chosen = useParams().get("view");
   const view = chosen === "silences" || chosen === "notifications" ? chosen : "rules";
   const rules = listRules(state.data?.data.groups ?? []);
@@ -51,6 +53,8 @@ export function AlertsPage() {
         </>
       )}
       {view === "silences" && <SilenceList delivery={delivery} />}
+      {view === "notifications" && canEdit && <SubscriptionSection alerts={delivery.alerts.data} />}
+      {view === "notifications" && <h2>When a rule fires</h2>}
       {view === "notifications" && <ReceiverList delivery={delivery} />}
     </>
   );

@@ -55,7 +55,7 @@ function NoRules() {
       <p>
         A rule raises an alert from logs or metrics.{" "}
         {useSession().canEdit
-          ? "Click “New alert”, or “Alert on this” on a tile, a query or a panel."
+          ? "Click “New alert”, or “Alert on this” on a query or a panel."
           : "Ask someone who manages this tenant for the right to edit."}
       </p>
       <p>

@@ -1,0 +1,100 @@
+// The subscriptions on the Alerts page, with their failures and the outages that they are told of.
+
+import { useState } from "preact/hooks";
+import type { AlertmanagerAlert, Subscription } from "../../api/types";
+import { useData } from "../../api/useData";
+import { ErrorNotice, Loaded, Warnings } from "../../components/Status";
+import { formatTime } from "../../format/time";
+import { useTimeRange } from "../../shell/timeRange";
+import { EditButton } from "../ManageDialog";
+import { SilenceButton } from "../silences/SilenceForm";
+import { CodeForm, openSubscriptionForm } from "./SubscriptionForm";
+import { describeDestination, fetchSubscriptions, NOT_JUDGING, removeSubscription } from "./subscriptions";
+
+export function SubscriptionSection({ alerts = [] }: { alerts?: AlertmanagerAlert[] }) {
+  const state = useData(fetchSubscriptions, [useTimeRange()]);
+  const list = state.data;
+  const outages = alerts.filter(({ labels }) => labels.alertname === "ApplicationBroken" && labels.outage);
+  return (
+    <section class="stack" aria-label="Subscriptions">
+      <div class="row">
+        <h2 class="grow">When something here breaks</h2>
+        {list?.is_judging && (
+          <button type="button" aria-haspopup="dialog" onClick={() => openSubscriptionForm(list)}>
+            Subscribe
+          </button>
+        )}
+      </div>
+      {list?.is_judging === false && <Warnings warnings={[NOT_JUDGING]} />}
+      <Loaded state={state}>
+        {({ subscriptions }) =>
+          subscriptions.length === 0 ? (
+            <p class="muted">You are not told when an application breaks.</p>
+          ) : (
+            <ul class="card rules">
+              {subscriptions.map((subscription) => (
+                <SubscriptionRow key={subscription.id} subscription={subscription} onChange={state.reload} />
+              ))}
+            </ul>
+          )
+        }
+      </Loaded>
+      {outages.length > 0 && (
+        <ul class="card rules">
+          {outages.map((alert) => (
+            <OutageRow key={alert.fingerprint} {...alert} />
+          ))}
+        </ul>
+      )}
+    </section>
+  );
+}
+
+function SubscriptionRow({ subscription, onChange }: { subscription: Subscription; onChange: () => void }) {
+  const { owner, is_own, is_for_tenant, applications, is_confirmed, expires, last_error } = subscription;
+  const [error, setError] = useState<Error>();
+  const destination = describeDestination(subscription);
+
+  function remove() {
+    if (confirm(`Stop all messages to ${destination}?`)) removeSubscription(subscription).then(onChange, setError);
+  }
+
+  return (
+    <li class="alerts-item stack">
+      <div class="row">
+        <strong class="truncate">{destination}</strong>
+        {!is_own && <span class="badge">of {owner}</span>}
+        {!is_confirmed && <span class="badge warning">not confirmed</span>}
+        <span class="receiver-kinds muted">
+          {is_for_tenant ? "all applications" : applications.join(", ") || "switched off"}
+        </span>
+        {expires && <span class="muted small">until {formatTime(expires)}</span>}
+        {is_own && !is_confirmed && (
+          <EditButton label="Enter the code" title="Confirm your address" class="small">
+            {(onDone) => <CodeForm subscription={subscription} onDone={onDone} />}
+          </EditButton>
+        )}
+        <button type="button" class="small" onClick={remove}>
+          Remove
+        </button>
+      </div>
+      {last_error && <p class="notice error">Messages do not arrive: {last_error}</p>}
+      {error && <ErrorNotice error={error} />}
+    </li>
+  );
+}
+
+function OutageRow({ labels: { alertname, service_name }, annotations, status }: AlertmanagerAlert) {
+  return (
+    <li class="alerts-item row">
+      <span class="badge error">broken</span>
+      <strong class="truncate">{service_name}</strong>
+      <span class="grow truncate muted">{annotations?.description}</span>
+      {status.silencedBy.length > 0 ? (
+        <span class="badge">silenced</span>
+      ) : (
+        <SilenceButton label="Silence" class="small" labels={{ alertname, service_name }} />
+      )}
+    </li>
+  );
+}
