@@ -78,6 +78,7 @@ class Names:
         self.keys |= {f"Secret {token['secret']}": {token["key"]} for token in values["access"]["tokens"].values()}
         self.keys[f"Secret {values['access']['oidcSecret']}"] = {"client_secret"}
         self.keys[f"Secret {values['encryptionSecret']}"] = {"keys"}
+        self.keys[f"Secret {values['mail']['passwordSecret']}"] = {"password"}
         self.keys |= {f"Secret {ca['secret']}": {ca["key"]}, f"ConfigMap {ca['configMap']}": {ca["key"]}}
         self.keys[f"Secret {values['objects']['secret']}"] = set()
         self.keys[f"ServiceAccount {values['serviceAccount']['name']}"] = set()

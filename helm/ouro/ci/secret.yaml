@@ -4,6 +4,7 @@ objects:
   secret: bucket-key
 image: {repository: registry.example.org/ouro, tag: "1.2.3", pullSecrets: [registry]}
 encryptionSecret: config-keys
+mail: {smarthost: "mail.example.org:587", from: ouro@example.org, user: ouro, passwordSecret: smtp}
 fullnameOverride: logs
 tls:
   mode: secret

@@ -285,6 +285,11 @@ spec:
               name: {{ . }}
               items: [{key: keys, path: encryption/keys}]
           {{- end }}
+          {{- with and (include "ouro.rules" .role) ($values.mail).passwordSecret }}
+          - secret:
+              name: {{ . }}
+              items: [{key: password, path: mail/password}]
+          {{- end }}
           {{- with $values.http.tlsSecret }}
           - secret:
               name: {{ . }}

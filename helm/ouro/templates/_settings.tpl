@@ -89,6 +89,13 @@
 {{- if and (include "ouro.rules" .role) $values.encryptionSecret -}}
 {{- $settings = merge $settings (dict "ruler" (dict "notifications" (dict "encryption_key_file" "/etc/ouro/encryption/keys"))) -}}
 {{- end -}}
+{{- if and (include "ouro.rules" .role) ($values.mail).smarthost -}}
+{{- $mail := set (pick $values.mail "smarthost" "user") "from" (required "mail.from: name the sender's address" $values.mail.from) -}}
+{{- if $values.mail.passwordSecret -}}
+{{- $_ := set $mail "password_file" "/etc/ouro/mail/password" -}}
+{{- end -}}
+{{- $settings = merge $settings (dict "ruler" (dict "notifications" (dict "mail" $mail))) -}}
+{{- end -}}
 {{- mergeOverwrite (deepCopy $settings) (deepCopy (get $values .role).settings) | toYaml -}}
 {{- end }}
 
