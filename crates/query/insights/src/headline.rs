@@ -1,5 +1,6 @@
 //! Shortens a message to what tells: without its time, process and level, and without wildcards.
 
+use crate::health::wording::find_last_complaint;
 use crate::variants::is_variant_of;
 use line_reading::{LineReader, MaskedValues, WILDCARD};
 use regex::bytes::{Regex, RegexBuilder};
@@ -82,7 +83,16 @@ fn header_length(title: &str) -> usize {
 
 fn shorten(text: &str) -> String {
     let words = text.split(|c: char| c.is_whitespace() || c.is_control()).filter(|word| !word.is_empty());
-    let text = Vec::from_iter(words).join(" ");
+    let mut text = Vec::from_iter(words).join(" ");
+    // The clauses after the last complaint are details.
+    if text.chars().count() > MAX_HEADLINE_CHARS
+        && let Some(end) = find_last_complaint(&text)
+        && let Some(rest) = [", ", "; ", ". "].iter().filter_map(|stop| text[end..].find(stop)).min()
+        && end + rest > HEAD_CHARS
+    {
+        text.truncate(end + rest);
+    }
+
     let chars = Vec::from_iter(text.chars());
     if chars.len() <= MAX_HEADLINE_CHARS {
         return text;
@@ -112,6 +122,10 @@ mod tests {
             ("ERROR /etc/a.conf: no such file", "/etc/a.conf: no such file"),
             ("Traceback (most recent call last):\n  f()\nKeyError: 17", "KeyError: 17"),
             ("GET /cart/17 500", "GET /cart/… 500"),
+            (
+                &format!("a is down, because its connection was refused{}", ", 0 left".repeat(9)),
+                "a is down, because its connection was refused",
+            ),
             ("[error]", "[error]"),
             (
                 &format!("sync: {}refused", "é ".repeat(70)),

@@ -24,7 +24,7 @@ mod request_groups;
 mod restarts;
 mod silence;
 mod slowdown;
-mod wording;
+pub(crate) mod wording;
 mod work_change;
 
 pub use evidence::HealthEvidence;
@@ -211,7 +211,7 @@ fn judge_application(
         .or_else(|| failing_routes::find_failing_route(&activity, streams, measured))
         .or_else(|| failures::find_failure(&activity))
         .or_else(|| complaints.find_failure())
-        .or_else(|| failures::find_new_exception(&activity))
+        .or_else(|| failures::find_new_exception(&activity, &history))
         .or_else(|| failures::find_many_errors(&activity).filter(|found| !complaints.blames_clients(found.since)))
         .or_else(|| silence::find_silence(&activity))
         .or_else(|| slowdown::find_slowdown(streams, measured, now));

@@ -63,11 +63,21 @@ impl<'a> ComplaintJudge<'a> {
             return false;
         };
         let recent = self.recent_minutes(onset);
-        let errors = self.history.messages.iter().filter(|message| message.pattern.is_error());
-        let mistakes = errors.filter(|message| message.subject() == MessageSubject::ClientMistake);
-        let rate: f64 = mistakes.map(|message| message.counts.rate(&recent)).sum();
-        rate > ALIKE_FRACTION * self.mean(&recent, |minute| minute.errors)
-            && WorkChange::measure(self.activity, self.history, onset, MessageTone::Failure).lost_rates.is_empty()
+        let change = WorkChange::measure(self.activity, self.history, onset, MessageTone::Failure);
+
+        let mut rate = 0.0;
+        for message in self.history.messages.iter().filter(|message| message.pattern.is_error()) {
+            let is_guessed = !message.pattern.has_level && !message.pattern.is_exception();
+            let is_blamed = match message.subject() {
+                MessageSubject::ClientMistake => true,
+                MessageSubject::Client => is_guessed && change.kept_rate > 0.0,
+                MessageSubject::Resource | MessageSubject::Other => false,
+            };
+            if is_blamed {
+                rate += message.counts.rate(&recent);
+            }
+        }
+        rate > ALIKE_FRACTION * self.mean(&recent, |minute| minute.errors) && !has_lost_work(&change, true)
     }
 
     /// A job that fails at each run has not recovered between them.
@@ -160,7 +170,7 @@ impl<'a> ComplaintJudge<'a> {
 
     /// Whether a usual line is gone, and the complaint has taken its place.
     fn replaces_work(&self, message: &LoggedMessage<'_>, change: &WorkChange) -> bool {
-        if change.lost_rate() <= MIN_FAILING_FRACTION * change.kept_rate {
+        if !has_lost_work(change, message.is_about_clients()) {
             return false;
         }
         let rate = rate_while_logged(message, &change.after);
@@ -224,7 +234,7 @@ impl<'a> ComplaintJudge<'a> {
 
         // The old process can complain as it ends, and the new one can log other lines, or fewer.
         let has_started = self.activity.minutes[onset..].iter().any(|minute| minute.has_start)
-            || self.history.messages.iter().any(|other| other.example.0 > message.example.0 && other.suggests_start());
+            || self.history.has_start_after(message.example.0);
         let is_grave = message.pattern.severity <= LineSeverity::Warning && message.tone() == MessageTone::SystemFault;
         let is_silent = change.new_rate + change.kept_rate <= 0.0 && self.is_last(message);
         is_silent || (!has_started && (is_grave || !change.may_be_reworded()))
@@ -284,6 +294,12 @@ fn choose_suspects<'a>(messages: impl Iterator<Item = &'a LoggedMessage<'a>>) ->
     });
     suspects.truncate(MAX_SUSPECTS);
     suspects
+}
+
+/// Clients come and go, so a complaint about them needs the loss of a line that most connections had.
+fn has_lost_work(change: &WorkChange, is_about_clients: bool) -> bool {
+    let least_fraction = if is_about_clients { 1.0 / MAX_REPEATS } else { MIN_FAILING_FRACTION };
+    change.lost_rate() > least_fraction * change.former_kept_rate
 }
 
 fn rate_while_logged(message: &LoggedMessage<'_>, minutes: &Range<usize>) -> f64 {

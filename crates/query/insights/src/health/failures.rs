@@ -4,6 +4,7 @@ use super::activity::{ApplicationActivity, MINUTE_SECONDS, MinuteActivity, last_
 use super::episode::{
     BLIP_MINUTES, MinuteShare, RECOVERY_MINUTES, count_bad_minutes, find_episode, is_lasting, without_blip,
 };
+use super::messages::MessageHistory;
 use super::minute_counts::{MinuteCounts, longest_pause};
 use super::silence::{MIN_MISSED_OCCASIONS, find_unusual_pause, occasions_per_minute};
 use super::wording::is_hang_up;
@@ -25,6 +26,7 @@ const YOUNG_MINUTES: usize = 10;
 pub const MOST: f64 = 0.5;
 /// An exception is new for this long, and then until it pauses.
 const NEW_SECONDS: i64 = 3600;
+const MAX_SHUTDOWN_SECONDS: i64 = 10;
 /// An exception with this many messages has names in them.
 const MAX_MESSAGES_OF_A_TYPE: usize = 12;
 /// Refusals are compared with the requests of this time before them.
@@ -115,13 +117,16 @@ fn are_visitors_missing(activity: &ApplicationActivity<'_>, rejected: &[MinuteSh
     are_fewer || last_served.and_then(have_stopped).is_some()
 }
 
-pub fn find_new_exception(activity: &ApplicationActivity<'_>) -> Option<HealthFinding> {
+pub fn find_new_exception(activity: &ApplicationActivity<'_>, history: &MessageHistory<'_>) -> Option<HealthFinding> {
     let type_of = |title: &'_ str| title.split(':').next().unwrap_or_default().to_owned();
     let has_names = |title: &str| {
         let prefix = type_of(title);
         activity.exceptions.keys().filter(|other| other.starts_with(&prefix)).nth(MAX_MESSAGES_OF_A_TYPE).is_some()
     };
-    let new = activity.exceptions.iter().filter_map(|(title, series)| Some((first_of_new(activity, series)?, *title)));
+    let new = activity
+        .exceptions
+        .iter()
+        .filter_map(|(title, series)| Some((first_of_new(activity, history, series)?, *title)));
     let (since, title) = new.filter(|(_, title)| !has_names(title) && !is_hang_up(title)).min()?;
 
     let text = format!("it raises a new {}", line_reading::exception_name(title).unwrap_or("error"));
@@ -129,12 +134,21 @@ pub fn find_new_exception(activity: &ApplicationActivity<'_>) -> Option<HealthFi
 }
 
 /// Returns the first time of an exception that goes on, and that is too frequent to have been missing by chance.
-fn first_of_new(activity: &ApplicationActivity<'_>, series: &[&CountSeries]) -> Option<i64> {
+fn first_of_new(
+    activity: &ApplicationActivity<'_>,
+    history: &MessageHistory<'_>,
+    series: &[&CountSeries],
+) -> Option<i64> {
     let now = activity.now;
     let first = series.iter().map(|series| to_seconds(series.times.min)).min()?;
     let last = series.iter().filter_map(|series| last_second(series, now)).max()?;
     let goes_on = now - last <= RECOVERY_MINUTES as i64 * MINUTE_SECONDS;
     if !goes_on || (first < now - NEW_SECONDS && has_paused(activity, series)) {
+        return None;
+    }
+    // A process that is stopped can raise one in each thread.
+    let last_ns = series.iter().map(|series| series.times.max).max()?;
+    if last - first <= MAX_SHUTDOWN_SECONDS && history.has_start_after(last_ns) {
         return None;
     }
 

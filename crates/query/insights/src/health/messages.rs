@@ -82,6 +82,12 @@ impl<'s> MessageHistory<'s> {
         })
     }
 
+    /// Whether a rare message that sounds like a start, or that began the log, came after a time.
+    pub fn has_start_after(&self, time_ns: i64) -> bool {
+        let mut later = self.messages.iter().filter(|message| message.example.0 > time_ns && self.is_new(message));
+        later.any(|message| message.suggests_start() || Some(message.first_ns) == self.opening_ns)
+    }
+
     pub fn quiet_minutes(&self, message: &LoggedMessage<'_>) -> usize {
         self.end - 1 - message.chain.last
     }

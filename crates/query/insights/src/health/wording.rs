@@ -41,6 +41,7 @@ static RESOURCE_WORDS: LazyLock<Regex> = LazyLock::new(|| {
     compile_words(&[
         r"upstream|backend|connect(ing|ion)? to|(to|not|cannot|can't) (connect|open|create|load|bind|resolve)",
         r"config(uration)?|disk|storage|read-?only|unreachable|unavailable|has expired",
+        r"(to|with|by|from) (the )?(server|broker|master|primary|leader|database)",
     ])
 });
 /// What a careless or hostile client causes.
@@ -48,9 +49,13 @@ static MISTAKE_WORDS: LazyLock<Regex> = LazyLock::new(|| {
     compile_words(&[
         r"auth|authenticat\w+|password|login|credentials|(un|not )authori[sz]ed|authori[sz]ation|access denied",
         r"handshak\w+|(ssl|tls)[_ ]accept|wrong version number|protocol|malformed|syntax|parser? error|duplicate (key|entry)",
+        r"client sent|no shared cipher|unknown ca|not allowed|permissions? violation",
         r"(bad|invalid|illegal|unknown|unrecogni[sz]ed|unexpected|unsupported|incomplete|no such|pars(e|ing)) (\w+ ){0,3}(user|client|command|request|method|packet|header|greeting|magic|frame)",
     ])
 });
+/// In a server's log, these are about a client unless the message names a resource.
+static CONNECTION_WORDS: LazyLock<Regex> =
+    LazyLock::new(|| compile_words(&["conn(ection)?|socket|session|query|packet|ssl|tls|read(ing)?|recv"]));
 static HANG_UP: LazyLock<Regex> =
     LazyLock::new(|| compile(&[r"reset by peer|broken pipe|\beof\b|ECONNRESET|EPIPE|client (has )?(gone|went) away"]));
 
@@ -119,7 +124,7 @@ pub fn subject_of(pattern: &LinePattern) -> MessageSubject {
         MessageSubject::Resource
     } else if is_hang_up(title) || (!pattern.is_exception() && MISTAKE_WORDS.is_match(title.as_bytes())) {
         MessageSubject::ClientMistake
-    } else if TitleMeaning::Visitor.is_in(title) {
+    } else if TitleMeaning::Visitor.is_in(title) || CONNECTION_WORDS.is_match(title.as_bytes()) {
         MessageSubject::Client
     } else {
         MessageSubject::Other
@@ -135,6 +140,12 @@ fn names_resource(title: &str) -> bool {
 /// Whether a message only says that a client has left.
 pub fn is_hang_up(title: &str) -> bool {
     HANG_UP.is_match(title.as_bytes()) && !names_resource(title)
+}
+
+/// Returns the offset after the last word that names a failure or a setback.
+pub fn find_last_complaint(text: &str) -> Option<usize> {
+    let words = FAILURE_WORDS.find_iter(text.as_bytes()).chain(SETBACK_WORDS.find_iter(text.as_bytes()));
+    words.map(|word| word.end()).max()
 }
 
 pub fn reports_success(title: &str) -> bool {

@@ -33,6 +33,8 @@ pub struct WorkChange {
     pub new_rate: f64,
     /// The rate of the most frequent usual message that goes on.
     pub kept_rate: f64,
+    /// The same before the onset, without what retries and further clients add.
+    pub former_kept_rate: f64,
     /// Whether a message that reports a success goes on as usual.
     pub still_succeeds: bool,
 }
@@ -64,6 +66,7 @@ impl WorkChange {
             } else if !change.add_if_lost(counts, history.end) {
                 let is_success = message.pattern.outcome() == GOOD_OUTCOME || reports_success(&message.pattern.title);
                 change.kept_rate = change.kept_rate.max(rate);
+                change.former_kept_rate = change.former_kept_rate.max(counts.rate(&before));
                 change.still_succeeds |= is_success && 2.0 * rate >= counts.rate(&before);
             }
         }

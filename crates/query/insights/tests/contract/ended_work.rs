@@ -15,7 +15,8 @@ const GOOD: &str = "accepted 7\nchose a route\nclosed 7";
 fn write_log(phases: &[(i64, &str)], once: &str) -> [Arc<LogSummary>; 1] {
     let mut random = StdRng::seed_from_u64(1);
     let mut second = CHANGE - 3600;
-    let mut lines: TimedLines = vec![(second - 1, "version 1".into()), (CHANGE, once.into())];
+    let mut lines: TimedLines = vec![(second - 1, "version 1".into())];
+    lines.extend((CHANGE - 5..).zip(once.lines().map(String::from)));
     for (end, text) in phases {
         while second < CHANGE + 60 * end {
             let choices = Vec::from_iter(text.split('|'));
@@ -66,9 +67,12 @@ fn harmless_changes_are_never_red() {
         ("closed 7\nWARN lookup failed", "ended 7\nWARN could not look up", ""),
         ("closed with code 11", "ended with code 11", ""),
         (GOOD, GOOD, "ERROR signal, exiting\nversion 1"),
+        (GOOD, GOOD, &("CancelledError: stopped\n".repeat(4) + "version 1")),
+        (&("closed 7\n".repeat(6) + "grew the pool"), &"closed 7\nWARN client error\n".repeat(6), ""),
+        ("", "failed to read the socket", ""),
         (GOOD, "waiting for work", ""),
         (GOOD, &beside_work("ERROR handshake failed"), ""),
-        (GOOD, &beside_work("could not read a line"), ""),
+        (GOOD, &beside_work("could not split a line"), ""),
         (GOOD, &beside_work("BrokenPipeError: [Errno 32] Broken pipe"), ""),
         ("", "ERROR wrong password", ""),
         ("job done", "job done\nWARN failed to send statistics", ""),
