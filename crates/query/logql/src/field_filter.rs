@@ -1,5 +1,6 @@
 //! The `where` stage: compares a field wherever a row has it, so that a query needs no parser.
 
+mod combination;
 mod condition;
 
 use crate::ast::{FieldFilterExpr, SearchTerm};
@@ -21,14 +22,16 @@ pub(crate) struct FieldFilter {
 impl FieldFilter {
     /// Compiles the stage. The error is a message for the user.
     pub(crate) fn new(expr: &FieldFilterExpr, regexes: &mut RegexBudget) -> Result<FieldFilter, String> {
-        if expr.alternatives.len() > MAX_CONDITIONS {
-            return Err(format!("where has {} conditions; the limit is {MAX_CONDITIONS}", expr.alternatives.len()));
+        let conditions: usize = expr.alternatives.iter().map(|text| condition::count_conditions(text)).sum();
+        if conditions > MAX_CONDITIONS {
+            return Err(format!("where has {conditions} conditions; the limit is {MAX_CONDITIONS}"));
         }
         let alternatives = expr.alternatives.iter().map(|text| FieldCondition::new(text, regexes));
         let alternatives = alternatives.collect::<Result<_, _>>()?;
 
         // JSON may escape what stands between words.
-        let words = required_value(expr).unwrap_or_default().split(|c: char| !c.is_ascii_alphanumeric());
+        let required = required_value(expr).unwrap_or_default();
+        let words = required.split(|c: char| !c.is_ascii_alphanumeric());
         let longest = words.max_by_key(|word| word.len()).filter(|word| !word.is_empty());
         let prefilter = longest
             .map(|word| TermSearch::new(&[SearchTerm { text: word.into(), is_excluded: false, is_whole: false }]));
@@ -50,7 +53,7 @@ impl FieldFilter {
 }
 
 /// Returns a text with wildcards that each passing row has in its line, its metadata or a stream label.
-pub(crate) fn required_value(expr: &FieldFilterExpr) -> Option<&str> {
+pub(crate) fn required_value(expr: &FieldFilterExpr) -> Option<String> {
     match &expr.alternatives[..] {
         [only] if !expr.is_excluded => condition::stored_value(only),
         _ => None,
@@ -105,5 +108,6 @@ mod tests {
     fn the_number_of_conditions_is_limited() {
         let error = compile(vec!["a=b".into(); MAX_CONDITIONS + 1], false).expect_err("too many");
         assert_eq!(error, "where has 17 conditions; the limit is 16");
+        assert_eq!(compile(vec![["a=b"; MAX_CONDITIONS + 1].join(" OR ")], false).expect_err("too many"), error);
     }
 }

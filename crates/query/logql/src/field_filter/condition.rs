@@ -1,7 +1,9 @@
 //! One condition of the `where` stage, such as `status>=500`. docs/reference/query-languages.md has its rules.
 
+use super::combination::BooleanExpr;
 use crate::ast::ComparisonOp;
 use crate::classify::is_classified_label;
+use crate::ip::IpPattern;
 use crate::line_parsers::LineParser;
 use crate::line_parsers::logfmt::LogfmtMode;
 use crate::quantity::{parse_float, parse_go_duration};
@@ -45,7 +47,15 @@ pub(super) struct FieldCondition {
     /// Finds the condition as it is written.
     text: GoRegex,
     /// `None` if the condition is only a text.
-    comparison: Option<FieldComparison>,
+    meaning: Option<ConditionMeaning>,
+}
+
+#[derive(Debug)]
+enum ConditionMeaning {
+    Comparison(FieldComparison),
+    /// Any address of a row can be in it.
+    Network(IpPattern),
+    Combination(BooleanExpr, Vec<FieldCondition>),
 }
 
 #[derive(Debug)]
@@ -65,6 +75,7 @@ enum Operand {
         in_stream: GoRegex,
         in_row: GoRegex,
     },
+    Network(IpPattern),
     Number(f64),
     Nanoseconds(i64),
     /// A position in [`LEVELS`].
@@ -74,15 +85,25 @@ enum Operand {
 impl FieldCondition {
     pub(crate) fn new(text: &str, regexes: &mut RegexBudget) -> Result<FieldCondition, String> {
         let mut compile = |pattern: String| regexes.compile(&pattern).map_err(|error| error.to_string());
+        let anywhere = format!("(?is){}", to_pattern(text, ".*"));
+        if let Some((expr, comparisons)) = parse_combination(text) {
+            let text = compile(anywhere)?;
+            let parts = comparisons.iter().map(|part| FieldCondition::new(part, regexes)).collect::<Result<_, _>>()?;
+            return Ok(FieldCondition { text, meaning: Some(ConditionMeaning::Combination(expr, parts)) });
+        }
         let Some((name, op, value)) = split_comparison(text) else {
-            return Ok(FieldCondition { text: compile(format!("(?is){}", to_pattern(text, ".*")))?, comparison: None });
+            let meaning = parse_network(text).map(ConditionMeaning::Network);
+            return Ok(FieldCondition { text: compile(anywhere)?, meaning });
         };
 
         let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
         let label = label_of(&name).to_owned();
+        let is_equality = matches!(op, ComparisonOp::Equal | ComparisonOp::NotEqual);
+        let network = parse_network(value);
         let operand = match level_rank(value).filter(|_| label == "line_level") {
             Some(rank) => Some(Operand::Level(rank)),
-            None if matches!(op, ComparisonOp::Equal | ComparisonOp::NotEqual) => {
+            None if is_equality && network.is_some() => network.map(Operand::Network),
+            None if is_equality => {
                 let is_status_class =
                     label == "request_status" && matches!(value.as_bytes(), [b'1'..=b'5', b'x', b'x']);
                 let pattern = if is_status_class { value.replace('x', r"\d") } else { to_pattern(value, ".*") };
@@ -94,21 +115,30 @@ impl FieldCondition {
 
         Ok(FieldCondition {
             text: compile(format!("(?i){TEXT_START}{}{TEXT_END}", to_pattern(text, r"\S*")))?,
-            comparison: operand.map(|operand| FieldComparison { name, label, op, operand }),
+            meaning: operand.map(|operand| ConditionMeaning::Comparison(FieldComparison { name, label, op, operand })),
         })
     }
 
     /// Whether it holds for all rows of a stream.
     pub fn holds_for_stream(&self, stream: &Labels) -> bool {
-        let comparison = self.comparison.as_ref().filter(|comparison| comparison.op != ComparisonOp::NotEqual);
-        comparison.is_some_and(|comparison| comparison.test_stream(stream) == Some(true))
+        let Some(ConditionMeaning::Comparison(comparison)) = &self.meaning else { return false };
+        comparison.op != ComparisonOp::NotEqual && comparison.test_stream(stream) == Some(true)
     }
 
     pub fn holds(&self, line: &str, metadata: Option<&Labels>, stream: &Labels) -> bool {
-        let holds_for_fields = |comparison: &FieldComparison| {
-            comparison.test_row(line, metadata, stream) == Some(comparison.op != ComparisonOp::NotEqual)
+        let holds_for_fields = match &self.meaning {
+            None => false,
+            Some(ConditionMeaning::Comparison(comparison)) => {
+                comparison.test_row(line, metadata, stream) == Some(comparison.op != ComparisonOp::NotEqual)
+            }
+            Some(ConditionMeaning::Network(network)) => {
+                network.matches_text(line) || stored_fields(metadata).any(|(_, value)| network.matches_text(value))
+            }
+            Some(ConditionMeaning::Combination(expr, parts)) => {
+                expr.holds(&|position| parts[position].holds(line, metadata, stream))
+            }
         };
-        self.comparison.as_ref().is_some_and(holds_for_fields)
+        holds_for_fields
             || self.text.is_match(line)
             || stored_fields(metadata).any(|(_, value)| self.text.is_match(value))
     }
@@ -152,6 +182,7 @@ impl FieldComparison {
         let op = if self.op == ComparisonOp::NotEqual { ComparisonOp::Equal } else { self.op };
         Some(match &self.operand {
             Operand::Text { in_row, .. } => in_row.is_match(value),
+            Operand::Network(network) => network.matches_text(value),
             Operand::Number(bound) => op.holds(parse_float(value)?, *bound),
             Operand::Nanoseconds(bound) => op.holds(parse_go_duration(value).ok()?, *bound),
             Operand::Level(bound) => op.holds(level_rank(value)?, *bound),
@@ -159,13 +190,37 @@ impl FieldComparison {
     }
 }
 
-/// Returns the value of `name=value`, unless `classify` may compute it.
-pub(super) fn stored_value(text: &str) -> Option<&str> {
+/// Returns the value of `name=value`, unless `classify` may compute it. For a network, it is what all addresses share.
+pub(super) fn stored_value(text: &str) -> Option<String> {
+    if parse_combination(text).is_some() {
+        return None;
+    }
+    if let Some(network) = parse_network(text) {
+        return Some(network.required_text());
+    }
+
     let (name, op, value) = split_comparison(text)?;
     let name = name.replace(['.', '-'], "_");
     let label = label_of(&name);
     let is_stored = !is_classified_label(label) || matches!(label, "request_client" | "request_path");
-    (op == ComparisonOp::Equal && is_stored && value.is_ascii()).then_some(value)
+    if op != ComparisonOp::Equal || !is_stored || !value.is_ascii() {
+        return None;
+    }
+    Some(parse_network(value).map_or_else(|| value.to_owned(), |network| network.required_text()))
+}
+
+pub(super) fn count_conditions(text: &str) -> usize {
+    parse_combination(text).map_or(1, |(_, comparisons)| comparisons.len())
+}
+
+/// A text with other words than comparisons, such as `404 NOT FOUND`, is no combination.
+fn parse_combination(text: &str) -> Option<(BooleanExpr, Vec<&str>)> {
+    BooleanExpr::parse(text).filter(|(_, operands)| operands.iter().all(|operand| split_comparison(operand).is_some()))
+}
+
+/// Parses a network or a range. A single address is compared as a text.
+fn parse_network(text: &str) -> Option<IpPattern> {
+    if text.contains(['/', '-']) { IpPattern::parse(text).ok() } else { None }
 }
 
 /// Returns the name, the operator, and the value without its quotes.

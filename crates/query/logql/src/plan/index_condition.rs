@@ -39,8 +39,8 @@ pub(super) fn find_condition(stages: &[PipelineStage]) -> Option<TextCondition> 
             }
             PipelineStage::Where(_) if may_compare_tenant(stage) => {}
             PipelineStage::Where(filter) => {
-                let parts = required_value(filter).unwrap_or_default().split(WILDCARD);
-                conditions.extend(parts.map(|part| has_text(part, TextEnds::Open, true)));
+                let required = required_value(filter).unwrap_or_default();
+                conditions.extend(required.split(WILDCARD).map(|part| has_text(part, TextEnds::Open, true)));
             }
             PipelineStage::Label(filter) => conditions.push(sources.of_filter(filter)),
             PipelineStage::LabelFormat(formats) => formats.iter().for_each(|format| sources.add_format(format)),

@@ -18,7 +18,7 @@ import { LogExplanation } from "./LogExplanation";
 import { joinQuery, type LogQuery, withClassify } from "./query";
 import { QueryPlan } from "./QueryPlan";
 import { ResultPatterns } from "./ResultPatterns";
-import { RewordedSearch } from "./RewordedSearch";
+import { OperatorHint, RewordedSearch } from "./RewordedSearch";
 import { SearchStatus } from "./SearchStatus";
 import { useHeld } from "./useHeld";
 import { useLines } from "./useLines";
@@ -56,6 +56,7 @@ export function LogResults({ text, query, view }: { text: string; query: LogQuer
         <FilterBar query={query} />
         <Warnings warnings={stored.data?.warnings} />
         {isStopped && stored.error && <ErrorNotice error={stored.error} />}
+        <OperatorHint query={query} isEmpty={isEmpty} />
         {isEmpty && <RewordedSearch key={text} query={query} />}
         {!isEmpty && !isStopped && <Histogram query={query} aroundNs={aroundNs} />}
         {charted && !unfinished && <FieldChart key={charted.name} query={query} field={charted} />}

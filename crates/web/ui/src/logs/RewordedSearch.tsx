@@ -1,4 +1,4 @@
-// Offers another reading of a search that found nothing, if that reading finds lines.
+// Offers another reading of a search that found nothing, if that reading finds lines, and explains operators.
 
 import { useData } from "../api/useData";
 import { plural } from "../format/number";
@@ -6,7 +6,7 @@ import { currentUrl } from "../shell/router";
 import { useTimeRange } from "../shell/timeRange";
 import { countLines } from "./api";
 import { joinQuery, type LogQuery } from "./query";
-import { rewordSearch } from "./rewording";
+import { operatorHint, rewordSearch } from "./rewording";
 
 export function RewordedSearch({ query }: { query: LogQuery }) {
   const range = useTimeRange();
@@ -26,4 +26,9 @@ export function RewordedSearch({ query }: { query: LogQuery }) {
       </a>
     </p>
   );
+}
+
+export function OperatorHint({ query, isEmpty }: { query: LogQuery; isEmpty: boolean }) {
+  const hint = operatorHint(query, isEmpty);
+  return hint ? <p class="notice">{hint}</p> : null;
 }

@@ -1,8 +1,9 @@
 // Whether the index can answer a search, or the server must read every line. The rules are those of "What the index
 // finds" in docs/reference/query-languages.md.
 
+import type { SearchTerm } from "./groupedSearch";
 import { isFilterStage, type LogQuery } from "./query";
-import { findSearch, parseSearch, type SearchTerm, WILDCARD } from "./search";
+import { findSearch, parseSearch, WILDCARD } from "./search";
 
 const INDEXED_TEXTS = [
   // A token with both its ends.

@@ -1,7 +1,7 @@
 // What is offered when a search finds nothing.
 
 import { expect, test } from "vitest";
-import { rewordSearch } from "./rewording";
+import { operatorHint, rewordSearch } from "./rewording";
 import { withSearch } from "./search";
 
 const reword = (typed: string) => rewordSearch(withSearch({ matchers: ['a="b"'], stages: [] }, typed));
@@ -13,6 +13,9 @@ test.for([
   ["5xx -method:get", "status=5xx -method=get"],
   ["errors", "level=error"],
   ["severity:WARN", "level=WARN"],
+  ["timeout NOT healthz", "timeout -healthz"],
+  ["(timeout)", "timeout"],
+  ["a or b and c", "a OR b c"],
   ["can’t", "can't"],
   ["id=4bf9", '"id=4bf9"'],
 ])("%s may mean %s", ([typed, label]) => {
@@ -21,4 +24,19 @@ test.for([
 
 test.for(["", "502", "terror", "https://a"])("%j has no other meaning", (typed) => {
   expect(reword(typed)).toBeNull();
+});
+
+test.for<[string, boolean, string?]>([
+  ["a NOT b", false, "NOT"],
+  ["a OR -b", false, "OR"],
+  ["a=1 OR NOT b=2", false, "NOT"],
+  ["NOT (a AND b)", false, "NOT"],
+  ["(a OR b", true, "("],
+  ["a=1 or b=2", true, "or"],
+  ['"a OR b"', true, "OR"],
+  ["not found (404)", false],
+  ["(a OR b) NOT c=1", true],
+])("the hint for %s", ([typed, isEmpty, operator]) => {
+  const hint = operatorHint(withSearch({ matchers: ['a="b"'], stages: [] }, typed), isEmpty);
+  expect(hint?.split(/[“”]/)[1]).toBe(operator);
 });

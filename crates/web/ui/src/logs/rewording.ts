@@ -1,11 +1,15 @@
 // What a search that finds nothing may have meant: a filter that is spelled otherwise, or a part of a text with `=`.
 
 import type { LogQuery } from "./query";
-import { findSearch, formatSearch, parseSearch, withSearch } from "./search";
+import { findSearch, formatSearch, parseSearch, searchedTerms, withSearch } from "./search";
 
 const SPELLINGS: [RegExp, string][] = [
   [/[‘’]/g, "'"],
   [/[“”„]/g, '"'],
+  [/(?<=^|\s)(?:"NOT"|not) (?![-"]|OR\b)/g, "-"],
+  [/(?<=^|\s)"\(([^\s"]+)\)"/g, "$1"],
+  [/ (?:or|\|\|) /g, " OR "],
+  [/ (?:and|&&) /g, " "],
   [/(?<=\w) ?==? ?(?=\w)/g, "="],
   [/(?<=\w) ?([<>]=?|!=) ?(?=\w)/g, "$1"],
   [/(?<=^|\s)(-?[a-z][\w.]*):(?=\w)/gi, "$1="],
@@ -21,4 +25,21 @@ export function rewordSearch(query: LogQuery): { query: LogQuery; label: string 
   const asText = formatSearch(parseSearch(typed).map(({ texts, isExcluded }) => ({ texts, isExcluded })));
   const label = [respelled, asText].find((text) => text !== typed);
   return label ? { query: withSearch(query, label), label } : null;
+}
+
+/** Tells that an operator is searched as text. Those that are common in lines are named only if nothing was found. */
+export function operatorHint(query: LogQuery, isEmpty: boolean): string | null {
+  const texts = parseSearch(findSearch(query)?.typed ?? "").flatMap((term) => term.texts);
+  // A phrase, or a stage that was written by hand.
+  if (isEmpty)
+    texts.push(
+      ...searchedTerms(query).flatMap((text) => (/[=<>]/.test(text) ? [] : (text.match(/\b(?:NOT|OR|AND)\b/) ?? []))),
+    );
+  const operator = isEmpty ? /^\(*(NOT|OR|AND|&&|\|\|)(?:$|\()|^(\()/i : /^\(*(NOT|OR)(?:$|\()/;
+  const found = texts.map((text) => operator.exec(text)).find(Boolean);
+  if (!found) return null;
+  return (
+    `“${found[1] ?? found[2]}” is searched as text here. To exclude, write -word or NOT status=200. ` +
+    "For alternatives, write (a OR b); none of them can be an exclusion."
+  );
 }

@@ -26,6 +26,14 @@ test.for([
   ["app=cart panic status>=500", '"panic" | where "app=cart" | where "status>=500"'],
   ['x -res.code!=2* msg="timed out"', String.raw`"x" | where -"res.code!=2<_>" | where "msg=\"timed out\""`],
   ['x "a b" OR level>=warn', '"x" | where "a b" or "level>=warn"'],
+  ["x ip=10.0.0.0/8 -2001:db8::/32", '"x" | where "ip=10.0.0.0/8" | where -"2001:db8::/32"'],
+  ["x AND NOT status=200", '"x" | where -"status=200"'],
+  ['x (a=1 OR b="c d")', String.raw`"x" | where "a=1" or "b=\"c d\""`],
+  ['x NOT ("a b" OR f(c)) -(d=1)', '"x" -"a b" -"f(c)" | where -"d=1"'],
+  ["x ((a AND b) OR c)", '"x" |~ "(?i)(?:a|c)" |~ "(?i)(?:b|c)"'],
+  ["404 NOT FOUND (code=7)", '"404" "NOT" "FOUND" | where "code=7"'],
+  ["do NOT retry (111: refused)", '"do" "NOT" "retry" "(111" "refused)"'],
+  ['"NOT (a OR b)" "NOT" c=1', '"NOT (a OR b)" "NOT" | where "c=1"'],
   ['"a=b" a==b YQ== List<T> /p?a=b --n=1 a->1', '"a=b" "a==b" "YQ==" "List<T>" "/p?a=b" "--n=1" "a->1"'],
 ])("searches for %s", ([typed, terms]) => {
   const query = searchIn(ALL, typed)!;

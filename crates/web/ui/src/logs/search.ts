@@ -1,6 +1,7 @@
 // Search as people type it, and the stages that it becomes: `| search`, a line filter for each `OR`, and `| where`
 // for each comparison of a field. With whole words, no letter or digit may touch either end of a text.
 
+import { parseGroups, type SearchTerm } from "./groupedSearch";
 import {
   changesLines,
   escapeRegex,
@@ -13,14 +14,6 @@ import {
   unquote,
 } from "./query";
 
-export interface SearchTerm {
-  /** A line needs one of them. Only `OR` gives more than one. */
-  texts: string[];
-  isExcluded: boolean;
-  /** Whether a text compares a field, as `status>=500` does. */
-  isFilter?: boolean;
-}
-
 /** Stands for any text, in searches and in the titles of patterns. */
 export const WILDCARD = "<_>";
 
@@ -28,7 +21,8 @@ export const WILDCARD = "<_>";
 const TYPED_TERM = /(-?)(?:"([^"]*?)|[“”„]([^"“”]*))(?:["“”](?=\s|$)|$)|[\w.@-]+!?="[^"]*"(?=\s|$)|\S+/g;
 /** Leaves out `a==b`, `a=>b`, `List<String>` and base64. */
 const COMPARISON = /^(?:[a-z_@][\w.@-]*(?:!?=[^=>]|(?<!-)[<>]=?-?\d)|level[<>]=?[a-z])/i;
-const OPERATOR = /^(?:OR|AND)$/;
+const NETWORK = /^(?:\d{1,3}(?:\.\d{1,3}){3}|[\da-f]{0,4}(?::[\da-f]{0,4}){2,7})\/\d{1,3}$/i;
+const OPERATOR = /^(?:OR|AND|NOT)$|^\(/;
 /** Leaves out `--flag`, `->` and the `-0700]` of an access line. */
 const EXCLUDED_WORD = /^-(?!.*\]$)[^-<>]/;
 export const SEARCH_STAGE = /^\|\s*search(\s+words)?\s*["`-]/i;
@@ -41,13 +35,15 @@ const ANY_OF_PATTERN = new RegExp(
 const SELECTOR = /\{\s*(?:\w+\s*[=!]|\w*\s*\}|$)/;
 const METRIC_QUERY = /^[\s(]*(?:vector\s*\(|(?:sum|avg|min|max|count|topk|rate|\w+_over_time)\s*(?:\(|by\b|without\b))/;
 
+const isCondition = (text: string) => COMPARISON.test(text) || NETWORK.test(text);
+
 function readWord(word: string): SearchTerm {
   const isExcluded = EXCLUDED_WORD.test(word);
   // A title joins the message and the error of a JSON line with a colon that the line lacks.
   const text = word.slice(Number(isExcluded)).replace(/(?<=[^:,])[:,]$/, "");
   // The wildcard matches a star too, so pasted text still finds its line.
   const texts = [/^\*{2,}$/.test(text) ? text : text.replace(/\*+/g, WILDCARD)];
-  return { texts, isExcluded, isFilter: COMPARISON.test(text) };
+  return { texts, isExcluded, isFilter: isCondition(text) };
 }
 
 function readToken([typed, minus, straight, curly]: RegExpExecArray): SearchTerm & { typed: string } {
@@ -57,8 +53,10 @@ function readToken([typed, minus, straight, curly]: RegExpExecArray): SearchTerm
 
 const isAnyOf = ({ texts }: SearchTerm) => texts.length > 1;
 
+export const parseSearch = (typed: string) => parseGroups(typed, parseWords) ?? parseWords(typed);
+
 /** Words match in any order, quotes make a phrase, `-word` excludes, and `OR` joins its neighbours. */
-export function parseSearch(typed: string): SearchTerm[] {
+function parseWords(typed: string): SearchTerm[] {
   const tokens = [...typed.matchAll(TYPED_TERM)]
     .map(readToken)
     .filter(({ texts }) => texts[0].replaceAll(WILDCARD, "").trim());
@@ -109,7 +107,7 @@ function formatTerm({ texts, isExcluded, isFilter }: SearchTerm): string {
   const minus = isExcluded ? "-" : "";
   const isWord = (text: string) =>
     !OPERATOR.test(text) &&
-    sameTerms(parseSearch(minus + text), [{ texts: [text], isExcluded, isFilter: isFilter && COMPARISON.test(text) }]);
+    sameTerms(parseSearch(minus + text), [{ texts: [text], isExcluded, isFilter: isFilter && isCondition(text) }]);
   return texts.map((text) => (isWord(text) ? minus + text : `${minus}"${text}"`)).join(" OR ");
 }
 
