@@ -53,15 +53,20 @@ async fn a_missing_variable_is_found_until_its_lines_are_deleted() {
         client.flush().await;
     }
     assert!(client.read_metric("ouro_querier_summary_bytes").await > 0.0);
-    for command in ["errors", "changed"] {
+    for (command, service, want) in [
+        ("errors", "site", EXPLANATION),
+        ("changed", "site", EXPLANATION),
+        ("errors", "stie", "no service \"stie\""),
+        ("changed", "stie", "services with lines: site"),
+    ] {
         // The program under test ends when its input does.
         let (input, _writer) = std::io::pipe().expect("a pipe");
         let output = std::process::Command::new(PROGRAM)
-            .args([command, "site", "--tenant", "team", "--address", &process.url])
+            .args([command, service, "--tenant", "team", "--address", &process.url])
             .stdin(input)
             .output();
         assert!(
-            output.as_ref().is_ok_and(|output| String::from_utf8_lossy(&output.stdout).contains(EXPLANATION)),
+            output.as_ref().is_ok_and(|output| String::from_utf8_lossy(&output.stdout).contains(want)),
             "{output:?}"
         );
     }

@@ -73,7 +73,8 @@ impl EmptyResult<'_> {
         let conditions = selectors.iter().map(Vec::len).max().unwrap_or(0);
         match self.language {
             QueryLanguage::Logs | QueryLanguage::LogMetrics if has_stages(self.query) => {
-                Some("the labels and values exist, but no line passes the selector and its stages".into())
+                let advice = operator_advice(self.query);
+                Some(format!("the labels and values exist, but no line passes the selector and its stages{advice}"))
             }
             _ if conditions > 1 => {
                 Some(format!("each matcher matches some {series}, but no {series} matches all of them"))
@@ -132,13 +133,20 @@ impl EmptyResult<'_> {
     }
 }
 
+fn operator_advice(query: &str) -> &'static str {
+    if !query.split([' ', '"', '`', '(', ')']).any(|word| matches!(word, "NOT" | "OR" | "AND")) {
+        return "";
+    }
+    r#". In quotes, NOT, OR and AND combine only the comparisons of where. For words: | where "a" or "b" | search -"c""#
+}
+
 /// Returns a hint how to search lines for a text.
 pub fn search_advice(words: &str) -> String {
     format!("To search lines for it: ouro query '{{service_name=~\".+\"}} |= {words:?}'")
 }
 
 /// Lists names, the most similar to `wanted` first.
-fn list_similar(what: &str, wanted: &str, names: &[String]) -> String {
+pub fn list_similar(what: &str, wanted: &str, names: &[String]) -> String {
     if names.is_empty() {
         return format!("there are no {what}");
     }

@@ -95,3 +95,9 @@ async fn tenants_without_rows_are_reported() {
     let selected = "tenant \"team\" has lines, but no samples. Use --logs to query them.";
     assert_eq!(find_reason(lines(), "up{app=\"web\"}").await, selected);
 }
+
+#[test]
+fn operators_between_words_get_advice() {
+    assert!(operator_advice(r#"{app="web"} | where "NOT healthz""#).contains("search -"));
+    assert_eq!(operator_advice(r#"{app="web"} | where "ERROR" or "NOTICE""#), "");
+}
