@@ -1,6 +1,7 @@
 // The interface of a server that requires tokens.
 
 import { beforeAll, expect, test } from "vitest";
+import { addPanel, click, createDashboard, panelOf, saveDashboard } from "./dashboards/page";
 import { nowSeconds, openPage, startOuro } from "./harness";
 
 const ouro = await startOuro({ access: { mode: "tokens" } }, { "app.log": "a line of a file\n" });
@@ -30,6 +31,47 @@ test("a reader sees only their own tenants", async () => {
   await page.goto(ouro.pageUrl("", { tenant: "c" }));
   await page.getByRole("alert").getByText("lacks the right read").waitFor();
   expect(await page.getByRole("article").count()).toBe(0);
+});
+
+test("a dashboard is saved in one tenant, and reads those of its tenants that the viewer may read", async () => {
+  const headersOf = (tenants: string, rights: string) => ({
+    Authorization: `Bearer ${ouro.run(["tokens", "create", `board-${tenants}`, "--tenant", tenants, "--rights", rights], admin)}`,
+  });
+  const author = headersOf("a,b,c", "read,manage");
+  const page = await openPage(ouro.pageUrl("dashboards", { tenant: "a|b|c" }), { extraHTTPHeaders: author });
+  await page.getByLabel("Saved in").selectOption("b");
+  await createDashboard(page, "Sites");
+  const query = 'sum by (app) (count_over_time({app=~".+"}[1h]))';
+  await addPanel(page, { title: "Lines", source: "Logs", query });
+  await saveDashboard(page);
+  await panelOf(page, "Lines").getByText("site-of-c").waitFor();
+  await click(page, "Share");
+  await page.getByText("A public link reads only the tenant in which it is saved").waitFor();
+
+  const url = ouro.pageUrl("dashboards", { tenant: "b", id: "sites" });
+  const reader = await openPage(url, { extraHTTPHeaders: headersOf("a,b", "read") });
+  await panelOf(reader, "Lines").getByText("site-of-a").waitFor();
+  await reader.getByText("The panels leave out c,").waitFor();
+  expect(await reader.getByText("site-of-c").count()).toBe(0);
+
+  const queries = [{ language: "logql", query, step: null }];
+  const link = {
+    title: "Sites",
+    dashboard: { tenants: ["a", "b"] },
+    queries,
+    range_seconds: 3600,
+    expires: nowSeconds() + 3600,
+  };
+  const share = (tenant: string) =>
+    fetch(`${ouro.url}/api/v1/ouro/links`, {
+      method: "POST",
+      headers: { ...author, "X-Scope-OrgID": tenant },
+      body: JSON.stringify(link),
+    });
+  expect((await share("a|b")).ok).toBe(false);
+  const headers = { "X-Ouro-Link": (await (await share("b")).json()).secret, "X-Scope-OrgID": "a|b" };
+  const answer = await fetch(`${ouro.url}/api/v1/ouro/public/query?index=0`, { headers });
+  expect((await answer.text()).match(/site-of-./g)).toEqual(["site-of-b"]);
 });
 
 test("a public link reaches no traces", async () => {

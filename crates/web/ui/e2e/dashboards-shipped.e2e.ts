@@ -81,6 +81,37 @@ test.each(Object.keys(SHIPPED))("without data, the dashboard %s shows no zero", 
   expect(await readPanels(await open(id, { tenant: "empty" }))).toMatchObject({ values: [] });
 });
 
+test("an application has panels for its own probes", async () => {
+  const own = { job: "blackbox", instance: "https://shop.example/up?deep=1" };
+  await pushMetrics(ouro, "probed", [
+    series("probe_success", own, () => 1),
+    series("probe_success", { ...own, instance: "https://blog.example/" }, () => 0),
+    series("probe_ssl_earliest_cert_expiry", own, () => end + 12 * 86_400),
+  ]);
+  const page = await open("application", { tenant: "probed", "var-application": "shop.example" });
+  expect(await readPanels(page)).toMatchObject({ values: ["12"] });
+  expect(await page.getByText("blog.example").count()).toBe(0);
+});
+
+test("the tile of a host leads to its dashboard", async () => {
+  const host = { job: "node", instance: "db-1:9100" };
+  const disk = { ...host, device: "/dev/sda", fstype: "ext4", mountpoint: "/data" };
+  await pushMetrics(ouro, "hosts", [
+    series("up", host, () => 1),
+    series("node_memory_MemTotal_bytes", { ...host, instance: "another" }, () => 1e9),
+    series("node_memory_MemTotal_bytes", host, () => 8e9),
+    series("node_memory_MemAvailable_bytes", host, () => 6e9),
+    series("node_filesystem_size_bytes", disk, () => 1e11),
+    series("node_filesystem_free_bytes", disk, () => 5e9),
+    series("node_filesystem_avail_bytes", disk, () => 0),
+    series("node_systemd_unit_state", { ...host, name: "backup.service", state: "failed" }, () => 1),
+  ]);
+  const page = await openPage(ouro.pageUrl("", { tenant: "hosts", from: end - 3600, to: end }));
+  await page.getByRole("heading", { name: "node" }).getByTitle("The dashboard of").click();
+  await panelOf(page, "Fullest disk").waitFor();
+  expect(await readPanels(page)).toMatchObject({ values: ["25%", "100%", "1", "100%"] });
+});
+
 test("the dashboard of Kubernetes counts each container once", async () => {
   const pod = { namespace: "web", pod: "site-1" };
   const container = { ...pod, container: "app" };

@@ -3,12 +3,12 @@
 import type { ComponentChildren } from "preact";
 import { ActionForm, TitleField } from "../components/ActionForm";
 import { saveFile } from "../logs/saveFile";
-import { navigate, pageUrl, setParams } from "../shell/router";
-import { useSession } from "../shell/session";
+import { currentUrl, navigate, pageUrl, setParams } from "../shell/router";
 import { DialogButton } from "./DialogButton";
 import type { DashboardJson } from "./model/grafana";
 import { ShareForm } from "./sharing/ShareForm";
 import { createDashboard, deleteDashboard } from "./storage";
+import { ownerParams, ownerTenant, readsOnlyOwner, useOwnerSession } from "./tenants";
 import type { ResolvedDashboard } from "./useResolvedDashboard";
 
 interface ActionsProps {
@@ -21,7 +21,7 @@ interface ActionsProps {
 }
 
 export function DashboardActions({ id, json, isShipped, resolved, children }: ActionsProps) {
-  const { canEdit, canManage } = useSession();
+  const { canEdit, canManage } = useOwnerSession();
   return (
     <div class="row">
       {canEdit && (isShipped ? <SaveCopy json={json} /> : children)}
@@ -30,7 +30,7 @@ export function DashboardActions({ id, json, isShipped, resolved, children }: Ac
       </button>
       {canManage && resolved && (
         <DialogButton label="Share" title="Create a public link">
-          {() => <ShareForm title={json.title ?? id} dashboard={resolved} />}
+          {() => (readsOnlyOwner() ? <ShareForm title={json.title ?? id} dashboard={resolved} /> : <OneTenantNote />)}
         </DialogButton>
       )}
       {canEdit && !isShipped && <DeleteButton id={id} title={json.title} />}
@@ -38,14 +38,25 @@ export function DashboardActions({ id, json, isShipped, resolved, children }: Ac
   );
 }
 
+function OneTenantNote() {
+  const owner = ownerTenant();
+  return (
+    <p>
+      A public link reads only the tenant in which it is saved.{" "}
+      <a href={currentUrl({ tenant: owner, owner })}>Show only {owner}</a>, and share that.
+    </p>
+  );
+}
+
 function SaveCopy({ json: { uid: _uid, ...json } }: { json: DashboardJson }) {
   const save = async ({ title }: Record<string, string>) =>
-    setParams({ id: await createDashboard({ ...json, title: title.trim() }) });
+    setParams({ ...ownerParams(), id: await createDashboard({ ...json, title: title.trim() }) });
   return (
     <DialogButton label="Save a copy" title="Save a copy that you can change">
       {() => (
         <ActionForm label="Save" action={save}>
           <TitleField initial={`${json.title} (copy)`} />
+          {!readsOnlyOwner() && <p class="muted">It is saved in {ownerTenant()}.</p>}
         </ActionForm>
       )}
     </DialogButton>
@@ -53,7 +64,7 @@ function SaveCopy({ json: { uid: _uid, ...json } }: { json: DashboardJson }) {
 }
 
 function DeleteButton({ id, title }: { id: string; title?: string }) {
-  const openList = () => navigate(pageUrl("dashboards"), { replace: true });
+  const openList = () => navigate(pageUrl("dashboards", ownerParams()), { replace: true });
   return (
     <DialogButton label="Delete" title={`Delete “${title}”?`}>
       {() => (

@@ -5,7 +5,7 @@ import { useData } from "../api/useData";
 import { ActionForm, TitleField } from "../components/ActionForm";
 import { Empty, Loaded } from "../components/Status";
 import { formatAgo } from "../format/time";
-import { navigate, pageUrl } from "../shell/router";
+import { navigate, pageUrl, setParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { DialogButton } from "./DialogButton";
 import { ImportForm } from "./ImportForm";
@@ -13,9 +13,11 @@ import { emptyDashboard } from "./model/edit";
 import { LinkList } from "./sharing/LinkList";
 import { SHIPPED } from "./shipped/all";
 import { createDashboard, listDashboards, savedParams, SHIPPED_IDS } from "./storage";
+import { ownerParams, ownerTenant, readTenants, useOwnerSession } from "./tenants";
 
 export function DashboardList() {
-  const { canEdit, canManage, tenant, tenants, is_admin } = useSession();
+  const { canManage, hasSeveralTenants, tenant, tenants, is_admin } = useSession();
+  const { canEdit } = useOwnerSession();
   const saved = useData(listDashboards, []);
   const mayReadOuro = is_admin || tenants.some(({ name }) => name === "ouro");
   return (
@@ -31,13 +33,16 @@ export function DashboardList() {
       </div>
       <div class="dash-shipped">
         {SHIPPED_IDS.filter((id) => id !== "ouro" || mayReadOuro).map((id) => (
-          <a class="card" href={pageUrl("dashboards", { id, tenant: id === "ouro" ? "ouro" : tenant })}>
+          <a
+            class="card"
+            href={pageUrl("dashboards", id === "ouro" ? { id, tenant: "ouro" } : { id, ...ownerParams() })}
+          >
             <h2>{SHIPPED[id].title}</h2>
             <p class="muted">{SHIPPED[id].description}</p>
           </a>
         ))}
       </div>
-      <h2>Saved in {tenant}</h2>
+      <h2>Saved in {hasSeveralTenants ? <OwnerPicker /> : tenant}</h2>
       <div class="card dash-list">
         <Loaded state={saved}>{(list) => <SavedDashboards list={list} />}</Loaded>
       </div>
@@ -46,9 +51,24 @@ export function DashboardList() {
   );
 }
 
+function OwnerPicker() {
+  return (
+    <select
+      aria-label="Saved in"
+      value={ownerTenant()}
+      onChange={(event) => setParams({ owner: event.currentTarget.value })}
+    >
+      {readTenants().map((name) => (
+        <option key={name}>{name}</option>
+      ))}
+    </select>
+  );
+}
+
 function NewDashboardButton() {
   async function create({ title }: Record<string, string>) {
-    navigate(pageUrl("dashboards", { id: await createDashboard(emptyDashboard(title.trim())), edit: 1 }));
+    const id = await createDashboard(emptyDashboard(title.trim()));
+    navigate(pageUrl("dashboards", { id, ...ownerParams(), edit: 1 }));
   }
   return (
     <DialogButton class="primary" label="New dashboard" title="Create a dashboard">
@@ -62,7 +82,7 @@ function NewDashboardButton() {
 }
 
 function SavedDashboards({ list }: { list: DashboardSummary[] }) {
-  const { canEdit } = useSession();
+  const { canEdit } = useOwnerSession();
   if (!list.length) {
     return (
       <Empty title="No saved dashboards">
@@ -78,7 +98,7 @@ function SavedDashboards({ list }: { list: DashboardSummary[] }) {
         {list.map(({ id, title, updated }) => (
           <tr>
             <td>
-              <a href={pageUrl("dashboards", savedParams(id))}>{title || id}</a>
+              <a href={pageUrl("dashboards", { ...savedParams(id), ...ownerParams() })}>{title || id}</a>
             </td>
             <td class="number muted">saved {formatAgo(updated)}</td>
           </tr>

@@ -2,6 +2,7 @@
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { withParams } from "../api/params";
+import type { Session } from "../api/types";
 import { useData } from "../api/useData";
 import { useReleaseMarkers } from "../components/chart/useReleaseMarkers";
 import { Empty, ErrorNotice, Loaded, Warnings } from "../components/Status";
@@ -18,13 +19,19 @@ import { PanelGrid } from "./panels/PanelGrid";
 import { PanelHostContext, type PanelHost } from "./panels/props";
 import { SHIPPED } from "./shipped/all";
 import { readDashboard } from "./storage";
+import { ownerParams, ownerTenant, readsOnlyOwner, readTenants, savedTenants, useOwnerSession } from "./tenants";
 import { loadEditor, useEditing } from "./useEditing";
 import { useResolvedDashboard, type ResolvedDashboard } from "./useResolvedDashboard";
 import { VariableBar, variableParam } from "./variables/VariableBar";
 
 export function DashboardView({ id }: { id: string }) {
   const shipped = useParams().has("saved") ? undefined : lookUp(SHIPPED, id);
-  const stored = useData(async (signal) => applySavedRange(shipped ?? (await readDashboard(id, { signal })).json), []);
+  const session = useSession();
+  const stored = useData(async (signal) => {
+    const json = shipped ?? (await readDashboard(id, { signal })).json;
+    applySavedTenants(json, session);
+    return applySavedRange(json);
+  }, []);
   return (
     <>
       {stored.error && <Heading title={id} />}
@@ -43,16 +50,40 @@ function applySavedRange(json: DashboardJson): DashboardJson {
   return json;
 }
 
+/** The saved tenants apply unless the URL has a choice of its own. */
+function applySavedTenants(json: DashboardJson, session: Session): void {
+  const { readable } = savedTenants(json, session);
+  if (readable.length === 0 || route.value.params.has("owner") || !readsOnlyOwner()) return;
+  setParams({ tenant: readable.join("|"), owner: ownerTenant() }, { replace: true });
+}
+
+function TenantNotes({ json, isShipped }: { json: DashboardJson; isShipped: boolean }) {
+  const { refused } = savedTenants(json, useSession());
+  return (
+    <>
+      {!readsOnlyOwner() && (
+        <p class="muted small">
+          Reads {readTenants().join(", ")}.{" "}
+          {isShipped ? "Equal names in several tenants count together." : `Saved in ${ownerTenant()}.`}
+        </p>
+      )}
+      {refused.length > 0 && (
+        <Warnings warnings={[`The panels leave out ${refused.join(", ")}, which you may not read.`]} />
+      )}
+    </>
+  );
+}
+
 function Heading({ title }: { title?: string }) {
   return (
     <h1 class="dash-heading">
-      <a href={pageUrl("dashboards")}>Dashboards</a> <span class="muted">/</span> {title}
+      <a href={pageUrl("dashboards", ownerParams())}>Dashboards</a> <span class="muted">/</span> {title}
     </h1>
   );
 }
 
 function StoredDashboard({ id, initial, isShipped }: { id: string; initial: DashboardJson; isShipped: boolean }) {
-  const canEdit = useSession().canEdit && !isShipped;
+  const canEdit = useOwnerSession().canEdit && !isShipped;
   const [saved, setSaved] = useState(initial);
   const [notice, setNotice] = useState<string>();
   const editButton = useRef<HTMLButtonElement>(null);
@@ -110,6 +141,7 @@ function StoredDashboard({ id, initial, isShipped }: { id: string; initial: Dash
           </DashboardActions>
         )}
       </div>
+      <TenantNotes json={json} isShipped={isShipped} />
       {error && <ErrorNotice error={error} />}
       {notice && !session && (
         <p class="notice ok" role="status">

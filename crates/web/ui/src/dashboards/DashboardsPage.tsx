@@ -8,5 +8,9 @@ import { DashboardView } from "./DashboardView";
 export function DashboardsPage() {
   const params = useParams();
   const id = params.get("id");
-  return id ? <DashboardView key={`${id} ${params.get("saved")}`} id={id} /> : <DashboardList />;
+  return id ? (
+    <DashboardView key={`${id} ${params.get("saved")} ${params.get("owner")}`} id={id} />
+  ) : (
+    <DashboardList key={params.get("owner")} />
+  );
 }

@@ -5,7 +5,8 @@ import type { DashboardSummary } from "../api/types";
 import { ActionForm } from "../components/ActionForm";
 import { navigate, pageUrl } from "../shell/router";
 import { decodeFile, MAX_DASHBOARD_BYTES, parseDashboard } from "./model/parse";
-import { createDashboard, currentTenant, savedParams, writeDashboard } from "./storage";
+import { createDashboard, savedParams, writeDashboard } from "./storage";
+import { ownerTenant } from "./tenants";
 
 /** Indentation does not count towards the limit of a dashboard. */
 const MAX_FILE_BYTES = 8 * MAX_DASHBOARD_BYTES;
@@ -20,7 +21,7 @@ export function ImportForm({ existing }: { existing: DashboardSummary[] }) {
   }
 
   async function save({ replacedId }: Record<string, string>) {
-    const tenant = currentTenant();
+    const tenant = ownerTenant();
     const json = parseDashboard(await readSource(source));
     const other = existing.find(({ title }) => title === json.title);
     if (other && !namesake) return setNamesake(other);

@@ -40,10 +40,7 @@ export function useResolvedDashboard(json: DashboardJson, isEditing: boolean): D
   const result = useMemo(() => {
     if (dashboard instanceof Error) return dashboard;
     const scope = state.data && scopeOf(state.data.variables, state.data.range);
-    return (
-      scope &&
-      attempt(() => ({ ...state.data!, sections: layOut(dashboard.sections, scope, isEditing ? 1 : Infinity) }))
-    );
+    return scope && attempt(() => ({ ...state.data!, sections: layOut(dashboard.sections, scope, isEditing) }));
   }, [dashboard, state.data, isEditing]);
   return result instanceof Error ? { ...state, data: undefined, error: result } : { ...state, data: result };
 }

@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { Dialog } from "../components/Dialog";
-import { setParams } from "./router";
+import { route, setParams } from "./router";
 import { useSession } from "./session";
 import { splitTenants } from "./tenants";
 
@@ -46,7 +46,10 @@ function TenantsDialog({ names, initial, onClose }: { names: string[]; initial: 
 
   function apply(event: Event) {
     event.preventDefault();
-    setParams({ tenant: chosen.toSorted().join("|") });
+    // A dashboard stays in the tenant in which it is saved.
+    const { page, params } = route.value;
+    const owner = page === "dashboards" ? (params.get("owner") ?? initial[0]) : null;
+    setParams({ tenant: chosen.toSorted().join("|"), owner });
     onClose();
   }
 

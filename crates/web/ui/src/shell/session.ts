@@ -23,10 +23,11 @@ export async function loadSession(signal: AbortSignal): Promise<Session> {
   return session;
 }
 
-/** Throws on a public page, which has no session. */
-export function useSession(): TenantSession {
+/** The rights are for `named`, or else for the tenant in the URL. Throws on a public page, which has no session. */
+export function useSession(named?: string): TenantSession {
   const session = useStore(current);
-  const tenant = useParams().get("tenant") ?? "";
+  const params = useParams();
+  const tenant = named ?? params.get("tenant") ?? "";
   if (!session) throw new Error("this page has no session");
   const hasSeveralTenants = splitTenants(tenant).length > 1;
   const rights = session.tenants.find(({ name }) => name === tenant);

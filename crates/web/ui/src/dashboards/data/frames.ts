@@ -64,9 +64,13 @@ function sampledSeries(data: Exclude<QueryData, { resultType: "streams" }>, time
   }
 }
 
+const TENANT_LABEL = "__tenant_id__";
+
 function legendOf(labels: Labels, { legendFormat, query }: PanelQuery): string {
   const legend = legendFormat.replace(/\{\{\s*(.+?)\s*\}\}/g, (_, name) => lookUp(labels, name) ?? "");
-  if (legend.trim()) return legend;
+  // Series of several tenants can differ in nothing else.
+  const tenant = legendFormat.includes(TENANT_LABEL) ? undefined : labels[TENANT_LABEL];
+  if (legend.trim()) return tenant ? `${legend} (${tenant})` : legend;
   return Object.keys(labels).length ? formatLabels(labels) : query;
 }
 

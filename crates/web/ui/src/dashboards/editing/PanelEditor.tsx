@@ -90,7 +90,7 @@ function Preview({ json, panel, resolved }: { json: DashboardJson; panel: PanelJ
   const targets = useSettled(panel.targets);
   const placed = useMemo(
     () =>
-      layOut(normalizeAlone(json, { ...sortThresholds(panel), targets }), scopeOf(variables, range), 1)[0].panels[0],
+      layOut(normalizeAlone(json, { ...sortThresholds(panel), targets }), scopeOf(variables, range), true)[0].panels[0],
     [panel, targets, resolved],
   );
   return (

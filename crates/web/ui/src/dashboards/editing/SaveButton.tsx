@@ -9,14 +9,8 @@ import { saveFile } from "../../logs/saveFile";
 import { setParams } from "../../shell/router";
 import { useSession } from "../../shell/session";
 import type { DashboardJson } from "../model/grafana";
-import {
-  createDashboard,
-  currentTenant,
-  listVersions,
-  readDashboard,
-  retryConflicts,
-  writeDashboard,
-} from "../storage";
+import { createDashboard, listVersions, readDashboard, retryConflicts, writeDashboard } from "../storage";
+import { ownerTenant } from "../tenants";
 import type { DashboardDraft } from "./draft";
 import { isEqual } from "./json";
 import { describeChanges, mergeDashboards } from "./merge";
@@ -60,7 +54,7 @@ export function SaveButton({ id, draft, onDone }: SaveProps) {
   async function save(accepted?: SaveConflict) {
     if (state === "busy") return;
     if (!draft.hasChanges) return onDone(draft.base);
-    const tenant = currentTenant();
+    const tenant = ownerTenant();
     setState("busy");
     setState(await retryConflicts(() => trySave(tenant, accepted)).catch((error: Error) => error));
   }

@@ -1,7 +1,8 @@
-// The title of a dashboard, and the range and the values of variables that it opens with.
+// The title of a dashboard, and the range, the tenants and the values of variables that it opens with.
 
 import { ActionForm, TitleField } from "../../components/ActionForm";
 import type { DashboardJson, VariableJson } from "../model/grafana";
+import { readsOnlyOwner, readTenants, withReadTenants } from "../tenants";
 import type { ResolvedDashboard } from "../useResolvedDashboard";
 import { ALL } from "../variables/resolve";
 import type { DashboardDraft } from "./draft";
@@ -14,10 +15,11 @@ interface SettingsFormProps {
 }
 
 export function SettingsForm({ draft, resolved, onDone }: SettingsFormProps) {
-  const apply = ({ title, keepsRange, keepsValues }: Record<string, string>) =>
+  const apply = ({ title, keepsRange, keepsTenants, keepsValues }: Record<string, string>) =>
     draft.edit((old) => {
       let json: DashboardJson = { ...old, title: title.trim() };
       if (keepsRange) json = { ...json, time: { ...json.time, from: resolved!.range.from, to: resolved!.range.to } };
+      if (keepsTenants) json = withReadTenants(json);
       return keepsValues ? withCurrentValues(json, resolved!) : json;
     });
   return (
@@ -27,6 +29,11 @@ export function SettingsForm({ draft, resolved, onDone }: SettingsFormProps) {
         <label>
           <input type="checkbox" name="keepsRange" /> Open with the current time range ({resolved.range.from} to{" "}
           {resolved.range.to})
+        </label>
+      )}
+      {(!readsOnlyOwner() || draft.value.json.tenants) && (
+        <label>
+          <input type="checkbox" name="keepsTenants" /> Open with the current tenants ({readTenants().join(", ")})
         </label>
       )}
       {Boolean(resolved?.variables.length) && (

@@ -23,6 +23,6 @@ function isSameDashboard({ pathname, searchParams }: URL): boolean {
   const { page, params } = route.value;
   return (
     pathname.endsWith(`/${page}`) &&
-    ["tenant", "id", "saved"].every((name) => searchParams.get(name) === params.get(name))
+    ["tenant", "owner", "id", "saved"].every((name) => searchParams.get(name) === params.get(name))
   );
 }

@@ -5,6 +5,8 @@ export interface DashboardJson {
   title?: string;
   description?: string;
   schemaVersion?: number;
+  /** Only Ouro has this: the tenants that the dashboard opens with. */
+  tenants?: string[];
   time?: { from?: string; to?: string };
   panels?: PanelJson[];
   /** The layout before Grafana 5. */
@@ -38,6 +40,8 @@ export interface GridPosition {
 export type DatasourceRef = string | { type?: string; uid?: string };
 
 export interface PanelJson {
+  /** Only Ouro has this: a row is hidden while this variable has no values. */
+  requiredVariable?: string;
   id?: number;
   type?: string;
   title?: string;

@@ -19,18 +19,20 @@ export interface PlacedSection {
   panels: PlacedPanel[];
 }
 
-/** `maxCopies` limits each repetition. */
-export function layOut(sections: Section[], variables: VariableScope, maxCopies = Infinity): PlacedSection[] {
-  return sections.flatMap(({ row, panels }, index) =>
-    repeatScope(variables, row?.repeat, maxCopies).map((scope, copy) => {
+/** While a dashboard is being edited, each row and panel appears exactly once. */
+export function layOut(sections: Section[], variables: VariableScope, isEditing = false): PlacedSection[] {
+  const maxCopies = isEditing ? 1 : Infinity;
+  return sections.flatMap(({ row, panels }, index) => {
+    if (!isEditing && variables.get(row?.requiredVariable ?? "")?.options.length === 0) return [];
+    return repeatScope(variables, row?.repeat, maxCopies).map((scope, copy) => {
       return {
         key: sectionKey(index, copy),
         title: row && interpolateText(row.title || "Row", scope),
         isCollapsed: Boolean(row?.collapsed),
         panels: compact(panels.flatMap((panel) => repeatPanel(panel, scope, keyOf(panel, panels), maxCopies))),
       };
-    }),
-  );
+    });
+  });
 }
 
 export const sectionKey = (index: number, copy: number) => `${index}.${copy}`;

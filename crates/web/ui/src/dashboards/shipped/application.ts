@@ -16,6 +16,7 @@ import {
   ROUTE_LATENCY,
 } from "./applicationQueries";
 import { dashboard, graph, guide, lines, ranking, redFrom, row, stat } from "./build";
+import { PROBE_PANELS, PROBED_VARIABLE } from "./probes";
 
 export const STATUS_COLORS = { "2..": "green", "3..": "blue", "4..": "orange", "5..": "red", STATUS_CODE_ERROR: "red" };
 const NO_DURATIONS = "No durations in HTTP metrics or access lines. Home shows how to send metrics.";
@@ -67,6 +68,7 @@ export const application = dashboard(
       query: "label_values(service_name)",
       sort: 1,
     },
+    PROBED_VARIABLE,
   ],
   [
     guide(
@@ -139,6 +141,7 @@ export const application = dashboard(
       noValue: "No errors in this time range.",
     }),
     lines({ title: "Newest lines", description: "Open them in Logs to search or to follow.", queries: { all: LINES } }),
+    ...PROBE_PANELS,
     row("Latency"),
     graph({
       title: "Latency",
