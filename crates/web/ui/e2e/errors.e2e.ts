@@ -15,6 +15,16 @@ import {
 
 const TITLE = "KeyError: 'coupon'";
 const TRACEBACK = ["Traceback (most recent call last):", '  File "cart.py", line 7, in total', TITLE];
+const DJANGO_TRACEBACK = `Traceback (most recent call last):
+  File "/venv/lib/python3.11/site-packages/django/core/handlers/exception.py", line 55, in inner
+    response = get_response(request)
+  File "/venv/lib/python3.11/site-packages/django/core/handlers/base.py", line 197, in _get_response
+    response = wrapped_callback(request, *callback_args, **callback_kwargs)
+  File "/app/shop/views.py", line 31, in checkout
+    price = total(order)
+  File "/app/shop/cart.py", line 7, in total
+    return order["sum"] - order["coupon"]
+${TITLE}`;
 
 const ouro = await startOuro();
 const getJson = async (path: string, tenant: string) => (await ouro.request("GET", path, tenant)).json();
@@ -48,7 +58,6 @@ test("a resolved error comes back when it recurs, and an ignored one when it is 
   await page.reload();
   await page.getByText("It came back after it was resolved").first().waitFor();
   await checkAccessibility(page);
-  await savePicture(page, "error-marks");
   await checkFitsPhone(page);
 
   await button(page, /^Ignore.* for good/)
@@ -83,4 +92,53 @@ test("the message of an alert names the error, has its stack once, and links to 
   expect(annotations.link).toMatch(/&from=\d{10}$/);
   await page.goto(annotations.link);
   await page.locator(".log-row", { hasText: TITLE }).first().waitFor();
+});
+
+test("an error has a page with its history, its state and its own frames", async () => {
+  const tenant = "store";
+  const now = nowSeconds();
+  const push = (release: string, times: number[]) =>
+    pushLogs(
+      ouro,
+      tenant,
+      { service_name: "shop", release },
+      times.map((time) => [time, DJANGO_TRACEBACK]),
+    );
+  await push("41", [now - 3 * 86_400]);
+  await push(
+    "42",
+    Array.from({ length: 40 }, (_, index) => now - 120 - 2 * (39 - index) ** 2),
+  );
+
+  const page = await openPage(ouro.pageUrl("errors", { tenant, query: '{service_name="shpo"}' }));
+  await page.getByText("No application “shpo”").waitFor();
+  await page.getByRole("link", { name: "Did you mean shop?" }).click();
+  await page.getByText(/first seen 3 d.* in release 41/).waitFor();
+  await checkAccessibility(page);
+  await checkFitsPhone(page);
+
+  await page.getByRole("link", { name: TITLE }).click();
+  await page.getByText("2 library frames").waitFor();
+  expect(await page.locator(".frames-own").textContent()).toMatch(/^ +File "\/app\/shop\/views.*cart\.py/s);
+  expect(await page.getByLabel("History").textContent()).toMatch(/release 41.*release 42.*40 times/);
+  await checkAccessibility(page);
+  await savePicture(page, "error");
+  await checkFitsPhone(page);
+
+  // The address outlasts the time range and the mark.
+  await page.goto(`${page.url()}&from=now-1m`);
+  await page.getByText("0 times", { exact: true }).waitFor();
+  await button(page, /^Resolve/).click();
+  await button(page, "Reopen").waitFor();
+  const [{ time }] = (await getJson("/api/v1/ouro/errors/marks", tenant)).marks;
+  await push("43", [time + 1]);
+  await page.reload();
+  await page.getByText("came back").waitFor();
+  await page.getByText("in release 43").waitFor();
+
+  await button(page, "Ignore for good").click();
+  await button(page, "Reopen").waitFor();
+  await page.goto(ouro.pageUrl("errors", { tenant }));
+  await button(page, "Ignored 1").click();
+  await page.getByRole("link", { name: TITLE }).waitFor();
 });

@@ -2,19 +2,18 @@
 
 import "./changes.css";
 import { getOuro } from "../api/ouro";
-import { loki } from "../api/query";
 import type { Changes } from "../api/types";
 import { useData } from "../api/useData";
 import type { ChartSeries } from "../components/chart/model";
 import { Choice } from "../components/Choice";
 import { CopyButton } from "../components/CopyButton";
-import { Empty, Loaded, Warnings } from "../components/Status";
+import { Loaded, Warnings } from "../components/Status";
 import { TimeChart } from "../components/TimeChart";
-import { formatLabels } from "../format/labels";
 import { formatCount } from "../format/number";
 import { formatInterval } from "../format/time";
 import { pageUrl, setParams, useParams } from "../shell/router";
 import { rangeParams, useTimeRange } from "../shell/timeRange";
+import { ApplicationPicker, EmptyApplication } from "./ApplicationPicker";
 import { FieldChanges, useFieldRows } from "./FieldChanges";
 import { Findings } from "./Findings";
 import { MarkedErrors } from "./MarkedErrors";
@@ -56,28 +55,6 @@ export function ChangesPage() {
   );
 }
 
-function ApplicationPicker({ query = "" }: { query?: string }) {
-  const range = useTimeRange();
-  const { data: names = [] } = useData((signal) => loki.labelValues("service_name", range, undefined, signal), [range]);
-  const options = new Map([["", "All applications"]]);
-  for (const name of names) options.set(formatLabels({ service_name: name }), name);
-  if (!options.has(query)) options.set(query, /^\{service_name="([^"]+)"\}$/.exec(query)?.[1] ?? query);
-  return (
-    <select
-      class="changes-scope"
-      aria-label="Application"
-      value={query}
-      onChange={(event) => setParams({ query: event.currentTarget.value || null, event: null })}
-    >
-      {[...options].map(([selector, name]) => (
-        <option key={selector} value={selector}>
-          {name}
-        </option>
-      ))}
-    </select>
-  );
-}
-
 interface ComparisonProps {
   changes: Changes;
   query?: string;
@@ -98,7 +75,9 @@ function Comparison({ changes, query }: ComparisonProps) {
       {findings.length > 0 && <Findings changes={changes} />}
       {hasLines && <Timeline changes={changes} query={query} />}
       {!hasLines && findings.length === 0 && (
-        <Empty title="No log lines to compare">Choose another time range or application.</Empty>
+        <EmptyApplication query={query} title="No log lines to compare">
+          Choose another time range or application.
+        </EmptyApplication>
       )}
       {isUsual && (
         <p class="notice ok">

@@ -2,6 +2,7 @@
 
 import type { Changes } from "../api/types";
 import { TimeChart } from "../components/TimeChart";
+import { hostDashboard, useHosts } from "../dashboards/hosts";
 import { formatLabels } from "../format/labels";
 import { formatDuration } from "../format/time";
 import { findingBadge } from "../home/health";
@@ -15,11 +16,16 @@ const LEAD_SECONDS = 1800;
 
 export function Findings({ changes: { findings, end } }: { changes: Changes }) {
   const { data: tracedServices = [] } = useServices();
+  const hosts = useHosts(true);
   const latency = findings.length === 1 && findings[0].latency;
   return (
     <section class="card findings" aria-label="Health">
       {findings.map((finding) => {
         const { application, kind, since, text } = finding;
+        const dashboard = hostDashboard(hosts, application, text) ?? {
+          id: "application",
+          "var-application": application,
+        };
         const badge = findingBadge(finding);
         const range = rangeParams({ start: since - LEAD_SECONDS, end });
         return (
@@ -41,10 +47,7 @@ export function Findings({ changes: { findings, end } }: { changes: Changes }) {
             <a class="small" href={pageUrl("logs", { ...range, query: formatLabels({ service_name: application }) })}>
               {kind === "silence" ? "Last lines" : "Lines"}
             </a>
-            <a
-              class="small"
-              href={pageUrl("dashboards", { ...range, id: "application", "var-application": application })}
-            >
+            <a class="small" href={pageUrl("dashboards", { ...range, ...dashboard })}>
               Dashboard
             </a>
           </p>

@@ -1,7 +1,7 @@
 // The buttons that resolve or ignore errors, and the list from which they are reopened.
 
 import { useState } from "preact/hooks";
-import type { ErrorMark, LogPattern } from "../api/types";
+import type { ErrorMark } from "../api/types";
 import { ErrorNotice } from "../components/Status";
 import { LogText } from "../logs/LogText";
 import { useSession } from "../shell/session";
@@ -9,8 +9,9 @@ import { changeMarks, describeMark, type MarkChange, type NamedError } from "./m
 
 const WEEK_SECONDS = 7 * 86_400;
 
-export function MarkButtons({ errors }: { errors: LogPattern[] }) {
-  const all = errors.length > 1 ? ` these ${errors.length}` : "";
+/** `isOneError` is for the lines of one crash. */
+export function MarkButtons({ errors, isOneError }: { errors: NamedError[]; isOneError?: boolean }) {
+  const all = errors.length > 1 && !isOneError ? ` these ${errors.length}` : "";
   return (
     <>
       <MarkButton label={`Resolve${all}`} errors={errors} change={{ status: "resolved" }} />
@@ -24,7 +25,7 @@ export function MarkButtons({ errors }: { errors: LogPattern[] }) {
   );
 }
 
-function MarkButton({ label, errors, change }: { label: string; errors: NamedError[]; change: MarkChange }) {
+export function MarkButton({ label, errors, change }: { label: string; errors: NamedError[]; change: MarkChange }) {
   const [error, setError] = useState<Error>();
   if (!useSession().canEdit) return null;
   return (

@@ -7,6 +7,8 @@ import { CopyButton } from "../components/CopyButton";
 import { ExternalLink } from "../components/ExternalLink";
 import { Sparkline } from "../components/Sparkline";
 import { Loaded } from "../components/Status";
+import { errorUrl } from "../errors/links";
+import { StackTrace } from "../errors/StackTrace";
 import { formatCount, plural } from "../format/number";
 import { formatDuration, formatTime } from "../format/time";
 import { LogText } from "../logs/LogText";
@@ -120,13 +122,16 @@ function EventDetail({ pattern, changes, isMarked }: PatternProps & { isMarked: 
             aria-label="Example"
             tabIndex={0}
           >
-            <pre>
-              <LogText text={text} />
-            </pre>
+            <StackTrace text={text} />
           </div>
         )}
       </Loaded>
       <div class="row small">
+        {pattern.severity === "error" && (
+          <a class="button small" href={errorUrl(pattern)}>
+            Its history
+          </a>
+        )}
         <a class="button small" href={pageUrl("logs", { ...range, query })}>
           All these lines
         </a>

@@ -72,3 +72,23 @@ export function fieldQuery(
   const classify = name.startsWith("request_") ? " | classify" : "";
   return `${selector} | json | logfmt${classify} | drop __error__, __error_details__ | ${matcher}`;
 }
+
+/** The names that contain `wanted` or differ from it by a few letters, the nearest first. */
+export function similarNames(wanted: string, names: string[]): string[] {
+  const lower = wanted.toLowerCase();
+  return names
+    .map((name) => ({ name, distance: editDistance(lower, name.toLowerCase()) }))
+    .filter(({ name, distance }) => distance <= Math.max(2, wanted.length / 4) || name.toLowerCase().includes(lower))
+    .toSorted((a, b) => a.distance - b.distance)
+    .map(({ name }) => name);
+}
+
+function editDistance(a: string, b: string): number {
+  let row = Array.from({ length: b.length + 1 }, (_, index) => index);
+  for (let i = 0; i < a.length; i++) {
+    const next = [i + 1];
+    for (let j = 0; j < b.length; j++) next.push(Math.min(next[j] + 1, row[j + 1] + 1, row[j] + Number(a[i] !== b[j])));
+    row = next;
+  }
+  return row[b.length];
+}

@@ -1,4 +1,5 @@
-// The health of one application. The whole tile is a link to "What changed?", or to Traces if it has only spans.
+// The health of one application. The whole tile is a link to "What changed?", or to Traces if it has only spans,
+// or to the dashboard of a host.
 
 import { useState } from "preact/hooks";
 import { ApplicationAlertButton } from "../alerts/AlertButton";
@@ -7,6 +8,7 @@ import type { Application } from "../api/types";
 import { ExternalLink } from "../components/ExternalLink";
 import { Sparkline } from "../components/Sparkline";
 import { ErrorNotice } from "../components/Status";
+import { hostDashboard, useHosts } from "../dashboards/hosts";
 import { formatAgo, formatDuration } from "../format/time";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
@@ -32,14 +34,16 @@ export function ApplicationTile(props: TileProps) {
   // Older members send no headline.
   const headline = newest_error?.headline || newest_error?.text || "";
   const hasFigures = application.lines > 0 || application.requests !== null;
+  const host = hostDashboard(useHosts(application.evidence?.includes("scrapes")), name, reason);
   const dashboard =
     useSession().tenant === OWN_TENANT ? { id: "ouro" } : { id: "application", "var-application": name };
   const hasOnlySpans = application.is_of_spans && application.lines === 0;
   const tracesUrl = serviceTracesUrl(name, finding);
-  const link =
+  let link =
     hasSpans && application.lines === 0
       ? { href: tracesUrl, title: `The traces of ${name}` }
       : { href: pageUrl("changes", { query, find: true }), title: `What changed in ${name}?` };
+  if (host && !hasFigures) link = { href: pageUrl("dashboards", host), title: `The dashboard of ${name}` };
 
   return (
     <article class={`card tile tile-${health}`} aria-label={name}>
@@ -89,8 +93,9 @@ export function ApplicationTile(props: TileProps) {
           {release && `Release ${release.name}${release.time ? `, ${formatAgo(release.time, now)}` : ""}`}
         </span>
         {!hasOnlySpans && <a href={pageUrl("logs", { query })}>Logs</a>}
+        {application.errors > 0 && <a href={pageUrl("errors", { query })}>Errors</a>}
         {hasSpans && <a href={tracesUrl}>Traces</a>}
-        <a href={hasOnlySpans ? serviceDashboardUrl(name) : pageUrl("dashboards", dashboard)}>Dashboard</a>
+        <a href={hasOnlySpans ? serviceDashboardUrl(name) : pageUrl("dashboards", host ?? dashboard)}>Dashboard</a>
         {settings_url && <ExternalLink href={settings_url}>Settings</ExternalLink>}
         <ApplicationAlertButton name={name} selector={query} finding={finding?.kind} class="tile-action" />
       </footer>

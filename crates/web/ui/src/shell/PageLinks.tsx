@@ -5,7 +5,7 @@ import type { PageEntry } from "./pages";
 import { pageUrl } from "./router";
 
 const ALWAYS_IN_BAR: string[] = ["", "logs", "metrics", "traces", "dashboards", "alerts"];
-const IN_WIDE_BAR: string[] = ["changes", "usage"];
+const IN_WIDE_BAR: string[] = ["changes", "errors", "usage"];
 
 export function PageLinks({ pages, current }: { pages: PageEntry[]; current?: PageEntry }) {
   const menu = useRef<HTMLDetailsElement>(null);

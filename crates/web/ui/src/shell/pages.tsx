@@ -24,8 +24,14 @@ export interface PageEntry {
 }
 
 export const PAGES: PageEntry[] = [
-  { name: "", title: "Home", load: async () => HomePage, defaultRefresh: "10s", needsOneTenant: () => true },
+  { name: "", title: "Home", load: async () => HomePage, defaultRefresh: "10s" },
   { name: "changes", title: "What changed?", load: async () => (await import("../changes/ChangesPage")).ChangesPage },
+  {
+    name: "errors",
+    title: "Errors",
+    load: async () => (await import("../errors/ErrorsPage")).ErrorsPage,
+    needsOneTenant: () => true,
+  },
   { name: "logs", title: "Logs", load: async () => (await import("../logs/LogsPage")).LogsPage },
   { name: "metrics", title: "Metrics", load: async () => (await import("../metrics/MetricsPage")).MetricsPage },
   { name: "traces", title: "Traces", load: async () => (await import("../traces/TracesPage")).TracesPage },
@@ -33,7 +39,6 @@ export const PAGES: PageEntry[] = [
     name: "dashboards",
     title: "Dashboards",
     load: async () => (await import("../dashboards/DashboardsPage")).DashboardsPage,
-    needsOneTenant: (params) => !params.has("id"),
   },
   {
     name: "alerts",

@@ -5,7 +5,7 @@ import { Store, useStore } from "./store";
 
 /** The last segment of the path. Home has none. */
 export type PageName =
-  "" | "changes" | "logs" | "metrics" | "traces" | "dashboards" | "alerts" | "usage" | "operator" | "people";
+  "" | "changes" | "errors" | "logs" | "metrics" | "traces" | "dashboards" | "alerts" | "usage" | "operator" | "people";
 
 /** Parameters that links carry from page to page. */
 const COMMON_PARAMS = ["tenant", "from", "to"];

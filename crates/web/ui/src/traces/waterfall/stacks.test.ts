@@ -7,6 +7,7 @@ const HEAD = "Traceback (most recent call last):";
 const python = (file: string) => `  File "${file}.py", line 1, in f\n    f()`;
 const django = (name: string) => python(`/v/site-packages/django/${name}`);
 const go = (file: string) => `main.f()\n\t${file}.go:1 +0x1d`;
+const ruby = (file: string) => `\tfrom ${file}.rb:1:in 'f'`;
 const ONE = "  ⋯ 1 library frame";
 const TWO = "  ⋯ 2 library frames";
 
@@ -39,6 +40,17 @@ test.for<[string, string[], string[], number?]>([
     [go("/a"), ONE, go("/c"), go("/d"), "⋯"],
     75,
   ],
+  [
+    "Ruby, with a cause",
+    ["a.rb:1:in `f': no (E)", ruby("/gems/b"), ruby("/usr/lib/ruby/c"), "/gems/d.rb:1:in 'D#f': cause (F)", ruby("e")],
+    ["a.rb:1:in `f': no (E)", TWO, "/gems/d.rb:1:in 'D#f': cause (F)", ruby("e")],
+  ],
+  [
+    "Go of Debian, and with -trimpath",
+    [go("shop/a"), go("/usr/lib/go-1.19/src/sort/b"), go("net/http/c")],
+    [go("shop/a"), TWO],
+  ],
+  ["PHP", ["#0 /app/a.php(1): f()", "#1 /app/vendor/b.php(2): g()"], ["#0 /app/a.php(1): f()", ONE]],
   ["a long message", [python("a"), "x".repeat(500)], [python("a"), `${"x".repeat(40)}…`], 120],
 ])("%s", ([, lines, want, length = 900]) => {
   expect(shortenStack(lines.join("\n"), length)).toBe(want.join("\n"));

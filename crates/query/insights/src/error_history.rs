@@ -1,0 +1,255 @@
+//! Errors with what is known of them beyond a time range: their first and last line, their releases and their state.
+
+use crate::application::application_of;
+use crate::companions::{ErrorRow, join_companions};
+use crate::long_tail::PatternSums;
+use crate::marks::ErrorMark;
+use crate::overview::MAX_STEPS;
+use crate::report::{CountedPattern, InsightInput, PatternReport, largest_patterns};
+use crate::steps::{CountSteps, SecondsInterval, to_seconds};
+use crate::summary::{LogSummary, RELEASE_LABELS, StreamSummary};
+use crate::tally::LogTally;
+use crate::variants::is_variant_of;
+use hashbrown::HashMap;
+use line_reading::LinePattern;
+use model::Matcher;
+use serde::Serialize;
+
+pub struct ErrorHistoryRequest<'r> {
+    /// The time in which lines are counted.
+    pub interval: SecondsInterval,
+    pub limit: usize,
+    /// Asks for one error, even if it has no line in the interval.
+    pub title: Option<&'r str>,
+    pub marks: &'r [ErrorMark],
+    /// Unix seconds.
+    pub now: i64,
+}
+
+#[derive(Debug, Serialize)]
+pub struct ErrorHistoryReport {
+    #[serde(flatten)]
+    pub steps: CountSteps,
+    pub errors: Vec<TrackedError>,
+    pub omitted: usize,
+    /// Lines before this Unix second may be unknown.
+    pub history_start: i64,
+    pub warnings: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct TrackedError {
+    #[serde(flatten)]
+    pub pattern: PatternReport,
+    pub first_release: Option<String>,
+    pub last_release: Option<String>,
+    pub state: ErrorState,
+    pub mark: Option<ErrorMark>,
+    pub companion_titles: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ErrorState {
+    Open,
+    Resolved,
+    Ignored,
+    CameBack,
+}
+
+/// Lists errors as [`list_errors`](crate::list_errors) does. `history` reaches up to now, and may overlap with
+/// `counted`. Marks must not have muted either.
+pub fn track_errors(
+    counted: &InsightInput<'_>,
+    history: &InsightInput<'_>,
+    request: &ErrorHistoryRequest<'_>,
+) -> ErrorHistoryReport {
+    let mut extents = ErrorExtents::default();
+    for summary in counted.summaries.iter().chain(history.summaries) {
+        if !(counted.reserve)(extents.add_summary(summary, counted.matchers)) {
+            break;
+        }
+    }
+
+    let tracker = ErrorTracker { input: counted, request, extents };
+    let tally = counted.tally(request.interval, MAX_STEPS);
+    let steps = tally.steps;
+    let mut errors = Vec::new();
+    let mut omitted = 0;
+    if let Some(title) = request.title {
+        errors.extend(tracker.find_error(&tally, title).or_else(|| tracker.find_last_line(history, title, steps)));
+    } else {
+        let rows = join_companions(counted, &errors_of(&tally));
+        omitted = rows.len().saturating_sub(request.limit);
+        for row in rows.iter().take(request.limit).take_while(|_| (counted.reserve)(0)) {
+            errors.push(tracker.describe(row, steps));
+        }
+    }
+    ErrorHistoryReport { steps, errors, omitted, history_start: history.complete_since, warnings: tally.warnings() }
+}
+
+/// The most frequent first.
+fn errors_of<'t>(tally: &'t LogTally<'t>) -> Vec<CountedPattern<'t>> {
+    let mut patterns = largest_patterns(tally, 0..tally.steps.count());
+    patterns.retain(|found| found.pattern.is_error());
+    patterns
+}
+
+struct ErrorTracker<'a> {
+    input: &'a InsightInput<'a>,
+    request: &'a ErrorHistoryRequest<'a>,
+    extents: ErrorExtents<'a>,
+}
+
+impl ErrorTracker<'_> {
+    /// Which variants are merged depends on the range, so a title may have become narrower or wider since it was listed.
+    fn find_error(&self, tally: &LogTally<'_>, title: &str) -> Option<TrackedError> {
+        let errors = errors_of(tally);
+        let is_wider =
+            |found: &&CountedPattern<'_>| found.tally.is_merged && is_variant_of(title, &found.pattern.title);
+        let exact = errors.iter().find(|found| found.pattern.title == title);
+        if let Some(&error) = exact.or_else(|| errors.iter().find(is_wider)) {
+            let mut rows = join_companions(self.input, &errors).into_iter();
+            let row = rows.find(|row| std::ptr::eq(row.error.tally, error.tally));
+            return Some(self.describe(&row.unwrap_or(ErrorRow { error, companions: Vec::new() }), tally.steps));
+        }
+
+        let mut variants = errors.iter().filter(|found| is_variant_of(&found.pattern.title, title));
+        let first = variants.next()?;
+        let mut merged = first.tally.clone();
+        merged.is_merged = true;
+        for variant in variants.filter(|found| found.application.name == first.application.name) {
+            merged.merge(variant.tally);
+        }
+        let pattern = LinePattern { title: title.to_owned(), ..first.pattern.clone() };
+        let error = CountedPattern { application: first.application, pattern: &pattern, tally: &merged };
+        Some(self.describe(&ErrorRow { error, companions: Vec::new() }, tally.steps))
+    }
+
+    /// Describes an error that has no line within `steps`.
+    fn find_last_line(&self, history: &InsightInput<'_>, title: &str, steps: CountSteps) -> Option<TrackedError> {
+        let applications = self.extents.by_application.keys();
+        let extent = applications.filter_map(|name| self.extents.find(name, title, true)).reduce(ErrorExtent::union)?;
+        let last = to_seconds(extent.last.time_ns);
+        let minute = SecondsInterval { start: last, end: last + 1 }.aligned(60);
+
+        let mut error = self.find_error(&history.tally(minute, MAX_STEPS), title)?;
+        error.pattern.count = 0;
+        error.pattern.counts = vec![0; steps.count()];
+        Some(error)
+    }
+
+    fn describe(&self, row: &ErrorRow<'_>, steps: CountSteps) -> TrackedError {
+        let mut pattern = self.input.describe(row.error, steps, 0..steps.count());
+        pattern.headline = self.input.complete_headline(&pattern.headline, &pattern.title, row.error.tally.example);
+        pattern.companions = row.companions.iter().map(CountedPattern::text).collect();
+        let extent = self.extents.find(&pattern.application, &pattern.title, row.error.tally.is_merged);
+        if let Some(extent) = extent {
+            pattern.first_seen = to_seconds(extent.first.time_ns);
+            pattern.last_seen = to_seconds(extent.last.time_ns);
+        }
+
+        let marks = self.request.marks.iter().filter(|mark| mark.application == pattern.application);
+        let marks = marks.filter(|mark| is_variant_of(&pattern.title, &mark.title));
+        let mark = marks.max_by_key(|mark| mark.until.unwrap_or(i64::MAX));
+        let first_release = extent.and_then(|extent| extent.first.release());
+        let last_release = extent.and_then(|extent| extent.last.release());
+        let copied = [first_release, last_release, mark.map(|mark| mark.title.as_str())];
+        (self.input.reserve)(copied.into_iter().flatten().map(str::len).sum());
+        TrackedError {
+            first_release: first_release.map(str::to_owned),
+            last_release: last_release.map(str::to_owned),
+            state: mark.map_or(ErrorState::Open, |mark| state_of(mark, pattern.last_seen, self.request.now)),
+            mark: mark.cloned(),
+            companion_titles: row.companions.iter().map(|found| found.pattern.title.clone()).collect(),
+            pattern,
+        }
+    }
+}
+
+fn state_of(mark: &ErrorMark, last_seen: i64, now: i64) -> ErrorState {
+    match mark.until {
+        Some(until) if last_seen > until => ErrorState::CameBack,
+        Some(until) if until == mark.time => ErrorState::Resolved,
+        Some(until) if until < now => ErrorState::Open,
+        _ => ErrorState::Ignored,
+    }
+}
+
+#[derive(Clone, Copy)]
+struct ErrorLine<'s> {
+    time_ns: i64,
+    stream: &'s StreamSummary,
+}
+
+impl<'s> ErrorLine<'s> {
+    /// Returns `None` also if several releases wrote to the stream at that time.
+    fn release(self) -> Option<&'s str> {
+        if let Some(name) = RELEASE_LABELS.iter().find_map(|name| self.stream.labels.get(name)) {
+            return Some(name);
+        }
+        let mut running = self.stream.releases.iter().filter(|(_, times)| times.contains(self.time_ns));
+        let (name, _) = running.next()?;
+        if running.next().is_none() { Some(name) } else { None }
+    }
+}
+
+#[derive(Clone, Copy)]
+struct ErrorExtent<'s> {
+    first: ErrorLine<'s>,
+    last: ErrorLine<'s>,
+}
+
+impl<'s> ErrorExtent<'s> {
+    fn union(self, other: ErrorExtent<'s>) -> ErrorExtent<'s> {
+        ErrorExtent {
+            first: std::cmp::min_by_key(self.first, other.first, |line| line.time_ns),
+            last: std::cmp::max_by_key(self.last, other.last, |line| line.time_ns),
+        }
+    }
+}
+
+/// The first and last line of each title. A tally of the history would merge a new error with older, similar ones.
+#[derive(Default)]
+struct ErrorExtents<'s> {
+    by_application: HashMap<&'s str, HashMap<&'s str, ErrorExtent<'s>>>,
+}
+
+impl<'s> ErrorExtents<'s> {
+    /// Returns about the bytes by which the maps have grown.
+    fn add_summary(&mut self, summary: &'s LogSummary, matchers: &[Matcher]) -> usize {
+        let mut added_bytes = 0;
+        for (number, stream) in summary.streams.iter().enumerate() {
+            let Some((_, application)) = application_of(&stream.labels) else { continue };
+            if !Matcher::all_match(matchers, &stream.labels) {
+                continue;
+            }
+            for (position, series) in stream.series.iter().enumerate() {
+                let pattern = &summary.patterns[series.pattern as usize];
+                if !pattern.is_error() {
+                    continue;
+                }
+                let origin = summary.folded.get(number).map_or(number, |folded| folded.series[position].first_stream);
+                let extent = ErrorExtent {
+                    first: ErrorLine { time_ns: series.times.min, stream: &summary.streams[origin] },
+                    last: ErrorLine { time_ns: series.times.max, stream },
+                };
+
+                let titles = self.by_application.entry(application).or_default();
+                let capacity = titles.capacity();
+                titles.entry(pattern.title.as_str()).and_modify(|known| *known = known.union(extent)).or_insert(extent);
+                added_bytes += (titles.capacity() - capacity) * size_of::<(&str, ErrorExtent<'_>)>();
+            }
+        }
+        added_bytes
+    }
+
+    fn find(&self, application: &str, title: &str, includes_variants: bool) -> Option<ErrorExtent<'s>> {
+        let titles = self.by_application.get(application)?;
+        if !includes_variants {
+            return titles.get(title).copied();
+        }
+        let variants = titles.iter().filter(|(variant, _)| is_variant_of(variant, title));
+        variants.map(|(_, extent)| *extent).reduce(ErrorExtent::union)
+    }
+}
