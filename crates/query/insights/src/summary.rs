@@ -1,6 +1,7 @@
 //! Counts of lines by stream, pattern and time. A summary does not depend on a request, so it can be stored.
 
 mod encoding;
+mod expiry;
 mod fold;
 mod folded_stream;
 mod muting;

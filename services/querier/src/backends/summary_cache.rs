@@ -1,7 +1,7 @@
 //! The summaries that a querier keeps, within `querier.summaries`.
 
 use insights::LogSummary;
-use model::{ByteSize, TenantId};
+use model::{ByteSize, Labels, TenantId};
 use quick_cache::{Weighter, sync::Cache};
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ const USUAL_ENTRY_BYTES: u64 = 512 << 10;
 /// An estimate for a key and its place in the cache.
 const KEY_BYTES: usize = 256;
 
-pub type SummaryCache = Cache<SummaryKey, Arc<LogSummary>, SummaryWeighter>;
+pub type SummaryCache = Cache<SummaryKey, CachedSummary, SummaryWeighter>;
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct SummaryKey {
@@ -31,10 +31,48 @@ pub enum SummaryPlace {
 }
 
 #[derive(Clone)]
+pub enum CachedSummary {
+    Decoded(Arc<LogSummary>),
+    /// For small parts, which store no summary. Decoded, theirs take about 50 bytes a line, and those of a thousand small
+    /// tenants would evict each other in every round of health.
+    Encoded {
+        columns: Arc<[Vec<u8>]>,
+        streams: Arc<[Labels]>,
+    },
+}
+
+impl CachedSummary {
+    pub fn encode(summary: &LogSummary) -> CachedSummary {
+        let mut columns = summary.encode();
+        for column in &mut columns {
+            column.shrink_to_fit();
+        }
+        CachedSummary::Encoded { columns: columns.into(), streams: summary.stream_labels().cloned().collect() }
+    }
+
+    pub fn decode(self) -> Option<Arc<LogSummary>> {
+        match self {
+            CachedSummary::Decoded(summary) => Some(summary),
+            CachedSummary::Encoded { columns, streams } => LogSummary::decode(&columns, streams.to_vec()).map(Arc::new),
+        }
+    }
+
+    fn memory_bytes(&self) -> usize {
+        match self {
+            CachedSummary::Decoded(summary) => summary.memory_bytes(),
+            CachedSummary::Encoded { columns, streams } => {
+                let labels = streams.iter().map(|labels| size_of_val(labels) + labels.packed().len());
+                columns.iter().map(|column| size_of_val(column) + column.len()).chain(labels).sum()
+            }
+        }
+    }
+}
+
+#[derive(Clone)]
 pub struct SummaryWeighter;
 
-impl Weighter<SummaryKey, Arc<LogSummary>> for SummaryWeighter {
-    fn weight(&self, _: &SummaryKey, summary: &Arc<LogSummary>) -> u64 {
+impl Weighter<SummaryKey, CachedSummary> for SummaryWeighter {
+    fn weight(&self, _: &SummaryKey, summary: &CachedSummary) -> u64 {
         (KEY_BYTES + summary.memory_bytes()) as u64
     }
 }

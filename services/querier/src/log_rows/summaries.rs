@@ -3,10 +3,10 @@
 //!
 //! Row groups never change, so their summaries are cached with all streams and times. Most summaries by the minute are
 //! stored in the objects and head parts; the others are computed. A row group with rows that a delete request or the
-//! retention hides is summarized again for each request.
+//! retention hides is summarized again for each request, unless the retention ends among the lines that only show habits.
 
 use crate::backends::shard_heads::HeadQuery;
-use crate::backends::summary_cache::{SummaryKey, SummaryPlace};
+use crate::backends::summary_cache::{CachedSummary, SummaryKey, SummaryPlace};
 use crate::error::QueryError;
 use crate::log_rows::head_pages::head_pages;
 use crate::log_rows::row_mask::RowMask;
@@ -19,11 +19,11 @@ use eval::source::{RowProducer, consume_rows, produce_pages};
 use eval::threads::{SpareThreads, run_parallel};
 use insights::{COARSE_RESOLUTION_SECONDS, LogSummary, SummaryBuilder};
 use logs::{LineSelection, LogPartReader, LogStoreError};
-use model::{TimeGrid, TimeRange};
+use model::{Reason, TimeGrid, TimeRange};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-use stored_logs::summaries::{read_summary, usual_resolution};
+use stored_logs::summaries::{MAX_UNSUMMARIZED_ROWS, read_summary, usual_resolution};
 use transport::v1::{PartUse, SelectKind};
 
 /// Returns summaries, and the second since which they have all selected lines. They may have other lines too.
@@ -109,7 +109,11 @@ fn summarize_group(
     };
     let summarize =
         || summarize_whole_group(&tenant_rows.budget, &rows.reader, &rows.name, rows.first_group, resolution, builder);
-    tenant_rows.backends.summaries.get_or_insert_with(&key, summarize)
+    let cached = tenant_rows.backends.summaries.get_or_insert_with(&key, summarize)?;
+    let summary = cached.decode().ok_or_else(|| QueryError::new(Reason::Internal, "a cached summary is malformed"))?;
+
+    let oldest_ns = tenant_rows.retention.clip(*times).min;
+    Ok(if oldest_ns > times.min { Arc::new(summary.without_lines_before(oldest_ns)) } else { summary })
 }
 
 /// Computes the cached value of a key. It takes nothing of a request, so that it cannot depend on one.
@@ -120,16 +124,19 @@ fn summarize_whole_group(
     group: usize,
     resolution: i64,
     builder: &mut SummaryBuilder,
-) -> Result<Arc<LogSummary>, QueryError> {
+) -> Result<CachedSummary, QueryError> {
     if resolution == COARSE_RESOLUTION_SECONDS
         && let Some(summary) = read_stored_summary(reader, object, group)
     {
-        return Ok(Arc::new(summary));
+        return Ok(CachedSummary::Decoded(Arc::new(summary)));
     }
 
     let all_streams = reader.match_streams(&[]).into();
     let pages = reader.pages_of_streams(all_streams, &LineSelection::all(), group..group + 1);
-    summarize_rows(budget, RowMask::default().read(object.into(), pages, TimeGrid::ALL), resolution, builder)
+    let summary =
+        summarize_rows(budget, RowMask::default().read(object.into(), pages, TimeGrid::ALL), resolution, builder)?;
+    let is_small = reader.rows() <= MAX_UNSUMMARIZED_ROWS;
+    Ok(if is_small { CachedSummary::encode(&summary) } else { CachedSummary::Decoded(summary) })
 }
 
 fn summarize_rows(

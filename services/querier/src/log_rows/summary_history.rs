@@ -65,7 +65,8 @@ pub fn find_inputs(
             break;
         }
         for range in select_row_groups(rows.opener(), round, wanted)? {
-            for group in range.groups().filter_map(|group| select_group(rows, &range, group, &snapshot.hidden)) {
+            for group in range.groups().filter_map(|group| select_group(rows, &range, group, &snapshot.hidden, request))
+            {
                 history.push(HistoryItem::of_group(&group));
                 groups.push(group);
             }
@@ -84,6 +85,7 @@ fn select_group(
     range: &RowGroupRange,
     group: usize,
     hidden: &HiddenRows,
+    request: &SummaryRequest,
 ) -> Option<SummarizedGroup> {
     let rows = range.intersect_groups(group..group + 1).filter(|rows| rows.row_count() > 0)?;
     let reader = &range.reader;
@@ -95,7 +97,11 @@ fn select_group(
                 .get(run.stream as usize)
                 .is_some_and(|labels| hidden.may_hide(&labels.to_labels(), run.times))
         });
-    Some(SummarizedGroup { rows, times, may_hide_rows: has_hidden_run || tenant_rows.retention.clip(times) != times })
+
+    // Earlier lines only show habits, for which it is exact enough to cut the cached summary.
+    let oldest_ns = tenant_rows.retention.clip(times).min;
+    let needs_exact_cut = oldest_ns > times.min.max(request.minutes_since(request.patterns_start).min);
+    Some(SummarizedGroup { rows, times, may_hide_rows: has_hidden_run || needs_exact_cut })
 }
 
 impl HistoryItem {

@@ -1,7 +1,7 @@
 //! Replaces objects by their folded summaries, with less detail for older ones.
 
 use super::source_runs::{SourceRun, keep_usable, read_frames, read_stream_lists, remove_sources};
-use crate::backends::summary_cache::{SummaryKey, SummaryPlace};
+use crate::backends::summary_cache::{CachedSummary, SummaryKey, SummaryPlace};
 use crate::error::QueryError;
 use crate::log_rows::summary_request::{MAX_HISTORY_ROWS, SummaryRequest, judged_second};
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
@@ -168,7 +168,7 @@ fn plan_summaries(
         let mut folded = FoldedSummary { times, rows: selected_rows, summary: None };
         if is_needed {
             rows.budget.hold(frame.memory_bytes)?;
-            folded.summary = rows.backends.summaries.get(&key);
+            folded.summary = rows.backends.summaries.get(&key).and_then(CachedSummary::decode);
         }
         plan.push(PlannedSummary { run, section, key, folded, is_needed });
     }
@@ -182,7 +182,7 @@ fn read_missing(rows: &TenantRows, plan: &mut [PlannedSummary]) -> Result<(), Qu
 
     for (position, summary) in frames? {
         let Some(summary) = summary else { continue };
-        rows.backends.summaries.insert(missing[position].key.clone(), summary.clone());
+        rows.backends.summaries.insert(missing[position].key.clone(), CachedSummary::Decoded(summary.clone()));
         missing[position].folded.summary = Some(summary);
     }
     Ok(())
