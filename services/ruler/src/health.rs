@@ -20,7 +20,7 @@ use model::duration::saturating_millis;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tenant_judge::TenantJudge;
+use tenant_judge::{SLOW_ROUND, TenantJudge};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::task::JoinSet;
 use xxhash_rust::xxh3::xxh3_64;
@@ -30,9 +30,8 @@ const TENANTS_PATH: &str = "/health/tenants";
 const TICKS_PER_INTERVAL: i64 = 6;
 /// After a start, or a tenant's first rows, agents may still be delivering a backlog.
 const WARM_UP_TICKS: u64 = 4;
+/// A slow round no longer counts, so that a few large tenants delay no others.
 const MAX_CONCURRENT_TENANTS: usize = 4;
-/// A tenant that takes longer no longer counts, so that a few large ones delay no others.
-const MAX_PERMIT_TIME: Duration = Duration::from_secs(5);
 
 struct HealthScheduler {
     ruler: Ruler,
@@ -106,7 +105,7 @@ impl HealthScheduler {
             let permits = self.permits.clone();
             self.rounds.spawn(async move {
                 let permit = permits.acquire().await;
-                hold_at_most(permit, MAX_PERMIT_TIME, Box::pin(judge.run_round(time_ms))).await;
+                hold_at_most(permit, SLOW_ROUND, Box::pin(judge.run_round(time_ms))).await;
             });
         }
     }

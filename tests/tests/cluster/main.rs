@@ -50,6 +50,7 @@ mod span_metrics;
 mod stop_guard;
 mod store_faults_under_load;
 mod store_outage;
+mod stored_health;
 mod subscriptions;
 mod tail;
 mod tenant_federation;

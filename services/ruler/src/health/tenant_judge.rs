@@ -14,10 +14,16 @@ use model::clock::unix_millis;
 use model::health_series::MAX_FREE_SERIES;
 use model::{Labels, TenantId};
 use std::collections::HashSet;
+use std::time::Duration;
+use tokio::time::Instant;
 
 const VERDICTS_PATH: &str = "/health/verdicts";
 /// Fewer failures in a row are normal while members restart.
 const FAILURES_BEFORE_WARNING: u64 = 3;
+pub const SLOW_ROUND: Duration = Duration::from_secs(10);
+/// After this many slow rounds in a row, a tenant is judged less often, but its series get no gaps.
+const SLOW_ROUNDS_BEFORE_REST: u64 = 3;
+const SLOW_TENANT_INTERVAL: Duration = Duration::from_secs(130);
 
 pub struct TenantJudge {
     ruler: Ruler,
@@ -27,17 +33,36 @@ pub struct TenantJudge {
     outages: OutageTracker,
     may_have_alerts: bool,
     failures_in_a_row: u64,
+    slow_rounds_in_a_row: u64,
 }
 
 impl TenantJudge {
     pub fn new(ruler: Ruler, tenant: TenantId) -> TenantJudge {
         let outages = OutageTracker::default();
-        TenantJudge { ruler, tenant, live_series: None, outages, may_have_alerts: true, failures_in_a_row: 0 }
+        TenantJudge {
+            ruler,
+            tenant,
+            live_series: None,
+            outages,
+            may_have_alerts: true,
+            failures_in_a_row: 0,
+            slow_rounds_in_a_row: 0,
+        }
     }
 
     /// `time_ms` is that of the samples.
     pub async fn run_round(&mut self, time_ms: i64) {
+        let begun = Instant::now();
         let result = self.judge(time_ms).await;
+        self.count_result(result);
+
+        self.slow_rounds_in_a_row = if begun.elapsed() > SLOW_ROUND { self.slow_rounds_in_a_row + 1 } else { 0 };
+        if self.slow_rounds_in_a_row >= SLOW_ROUNDS_BEFORE_REST {
+            tokio::time::sleep_until(begun + SLOW_TENANT_INTERVAL).await;
+        }
+    }
+
+    fn count_result(&mut self, result: Result<(), RulerError>) {
         let counters = &self.ruler.inner.services.evaluator.counters;
         increment(&counters.health_rounds);
         let Err(error) = result else {

@@ -8,6 +8,7 @@ mod projections;
 
 use super::*;
 use bodies::{SentSeries, SentValue, encode_body};
+use model::health_series::{HEALTH_METRIC, MAX_FREE_SERIES};
 use model::{BatchId, Exemplar, Histogram, Labels, Matcher, MetricMetadata, SeriesSamples, TenantId, TimeRange};
 use std::time::Duration;
 use wire::batch::{BatchHeader, BodyFormat};
@@ -336,6 +337,10 @@ fn series_limits_apply_to_new_series_only() {
     let all: Vec<Labels> = (0..5).map(|n| other("a", n)).collect();
     // The limit also applies within the first batch of a tenant.
     check(&all, series(5), &[], &[]);
+    // The series of health are free up to their own bound.
+    let health = Vec::from_iter((0..MAX_FREE_SERIES as u32 + 6).map(|n| other(HEALTH_METRIC, n)));
+    check(&[&health[..9], &all].concat(), series(5), &[], &[]);
+    check(&health, series(5), &[(RefusalReason::SeriesLimit, 2)], &[]);
     check(
         &all,
         series(3),
