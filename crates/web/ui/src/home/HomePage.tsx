@@ -1,13 +1,14 @@
-// One tile for each application, and for a newcomer the way to their first data.
+// A tile or a row for each application, and for a newcomer the way to their first data.
 
 import "./home.css";
 import { FiringAlerts } from "../alerts/FiringAlerts";
+import { TenantSwitch } from "../alerts/subscriptions/SubscriptionSwitch";
 import { getOuro } from "../api/ouro";
 import type { Application, Interval, Overview } from "../api/types";
 import { useData } from "../api/useData";
+import { Choice } from "../components/Choice";
 import { FilterInput, useFilter } from "../components/FilterInput";
 import { Empty, Loaded, Warnings } from "../components/Status";
-import { formatTime } from "../format/time";
 import { currentUrl, pageUrl, setParams, useParams } from "../shell/router";
 import { loadSession, useSession } from "../shell/session";
 import { findActiveTenant, OWN_TENANT } from "../shell/tenants";
@@ -16,14 +17,18 @@ import { usePolling } from "../shell/usePolling";
 import { useServices } from "../traces/useServices";
 import { ApplicationTile } from "./ApplicationTile";
 import { fetchDismissed, isQuiet } from "./health";
+import { HealthCounts, VerdictTime } from "./HealthCounts";
+import { HealthTable, NoMatch } from "./HealthTable";
 import { Refusals } from "./Refusals";
+import { tileToRow } from "./rows";
 import { SendYours } from "./SendYours";
+import { TenantsHome } from "./TenantsHome";
 
 const FIRST_DATA_POLL_SECONDS = 2;
 const SERVICES_MAX_AGE_SECONDS = 60;
-/** A verdict that is older is named with its time. */
-const PAST_SECONDS = 300;
-const TROUBLE_TONES = { failing: "error", silent: "error", slow: "warning" };
+/** With more applications, Home opens as a table. */
+const MAX_TILES = 30;
+const VIEWS = { tiles: "Tiles", table: "Table" };
 
 interface HomeData extends Overview {
   /** The time of the verdicts. */
@@ -39,20 +44,38 @@ async function fetchHome({ start, end }: Interval, signal: AbortSignal): Promise
 }
 
 export function HomePage() {
+  const { hasSeveralTenants } = useSession();
+  const showsAll = useParams().has("all");
+  return showsAll || hasSeveralTenants ? <TenantsHome showsAll={showsAll} /> : <TenantHome />;
+}
+
+function useView(applications: Application[] = []): string {
+  return useParams().get("view") ?? (applications.length > MAX_TILES ? "table" : "tiles");
+}
+
+function TenantHome() {
   const range = useTimeRange();
   const isOwn = useSession().tenant === OWN_TENANT;
   const overview = useData((signal) => fetchHome(range, signal), [range]);
   const isNewcomer = isOwn || overview.data?.applications.length === 0;
   const wantsToSend = useParams().has("send");
+  const view = useView(overview.data?.applications);
+  const hasOtherTenants = useSession().tenants.filter(({ name }) => name !== OWN_TENANT).length > 1;
 
   return (
     <>
       <div class="row">
         <h1>Applications</h1>
-        <span class="grow row">{overview.data && <Summary {...overview.data} />}</span>
+        <span class="grow row home-summary">{overview.data && <Summary {...overview.data} />}</span>
+        {hasOtherTenants && (
+          <a class="button" href={pageUrl("", { all: "tenants" })}>
+            All tenants
+          </a>
+        )}
         {!isNewcomer && (
           <div class="row">
             <FilterInput label="Filter applications" />
+            <Choice label="View" options={VIEWS} value={view} onChange={(chosen) => setParams({ view: chosen })} />
             <button aria-pressed={wantsToSend} onClick={() => setParams({ send: wantsToSend ? null : "line" })}>
               Send data
             </button>
@@ -62,10 +85,11 @@ export function HomePage() {
       {isOwn && <FirstDataNotice />}
       <Refusals />
       <FiringAlerts />
+      <TenantSwitch />
       {wantsToSend && !isNewcomer && <SendYours />}
       <Warnings warnings={overview.data?.warnings} />
       <div class={isOwn ? "home-welcome" : "stack"}>
-        <Loaded state={overview}>{(home) => <Tiles {...home} onChange={overview.reload} />}</Loaded>
+        <Loaded state={overview}>{(home) => <Applications {...home} onChange={overview.reload} />}</Loaded>
         {isNewcomer && <SendYours />}
       </div>
     </>
@@ -73,18 +97,11 @@ export function HomePage() {
 }
 
 function Summary({ applications, dismissed, now }: HomeData) {
-  const count = (health: string) => applications.filter((one) => one.health === health && !dismissed.has(one.name));
   const wantsDismissed = useParams().has("dismissed");
   return (
     <>
-      {Object.entries(TROUBLE_TONES)
-        .filter(([health]) => count(health).length > 0)
-        .map(([health, tone]) => (
-          <span key={health} class={`badge ${tone}`}>
-            {count(health).length} {health}
-          </span>
-        ))}
-      {Date.now() / 1000 - now > PAST_SECONDS && <span class="muted">as they were at {formatTime(now)}</span>}
+      <HealthCounts applications={applications.filter(({ name }) => !dismissed.has(name))} />
+      <VerdictTime now={now} />
       {dismissed.size > 0 && (
         <a class="small" href={currentUrl({ dismissed: wantsDismissed ? null : "shown" })}>
           {wantsDismissed ? "Hide" : "Show"} {dismissed.size} dismissed
@@ -94,12 +111,13 @@ function Summary({ applications, dismissed, now }: HomeData) {
   );
 }
 
-function Tiles({ applications, dismissed, now, onChange }: HomeData & { onChange: () => void }) {
+function Applications({ applications, dismissed, now, onChange }: HomeData & { onChange: () => void }) {
   const matchesFilter = useFilter();
   const { data: tracedServices = [] } = useServices(SERVICES_MAX_AGE_SECONDS);
   const wantsDismissed = useParams().has("dismissed");
-  const isShown = ({ name }: Application) => matchesFilter(name) && (wantsDismissed || !dismissed.has(name));
-  const shown = applications.filter(isShown);
+  const { tenant } = useSession();
+  const view = useView(applications);
+  const listed = applications.filter(({ name }) => wantsDismissed || !dismissed.has(name));
   if (applications.length === 0) {
     return (
       <Empty title="No log lines in the last ten days">
@@ -108,12 +126,12 @@ function Tiles({ applications, dismissed, now, onChange }: HomeData & { onChange
       </Empty>
     );
   }
-  if (shown.length === 0)
-    return (
-      <Empty title="No application matches">
-        <a href={currentUrl({ search: null, dismissed: "shown" })}>Show all</a>
-      </Empty>
-    );
+  if (view === "table") {
+    return <HealthTable rows={listed.map((tile) => tileToRow(tile, tenant))} now={now} hasSeveralTenants={false} />;
+  }
+
+  const shown = listed.filter(({ name }) => matchesFilter(name));
+  if (shown.length === 0) return <NoMatch />;
   return (
     <div class="home-tiles">
       {shown.map((application) => (

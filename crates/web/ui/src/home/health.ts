@@ -24,9 +24,13 @@ export function findingBadge({ kind, since }: HealthFinding): HealthBadge {
 }
 
 export function healthBadge({ finding, health, badge = health }: Application): HealthBadge {
-  if (finding) return findingBadge(finding);
-  if (health === "errors") return { tone: "warning", text: badge };
-  return { tone: badge === "no errors now" ? "ok" : "", text: badge };
+  return finding ? findingBadge(finding) : { tone: healthTone(health, badge), text: badge };
+}
+
+export function healthTone(health: Application["health"], badge: string): HealthBadge["tone"] {
+  if (health === "failing" || health === "silent") return "error";
+  if (health !== "ok") return "warning";
+  return badge === "no errors now" ? "ok" : "";
 }
 
 export function describeEvidence({ evidence }: Application): string | undefined {

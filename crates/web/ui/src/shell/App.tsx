@@ -75,7 +75,7 @@ function TenantPage({ page }: { page: PageEntry }) {
   const params = useParams();
   if (!hasSeveralTenants || !page.needsOneTenant?.(params)) return <LazyPage load={page.load} />;
   return (
-    <Empty title={`${page.name ? page.title : "Applications"} belong to one tenant`}>
+    <Empty title={`${page.title} belong to one tenant`}>
       <p class="row tenant-links">
         Show those of
         {splitTenants(tenant).map((name) => (

@@ -1,0 +1,157 @@
+// Many applications, one to a line, the worst first.
+
+import "./table.css";
+import { useState } from "preact/hooks";
+import type { ApplicationStatus } from "../api/types";
+import { Choice } from "../components/Choice";
+import { useFilter } from "../components/FilterInput";
+import { Empty } from "../components/Status";
+import { formatAgo } from "../format/time";
+import { currentUrl, pageUrl, setParams, useParams } from "../shell/router";
+import { healthTone } from "./health";
+import { HealthCounts } from "./HealthCounts";
+import { type Grouping, groupRows, type RowGroup } from "./rows";
+
+/** With more rows, a group shows its healthy ones only on request. */
+const MAX_UNFOLDED_ROWS = 40;
+const FIRST_GROUPS = 50;
+const FIRST_ROWS = 50;
+
+interface TableProps {
+  rows: ApplicationStatus[];
+  /** The time of the verdicts. */
+  now: number;
+  hasSeveralTenants: boolean;
+}
+
+interface TableLayout {
+  now: number;
+  grouping: Grouping;
+  showsTenant: boolean;
+  foldsHealthy: boolean;
+}
+
+export function HealthTable({ rows, now, hasSeveralTenants }: TableProps) {
+  const matchesFilter = useFilter();
+  const [groupLimit, setGroupLimit] = useState(FIRST_GROUPS);
+  const chosen = useParams().get("group");
+
+  const options: Record<string, string> = {};
+  if (hasSeveralTenants) options.tenant = "By tenant";
+  if (rows.some((row) => row.namespace)) options.namespace = "By namespace";
+  options.none = "One list";
+  const groupings = Object.keys(options) as Grouping[];
+  const grouping = groupings.find((one) => one === chosen) ?? groupings[0];
+
+  const shown = rows.filter(({ tenant, namespace, name, health, badge }) =>
+    matchesFilter([hasSeveralTenants ? tenant : "", namespace, name, health, badge].join(" ")),
+  );
+  if (shown.length === 0) return <NoMatch />;
+
+  const groups = groupRows(shown, grouping);
+  const layout = {
+    now,
+    grouping,
+    showsTenant: hasSeveralTenants && grouping !== "tenant",
+    foldsHealthy: grouping !== "none" && shown.length > MAX_UNFOLDED_ROWS,
+  };
+  return (
+    <>
+      {groupings.length > 1 && (
+        <Choice label="Grouping" options={options} value={grouping} onChange={(group) => setParams({ group })} />
+      )}
+      <div class="card health-table">
+        <table aria-label="Applications">
+          <thead>
+            <tr>
+              <th>Application</th>
+              <th>Health</th>
+              <th>Since</th>
+              <th>Reason</th>
+            </tr>
+          </thead>
+          {groups.slice(0, groupLimit).map((group) => (
+            <Group key={`${grouping} ${group.name}`} {...group} layout={layout} />
+          ))}
+        </table>
+        {groups.length > groupLimit && (
+          <button class="small" onClick={() => setGroupLimit(Infinity)}>
+            Show all {groups.length} {grouping}s
+          </button>
+        )}
+      </div>
+    </>
+  );
+}
+
+export function NoMatch() {
+  return (
+    <Empty title="No application matches">
+      <a href={currentUrl({ search: null, dismissed: "shown" })}>Show all</a>
+    </Empty>
+  );
+}
+
+function Group({ name, rows, layout }: RowGroup & { layout: TableLayout }) {
+  const [isUnfolded, setIsUnfolded] = useState(false);
+  const { grouping, foldsHealthy } = layout;
+  const first = rows.filter((row) => !foldsHealthy || row.health !== "ok").slice(0, FIRST_ROWS);
+  const toggle = first.length < rows.length && (
+    <button class="small quiet" aria-expanded={isUnfolded} onClick={() => setIsUnfolded(!isUnfolded)}>
+      {isUnfolded ? "Show fewer" : `Show all ${rows.length}`}
+    </button>
+  );
+
+  return (
+    <tbody>
+      {grouping !== "none" && (
+        <tr class="health-group">
+          <th colSpan={4} scope="rowgroup">
+            <div class="row">
+              {grouping === "tenant" ? <a href={pageUrl("", { tenant: name })}>{name}</a> : name || "No namespace"}
+              <span class="grow row">
+                <HealthCounts applications={rows} />
+                {first.length === 0 && <span class="muted">no trouble found</span>}
+              </span>
+              {toggle}
+            </div>
+          </th>
+        </tr>
+      )}
+      {(isUnfolded ? rows : first).map((row) => (
+        <Row key={`${row.tenant} ${row.name}`} {...row} layout={layout} />
+      ))}
+      {grouping === "none" && toggle && (
+        <tr>
+          <td colSpan={4}>{toggle}</td>
+        </tr>
+      )}
+    </tbody>
+  );
+}
+
+function Row({ tenant, name, health, badge, details, layout }: ApplicationStatus & { layout: TableLayout }) {
+  const tileUrl = pageUrl("", { tenant, search: name, view: "tiles" });
+  const changesUrl = details && pageUrl("changes", { tenant, query: details.selector, find: true });
+  return (
+    <tr class="health-row">
+      <th scope="row">
+        {layout.showsTenant && <span class="muted">{tenant} / </span>}
+        <a href={tileUrl}>{name}</a>
+      </th>
+      <td>
+        <span class={`badge ${healthTone(health, badge)}`}>{badge}</span>
+      </td>
+      <td class="muted">{details?.since && formatAgo(details.since, layout.now)}</td>
+      <td>
+        {health !== "ok" && (
+          <a class="health-reason" href={changesUrl ?? tileUrl}>
+            {details?.reason}
+            {details?.cause && <code>{details.cause}</code>}
+            {!details?.reason && !details?.cause && <span class="muted">See why</span>}
+          </a>
+        )}
+      </td>
+    </tr>
+  );
+}

@@ -1,0 +1,32 @@
+// The rows of the table of applications, and their groups.
+
+import type { Application, ApplicationStatus } from "../api/types";
+
+export type Grouping = "tenant" | "namespace" | "none";
+
+export interface RowGroup {
+  /** Empty for the rows that have no such name. */
+  name: string;
+  rows: ApplicationStatus[];
+}
+
+export function tileToRow(tile: Application, tenant: string): ApplicationStatus {
+  const { name, namespace = null, health, badge = health, selector, finding, last_seen } = tile;
+  const reason = finding?.text ?? tile.doubt;
+  const error = health === "failing" || health === "errors" ? tile.newest_error?.headline : undefined;
+  const cause = error && !reason?.includes(error) ? error : null;
+  const details = { selector, reason, cause, since: finding?.since ?? null, last_seen };
+  return { tenant, name, namespace, health, badge, details };
+}
+
+/** The rows come worst first, and so the groups do. */
+export function groupRows(rows: ApplicationStatus[], grouping: Grouping): RowGroup[] {
+  const groups = new Map<string, RowGroup>();
+  for (const row of rows) {
+    const name = grouping === "none" ? "" : (row[grouping] ?? "");
+    const group = groups.get(name) ?? { name, rows: [] };
+    group.rows.push(row);
+    groups.set(name, group);
+  }
+  return [...groups.values()];
+}
