@@ -123,7 +123,7 @@ mod tests {
             ("Traceback (most recent call last):\n  f()\nKeyError: 17", "KeyError: 17"),
             ("GET /cart/17 500", "GET /cart/… 500"),
             (
-                &format!("a is down, because its connection was refused{}", ", 0 left".repeat(9)),
+                &format!("a is down, because its connection was refused{}", ", 0 lost".repeat(9)),
                 "a is down, because its connection was refused",
             ),
             ("[error]", "[error]"),

@@ -142,10 +142,10 @@ pub fn is_hang_up(title: &str) -> bool {
     HANG_UP.is_match(title.as_bytes()) && !names_resource(title)
 }
 
-/// Returns the offset after the last word that names a failure or a setback.
+/// Returns the offset after the last word that names a failure or a setback, unless its count is zero.
 pub fn find_last_complaint(text: &str) -> Option<usize> {
     let words = FAILURE_WORDS.find_iter(text.as_bytes()).chain(SETBACK_WORDS.find_iter(text.as_bytes()));
-    words.map(|word| word.end()).max()
+    words.filter(|word| !text[..word.start()].ends_with(" 0 ")).map(|word| word.end()).max()
 }
 
 pub fn reports_success(title: &str) -> bool {
