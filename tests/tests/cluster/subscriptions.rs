@@ -95,7 +95,7 @@ async fn subscribers_are_told_once_and_only_while_they_have_access() {
     let role_settings = &Role::ALL.map(|role| (role, settings.as_str()));
     let cluster = new_cluster(ClusterSpec { roles, role_settings, placement: "replicas = 1", ..Default::default() });
     let _running = cluster.start_all().await;
-    let admin = cluster.querier_client().with_token(&admin_token(&cluster.data_folder("querier-0")).await);
+    let admin = cluster.querier_client().with_token(&admin_token(&cluster.data_folder("ingester-0")).await);
     let manager = admin.with_token(&create_token(&admin, "a", &["read", "manage"], None).await);
     let stranger = admin.with_token(&create_token(&admin, "b", &["read", "manage"], None).await);
     post(&stranger, PATH, webhook.subscription("/stranger")).await;

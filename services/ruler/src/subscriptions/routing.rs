@@ -90,6 +90,6 @@ pub fn receiver_name(list: &[Subscription], destination: &SubscriptionDestinatio
     if destination.kind == DestinationKind::Receiver {
         return destination.target.clone();
     }
-    let oldest = list.iter().find(|other| other.destination == *destination);
+    let oldest = list.iter().find(|other| other.destination == *destination && other.pending.is_none());
     format!("subscription-{}", oldest.map_or("", |oldest| &oldest.id))
 }

@@ -52,7 +52,8 @@ fn an_outage_is_two_messages_to_its_subscribers_alone() {
         assert!(collect_messages(&subscribe(&base, false, "other"), 1).is_empty());
 
         let [first, last] = collect_messages(&subscribe(&base, false, "app01"), 2).try_into().expect("two");
-        assert!(first.starts_with("It fails (team)\n\napp01: Errors.\n\nCause: “a b”\n\nhttp://o/ui\n\n"), "{first}");
+        assert!(first.starts_with("It fails (team)\n\nSince 1 Jan 00:16 UTC:"), "{first}");
+        assert!(first.contains("\n\napp01: Errors.\n\nCause: “a b”\n\nhttp://o/ui\n\n"), "{first}");
         assert!(last.starts_with("The outage of app01 is over (team)\n\nIt lasted from 1 Jan 00:16 to"), "{last}");
 
         let [first, last] = collect_messages(&subscribe(&base, true, "app01"), 50).try_into().expect("two");
