@@ -361,6 +361,7 @@ tests:
       - {series: 'ouro_receiver_notifications_total{config="tenant", outcome="failed"}', values: '0+1x90'}
       - {series: 'ouro_notification_configs_unreadable', values: '0x30 2x60'}
       - {series: 'ouro_notification_file_fault', values: '0x30 1x60'}
+      - {series: 'ouro_health_round_failures_total', values: '0x30 1+1x60'}
       - {series: 'ouro_rule_failures_total', values: '0x30 1+1x60'}
       - {series: 'ouro_tls_refused_total{reason="timeout"}', values: '0+1x90'}
       - {series: 'ouro_object_store_unreachable', values: '0x90'}
@@ -383,6 +384,7 @@ tests:
           - {labels: '{alertname="OuroCertificateRefused"}', value: 1}
           - {labels: '{alertname="OuroMembersRefused"}', value: 1}
           - {labels: '{alertname="OuroQueriesFailing"}', value: 1}
+          - {labels: '{alertname="OuroHealthNotJudged"}', value: 1}
           - {labels: '{alertname="OuroRulesFailing"}', value: 1}
           - {labels: '{alertname="OuroCredentialsStale"}', value: 1}
           - {labels: '{alertname="OuroRoleMissing"}', value: 1}

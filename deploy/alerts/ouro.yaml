@@ -449,6 +449,15 @@ groups:
             Recorded series have gaps, and alerts cannot fire. /prometheus/api/v1/rules has the error as lastError.
           runbook: docs/runbook.md#ourorulesfailing
 
+      - alert: OuroHealthNotJudged
+        expr: increase(ouro_health_round_failures_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot judge the applications of some tenants'
+          description: Their subscribers are not told when something breaks.
+          runbook: docs/runbook.md#ourohealthnotjudged
+
       - alert: OuroRulesMissed
         expr: increase(ouro_rule_groups_missed_total[15m]) > 0
         for: 15m
