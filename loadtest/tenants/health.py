@@ -110,7 +110,7 @@ def measure_listing(ouro: Ouro, applications: int) -> None:
     seconds = []
     for _ in range(5):
         begun = time.monotonic()
-        listed = json.loads(ouro.send("/api/v1/ouro/health?all=true"))["applications"]
+        listed = json.loads(ouro.send("/api/v1/ouro/health/all"))["applications"]
         seconds.append(time.monotonic() - begun)
     states = Counter(one["health"] for one in listed)
     print(f"all tenants: first {seconds[0] * 1e3:.0f} ms, median {statistics.median(seconds) * 1e3:.0f} ms, {dict(states)}")

@@ -29,22 +29,25 @@ paths:
   /api/v1/ouro/health:
     get:
       operationId: listHealth
-      summary: List the applications of many tenants, from their stored verdicts
+      summary: List the applications of some tenants, from their stored verdicts
       tags: [Insights]
-      x-traits: [authenticated, errors]
-      parameters:
-        - $ref: "#/components/parameters/Tenant"
-        - name: all
-          in: query
-          description: All tenants that the caller may read, in place of those in `X-Scope-OrgID`.
-          schema: {type: boolean, default: false}
-          example: true
+      x-traits: [read, errors]
+      parameters: &listing-parameters
         - {name: time, in: query, description: Unix seconds., schema: {type: integer, minimum: 0, maximum: 4294967295}}
-      responses:
+      responses: &listing-responses
         "200":
           description: The worst first. Dismissed silent applications are left out.
           content:
             application/json: {schema: {$ref: "#/components/schemas/HealthListing"}}
+
+  /api/v1/ouro/health/all:
+    get:
+      operationId: listAllHealth
+      summary: List the applications of all tenants that the caller may read
+      tags: [Insights]
+      x-traits: [authenticated, errors]
+      parameters: *listing-parameters
+      responses: *listing-responses
 
   /api/v1/ouro/errors:
     get:

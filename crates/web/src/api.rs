@@ -53,7 +53,8 @@ pub fn router(backends: WebBackends) -> Router {
 
     let api = RouteTable::new(backends.clone())
         .route("/api/v1/ouro/session", GET, session::describe_session)
-        .route("/api/v1/ouro/health", GET, health::listing::list_health)
+        .route("/api/v1/ouro/health", GET, health::listing::list_named_tenants)
+        .route("/api/v1/ouro/health/all", GET, health::listing::list_all_tenants)
         .route("/api/v1/ouro/dashboards", GET, dashboards::list_dashboards)
         .route("/api/v1/ouro/dashboards/{id}", GET, dashboards::read_dashboard)
         .route("/api/v1/ouro/dashboards/{id}", PUT, dashboards::save_dashboard)

@@ -85,7 +85,7 @@ def read_lines() -> Iterator[WorstRequest]:
     streams = {"query": '{app="labels"} | label_format line=`{{__line__}}`', "limit": "5000"}
     yield read("a stream with long labels for each line", ["/loki/api/v1/query_range"], RANGE | streams)
     yield read("all errors with their history", under(OURO, "errors"), RANGE | {"limit": "5000", "history": "true"})
-    yield read("all errors and releases", under(OURO, "errors overview changes health"), RANGE | {"limit": "5000"})
+    yield read("all errors and releases", under(OURO, "errors overview changes health health/all"), RANGE | {"limit": "5000"})
     lists = under("/loki/api/v1/", "series labels label/{name}/values detected_labels index/stats index/volume index/volume_range")
     yield read("all streams", lists, RANGE | dict.fromkeys(["query", "match[]"], '{app=~".+"}'), name="app")
 

@@ -292,7 +292,7 @@ def documents() -> Iterator[WorstRequest]:
     yield WorstRequest("all documents", "GET", under("/api/v1/ouro/", "links dashboards dashboards/{id}"), is_ordinary=True)
     for method in ("GET", "DELETE"):
         yield WorstRequest("a search of all links", method, ["/api/v1/ouro/people/{id}/creations"], is_ordinary=True)
-    yield WorstRequest("the health of all tenants", "GET", ["/api/v1/ouro/health"], {"all": "true"}, is_ordinary=True)
+    yield WorstRequest("the health of all tenants", "GET", under("/api/v1/ouro/", "health health/all"), is_ordinary=True)
     reports = under("/api/v1/ouro/", "usage usage/applications")
     yield WorstRequest("a long report", "GET", reports, {"from": time.strftime("%F", time.gmtime(time.time() - 3e7))})
     token = fill(b'{"name":"t","rights":["read"],"tenants":[', b'"hostile",', b'"hostile"]}', 256 << 10)

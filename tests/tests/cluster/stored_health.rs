@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use std::ops::Range;
 
 const FAST_ROUNDS: &str = "ruler.health.interval = '1s'\n";
+const ALL_TENANTS_PATH: &str = "/api/v1/ouro/health/all";
 const HEALTH_PATH: &str = "/api/v1/ouro/health";
 
 async fn post(client: &TestClient, tenant: &str, path: &str, body: Value) {
@@ -88,7 +89,7 @@ async fn a_listing_has_what_the_caller_may_read_with_or_without_series() {
         let fields = ["/tenant", "/namespace", "/name", "/badge"];
         let mut all = Value::Null;
         wait_until("only the worst tenants are judged again", async || {
-            all = admin.get_json("", HEALTH_PATH, &[("all", "true")]).await["applications"].take();
+            all = admin.get_json("", ALL_TENANTS_PATH, &[]).await["applications"].take();
             describe(&all, &["/details/selector"]).iter().filter(|text| !text.is_empty()).count() == with_details
         })
         .await;
@@ -100,7 +101,7 @@ async fn a_listing_has_what_the_caller_may_read_with_or_without_series() {
         assert_eq!(describe(&joint["applications"], &fields), expected);
 
         let reader = process.client().with_token(&create_token(&admin, "t8", &["read"], None).await);
-        let own = reader.get_json("t9", HEALTH_PATH, &[("all", "true")]).await;
+        let own = reader.get_json("t9", ALL_TENANTS_PATH, &[]).await;
         assert_eq!(describe(&own["applications"], &fields), expected[1..]);
         for (tenants, time, status) in [("t8|t9", "0", 403), ("t8", "soon", 400), ("t8", "0", 200)] {
             let answer = reader.get(tenants, HEALTH_PATH, &[("time", time)]).await;

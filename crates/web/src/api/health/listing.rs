@@ -26,11 +26,8 @@ const DETAILS_TIMEOUT: Duration = Duration::from_secs(3);
 /// A row without its name and namespace, in memory and as JSON.
 const ROW_BYTES: usize = 500;
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
+#[derive(Deserialize)]
 pub struct ListingParams {
-    /// All tenants that the caller may read, in place of those of the request.
-    all: bool,
     /// Unix seconds.
     time: Option<u32>,
 }
@@ -61,13 +58,32 @@ struct TenantVerdicts {
     error: Option<WebError>,
 }
 
-pub async fn list_health(
+pub async fn list_named_tenants(
     request: WebRequest,
     Query(params): Query<ListingParams>,
 ) -> Result<Json<HealthListing>, WebError> {
-    let request = &request;
+    let admitted = tenancy::admit_reads(request.backends.gate.store.limits(), &request.caller)?;
+    Ok(Json(list_health(&request, admitted, params).await))
+}
+
+pub async fn list_all_tenants(
+    request: WebRequest,
+    Query(params): Query<ListingParams>,
+) -> Result<Json<HealthListing>, WebError> {
+    let limits = request.backends.gate.store.limits();
+    let mut admitted = Vec::new();
+    for tenant in request.list_readable_tenants().await? {
+        admitted.extend(tenancy::admit_reads(limits, &RequestCaller::trusted_for(tenant.as_str()))?);
+    }
+    Ok(Json(list_health(&request, admitted, params).await))
+}
+
+async fn list_health(
+    request: &WebRequest,
+    admitted: Vec<TenantAccess<ReadAccess>>,
+    params: ListingParams,
+) -> HealthListing {
     let now = (unix_millis() / 1000).min(params.time.map_or(i64::MAX, i64::from));
-    let admitted = admit_tenants(request, params.all).await?;
 
     let deadline = Instant::now() + STEP_TIMEOUT;
     let reads = stream::iter(admitted).map(|admitted| read_stored(request, admitted, now, deadline));
@@ -84,19 +100,7 @@ pub async fn list_health(
         }
     }
     stream::iter(judgements).buffer_unordered(MAX_CONCURRENT_TENANTS).count().await;
-    Ok(Json(build_listing(tenants)))
-}
-
-async fn admit_tenants(request: &WebRequest, wants_all: bool) -> Result<Vec<TenantAccess<ReadAccess>>, WebError> {
-    let limits = request.backends.gate.store.limits();
-    if !wants_all {
-        return Ok(tenancy::admit_reads(limits, &request.caller)?);
-    }
-    let mut admitted = Vec::new();
-    for tenant in request.list_readable_tenants().await? {
-        admitted.extend(tenancy::admit_reads(limits, &RequestCaller::trusted_for(tenant.as_str()))?);
-    }
-    Ok(admitted)
+    build_listing(tenants)
 }
 
 /// A tenant whose series cannot be read is judged like one that has none.

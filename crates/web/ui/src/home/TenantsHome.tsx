@@ -14,8 +14,8 @@ import { HealthTable } from "./HealthTable";
 const MAX_NAMED_TENANTS = 3;
 
 async function fetchListing({ end }: Interval, all: boolean, signal: AbortSignal) {
-  const params = { all: String(all), time: Math.floor(end) };
-  const listing = await getOuro("health", { params, signal, tenant: all ? null : undefined });
+  const params = { time: Math.floor(end) };
+  const listing = await getOuro(all ? "health/all" : "health", { params, signal, tenant: all ? null : undefined });
   return { ...listing, now: Math.min(end, Date.now() / 1000) };
 }
 

@@ -26,12 +26,13 @@ struct UnknownTenant {
 }
 
 pub async fn show_health_of_tenants(HealthArgs { insight: args, all_tenants }: HealthArgs) -> anyhow::Result<()> {
-    let mut params = vec![("all", all_tenants.to_string())];
+    let path = if all_tenants { "/api/v1/ouro/health/all" } else { "/api/v1/ouro/health" };
+    let mut params = Vec::new();
     if !args.look.range.ends_now() {
         params.push(("time", args.look.range.resolve()?.end.as_secs().to_string()));
     }
     let HealthListing { mut applications, unknown_tenants } =
-        ApiClient::new(&args.look.server)?.get_json("/api/v1/ouro/health", &params).await?;
+        ApiClient::new(&args.look.server)?.get_json(path, &params).await?;
     for UnknownTenant { tenant, error } in unknown_tenants {
         eprintln!("warning: the health of tenant {tenant} is unknown: {error}");
     }
