@@ -15,6 +15,7 @@ fn subscribe(base: &Arc<NotificationConfig>, has_all: bool, application: &str) -
     base.with_subscribers(vec![OutageSubscriber::new("ada", applications, own, "")], 1)
 }
 
+/// Applications beyond the first 50 recover sooner.
 fn begin_outage(config: &NotificationConfig, count: usize) -> DispatchState {
     let mut alerts = Vec::new();
     for number in 0..count {
@@ -25,7 +26,8 @@ fn begin_outage(config: &NotificationConfig, count: usize) -> DispatchState {
         for (name, text) in [("summary", "It fails"), ("description", "Errors."), ("cause", "a\n b"), ("link", "/ui")] {
             alert.annotations.insert(name.into(), text.into());
         }
-        alerts.push(PostedAlert { ends_at: START_MS + OUTAGE_MS, ..alert });
+        let duration_ms = if number < 50 { OUTAGE_MS } else { OUTAGE_MS / 2 };
+        alerts.push(PostedAlert { ends_at: START_MS + duration_ms, ..alert });
     }
     let mut state = DispatchState::default();
     state.post(alerts, config, 99, START_MS);
@@ -59,6 +61,9 @@ fn an_outage_is_two_messages_to_its_subscribers_alone() {
         let [first, last] = collect_messages(&subscribe(&base, true, "app01"), 50).try_into().expect("two");
         assert!(first.contains("app11, app12 and others, 50 in all.") && !first.contains("app13"), "{first}");
         assert!(last.starts_with("The outage of 50 applications is over"), "{last}");
+
+        let [_, partly, _] = collect_messages(&subscribe(&base, true, ""), 52).try_into().expect("three");
+        assert!(partly.starts_with("The outage is over for 2 of 52 applications (team)\n\nStill broken"), "{partly}");
     }
 }
 

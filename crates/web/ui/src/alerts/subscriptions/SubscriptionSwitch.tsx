@@ -44,7 +44,7 @@ function TenantSwitchRow() {
     return () => loaded.set(undefined);
   }, [list]);
 
-  if (error) return <p class="muted small">Cannot load your subscriptions: {error.message}</p>;
+  if (error && !list) return <p class="muted small">Cannot load your subscriptions: {error.message}</p>;
   if (!list) return <div class="subscription-row" />;
   if (!list.is_judging) return <p class="muted small">{NOT_JUDGING}</p>;
 
