@@ -1,4 +1,4 @@
-//! The tiles that the metrics of servers, proxies, scrapers and Kubernetes give.
+//! The tiles that the metrics of servers, proxies, scrapers, probes, hosts and Kubernetes give.
 
 use crate::{PROGRAM, new_home};
 use ouro_tests::ledger::{REMOTE_WRITE_PATH, now_ms};
@@ -9,7 +9,7 @@ const MINUTES: i64 = 120;
 const FAULT_MINUTE: i64 = 100;
 
 /// Name and labels, the first value, and the change in each minute before the fault, at its start, and during it.
-const SERIES: [(&str, [f64; 4]); 24] = [
+const SERIES: [(&str, [f64; 4]); 52] = [
     ("up job=well instance=a", [1.0, 0.0, 0.0, 0.0]),
     ("process_start_time_seconds job=well instance=a", [0.0, 0.0, 6000.0, 0.0]),
     ("up job=down instance=a", [1.0, 0.0, -1.0, 0.0]),
@@ -37,21 +37,61 @@ const SERIES: [(&str, [f64; 4]); 24] = [
     ("http_requests_total job=classes status=5xx", [0.0, 0.0, 0.0, 9.0]),
     ("http_requests_total job=plain", [0.0, 9.0, 0.0, 9.0]),
     ("http_requests_total job=stopped code=200", [0.0, 60.0, 0.0, 0.0]),
+    ("node_filesystem_avail_bytes job=full instance=a mountpoint=/srv fstype=ext4", [50.0, 0.0, -50.0, 0.0]),
+    ("node_filesystem_size_bytes job=full instance=a mountpoint=/srv fstype=ext4", [100.0, 0.0, 0.0, 0.0]),
+    ("node_systemd_unit_state job=full instance=b name=a.service state=failed", [1.0, 0.0, 0.0, 0.0]),
+    ("up job=tight instance=a", [1.0, 0.0, 0.0, 0.0]),
+    ("node_filesystem_avail_bytes job=tight instance=a mountpoint=/srv fstype=ext4", [4.0, 0.0, 0.0, 0.0]),
+    ("node_filesystem_size_bytes job=tight instance=a mountpoint=/srv fstype=ext4", [100.0, 0.0, 0.0, 0.0]),
+    ("node_filesystem_files_free job=inodes instance=a mountpoint=/srv fstype=ext4", [50.0, 0.0, -50.0, 0.0]),
+    ("node_filesystem_files job=inodes instance=a mountpoint=/srv fstype=ext4", [100.0, 0.0, 0.0, 0.0]),
+    ("node_filesystem_readonly job=remounted instance=a mountpoint=/srv fstype=ext4", [0.0, 0.0, 1.0, 0.0]),
+    ("node_filesystem_readonly job=well instance=a mountpoint=/srv fstype=ext4", [1.0, 0.0, 0.0, 0.0]),
+    ("node_filesystem_avail_bytes job=well instance=a mountpoint=/srv fstype=ext4", [0.0, 0.0, 0.0, 0.0]),
+    ("node_filesystem_size_bytes job=well instance=a mountpoint=/srv fstype=ext4", [100.0, 0.0, 0.0, 0.0]),
+    ("node_systemd_unit_state job=well instance=a name=a.service state=failed", [1.0, 0.0, -1.0, 0.0]),
+    ("node_systemd_unit_state job=well instance=a name=a.service state=active", [0.0, 0.0, 1.0, 0.0]),
+    ("node_systemd_unit_state job=unit instance=a name=backup-db.service state=failed", [0.0, 0.0, 1.0, 0.0]),
+    ("node_memory_MemAvailable_bytes job=memory instance=a", [50.0, 0.0, -49.0, 0.0]),
+    ("node_memory_MemTotal_bytes job=memory instance=a", [100.0, 0.0, 0.0, 0.0]),
+    ("probe_success instance=http://busy", [1.0, 0.0, -1.0, 0.0]),
+    ("probe_http_status_code instance=http://busy", [200.0, 0.0, 303.0, 0.0]),
+    ("probe_success instance=tcp://closed", [1.0, 0.0, -1.0, 0.0]),
+    ("probe_failure_info instance=tcp://closed reason=timeout", [1.0, 0.0, 0.0, 0.0]),
+    ("probe_success instance=tls://expired", [1.0, 0.0, -1.0, 0.0]),
+    ("probe_ssl_earliest_cert_expiry instance=tls://expired", [6030.0, 0.0, 0.0, 0.0]),
+    ("probe_success instance=tls://soon", [1.0, 0.0, 0.0, 0.0]),
+    ("probe_ssl_earliest_cert_expiry instance=tls://soon", [440000.0, 0.0, 0.0, 0.0]),
+    ("kube_pod_container_status_waiting_reason namespace=n pod=new-0 reason=ErrImagePull", [0.0, 0.0, 1.0, 0.0]),
+    ("kube_pod_start_failure_info namespace=n pod=new-0 service_name=forum reason=denied", [0.0, 0.0, 1.0, 0.0]),
+    ("kube_pod_start_failure_info namespace=n pod=big-0 service_name=big reason=unschedulable", [0.0, 0.0, 1.0, 0.0]),
 ];
 
-const TILES: [&str; 15] = [
+const TILES: [&str; 27] = [
+    "big: failing: big-0 cannot start: unschedulable",
     "blog: no errors now",
+    "busy: failing: the probe of http://busy fails: status 503",
     "classes: failing: 100% of its requests failed in that time",
+    "closed: failing: the probe of tcp://closed fails: timeout",
     "db: failing: db-0 cannot start: ErrImagePull",
     "docs: slow: a request takes about 300 ms instead of 20 ms",
     "down: failing: a does not answer (up is 0)",
+    "expired: failing: the probe of tls://expired fails: expired certificate",
+    "forum: failing: new-0 cannot start: denied",
+    "full: failing: the disk /srv of a is full, and 1 more problem",
+    "inodes: failing: the disk /srv of a has run out of inodes",
     "loop: restarting: it has restarted 20 times",
+    "memory: failing: a has run out of memory",
     "old: failing: a does not answer (up is 0)",
     "pair: needs a look: b does not answer (up is 0)",
     "plain: health unknown",
+    "remounted: failing: the disk /srv of a has turned read-only",
     "shop: restarting: it has restarted 20 times; it ran out of memory",
+    "soon: needs a look: the certificate of tls://soon expires in 5 days",
     "spring: failing: 100% of the requests for /pay failed",
     "stopped: silent: no requests; usual pauses last up to a minute",
+    "tight: needs a look: the disk /srv of a is 96% full",
+    "unit: failing: backup-db.service has failed on a",
     "well: running",
     "wiki: failing: 100% of its requests failed in that time",
     "www.example: failing: https://www.example/a does not answer (probe_success is 0)",
@@ -60,7 +100,7 @@ const TILES: [&str; 15] = [
 fn make_series(text: &str, [first, before, jump, during]: [f64; 4], start: i64) -> WriteSeries {
     let mut labels: Vec<_> = text.split(' ').map(|pair| pair.split_once('=').unwrap_or(("__name__", pair))).collect();
     labels.sort_unstable();
-    let first = if text.contains("start_time") { start as f64 } else { first };
+    let first = if text.contains("start_time") || text.contains("expiry") { start as f64 + first } else { first };
 
     let sample = |minute: i64| {
         let fault = if minute > FAULT_MINUTE { jump + during * (minute - FAULT_MINUTE) as f64 } else { 0.0 };

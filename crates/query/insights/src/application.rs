@@ -4,11 +4,25 @@ use hashbrown::HashMap;
 use model::{Labels, Matcher};
 use wire::discover::SERVICE_NAME;
 
+/// The agent gives this label to the events of Kubernetes.
+const EVENT_JOB: (&str, &str) = ("job", "kubernetes-events");
+
 /// The label that names an application, and its value.
 pub type ApplicationKey<'s> = (&'s str, &'s str);
 
 pub fn application_of(stream: &Labels) -> Option<ApplicationKey<'_>> {
     stream.get(SERVICE_NAME).map(|name| (SERVICE_NAME, name)).or_else(|| stream.iter().next())
+}
+
+/// Events tell nothing of an application's habits: each rollout "starts" containers, and then they fall silent.
+pub fn is_of_events(stream: &Labels) -> bool {
+    stream.get(EVENT_JOB.0) == Some(EVENT_JOB.1)
+}
+
+/// The streams with the same result are folded together. Events stay apart, so that verdicts can leave them out.
+pub fn fold_group_of(stream: &Labels) -> Labels {
+    let application = Labels::from_pairs(application_of(stream));
+    if is_of_events(stream) { application.with(EVENT_JOB.0, EVENT_JOB.1) } else { application }
 }
 
 /// Whether all or none of the streams of each application match. Only then can their folded summary be used.

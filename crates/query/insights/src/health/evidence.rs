@@ -38,8 +38,8 @@ pub fn list_evidence(
         false => HealthEvidence::RequestMetrics,
     };
     let of_process = |series: &&ProcessSeries| match series.signal {
-        ProcessSignal::Probe => HealthEvidence::Probes,
-        ProcessSignal::Scrape => HealthEvidence::Scrapes,
+        ProcessSignal::Probe | ProcessSignal::CertificateLifetime => HealthEvidence::Probes,
+        ProcessSignal::Scrape | ProcessSignal::Host(_) => HealthEvidence::Scrapes,
         _ => HealthEvidence::Restarts,
     };
 

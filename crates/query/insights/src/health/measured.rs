@@ -1,5 +1,6 @@
 //! What metrics say about an application. Times are Unix seconds.
 
+use super::hosts::HostSignal;
 use model::Labels;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -56,7 +57,7 @@ pub struct DurationSample {
     pub count: f32,
 }
 
-/// A series about one target or container.
+/// A series about one target, container or host.
 #[derive(Debug, Clone)]
 pub struct ProcessSeries {
     pub metric: &'static str,
@@ -66,6 +67,8 @@ pub struct ProcessSeries {
     pub labels: Labels,
     /// A time and a value for each minute that has one, in ascending order.
     pub points: Vec<(i64, f64)>,
+    /// Why it fails now, if another metric tells.
+    pub cause: Option<String>,
 }
 
 /// What the values of a [`ProcessSeries`] mean.
@@ -84,16 +87,33 @@ pub enum ProcessSignal {
     MemoryKills,
     /// 1 if its last run ended with such a kill.
     EndedByMemory,
+    /// 1 while Kubernetes gives a reason why a pod does not start. That includes waiting for a node or a volume.
+    StartFailure,
+    /// The seconds until a certificate expires, once they are few.
+    CertificateLifetime,
+    Host(HostSignal),
 }
 
 impl ProcessSignal {
+    pub(super) fn is_of_probe(self) -> bool {
+        matches!(self, ProcessSignal::Probe | ProcessSignal::CertificateLifetime)
+    }
+
     pub fn is_check(self) -> bool {
         matches!(self, ProcessSignal::Scrape | ProcessSignal::Probe)
     }
 }
 
 impl ProcessSeries {
+    pub(super) fn probed_url(&self) -> Option<&str> {
+        self.labels.get("instance").filter(|url| self.signal.is_of_probe() && url.contains("://"))
+    }
+
     pub(super) fn target(&self) -> &str {
+        // The other labels of a probe may be those of its exporter.
+        if let Some(url) = self.probed_url() {
+            return url;
+        }
         ["exported_pod", "pod", "name", "instance"].iter().find_map(|name| self.labels.get(name)).unwrap_or("it")
     }
 }

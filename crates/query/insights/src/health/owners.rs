@@ -5,6 +5,7 @@ use hashbrown::{HashMap, HashSet};
 use model::Labels;
 use wire::discover::SERVICE_NAME;
 
+pub const NAMESPACE_LABELS: [&str; 3] = ["exported_namespace", "namespace", "k8s_namespace_name"];
 /// Labels of a target that may name its application, the best first.
 const NAME_LABELS: [&str; 5] = ["app", "application", "service", "job", "instance"];
 /// Kubernetes draws the suffixes of pods' names from these, and numbers those of a StatefulSet.
@@ -29,6 +30,15 @@ impl<'s> ProcessOwners<'s> {
         }
     }
 
+    /// A workload that has never started has no lines, but the agent states which name they will have.
+    pub fn add_unstarted_pods(&mut self, all: &'s [ProcessSeries]) {
+        for series in all.iter().filter(|series| series.signal == ProcessSignal::StartFailure) {
+            if let Some(name) = series.labels.get(SERVICE_NAME) {
+                self.containers.entry(container_of(&series.labels)).or_insert(name);
+            }
+        }
+    }
+
     /// Returns the name of a known application, or else a name for a new one.
     pub fn owner_of(&self, series: &'s ProcessSeries) -> Option<&'s str> {
         let labels = &series.labels;
@@ -45,13 +55,12 @@ impl<'s> ProcessOwners<'s> {
         }
 
         let mut names = NAME_LABELS.iter().filter_map(|name| labels.get(name));
-        let probed = labels.get("instance").filter(|url| series.signal == ProcessSignal::Probe && url.contains("://"));
         let job = labels.get("job").and_then(|job| job.rsplit('/').next());
         labels
             .get(SERVICE_NAME)
             .or(by_logs)
             .or_else(|| names.clone().chain(job).find(is_known))
-            .or_else(|| host_of(probed?))
+            .or_else(|| host_of(series.probed_url()?))
             .or_else(|| names.next()?.rsplit('/').next())
             .filter(|name| !name.is_empty())
     }
@@ -66,7 +75,7 @@ fn host_of(url: &str) -> Option<&str> {
 fn container_of(labels: &Labels) -> [&str; 3] {
     let first = |names: &[&str]| names.iter().find_map(|name| labels.get(name)).unwrap_or_default();
     [
-        first(&["exported_namespace", "namespace", "k8s_namespace_name"]),
+        first(&NAMESPACE_LABELS),
         workload_of(first(&["exported_pod", "pod", "pod_name", "k8s_pod_name"])),
         first(&["exported_container", "container", "container_name", "k8s_container_name", "name"]),
     ]

@@ -1,9 +1,11 @@
-//! What scrapes, probes and container runtimes say about an application. None of it depends on its wording.
+//! What scrapes, probes, hosts and container runtimes say about an application. None of it depends on its wording.
 
 use super::activity::MINUTE_SECONDS;
+use super::hosts::HostSignal;
 use super::measured::{ProcessSeries, ProcessSignal};
 use super::restarts::MAX_PAUSE_MINUTES;
 use super::{HealthFinding, RECENT_ERROR_MINUTES, TroubleKind};
+use crate::steps::DAY_SECONDS;
 
 /// A check is down if it failed now, and this often in the last five minutes. A deploy takes less.
 const MIN_FAILED_CHECKS: usize = 3;
@@ -14,6 +16,8 @@ const START_JITTER_SECONDS: f64 = 3.0;
 const RECENT_SECONDS: i64 = RECENT_ERROR_MINUTES as i64 * MINUTE_SECONDS;
 /// A process runs for a while between the pauses of its back-off.
 const MAX_LOOP_PAUSE_SECONDS: i64 = 2 * MAX_PAUSE_MINUTES as i64 * MINUTE_SECONDS;
+/// An autoscaler adds a node sooner, and Kubernetes takes a volume from a lost node after six minutes.
+const MAX_PENDING_SECONDS: i64 = 7 * MINUTE_SECONDS;
 
 impl ProcessSeries {
     /// Since when it has shown lasting trouble, if it still does at the Unix second `now`.
@@ -25,10 +29,17 @@ impl ProcessSeries {
         self.points.last().is_some_and(|(time, _)| now - time < MINUTE_SECONDS)
     }
 
+    /// Whether its last value is bad, however briefly.
+    pub fn is_failing(&self) -> bool {
+        self.points.last().is_some_and(|(_, value)| self.is_bad(*value))
+    }
+
     fn is_bad(&self, value: f64) -> bool {
         match self.signal {
             ProcessSignal::Scrape | ProcessSignal::Probe => value == 0.0,
-            ProcessSignal::Waiting => value > 0.0,
+            ProcessSignal::Waiting | ProcessSignal::StartFailure => value > 0.0,
+            ProcessSignal::CertificateLifetime => value <= 0.0,
+            ProcessSignal::Host(signal) => signal.is_bad(value),
             _ => false,
         }
     }
@@ -39,7 +50,13 @@ impl ProcessSeries {
 
     fn down_since(&self, now: i64) -> Option<i64> {
         let (since, _) = self.points.iter().rev().take_while(|(_, value)| self.is_bad(*value)).last()?;
-        (self.is_current(now) && self.recent_failures() >= MIN_FAILED_CHECKS).then_some(*since)
+        let is_tolerated = match self.signal {
+            ProcessSignal::StartFailure => now - since < MAX_PENDING_SECONDS,
+            // Many hosts have a failed unit that nobody needs. A tile that stayed red would hide their next outage.
+            ProcessSignal::Host(HostSignal::FailedUnit) => now - since > DAY_SECONDS,
+            _ => false,
+        };
+        (!is_tolerated && self.is_current(now) && self.recent_failures() >= MIN_FAILED_CHECKS).then_some(*since)
     }
 
     /// The times and numbers of its restarts or kills.
@@ -77,10 +94,43 @@ impl ProcessSeries {
 
     fn describe_failure(&self) -> String {
         let target = self.target();
-        match self.signal {
-            ProcessSignal::Waiting => format!("{target} cannot start: {}", self.labels.value("reason")),
-            _ => format!("{target} does not answer ({} is 0)", self.metric),
+        let value = self.points.last().map_or(0.0, |(_, value)| *value);
+        match (self.signal, self.cause.as_deref()) {
+            (ProcessSignal::Waiting | ProcessSignal::StartFailure, cause) => {
+                format!("{target} cannot start: {}", cause.unwrap_or(self.labels.value("reason")))
+            }
+            (ProcessSignal::Host(signal), _) => signal.describe(&self.labels, value),
+            (ProcessSignal::CertificateLifetime, _) => {
+                format!("the certificate of {target} {}", describe_expiry(value))
+            }
+            (_, Some(cause)) => format!("the probe of {target} fails: {cause}"),
+            (_, None) => format!("{target} does not answer ({} is 0)", self.metric),
         }
+    }
+
+    fn host_signal(&self) -> Option<HostSignal> {
+        match self.signal {
+            ProcessSignal::Host(signal) => Some(signal),
+            _ => None,
+        }
+    }
+
+    /// Whether it has points only while something runs short or has failed.
+    fn is_warning(&self) -> bool {
+        matches!(self.signal, ProcessSignal::Host(_) | ProcessSignal::CertificateLifetime)
+    }
+
+    /// A pod that cannot start explains a failing probe, and a full disk a failed unit. The best explanation is least.
+    fn explanation_rank(&self) -> impl Ord {
+        (!self.is_of_container, self.host_signal())
+    }
+}
+
+fn describe_expiry(seconds_left: f64) -> String {
+    match (seconds_left / DAY_SECONDS as f64).round() {
+        _ if seconds_left <= 0.0 => "has expired".to_owned(),
+        days @ 2.0.. => format!("expires in {days} days"),
+        _ => "is about to expire".to_owned(),
     }
 }
 
@@ -112,20 +162,64 @@ pub fn find_outage(all: &[&ProcessSeries], now: i64, has_served_since: impl Fn(i
     let outages = down.filter(|(since, series)| {
         series.signal != ProcessSignal::Scrape || !(has_passing_check || has_served_since(*since))
     });
-    let (since, series) = outages.min_by_key(|(since, _)| *since)?;
-    Some(HealthFinding::new(TroubleKind::Errors, since, series.describe_failure()))
+    let outages: Vec<_> = outages.collect();
+    let &(since, series) = outages.iter().min_by_key(|(since, series)| (series.explanation_rank(), *since))?;
+
+    // The hosts of a job share a tile.
+    let mut text = series.describe_failure();
+    match outages.len() - 1 {
+        _ if series.host_signal().is_none() => {}
+        0 => {}
+        1 => text += ", and 1 more problem",
+        others => text += &format!(", and {others} more problems"),
+    }
+    let names_cause = series.is_warning() || (series.is_of_container && series.cause.is_some());
+    Some(HealthFinding { names_cause, ..HealthFinding::new(TroubleKind::Errors, since, text) })
 }
 
 /// Describes trouble that is too short or too partial for a finding.
 pub fn find_incident(all: &[&ProcessSeries], now: i64) -> Option<String> {
-    let is_failing = |series: &ProcessSeries| series.points.last().is_some_and(|(_, value)| series.is_bad(*value));
     let mut current = all.iter().filter(|series| series.is_current(now));
-    if let Some(series) = current.find(|series| is_failing(series) || series.recent_failures() > 1) {
-        let target = series.target();
-        return Some(if is_failing(series) { series.describe_failure() } else { format!("{target} was just down") });
+    let troubled = current.clone().filter(|series| series.is_failing() || series.is_warning());
+    if let Some(series) = troubled.min_by_key(|series| series.explanation_rank()) {
+        return Some(series.describe_failure());
+    }
+    if let Some(series) = current.find(|series| series.recent_failures() > 1) {
+        return Some(format!("{} was just down", series.target()));
     }
 
     // A deploy changes start times too, but leaves the counters alone.
     let series = all.iter().find(|series| series.signal != ProcessSignal::StartTime && series.has_restarted(now))?;
     Some(format!("{} has restarted{}", series.target(), describe_cause(all, series, now)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::Labels;
+
+    #[test]
+    fn the_age_of_trouble_decides_between_an_outage_and_a_doubt() {
+        let unit = ProcessSignal::Host(HostSignal::FailedUnit);
+        for (signal, value, minutes, is_outage) in [
+            (unit, 1.0, 1, false),
+            (unit, 1.0, 3, true),
+            (unit, 1.0, 25 * 60, false),
+            (ProcessSignal::Host(HostSignal::DiskSpace), 0.0, 25 * 60, true),
+            (ProcessSignal::StartFailure, 1.0, 6, false),
+            (ProcessSignal::StartFailure, 1.0, 8, true),
+            (ProcessSignal::CertificateLifetime, -1.0, 3, true),
+        ] {
+            let points = (0..=minutes).map(|minute| (minute * MINUTE_SECONDS, value)).collect();
+            let labels = Labels::empty();
+            let series = ProcessSeries { metric: "", signal, is_of_container: false, labels, points, cause: None };
+            let now = minutes * MINUTE_SECONDS;
+            assert_eq!(
+                find_outage(&[&series], now, |_| false).is_some(),
+                is_outage,
+                "{signal:?} for {minutes} minutes"
+            );
+            assert!(find_incident(&[&series], now).is_some());
+        }
+    }
 }

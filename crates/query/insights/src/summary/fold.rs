@@ -6,7 +6,7 @@
 use super::folded_stream::{FoldedStream, SeriesOrigin};
 use super::stream_totals::{PatternRole, find_role};
 use super::{CountSeries, DurationCount, LogSummary, MAX_PATTERNS, StreamSummary};
-use crate::application::application_of;
+use crate::application::fold_group_of;
 use crate::long_tail::{PatternSums, TailLimit, without_title};
 use crate::steps::to_seconds;
 use hashbrown::HashMap;
@@ -190,7 +190,7 @@ impl SummaryFold {
             self.memory_bytes += labels.packed().len();
             self.streams.push(StreamSums {
                 labels: labels.clone(),
-                application: *self.applications.entry(Labels::from_pairs(application_of(labels))).or_insert(id),
+                application: *self.applications.entry(fold_group_of(labels)).or_insert(id),
                 times: TimeRange::EMPTY,
                 lines: BTreeMap::new(),
                 releases: BTreeMap::new(),

@@ -5,7 +5,7 @@
 use super::LogSummary;
 use super::fold::{SummaryDetail, SummaryFold};
 use super::stream_totals::{LineTotals, find_role};
-use crate::application::application_of;
+use crate::application::fold_group_of;
 use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps};
 use hashbrown::HashMap;
 use model::{Labels, Matcher};
@@ -41,7 +41,7 @@ impl<'m> StepFold<'m> {
                 stream.series.clear();
                 continue;
             }
-            let minutes = self.totals.entry(Labels::from_pairs(application_of(&stream.labels))).or_default();
+            let minutes = self.totals.entry(fold_group_of(&stream.labels)).or_default();
             for &(time, lines) in &totals.counts {
                 minutes.entry(time).or_default().add(lines, 1.0);
             }
@@ -59,7 +59,7 @@ impl<'m> StepFold<'m> {
         let streams = summary.streams.iter().zip(&mut summary.totals);
         // The first stream of an application gets all its totals.
         for (stream, totals) in streams.filter(|(stream, _)| !stream.series.is_empty()) {
-            let minutes = self.totals.remove(&Labels::from_pairs(application_of(&stream.labels)));
+            let minutes = self.totals.remove(&fold_group_of(&stream.labels));
             totals.counts = Vec::from_iter(minutes.unwrap_or_default());
             summary.memory_bytes += size_of_val(&*totals.counts);
         }

@@ -1,5 +1,6 @@
 //! The metrics that say whether targets and containers run.
 
+use super::conditions::{self, ConditionReader, in_seconds};
 use super::reader::{MetricReader, match_labels};
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
@@ -32,11 +33,12 @@ const PROCESS_METRICS: [(&str, &str, ProcessSignal); 18] = [
     ("kube_pod_container_status_waiting_reason", r#"reason!~"ContainerCreating|PodInitializing", "#, Waiting),
 ];
 
-/// Returns the series of all targets and containers up to the Unix second `now`.
+/// Returns the series of all targets and containers, and those of troubled hosts, up to the Unix second `now`.
 pub fn measure_processes(context: &QueryContext, now: i64) -> Result<Vec<ProcessSeries>, QueryError> {
     let metrics = MetricReader { context, now };
     let recent = SecondsInterval { start: now - RECENT_SECONDS, end: now };
-    let existing = metrics.find_existing(PROCESS_METRICS.iter().map(|(name, ..)| (*name).to_owned()), recent.start)?;
+    let names = PROCESS_METRICS.iter().map(|(name, ..)| *name).chain(conditions::list_metrics());
+    let existing = metrics.find_existing(names.map(str::to_owned), recent.start)?;
     let mut all = Vec::new();
     let mut long_reads = 0;
 
@@ -45,8 +47,14 @@ pub fn measure_processes(context: &QueryContext, now: i64) -> Result<Vec<Process
         for found in metrics.read_range(&format_query(metric, filter, signal), recent, 60)? {
             let labels = found.labels();
             context.budget.hold(labels.packed().len() + size_of_val(&*found.points))?;
-            let mut series =
-                ProcessSeries { metric, signal, is_of_container, labels, points: in_seconds(&found.points) };
+            let mut series = ProcessSeries {
+                metric,
+                signal,
+                is_of_container,
+                labels,
+                points: in_seconds(&found.points),
+                cause: None,
+            };
 
             let is_old = series.trouble_since(now).is_some_and(|since| since < recent.start + RECENT_SECONDS / 3);
             if is_old && long_reads < MAX_LONG_READS {
@@ -60,6 +68,10 @@ pub fn measure_processes(context: &QueryContext, now: i64) -> Result<Vec<Process
             all.push(series);
         }
     }
+
+    let conditions = ConditionReader { metrics: &metrics, existing: &existing };
+    conditions.add_troubled_series(&mut all)?;
+    conditions.add_causes(&mut all)?;
     Ok(all)
 }
 
@@ -76,8 +88,4 @@ fn format_query(metric: &str, matchers: &str, signal: ProcessSignal) -> String {
     // cAdvisor has new series for each run of a container in a pod.
     let [in_pods, others] = [r#"pod!="", "#, r#"pod="", "#].map(select);
     format!("max by (job, instance, namespace, pod, container) ({in_pods}) or max by (job, instance, name) ({others})")
-}
-
-fn in_seconds(points: &[(i64, f64)]) -> Vec<(i64, f64)> {
-    points.iter().filter(|(_, value)| value.is_finite()).map(|(time_ms, value)| (time_ms / 1000, *value)).collect()
 }
