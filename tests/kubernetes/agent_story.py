@@ -18,6 +18,7 @@ from release import NAMESPACE, Json, TenantView, apply, create_certificate, inst
 HERE = Path(__file__).resolve().parent
 AGENTS = f"-n {NAMESPACE} -l app.kubernetes.io/component=agent"
 DEFAULT_TENANT = "kube-system"
+EVENTS = 'job="kubernetes-events"'
 # These panels list problems, and show a text while there is none.
 PROBLEM_LISTS = {"Restarts by pod", "Waiting containers"}
 
@@ -100,6 +101,33 @@ def check_hostile_monitors(mallory: TenantView, others: list[TenantView]) -> Non
     check("no token reaches the tenant", "GET /" in seen and not re.search(r"(?im)^authorization:|eyJ|ouro_[0-9a-f]{16}_", seen), seen)
 
 
+def check_broken_pods(broken: TenantView, working: TenantView) -> None:
+    why = "couldn't find key DATABASE_URL in Secret broken/forum"
+    eventually("an event is a line of its workload", lambda: broken.lines(f'{{{EVENTS}, service_name="forum"}} |= "{why}"'))
+    eventually("the tile says why its pod cannot start", lambda: f"forum-0 cannot start: {why}" in broken.fetch("/api/v1/ouro/overview"))
+    eventually("a pod without a node has a reason", lambda: broken.values('kube_pod_start_failure_info{reason=~".*Insufficient cpu.*"}'))
+    eventually("a Service is probed", lambda: working.values('probe_success{service_name="site"}') == [1])
+    eventually("one without a ready pod fails", lambda: broken.values('probe_failure_info{reason="no ready pod"}'))
+    probes = broken.values("probe_success")
+    check("an ExternalName is not probed", probes == [0], probes)
+
+
+def check_replaced_elected_agent(tenant: TenantView, default: TenantView) -> None:
+    def count_scalings() -> int:
+        return len(tenant.lines(f'{{{EVENTS}, service_name="site"}} |= "ScalingReplicaSet"'))
+
+    # The agent of node-1 is elected. It must stay away, so that the other takes over.
+    on_second_node = {"updateStrategy": {"type": "OnDelete"}, "template": {"spec": {"nodeSelector": {"kubernetes.io/hostname": "node-2"}}}}
+    kubectl(f"-n {NAMESPACE} patch daemonset ouro-agent --patch", json.dumps({"spec": on_second_node}))
+    wait_for("the elected agent to end", lambda: not kubectl(f"get pod {AGENTS} --field-selector=spec.nodeName=node-1 -o name").strip())
+    kubectl("-n pyladies scale deployment/site --replicas=2")
+    eventually("events go on when the elected agent is replaced", lambda: count_scalings() >= 2)
+    lines = tenant.lines(f"{{{EVENTS}}}")
+    check(f"each of {len(lines)} events is one line", len(set(lines)) == len(lines) and count_scalings() == 2, lines)
+    of_nodes = default.lines(f'{{{EVENTS}, service_name="kubernetes"}} |= "RegisteredNode"')
+    check("those of nodes go to the default tenant, without a tile", of_nodes and "kubernetes" not in default.tiles(), of_nodes)
+
+
 def check_replaced_agent(counting: TenantView, operator: TenantView) -> None:
     def lines() -> list[str]:
         return counting.lines('{pod="counter"}')
@@ -127,11 +155,11 @@ def check_operator_view(default: TenantView, operator: TenantView, namesake: Ten
     rules = default.fetch("/prometheus/api/v1/rules")
     check("the alerts about them are loaded", "OuroAgentLosingRows" in rules, rules)
     logs = "\n".join(namesake.lines('{container="agent"}'))
-    check("they lack no right", logs and not re.search(r"(?i)forbidden|permission denied|read-only", logs), logs)
+    check("they lack no right", logs and not re.search(r"(?i)forbidden|lacks a right|permission denied|read-only", logs), logs)
 
 
 def create_workloads() -> None:
-    names = (NAMESPACE, "pyladies", "counting", "mallory")
+    names = (NAMESPACE, "pyladies", "counting", "mallory", "broken")
     apply(*({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in names))
     kubectl("apply -f", HERE / "monitor_definitions.yaml")
     kubectl("wait --for=condition=Established -f", HERE / "monitor_definitions.yaml")
@@ -139,6 +167,9 @@ def create_workloads() -> None:
         kubectl(f"-n {name} wait --for=create serviceaccount/default")
     kubectl("apply -f", HERE / "agent_workloads.yaml")
     apply(*hostile_objects())
+    # The rows of this tenant are counted, and each agent that is elected while they start would add its events.
+    wait_for("the counter", lambda: "Started" in kubectl("-n counting get events"))
+    kubectl("-n counting delete events --all")
 
 
 def main(folder: Path) -> None:
@@ -156,8 +187,10 @@ def main(folder: Path) -> None:
     check_targets(pyladies)
     check_receivers(pyladies, tenants["mallory"])
     check_hostile_monitors(tenants["mallory"], [view for name, view in tenants.items() if name != "mallory"])
+    check_broken_pods(TenantView(token, "broken"), pyladies)
     check_operator_view(tenants[DEFAULT_TENANT], tenants["ouro"], tenants["ouro.namespace"])
     check_replaced_agent(tenants["counting"], tenants["ouro"])
+    check_replaced_elected_agent(pyladies, tenants[DEFAULT_TENANT])
 
 
 if __name__ == "__main__":

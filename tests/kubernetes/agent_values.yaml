@@ -6,6 +6,8 @@ agent:
   otlp: {enabled: true, hostPort: true}
   config:
     global: {scrape_interval: 5s}
+    kubernetes:
+      probes: {namespaces: [pyladies, broken], interval: 5s}
   central:
     enabled: true
     prometheus: |

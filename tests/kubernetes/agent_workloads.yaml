@@ -109,3 +109,38 @@ spec:
       ports: [{name: web, containerPort: 8080}]
       volumeMounts: [{name: scripts, mountPath: /scripts}]
   volumes: [{name: scripts, configMap: {name: exporter}}]
+---
+# One container of the forum runs. The other needs a key that the Secret lacks.
+apiVersion: v1
+kind: Secret
+metadata: {namespace: broken, name: forum}
+---
+apiVersion: v1
+kind: Pod
+metadata: {namespace: broken, name: forum-0, labels: {app: forum}}
+spec:
+  nodeName: node-2
+  containers:
+    - {name: proxy, image: "busybox:1", args: [sh, -c, "echo waiting; sleep 3600"]}
+    - name: web
+      image: busybox:1
+      env: [{name: DATABASE_URL, valueFrom: {secretKeyRef: {name: forum, key: DATABASE_URL}}}]
+---
+apiVersion: v1
+kind: Service
+metadata: {namespace: broken, name: forum}
+spec:
+  selector: {app: forum}
+  ports: [{port: 80}]
+---
+apiVersion: v1
+kind: Service
+metadata: {namespace: broken, name: alias}
+spec: {type: ExternalName, externalName: site.pyladies.svc.cluster.local, ports: [{port: 80}]}
+---
+# Fits no node.
+apiVersion: v1
+kind: Pod
+metadata: {namespace: broken, name: giant}
+spec:
+  containers: [{name: giant, image: "busybox:1", resources: {requests: {cpu: "9000"}}}]
