@@ -189,7 +189,8 @@ impl<'a> ComplaintJudge<'a> {
             return is_as_frequent && message.tone() > MessageTone::Setback;
         }
         // A program that retries can complain far less often than it worked.
-        is_as_frequent || message.counts.chains().any(|chain| chain.first == change.before.end && chain.is_loop())
+        let is_retrying = message.counts.chains().any(|chain| chain.first == change.before.end && chain.is_loop());
+        is_as_frequent || (is_retrying && !self.is_drowned(message, change))
     }
 
     /// Whether a new complaint is grave or frequent enough by itself, although no usual line is gone.
@@ -205,14 +206,20 @@ impl<'a> ComplaintJudge<'a> {
             (MessageSubject::ClientMistake, _) => false,
             (_, MessageTone::SystemFault) => true,
             (MessageSubject::Client, _) => false,
-            _ if change.still_succeeds => false,
-            _ if is_stated_error => rate >= MIN_FAILING_FRACTION * all_lines,
+            _ if change.still_succeeds || self.is_drowned(message, change) => false,
+            _ if is_stated_error => true,
             (MessageSubject::Resource, MessageTone::Failure | MessageTone::Complaint) => {
                 MAX_REPEATS * rate >= change.kept_rate
             }
             (_, MessageTone::Failure) => rate >= ALIKE_FRACTION * change.kept_rate,
             _ => is_objection(message.pattern) && rate >= all_lines && !self.sends_samples(change.before.end),
         }
+    }
+
+    /// A burst of work makes everyday errors recur, but they stay a small part of its lines.
+    fn is_drowned(&self, message: &LoggedMessage<'_>, change: &WorkChange) -> bool {
+        let minutes = change.after.start..change.after.end.min(message.chain.last + 1);
+        message.counts.rate(&minutes) < MIN_FAILING_FRACTION * self.mean(&minutes, |minute| minute.events)
     }
 
     /// Whether a message names a failure of the program's own that it never had before.

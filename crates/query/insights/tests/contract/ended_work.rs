@@ -69,6 +69,7 @@ fn harmless_changes_are_never_red() {
         (GOOD, GOOD, "ERROR signal, exiting\nversion 1"),
         (GOOD, GOOD, &("CancelledError: stopped\n".repeat(4) + "version 1")),
         (&("closed 7\n".repeat(6) + "grew the pool"), &"closed 7\nWARN client error\n".repeat(6), ""),
+        ("", &("took a task\n".repeat(40) + "task timed out"), ""),
         ("", "failed to read the socket", ""),
         (GOOD, "waiting for work", ""),
         (GOOD, &beside_work("ERROR handshake failed"), ""),
