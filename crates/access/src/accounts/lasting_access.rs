@@ -144,6 +144,15 @@ impl<'t> NewestSessions<'t> {
     }
 }
 
+/// Returns the markers of a person from a provider.
+pub(crate) fn find_markers<'t>(table: &'t CredentialTable, subject: &str) -> Vec<&'t CredentialRecord> {
+    let mut records = Vec::from_iter(table.credentials(CredentialKind::Token).map(|token| &token.record));
+    records.retain(|record| {
+        record.scope.tenants.first().is_some_and(|tenant| record.hash == marker_hash(subject, tenant))
+    });
+    records
+}
+
 fn may_edit(grants: &AccessGrants, tenant: &TenantId) -> bool {
     grants.allows(tenant, TenantRight::Read) && grants.allows(tenant, TenantRight::Edit)
 }

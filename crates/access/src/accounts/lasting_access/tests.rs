@@ -49,6 +49,8 @@ fn a_person_from_a_provider_outlasts_their_sessions_but_not_offboarding() {
     let mut holder = AccessHolder::identify(&table(&[&first, &marker]), &verify(&first), &tenant).expect("stored");
 
     let signed_out = table(&[&marker]);
+    assert_eq!(find_markers(&signed_out, "oidc:ada"), [&marker]);
+    assert!(find_markers(&signed_out, "oidc:bob").is_empty());
     let end = SIGN_IN_VALIDITY_SECONDS;
     assert_eq!([end - 1, end].map(|now| holder.is_editor(&signed_out, &tenant, now)), [true, false]);
 

@@ -1,7 +1,8 @@
 //! Sign-in by those who vouch for a person: an OpenID provider, GitHub, or a platform.
 
 use super::{SignInStep, local_target};
-use crate::accounts::issuing::NewCredential;
+use crate::accounts::issuing::{NewCredential, revoke_credential};
+use crate::accounts::lasting_access::find_markers;
 use crate::gate::{AccessError, SignedIdentity};
 use crate::oidc::{GithubClient, OidcClient, OidcError, SignInAttempt};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
@@ -101,6 +102,12 @@ impl SignInStep {
             groups.partition(|group| table.mappings_of(group).next().is_some());
         unmapped.truncate(MAX_UNMAPPED_GROUPS);
         if mapped.is_empty() {
+            // The person can no longer sign in to end their subscriptions.
+            if missing_groups.is_none() {
+                for marker in find_markers(&table, &subject) {
+                    revoke_credential(&self.gate, marker, &name).await?;
+                }
+            }
             let advice = missing_groups.unwrap_or_else(|| {
                 format!("ask an administrator to add one of the groups {unmapped:?} to access.groups")
             });
