@@ -33,7 +33,10 @@ mod shared_fields;
 mod silence;
 mod time_interval;
 
-pub use alert::{LabelMap, OUTAGE_ALERT_NAME, PostedAlert, PostedBatch, TrackedAlert, format_api_time, format_time};
+pub use alert::{
+    LabelMap, OUTAGE_ALERT_NAME, OUTAGE_LABEL, PostedAlert, PostedBatch, TrackedAlert, format_api_time, format_time,
+    is_of_outage,
+};
 pub use config::{NotificationConfig, OutageSubscriber, SubscribedApplications};
 pub use config_check::{ConfigWarning, find_config_warnings};
 pub use delivery::{SendOptions, plan_test_notifications, send_notification};

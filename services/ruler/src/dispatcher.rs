@@ -193,7 +193,7 @@ async fn watch_slots(services: Arc<DispatchServices>, slots: SlotsByNumber) {
     }
 }
 
-fn tenant_slot(tenant: &TenantId) -> u32 {
+pub fn tenant_slot(tenant: &TenantId) -> u32 {
     control::ring::key_slot(tenant.as_str().as_bytes(), control::rule_leases::SLOT_COUNT)
 }
 

@@ -12,6 +12,7 @@
 //! - `storage` queries and writes rows: through a `backend`, or in memory for the `unit_test`s of rules.
 //! - `dispatcher` sends the notifications of each tenant from one ruler. `notify` is the client for Alertmanagers.
 //! - `subscriptions` says who is told when an application breaks.
+//! - `health` has the applications of all tenants judged, stores the verdicts, and turns outages into alerts.
 //! - `api` has the routes of Prometheus, Mimir, Loki and Alertmanager.
 
 mod alert;
@@ -48,5 +49,4 @@ pub use files::{GroupText, LintedFile, NamespaceTexts, check_folder, lint_file, 
 pub use ruler::Ruler;
 pub use settings::{AlertmanagerSettings, RulerSettings};
 pub use sources::keyring::ConfigKeyring;
-pub use subscriptions::{HEALTH_ALERT_NAME, SubscribedApplications};
 pub use unit_test::{RuleTestReport, run_test_file};

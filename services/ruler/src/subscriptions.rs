@@ -22,18 +22,15 @@ use model::TenantId;
 
 pub use alerting::notifications::SubscribedApplications;
 
-/// Alerts with this name and the label `outage` go to subscribers only.
-pub const HEALTH_ALERT_NAME: &str = alerting::notifications::OUTAGE_ALERT_NAME;
-
 type SubscriptionEdit<'a> = dyn FnMut(&mut Vec<Subscription>) -> Result<(), RulerError> + Send + 'a;
 
 impl Ruler {
-    /// Returns `None` while this ruler has not loaded the tenant's subscriptions, or the credentials of their owners.
+    /// Returns `None` while this ruler cannot read the tenant's subscriptions, or the credentials of their owners.
     pub fn subscribed_applications(&self, tenant: &TenantId) -> Option<SubscribedApplications> {
         let services = &self.inner.services.dispatchers.services;
         let saved = services.find_loaded(tenant)?;
         let mut applications = SubscribedApplications::default();
-        for subscription in saved.subscription_list() {
+        for subscription in saved.readable_subscriptions().ok()? {
             if services.subscribers.is_in_effect(tenant, subscription) {
                 applications.add(subscription.is_for_tenant, &subscription.applications);
             }

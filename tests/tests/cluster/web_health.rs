@@ -139,6 +139,16 @@ async fn metrics_give_tiles() {
     assert_eq!(texts, TILES, "{}", overview["warnings"]);
     assert_eq!(tiles.iter().find(|tile| tile["name"] == "old").expect("a tile")["errors_since"], start + 1);
 
+    // When the samples end, a tile does not turn green before it is silent.
+    let series = make_series("probe_success job=probes instance=lost", [1.0, 0.0, -1.0, 0.0], start - 900);
+    let body = encoding::snappy::compress(&encode_v1(&[series]));
+    let answer = client.send("POST", REMOTE_WRITE_PATH, &[("x-scope-orgid", "lost")], body).await;
+    answer.expect("an answer").assert_status("samples", 204, &[]);
+    for time in (end - 898..end).step_by(60) {
+        let overview = client.get_json("lost", "/api/v1/ouro/overview", &[("end", &time.to_string())]).await;
+        assert!(matches!(overview["applications"][0]["health"].as_str(), Some("failing" | "silent")), "{overview}");
+    }
+
     // The program under test ends when its input does.
     let (input, _writer) = std::io::pipe().expect("a pipe");
     let arguments = ["health", "blog", "--tenant", "team", "--address", &process.url];

@@ -18,10 +18,10 @@ pub type LabelMap = BTreeMap<String, String>;
 /// The name of the alerts that Ouro raises for broken applications.
 pub const OUTAGE_ALERT_NAME: &str = "ApplicationBroken";
 /// Equal for the alerts of one outage.
-pub(crate) const OUTAGE_LABEL: &str = "outage";
+pub const OUTAGE_LABEL: &str = "outage";
 
 /// Takes the labels of an alert or of its group.
-pub(crate) fn is_of_outage(labels: &LabelMap) -> bool {
+pub fn is_of_outage(labels: &LabelMap) -> bool {
     labels.contains_key(OUTAGE_LABEL) && labels.get("alertname").is_some_and(|name| name == OUTAGE_ALERT_NAME)
 }
 

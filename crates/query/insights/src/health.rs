@@ -214,6 +214,7 @@ fn judge_application(
         .or_else(|| failures::find_new_exception(&activity, &history))
         .or_else(|| failures::find_many_errors(&activity).filter(|found| !complaints.blames_clients(found.since)))
         .or_else(|| silence::find_silence(&activity))
+        .or_else(|| processes::find_last_outage(processes, &activity))
         .or_else(|| slowdown::find_slowdown(streams, measured, now));
     let doubt = processes::find_incident(processes, now)
         .or_else(|| complaints.find_doubt())

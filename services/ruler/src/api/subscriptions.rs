@@ -9,7 +9,6 @@ use crate::dispatcher::{DispatchReport, DispatchServices};
 use crate::error::RulerError;
 use crate::subscriptions::destination::{DestinationKind, NO_MAIL_SERVER};
 use crate::subscriptions::document::Subscription;
-use crate::subscriptions::routing::receiver_name;
 use axum::response::IntoResponse;
 use control::alerting_store::DocumentKey;
 use http::StatusCode;
@@ -58,11 +57,11 @@ pub async fn list(request: RulerRequest) -> RulerResponse {
 
     let mut subscriptions = Vec::new();
     for subscription in visible {
-        let receiver = receiver_name(all, &subscription.destination);
+        let receiver = &subscription.receiver;
         let error = match subscription.destination.kind {
             DestinationKind::Mail if !has_mail => Some(NO_MAIL_SERVER),
             DestinationKind::Receiver if !receivers.contains(&receiver.as_str()) => Some(NO_RECEIVER),
-            _ => report.errors.get(&receiver).map(String::as_str),
+            _ => report.errors.get(receiver).map(String::as_str),
         };
         subscriptions.push(describe(&request, subscription, saved.config_fault().or(error)));
     }

@@ -2,14 +2,14 @@
 
 use crate::evaluate::outgoing_labels;
 use crate::settings::RulerSettings;
-use crate::subscriptions::HEALTH_ALERT_NAME;
-use alerting::notifications::{LabelMap, PostedAlert};
+use alerting::notifications::{LabelMap, OUTAGE_ALERT_NAME, OUTAGE_LABEL, PostedAlert};
 use insights::{ApplicationHealth, ApplicationStatus};
 use model::percent::encode_query;
 use model::{Labels, TenantId};
 use wire::discover::SERVICE_NAME;
 
-const OUTAGE_LABEL: &str = "outage";
+/// Marks an end that is no recovery.
+pub const GONE_ANNOTATION: &str = "gone";
 const HEALTH_ANNOTATION: &str = "health";
 const SUMMARY_ANNOTATION: &str = "summary";
 /// An alert that expired would tell its subscribers that the outage is over, so it outlasts a long failure of Ouro.
@@ -31,7 +31,7 @@ impl AlertTemplate<'_> {
         for status in members {
             let outage = format!("{}-{}", status.health.name(), self.now_ms / 1000);
             let labels = Labels::from_pairs([
-                ("alertname", HEALTH_ALERT_NAME),
+                ("alertname", OUTAGE_ALERT_NAME),
                 (SERVICE_NAME, &status.name),
                 (OUTAGE_LABEL, &outage),
                 ("severity", "critical"),
@@ -75,7 +75,10 @@ impl AlertTemplate<'_> {
         PostedAlert { ends_at: self.now_ms + LIFETIME_MS, ..alert }
     }
 
-    pub fn end(&self, alert: PostedAlert) -> PostedAlert {
+    pub fn end(&self, mut alert: PostedAlert, has_tile: bool) -> PostedAlert {
+        if !has_tile {
+            alert.annotations.insert(GONE_ANNOTATION.to_owned(), "true".to_owned());
+        }
         PostedAlert { ends_at: self.now_ms, ..alert }
     }
 }

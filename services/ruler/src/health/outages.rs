@@ -14,6 +14,9 @@ const ROUNDS_TO_BEGIN: [(ApplicationHealth, u32); 2] =
     [(ApplicationHealth::Failing, 2), (ApplicationHealth::Silent, 3)];
 /// A shorter recovery is part of the outage.
 const ROUNDS_TO_END: u32 = 4;
+/// An application that has stopped sending no longer fails, and takes a while to turn silent.
+const QUIET_ROUNDS_TO_END: u32 = 15;
+const QUIET_SECONDS: i64 = 150;
 /// The data of one agent's applications ends within this time.
 const SAME_STOP_SECONDS: i64 = 120;
 /// For this long, a silence explains why other applications turn silent or lose their tiles.
@@ -92,7 +95,7 @@ impl OutageTracker {
         for mut alert in outage {
             let name = application_of(&alert);
             if !round.subscribed.contains(name) || round.dismissed.contains(name) {
-                alerts.push(template.end(alert));
+                alerts.push(round.end(alert));
                 continue;
             }
             match round.applications.get(name) {
@@ -109,9 +112,10 @@ impl OutageTracker {
             }
         }
 
-        let is_over = recovered.iter().all(|alert| self.recovered_rounds[application_of(alert)] >= ROUNDS_TO_END);
+        let is_over =
+            recovered.iter().all(|alert| self.recovered_rounds[application_of(alert)] >= round.rounds_to_end(alert));
         for alert in recovered {
-            alerts.push(if is_over { template.end(alert) } else { template.prolong(alert) });
+            alerts.push(if is_over { round.end(alert) } else { template.prolong(alert) });
         }
         alerts
     }
@@ -145,6 +149,18 @@ impl<'a> OutageRound<'a> {
         let lost_at = silent.iter().map(|alert| alert.starts_at / 1000).max()? + SAME_STOP_SECONDS;
         let is_agent = silent.len() > 1 || self.applications.values().all(|status| last_seen(status) <= lost_at);
         is_agent.then_some(lost_at)
+    }
+
+    fn rounds_to_end(&self, alert: &PostedAlert) -> u32 {
+        match self.applications.get(application_of(alert)) {
+            Some(status) if self.template.now_ms / 1000 - last_seen(status) > QUIET_SECONDS => QUIET_ROUNDS_TO_END,
+            _ => ROUNDS_TO_END,
+        }
+    }
+
+    fn end(&self, alert: PostedAlert) -> PostedAlert {
+        let has_tile = self.applications.contains_key(application_of(&alert));
+        self.template.end(alert, has_tile)
     }
 
     fn is_recent_silence(&self, alert: &PostedAlert) -> bool {

@@ -8,7 +8,7 @@ use crate::memory_account::MemoryReservation;
 use crate::record::{self, RecordedValue};
 use crate::ruler::Ruler;
 use crate::storage::QueryTenants;
-use crate::subscriptions::HEALTH_ALERT_NAME;
+use alerting::notifications::is_of_outage;
 use insights::{ApplicationStatus, STATUS_SELECTOR, TenantStatus};
 use model::clock::unix_millis;
 use model::health_series::MAX_FREE_SERIES;
@@ -122,7 +122,7 @@ impl TenantJudge {
         let dispatchers = &self.ruler.inner.services.dispatchers;
         let mut firing = Vec::new();
         for alert in dispatchers.call_owner(&self.tenant, None).await?.firing {
-            if alert.posted.labels.get("alertname").is_some_and(|name| name == HEALTH_ALERT_NAME) {
+            if is_of_outage(&alert.posted.labels) {
                 firing.push(alert.posted.clone());
             }
         }

@@ -24,6 +24,8 @@ pub struct Subscription {
     pub owner: AccessHolder,
     pub owner_name: String,
     pub destination: SubscriptionDestination,
+    /// Subscriptions with the same destination share it, so that they get each message once. Readers see this name.
+    pub receiver: String,
     /// Where the owner reaches Ouro. Links begin with it if the settings have no such URL.
     pub base_url: String,
     pub is_for_tenant: bool,
@@ -113,6 +115,7 @@ mod tests {
     #[test]
     fn a_stored_document_stays_readable_and_bounded() {
         let text = r#"{"subscriptions": [{"id": "1", "owner": "local_owner", "owner_name": "Ada", "base_url": "",
+            "receiver": "subscription-1",
             "destination": {"kind": "mail", "target": "a@example.org"}, "is_for_tenant": true, "applications": []}]}"#;
         let stored = SavedSubscriptions::parse(&TenantId::anonymous(), text).expect("readable").list.remove(0);
         let list = vec![stored; MAX_SUBSCRIPTIONS];

@@ -1,6 +1,6 @@
 //! Decides which subscriptions are in effect, and adds them to the configuration of their tenant.
 
-use super::destination::{DestinationKind, SubscriptionDestination};
+use super::destination::DestinationKind;
 use super::document::{SavedSubscriptions, Subscription};
 use crate::settings::RulerSettings;
 use access::gate::AccessGate;
@@ -61,8 +61,8 @@ impl SubscriberRouter {
         in_effect: &[&Subscription],
     ) -> Vec<OutageSubscriber> {
         let mut by_receiver = BTreeMap::new();
-        for Subscription { destination, base_url, is_for_tenant, applications, .. } in in_effect {
-            let entry = by_receiver.entry(receiver_name(&saved.list, destination));
+        for Subscription { receiver, destination, base_url, is_for_tenant, applications, .. } in in_effect {
+            let entry = by_receiver.entry(receiver.clone());
             let (_, _, all) = entry.or_insert((destination, base_url, SubscribedApplications::default()));
             all.add(*is_for_tenant, applications);
         }
@@ -83,13 +83,4 @@ impl SubscriberRouter {
         }
         subscribers
     }
-}
-
-/// Subscriptions with the same destination share a receiver, so that it gets each message once. Readers see the name.
-pub fn receiver_name(list: &[Subscription], destination: &SubscriptionDestination) -> String {
-    if destination.kind == DestinationKind::Receiver {
-        return destination.target.clone();
-    }
-    let oldest = list.iter().find(|other| other.destination == *destination && other.pending.is_none());
-    format!("subscription-{}", oldest.map_or("", |oldest| &oldest.id))
 }

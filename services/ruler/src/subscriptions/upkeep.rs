@@ -63,7 +63,11 @@ async fn check_tenants(ruler: &Ruler, last_check: &EndedSubscriptions) -> Result
             let is_uncertain = has_unreadable_tokens && matches!(subscription.owner, AccessHolder::Token(_));
             !is_uncertain && subscribers.has_ended(&tenant, subscription) && ended.note(&subscription.id, last_check)
         }));
-        if replace_list(ruler, &tenant, saved.subscription_list(), &kept).await? {
+        let replaced = replace_list(ruler, &tenant, saved.subscription_list(), &kept).await;
+        if let Err(error) = &replaced {
+            tracing::debug!(%tenant, %error, "failed to update subscriptions; will retry");
+        }
+        if replaced.unwrap_or(false) {
             for Subscription { id, .. } in deleted {
                 telemetry::audit("subscription removed", "ruler", format_args!("{id:?} of {tenant}"));
             }

@@ -1,6 +1,6 @@
 //! What scrapes, probes, hosts and container runtimes say about an application. None of it depends on its wording.
 
-use super::activity::MINUTE_SECONDS;
+use super::activity::{ApplicationActivity, MINUTE_SECONDS};
 use super::hosts::HostSignal;
 use super::measured::{ProcessSeries, ProcessSignal};
 use super::restarts::MAX_PAUSE_MINUTES;
@@ -18,6 +18,8 @@ const RECENT_SECONDS: i64 = RECENT_ERROR_MINUTES as i64 * MINUTE_SECONDS;
 const MAX_LOOP_PAUSE_SECONDS: i64 = 2 * MAX_PAUSE_MINUTES as i64 * MINUTE_SECONDS;
 /// An autoscaler adds a node sooner, and Kubernetes takes a volume from a lost node after six minutes.
 const MAX_PENDING_SECONDS: i64 = 7 * MINUTE_SECONDS;
+/// By then, an application without data is silent.
+const MAX_UNCHECKED_SECONDS: i64 = 6 * MINUTE_SECONDS;
 
 impl ProcessSeries {
     /// Since when it has shown lasting trouble, if it still does at the Unix second `now`.
@@ -191,6 +193,18 @@ pub fn find_incident(all: &[&ProcessSeries], now: i64) -> Option<String> {
     // A deploy changes start times too, but leaves the counters alone.
     let series = all.iter().find(|series| series.signal != ProcessSignal::StartTime && series.has_restarted(now))?;
     Some(format!("{} has restarted{}", series.target(), describe_cause(all, series, now)))
+}
+
+/// Returns the outage that went on when all data of an application ended, as it does when its agent is lost.
+pub fn find_last_outage(all: &[&ProcessSeries], activity: &ApplicationActivity<'_>) -> Option<HealthFinding> {
+    let checks = all.iter().filter(|series| series.signal.is_check());
+    let last_check = checks.filter_map(|series| Some(series.points.last()?.0)).max()?;
+    if activity.last_seen > last_check
+        || !(MINUTE_SECONDS..=MAX_UNCHECKED_SECONDS).contains(&(activity.now - last_check))
+    {
+        return None;
+    }
+    find_outage(all, last_check, |since| activity.has_served_since(since))
 }
 
 #[cfg(test)]

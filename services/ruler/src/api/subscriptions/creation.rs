@@ -36,8 +36,11 @@ pub async fn create(request: RulerRequest) -> RulerResponse {
         return Err(RulerError::invalid("base_url is not a URL such as https://ouro.example.org"));
     }
 
+    let id = format!("{:016x}", mesh::random_id());
+    let is_personal = destination.kind != DestinationKind::Receiver;
     let mut new = Subscription {
-        id: format!("{:016x}", mesh::random_id()),
+        receiver: if is_personal { format!("subscription-{id}") } else { destination.target.clone() },
+        id,
         owner: check_owner(&request).await?,
         owner_name: request.subscriber.name.clone(),
         destination,
@@ -101,7 +104,8 @@ fn add_to_list(
     let at = list.iter().position(|other| is_repetition(other, new)).unwrap_or(list.len());
     if at == list.len() {
         check_room(list, &new.owner)?;
-        list.push(new.clone());
+        let sharing = list.iter().find(|other| other.destination == new.destination).unwrap_or(new);
+        list.push(Subscription { receiver: sharing.receiver.clone(), ..new.clone() });
     }
     let subscription = &mut list[at];
     if subscription.pending.is_some() {

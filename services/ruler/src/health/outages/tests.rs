@@ -1,4 +1,5 @@
 use super::*;
+use crate::health::outage_alerts::GONE_ANNOTATION;
 use crate::settings::RulerSettings;
 use insights::StatusDetails;
 use model::TenantId;
@@ -29,7 +30,7 @@ fn status_at(stories: &[(&str, &str)], round: usize) -> TenantStatus {
     status
 }
 
-/// Returns the messages as `round+began` or `round-ended`. Another ruler takes over in the round `takeover`.
+/// Returns the messages as `round+began`, `round-recovered` or `round?gone`. Another ruler takes over in the round `takeover`.
 fn play(stories: &[(&str, &str)], named: &[&str], takeover: usize) -> Vec<String> {
     let mut subscribed = SubscribedApplications::default();
     subscribed.add(named.is_empty(), &named.iter().map(|name| name.to_string()).collect());
@@ -48,7 +49,8 @@ fn play(stories: &[(&str, &str)], named: &[&str], takeover: usize) -> Vec<String
 
         let mut changes = BTreeMap::<_, BTreeSet<&str>>::new();
         for alert in firing.iter().filter(|alert| !alert.is_firing(now_ms) || !known.contains(&alert.fingerprint())) {
-            let sign = if alert.is_firing(now_ms) { '+' } else { '-' };
+            let end = if alert.annotations.contains_key(GONE_ANNOTATION) { '?' } else { '-' };
+            let sign = if alert.is_firing(now_ms) { '+' } else { end };
             changes.entry((outage_of(alert), sign)).or_default().insert(application_of(alert));
         }
         for ((_, sign), names) in changes {
@@ -96,8 +98,11 @@ fn a_silence_hides_no_other_trouble() {
 }
 
 #[test]
-fn a_dismissal_ends_an_outage() {
-    check(&[("a", ".SSSSDD")], "3+a 5-a");
+fn missing_data_is_no_recovery() {
+    check(&[("a", ".SSSSDD")], "3+a 5?a");
+    check(&[("a", ".FF-----")], "2+a 6?a");
+    check(&[("a", ".FFqqqqqqqSSS....")], "2+a 16-a");
+    check(&[("a", ".FFqqqqqqqqqqqqqqqq")], "2+a 17-a");
 }
 
 proptest! {

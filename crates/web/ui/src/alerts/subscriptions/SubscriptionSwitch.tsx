@@ -3,6 +3,7 @@
 import "./subscriptions.css";
 import { useLayoutEffect, useState } from "preact/hooks";
 import type { SubscriptionList } from "../../api/types";
+import { ApiError } from "../../api/http";
 import { useData } from "../../api/useData";
 import { ErrorNotice } from "../../components/Status";
 import { pageUrl } from "../../shell/router";
@@ -44,7 +45,9 @@ function TenantSwitchRow() {
     return () => loaded.set(undefined);
   }, [list]);
 
-  if (error && !list) return <p class="muted small">Cannot load your subscriptions: {error.message}</p>;
+  // Home itself says so if the server cannot be reached.
+  const isOffline = error instanceof ApiError && error.status === 0;
+  if (error && !isOffline) return <p class="muted small">Cannot load your subscriptions: {error.message}</p>;
   if (!list) return <div class="subscription-row" />;
   if (!list.is_judging) return <p class="muted small">{NOT_JUDGING}</p>;
 
