@@ -19,3 +19,5 @@ limits:
     pushes: true                      # the LogQL suite asks for levels of lines that came by Loki's push API
 observe:
   enabled: false                      # nothing but the cases is stored
+ruler:
+  health: {enabled: false}

@@ -26,7 +26,7 @@ reserve = "2MiB"
 
 /// The series of health would add rows after about a minute, so they are off unless a test has settings for them.
 fn add_test_settings(settings: &str) -> String {
-    let health = if settings.contains("health") { "" } else { "[ruler.health]\nenabled = false\n" };
+    let health = if settings.contains("ruler.health") { "" } else { "[ruler.health]\nenabled = false\n" };
     format!("{settings}\n{TEST_SETTINGS}{health}")
 }
 

@@ -9,6 +9,7 @@ segments after a flush.
 
 import datetime
 import json
+import os
 import subprocess
 import sys
 import time
@@ -114,6 +115,8 @@ def main():
     story = Story("clients", __doc__)
     python = virtual_environment(*READERS)
     with story:
+        # All series are compared with those of Prometheus.
+        os.environ["OURO_RULER__HEALTH__ENABLED"] = "false"
         ouro = story.ouro()
         scraper = Scraper(story, ouro, TENANT, {"prometheus": (None, '{zone: "a"}')})
         [port] = free_ports(1)

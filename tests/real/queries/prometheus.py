@@ -6,6 +6,7 @@ segments after a flush, and after a restart. The exporter is down for a moment, 
 """
 
 import json
+import os
 import sys
 import time
 from pathlib import Path
@@ -133,6 +134,8 @@ def main():
     story = Story("prometheus", __doc__)
     install({"prometheus-node-exporter": "prometheus-node-exporter"})
     with story:
+        # All series are compared with those of Prometheus.
+        os.environ["OURO_RULER__HEALTH__ENABLED"] = "false"
         ouro = story.ouro()
         [node_port] = free_ports(1)
         exporter = ["prometheus-node-exporter", f"--web.listen-address=127.0.0.1:{node_port}"]
