@@ -1,1 +1,0 @@
-import{Mn as e,Pn as t,c as n,cn as r}from"./index-wdiMVGo3.js";function i({label:i,title:a,children:o,...s}){let[c,l]=e(!1),u=()=>l(!1);return r(t,{children:[r(`button`,{type:`button`,"aria-haspopup":`dialog`,onClick:()=>l(!0),...s,children:i}),c&&r(n,{title:a,onClose:u,children:o(u)})]})}export{i as t};
