@@ -88,10 +88,13 @@ def measure_minute(ouro: Ouro, community: Community) -> float:
     return (ouro.cpu() - cpu_before) / (time.monotonic() - begun)
 
 
-def measure_without_judging(ouro: Ouro, community: Community) -> None:
+def store_history(ouro: Ouro, community: Community) -> None:
     community.push_until(ouro, time.time() - UNFLUSHED_SECONDS)
     ouro.send("/flush", b"")
     ouro.wait_until_idle(quiet_seconds=8)
+
+
+def measure_without_judging(ouro: Ouro, community: Community) -> None:
     community.push_until(ouro, time.time() - 60)
     print(f"without judging: {measure_minute(ouro, community):.3f} cores", flush=True)
 
@@ -104,6 +107,7 @@ def measure_judging(ouro: Ouro, community: Community) -> None:
     rounds = ouro.metric("ouro_health_rounds_total") - rounds_before
     failures = ouro.metric("ouro_health_round_failures_total")
     print(f"with judging: {cores:.3f} cores for {rounds:.0f} rounds, {failures:.0f} failures, {ouro.memory('VmRSS'):.0f} MiB")
+    measure_listing(ouro, community.args.applications)
 
 
 def measure_listing(ouro: Ouro, applications: int) -> None:
@@ -129,18 +133,15 @@ def main() -> None:
     args = parser.parse_args()
 
     community = Community(args)
-    settings = {"observe": {"enabled": False}}
-    merging = {"compactor": {"interval": "2s", "segment_age": "1s"}, "ruler": {"health": {"enabled": False}}}
+    not_judging: dict[str, Any] = {"ruler": {"health": {"enabled": False}}}
+    merging = {"compactor": {"interval": "2s", "segment_age": "1s"}, **not_judging}
     with tempfile.TemporaryDirectory() as folder:
-        ouro = Ouro(args.ouro, f"{folder}/data", settings={**settings, **merging})
-        try:
-            measure_without_judging(ouro, community)
-            ouro.stop()
-            ouro = Ouro(args.ouro, f"{folder}/data", settings=settings)
-            measure_judging(ouro, community)
-            measure_listing(ouro, args.applications)
-        finally:
-            ouro.stop()
+        for step, settings in [(store_history, merging), (measure_without_judging, not_judging), (measure_judging, {})]:
+            ouro = Ouro(args.ouro, f"{folder}/data", settings={"observe": {"enabled": False}, **settings})
+            try:
+                step(ouro, community)
+            finally:
+                ouro.stop()
 
 
 if __name__ == "__main__":

@@ -1,3 +1,5 @@
+//! Which messages the verdicts of some rounds cause.
+
 use super::*;
 use crate::health::outage_alerts::GONE_ANNOTATION;
 use crate::settings::RulerSettings;
