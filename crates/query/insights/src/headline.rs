@@ -11,6 +11,8 @@ pub const ELLIPSIS: &str = "…";
 const MAX_HEADLINE_CHARS: usize = 100;
 /// A longer message keeps this much of its start. The rest is for its end, where a chain of errors has the cause.
 const HEAD_CHARS: usize = 40;
+/// What follows the last complaint must leave room for it.
+const MAX_DETAIL_CHARS: usize = 35;
 const MAX_EVENT_LINES: usize = 1000;
 
 /// One part of the header with which a logger begins a title.
@@ -93,6 +95,15 @@ fn shorten(text: &str) -> String {
         text.truncate(end + rest);
     }
 
+    // So is a long path or statement right after it.
+    if let Some(end) = find_last_complaint(&text)
+        && text.chars().count() > MAX_HEADLINE_CHARS
+        && text[end..].chars().count() > MAX_DETAIL_CHARS
+    {
+        let kept_chars = (text[..end].chars().count() + MAX_DETAIL_CHARS).max(MAX_HEADLINE_CHARS - 1);
+        text = text.chars().take(kept_chars).chain(ELLIPSIS.chars()).collect();
+    }
+
     let chars = Vec::from_iter(text.chars());
     if chars.len() <= MAX_HEADLINE_CHARS {
         return text;
@@ -127,6 +138,10 @@ mod tests {
                 "a is down, because its connection was refused",
             ),
             ("[error]", "[error]"),
+            (
+                &format!("{}Permission denied: {}", "é ".repeat(40), "x".repeat(70)),
+                &format!("{}… é é é Permission denied: {}…", "é ".repeat(20), "x".repeat(33)),
+            ),
             (
                 &format!("sync: {}refused", "é ".repeat(70)),
                 &format!("sync: {}… {}refused", "é ".repeat(17), "é ".repeat(26)),

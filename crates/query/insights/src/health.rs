@@ -201,7 +201,8 @@ fn judge_application(
         ApplicationActivity::count(&[], Some(&MeasuredApplication { heartbeats, ..Default::default() }), now)
     })?;
     let history = MessageHistory::read(&activity, streams);
-    let complaints = ComplaintJudge { activity: &activity, history: &history };
+    let is_probed = processes.iter().any(|series| series.metric == "probe_success");
+    let complaints = ComplaintJudge { activity: &activity, history: &history, is_probed };
 
     let finding = processes::find_restart_loop(processes, now)
         .or_else(|| restarts::find_restart_loop(&activity))

@@ -7,7 +7,7 @@ use super::failures::{MIN_FAILING_FRACTION, MOST};
 use super::messages::{LoggedMessage, MIN_RECURRING_MINUTES, MessageHistory};
 use super::minute_counts::longest_pause;
 use super::restarts::MAX_PAUSE_MINUTES;
-use super::wording::{MessageSubject, MessageTone, announces_exit, is_objection};
+use super::wording::{MessageSubject, MessageTone, announces_exit, is_objection, names_disk_fault};
 use super::work_change::{RECENT_MINUTES, WorkChange, baseline_of, count_successes};
 use super::{HealthFinding, QuotedLine, TroubleKind};
 use crate::statistics::g_squared;
@@ -25,10 +25,13 @@ const MIN_RISE_FACTOR: f64 = 2.5;
 const ALIKE_FRACTION: f64 = 0.75;
 /// One piece of work may log its most frequent message this often.
 const MAX_REPEATS: f64 = 4.0;
+/// A program that waits for its disk says so again within this time.
+const MAX_DISK_WAIT_MINUTES: usize = 15;
 
 pub struct ComplaintJudge<'a> {
     pub activity: &'a ApplicationActivity<'a>,
     pub history: &'a MessageHistory<'a>,
+    pub is_probed: bool,
 }
 
 impl<'a> ComplaintJudge<'a> {
@@ -42,6 +45,11 @@ impl<'a> ComplaintJudge<'a> {
         }
 
         // Some programs report a fault only once.
+        for message in messages {
+            if let Some(onset) = self.find_disk_wait(message) {
+                return Some(self.quote("its work stopped after", message, onset));
+            }
+        }
         let suspects = choose_suspects(messages.iter().filter(|message| self.is_first_report(message)));
         let report = suspects.into_iter().find(|message| self.has_ended_work(message) || self.is_exit(message))?;
         Some(self.quote("its work stopped after", report, report.chain.first))
@@ -71,7 +79,8 @@ impl<'a> ComplaintJudge<'a> {
             let is_blamed = match message.subject() {
                 MessageSubject::ClientMistake => true,
                 MessageSubject::Client => is_guessed && change.kept_rate > 0.0,
-                MessageSubject::Resource | MessageSubject::Other => false,
+                MessageSubject::Other => change.kept_rate > 0.0 && self.may_answer_probes(message, &change),
+                MessageSubject::Resource => false,
             };
             if is_blamed {
                 rate += message.counts.rate(&recent);
@@ -207,6 +216,7 @@ impl<'a> ComplaintJudge<'a> {
             (_, MessageTone::SystemFault) => true,
             (MessageSubject::Client, _) => false,
             _ if change.still_succeeds || self.is_drowned(message, change) => false,
+            (MessageSubject::Other, _) if self.may_answer_probes(message, change) => false,
             _ if is_stated_error => true,
             (MessageSubject::Resource, MessageTone::Failure | MessageTone::Complaint) => {
                 MAX_REPEATS * rate >= change.kept_rate
@@ -214,6 +224,28 @@ impl<'a> ComplaintJudge<'a> {
             (_, MessageTone::Failure) => rate >= ALIKE_FRACTION * change.kept_rate,
             _ => is_objection(message.pattern) && rate >= all_lines && !self.sends_samples(change.before.end),
         }
+    }
+
+    /// Many servers complain about each probe that connects and sends nothing. Such lines come by the clock.
+    fn may_answer_probes(&self, message: &LoggedMessage<'_>, change: &WorkChange) -> bool {
+        let counts = message.counts.within(&change.after);
+        let changes = counts.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
+        self.is_probed && !message.pattern.is_exception() && 3 * changes < counts.len()
+    }
+
+    /// Returns the minute of a report of a full disk that no ordinary line has followed for a while.
+    fn find_disk_wait(&self, message: &LoggedMessage<'_>) -> Option<usize> {
+        if message.pattern.severity > LineSeverity::Warning
+            || self.history.quiet_minutes(message) > MAX_DISK_WAIT_MINUTES
+            || !names_disk_fault(&message.pattern.title)
+        {
+            return None;
+        }
+
+        let has_work = |minute: &MinuteActivity| minute.routine_lines + count_successes(minute) > 0.0;
+        let last_work = self.activity.minutes.iter().rposition(has_work).unwrap_or(0);
+        let (onset, _) = *message.counts.within(&(last_work..self.history.end)).first()?;
+        (onset + RECOVERY_MINUTES < self.history.end).then_some(onset)
     }
 
     /// A burst of work makes everyday errors recur, but they stay a small part of its lines.

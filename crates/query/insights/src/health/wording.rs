@@ -36,11 +36,13 @@ static SUCCESS_WORDS: LazyLock<Regex> = LazyLock::new(|| {
     compile_words(&["ok|success(ful(ly)?)?|succeeded|done|completed?|delivered|processed|saved|stored"])
 });
 static PARTING_WORDS: LazyLock<Regex> = LazyLock::new(|| compile_words(&["gave up|exiting|aborting|quitting"]));
+/// These faults last until somebody acts.
+static DISK_FAULT: LazyLock<Regex> = LazyLock::new(|| compile(&["no space left|read-only file system"]));
 /// What a program itself depends on.
 static RESOURCE_WORDS: LazyLock<Regex> = LazyLock::new(|| {
     compile_words(&[
         r"upstream|backend|connect(ing|ion)? to|(to|not|cannot|can't) (connect|open|create|load|bind|resolve)",
-        r"config(uration)?|disk|storage|read-?only|unreachable|unavailable|has expired",
+        r"config(uration)?|disk|storage|read-?only|unreachable|unavailable|has expired|certificate (is )?expired|expired certificate",
         r"(to|with|by|from) (the )?(server|broker|master|primary|leader|database)",
     ])
 });
@@ -150,6 +152,10 @@ pub fn find_last_complaint(text: &str) -> Option<usize> {
 
 pub fn reports_success(title: &str) -> bool {
     SUCCESS_WORDS.is_match(title.as_bytes())
+}
+
+pub fn names_disk_fault(title: &str) -> bool {
+    DISK_FAULT.is_match(title.as_bytes())
 }
 
 pub fn announces_exit(title: &str) -> bool {

@@ -2,7 +2,11 @@
 //! after a change.
 
 use crate::{TimedLines, input, judge, summarize};
-use ouro_insights::{ApplicationHealth, InsightInput, LogSummary, SecondsInterval, build_overview};
+use model::Labels;
+use ouro_insights::{
+    ApplicationHealth, HealthInput, InsightInput, LogSummary, ProcessSeries, ProcessSignal, SecondsInterval,
+    build_overview, judge_applications,
+};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
@@ -45,6 +49,7 @@ fn an_outage_is_red_from_its_first_minutes_until_it_ends() {
         ("mail for NAME has status=sent", "mail for NAME has status=deferred", ""),
         ("INFO began\nINFO ended (exit status 0)", "INFO began\nINFO ended (exit status 3)", ""),
         (r#"{"msg":"ended","result":"ok"}"#, r#"{"msg":"ended","result":"timeout"}"#, ""),
+        (GOOD, "accepted 7\nTLS handshake failed: certificate expired\nclosed early|accepted 7\nleft early", ""),
         ("", "WARN could not renew the lease", ""),
         (&"GET /a 200\n".repeat(25), &("GET /a 200\n".repeat(25) + "KeyError: 'a'"), ""),
         ("passed to a", "passed to nobody", "WARN a: connection refused"),
@@ -66,6 +71,7 @@ fn harmless_changes_are_never_red() {
         (GOOD, "took 7\nrouted\nended 7", "ERROR accept: socket was closed\nversion 2"),
         ("closed 7\nWARN lookup failed", "ended 7\nWARN could not look up", ""),
         ("closed with code 11", "ended with code 11", ""),
+        (GOOD, GOOD, "WARN cache: No space left on device"),
         (GOOD, GOOD, "ERROR signal, exiting\nversion 1"),
         (GOOD, GOOD, &("CancelledError: stopped\n".repeat(4) + "version 1")),
         (&("closed 7\n".repeat(6) + "grew the pool"), &"closed 7\nWARN client error\n".repeat(6), ""),
@@ -83,6 +89,36 @@ fn harmless_changes_are_never_red() {
             assert!(!is_failing(&log, minute), "minute {minute}: {after}{once}");
         }
     }
+}
+
+#[test]
+fn a_quiet_program_that_waits_for_its_disk_is_red() {
+    let mut lines: TimedLines = vec![(CHANGE - 3600, "version 1".into())];
+    lines.extend([0, 600, 1200].map(|second| (CHANGE + second, "WARN No space left on device, waiting".into())));
+    let log = [summarize(&[("service_name", "app")], lines, 60)];
+    for minute in [1, 7, 10, 11, 21, 30, 40] {
+        assert_eq!(is_failing(&log, minute), (7..40).contains(&minute), "minute {minute}");
+    }
+}
+
+#[test]
+fn a_complaint_about_each_probe_is_not_red() {
+    let [work] = write_log(&[(40, GOOD)], "");
+    let complaints = (0..80).map(|probe| (CHANGE + 30 * probe, "ERROR ended before headers".into())).collect();
+    let log = [work, summarize(&[("service_name", "app")], complaints, 60)];
+    let now = CHANGE + 1800;
+    let probe = ProcessSeries {
+        metric: "probe_success",
+        signal: ProcessSignal::Probe,
+        is_of_container: false,
+        labels: Labels::from_pairs([("service_name", "app")]),
+        points: vec![(now, 1.0)],
+        cause: None,
+    };
+
+    let input = HealthInput { summaries: &log, matchers: &[], measured: &BTreeMap::new(), processes: &[probe], now };
+    assert_eq!(judge_applications(&input)[0].finding, None);
+    assert!(is_failing(&log, 30));
 }
 
 #[test]
