@@ -294,7 +294,7 @@ components:
           description: For the 30 worst tenants, and for those without stored verdicts.
           required: [selector, reason, cause, since, last_seen]
           properties:
-            selector: {type: string}
+            selector: {type: [string, "null"], description: "For its lines, if it has any in the last hour."}
             reason: {type: [string, "null"], description: The sentence of its tile.}
             cause: {type: [string, "null"], description: "The error on its tile, unless `reason` quotes it."}
             since: {type: [integer, "null"]}

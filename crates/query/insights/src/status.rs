@@ -30,7 +30,8 @@ pub struct ApplicationStatus {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StatusDetails {
-    pub selector: String,
+    /// Finds its lines, if it has recent ones.
+    pub selector: Option<String>,
     /// The sentence of the tile.
     pub reason: Option<String>,
     /// The error on the tile, unless `reason` quotes it.
@@ -79,7 +80,7 @@ impl ApplicationStatus {
     fn from_tile(tile: ApplicationReport) -> ApplicationStatus {
         let details = StatusDetails {
             cause: describe_cause(&tile),
-            selector: tile.selector,
+            selector: if tile.lines > 0 { Some(tile.selector) } else { None },
             since: tile.finding.as_ref().map(|finding| finding.since),
             reason: tile.finding.map(|finding| finding.text).or(tile.doubt),
             last_seen: tile.last_seen,

@@ -11,7 +11,6 @@ use wire::discover::SERVICE_NAME;
 /// Marks an end that is no recovery.
 pub const GONE_ANNOTATION: &str = "gone";
 const HEALTH_ANNOTATION: &str = "health";
-const SUMMARY_ANNOTATION: &str = "summary";
 /// An alert that expired would tell its subscribers that the outage is over, so it outlasts a long failure of Ouro.
 const LIFETIME_MS: i64 = 24 * 3_600_000;
 /// The page of a link begins this long before the trouble.
@@ -37,38 +36,35 @@ impl AlertTemplate<'_> {
                 ("severity", "critical"),
             ]);
             let since = status.details.as_ref().and_then(|details| details.since);
+            let starts_at = since.map_or(self.now_ms, |since| self.now_ms.min(since * 1000));
+            let link = self.format_link(members, starts_at);
             let mut alert = PostedAlert {
                 labels: outgoing_labels(self.settings, self.tenant, &labels),
-                annotations: LabelMap::from([(SUMMARY_ANNOTATION.to_owned(), summarize(status, members.len()))]),
-                starts_at: since.map_or(self.now_ms, |since| self.now_ms.min(since * 1000)),
+                annotations: LabelMap::from([
+                    ("summary".into(), summarize(status, members.len())),
+                    ("link".into(), link.clone()),
+                ]),
+                starts_at,
+                generator_url: link,
                 ..PostedAlert::default()
             };
-            self.describe(&mut alert, status);
+            describe_trouble(&mut alert, status);
             alerts.push(self.prolong(alert));
         }
         alerts
     }
 
-    /// Replaces the texts of an alert with those of its application's tile.
-    pub fn describe(&self, alert: &mut PostedAlert, status: &ApplicationStatus) {
-        let details = status.details.clone().unwrap_or_default();
+    /// Leads to what changed in the lines of one application, or else to Home as it is now.
+    fn format_link(&self, members: &[&ApplicationStatus], start_ms: i64) -> String {
         let base = self.settings.external_url.trim_end_matches('/');
-        let tenant = encode_query(self.tenant.as_str());
-        let query = encode_query(&details.selector);
-        let from_ms = alert.starts_at - LINK_LEAD_SECONDS * 1000;
-        alert.generator_url = format!("{base}/ui/changes?tenant={tenant}&query={query}&find=true&from={from_ms}");
-
-        alert.annotations.retain(|name, _| name == SUMMARY_ANNOTATION);
-        for (name, text) in [
-            (HEALTH_ANNOTATION, Some(status.health.name().to_owned())),
-            ("description", details.reason),
-            ("cause", details.cause),
-            ("link", Some(alert.generator_url.clone())),
-        ] {
-            if let Some(text) = text {
-                alert.annotations.insert(name.to_owned(), text);
-            }
+        let common =
+            format!("tenant={}&from={}", encode_query(self.tenant.as_str()), start_ms - LINK_LEAD_SECONDS * 1000);
+        if let [only] = members
+            && let Some(selector) = only.details.as_ref().and_then(|details| details.selector.as_ref())
+        {
+            return format!("{base}/ui/changes?{common}&query={}&find=true", encode_query(selector));
         }
+        format!("{base}/ui/?{common}&to={}", self.now_ms)
     }
 
     pub fn prolong(&self, alert: PostedAlert) -> PostedAlert {
@@ -80,6 +76,23 @@ impl AlertTemplate<'_> {
             alert.annotations.insert(GONE_ANNOTATION.to_owned(), "true".to_owned());
         }
         PostedAlert { ends_at: self.now_ms, ..alert }
+    }
+}
+
+/// Gives an alert the texts of its tile. They stay while its health does, since a tile's figures fade as it recovers.
+pub fn describe_trouble(alert: &mut PostedAlert, status: &ApplicationStatus) {
+    let health = status.health.name();
+    let previous = alert.annotations.insert(HEALTH_ANNOTATION.to_owned(), health.to_owned());
+    if previous.as_deref() == Some(health) {
+        return;
+    }
+
+    let details = status.details.clone().unwrap_or_default();
+    for (name, text) in [("description", details.reason), ("cause", details.cause)] {
+        match text {
+            Some(text) => alert.annotations.insert(name.to_owned(), text),
+            None => alert.annotations.remove(name),
+        };
     }
 }
 

@@ -3,7 +3,7 @@
 //! An outage is a group of alerts, one for each application, and the dispatcher's copy of them is its only record. This
 //! module keeps nothing but counts of rounds, whose loss delays a message by a few rounds.
 
-use super::outage_alerts::{AlertTemplate, application_of, outage_of, was_silent};
+use super::outage_alerts::{AlertTemplate, application_of, describe_trouble, outage_of, was_silent};
 use crate::subscriptions::SubscribedApplications;
 use alerting::notifications::PostedAlert;
 use insights::{ApplicationHealth, ApplicationStatus, TenantStatus};
@@ -100,7 +100,7 @@ impl OutageTracker {
             }
             match round.applications.get(name) {
                 Some(status) if status.health.is_broken() => {
-                    template.describe(&mut alert, status);
+                    describe_trouble(&mut alert, status);
                     alerts.push(template.prolong(alert));
                 }
                 // The tile of a scraped target disappears soon after its last sample.

@@ -132,7 +132,7 @@ function Group({ name, rows, layout }: RowGroup & { layout: TableLayout }) {
 
 function Row({ tenant, name, health, badge, details, layout }: ApplicationStatus & { layout: TableLayout }) {
   const tileUrl = pageUrl("", { tenant, search: name, view: "tiles" });
-  const changesUrl = details && pageUrl("changes", { tenant, query: details.selector, find: true });
+  const reasonUrl = details?.selector ? pageUrl("changes", { tenant, query: details.selector, find: true }) : tileUrl;
   return (
     <tr class="health-row">
       <th scope="row">
@@ -145,7 +145,7 @@ function Row({ tenant, name, health, badge, details, layout }: ApplicationStatus
       <td class="muted">{details?.since && formatAgo(details.since, layout.now)}</td>
       <td>
         {health !== "ok" && (
-          <a class="health-reason" href={changesUrl ?? tileUrl}>
+          <a class="health-reason" href={reasonUrl}>
             {details?.reason}
             {details?.cause && <code>{details.cause}</code>}
             {!details?.reason && !details?.cause && <span class="muted">See why</span>}

@@ -15,7 +15,13 @@ export function tileToRow(tile: Application, tenant: string): ApplicationStatus 
   const reason = finding?.text ?? tile.doubt;
   const error = health === "failing" || health === "errors" ? tile.newest_error?.headline : undefined;
   const cause = error && !reason?.includes(error) ? error : null;
-  const details = { selector, reason, cause, since: finding?.since ?? null, last_seen };
+  const details = {
+    selector: tile.lines > 0 ? selector : null,
+    reason,
+    cause,
+    since: finding?.since ?? null,
+    last_seen,
+  };
   return { tenant, name, namespace, health, badge, details };
 }
 

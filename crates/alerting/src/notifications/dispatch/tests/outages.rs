@@ -26,6 +26,7 @@ fn begin_outage(config: &NotificationConfig, count: usize) -> DispatchState {
         for (name, text) in [("summary", "It fails"), ("description", "Errors."), ("cause", "a\n b"), ("link", "/ui")] {
             alert.annotations.insert(name.into(), text.into());
         }
+        alert.annotations.insert("health".into(), "silent".into());
         let duration_ms = if number < 50 { OUTAGE_MS } else { OUTAGE_MS / 2 };
         alerts.push(PostedAlert { ends_at: START_MS + duration_ms, ..alert });
     }
@@ -56,14 +57,16 @@ fn an_outage_is_two_messages_to_its_subscribers_alone() {
         let [first, last] = collect_messages(&subscribe(&base, false, "app01"), 2).try_into().expect("two");
         assert!(first.starts_with("It fails (team)\n\nSince 1 Jan 00:16 UTC:"), "{first}");
         assert!(first.contains("\n\napp01: Errors.\n\nCause: “a b”\n\nhttp://o/ui\n\n"), "{first}");
-        assert!(last.starts_with("The outage of app01 is over (team)\n\nIt lasted from 1 Jan 00:16 to"), "{last}");
+        assert!(last.starts_with("The outage of app01 is over (team)\n\nIt began on 1 Jan 00:16 UTC"), "{last}");
 
         let [first, last] = collect_messages(&subscribe(&base, true, "app01"), 50).try_into().expect("two");
+        assert!(first.contains("\n\nCheck their agent or their host first.\n\nSince"), "{first}");
         assert!(first.contains("app11, app12 and others, 50 in all.") && !first.contains("app13"), "{first}");
         assert!(last.starts_with("The outage of 50 applications is over"), "{last}");
 
         let [_, partly, _] = collect_messages(&subscribe(&base, true, ""), 52).try_into().expect("three");
-        assert!(partly.starts_with("The outage is over for 2 of 52 applications (team)\n\nStill broken"), "{partly}");
+        assert!(partly.starts_with("The outage is over for 2 of 52 applications (team)"), "{partly}");
+        assert!(partly.contains("\n\nIt is over for app50 and others.\n\nStill broken"), "{partly}");
     }
 }
 
