@@ -51,7 +51,7 @@ impl ConnectionArgs {
         let quote = |text: &str| format!("'{}'", text.replace('\'', r"'\''"));
         let mut line = format!("ouro {command} {}", quote(argument));
         if let Some(tenant) = &self.tenant {
-            line += &format!(" --tenant {tenant}");
+            line += &format!(" --tenant {}", if tenant.contains('|') { quote(tenant) } else { tenant.clone() });
         }
         if self.address != DEFAULT_ADDRESS && std::env::var("OURO_ADDRESS").as_ref() != Ok(&self.address) {
             line += &format!(" --address {}", self.address);

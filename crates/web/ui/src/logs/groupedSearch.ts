@@ -10,6 +10,8 @@ export interface SearchTerm {
 
 /** A parenthesis, an operator before one, a phrase or quoted value, or a word with its own parentheses. */
 const TOKEN = /-?\(|\)|(?:NOT|AND|OR)(?=\()|(?:-|[\w.@-]+!?=)?["“„][^"“”]*["“”](?=[\s)]|$)|(?:[^\s()]|\([^\s()]*\)?)+/g;
+/** `status=(200 OR 404)` */
+const VALUE_LIST = /(?<=^|\s)(-?)([a-z_@][\w.@-]*)=\(([^\s()"]+(?: OR [^\s()"]+)+)\)(?=\s|$)/gi;
 const MAX_TOKENS = 200;
 const MAX_TERMS = 16;
 
@@ -82,9 +84,14 @@ class GroupParser {
   }
 }
 
+function repeatField(_: string, minus: string, name: string, values: string): string {
+  return `${minus}(${name}=${values.replaceAll(/ OR /gi, ` OR ${name}=`)})`;
+}
+
 /** Returns `null` if parentheses and NOT are to be searched as text. */
 export function parseGroups(typed: string, readTerms: (token: string) => SearchTerm[]): Terms {
-  const parser = new GroupParser(typed.match(TOKEN) ?? [], readTerms);
+  const expanded = typed.includes('"') ? typed : typed.replace(VALUE_LIST, repeatField);
+  const parser = new GroupParser(expanded.match(TOKEN) ?? [], readTerms);
   if (parser.tokens.length > MAX_TOKENS) return null;
   const terms = parser.parseAll(false);
   return parser.hasOperators && parser.tokens.length === 0 ? terms : null;

@@ -32,6 +32,7 @@ test.for<[string, boolean, string?]>([
   ["a=1 OR NOT b=2", false, "NOT"],
   ["NOT (a AND b)", false, "NOT"],
   ["(a OR b", true, "("],
+  ["(a OR b", false, "("],
   ["a=1 or b=2", true, "or"],
   ['"a OR b"', true, "OR"],
   ["not found (404)", false],
@@ -39,4 +40,8 @@ test.for<[string, boolean, string?]>([
 ])("the hint for %s", ([typed, isEmpty, operator]) => {
   const hint = operatorHint(withSearch({ matchers: ['a="b"'], stages: [] }, typed), isEmpty);
   expect(hint?.split(/[“”]/)[1]).toBe(operator);
+});
+
+test("an impossible network is named", () => {
+  expect(operatorHint(withSearch({ matchers: ['a="b"'], stages: [] }, "ip=192.0.2.0/33"), true)).toMatch("at most 32");
 });

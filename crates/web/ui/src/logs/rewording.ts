@@ -18,6 +18,9 @@ const SPELLINGS: [RegExp, string][] = [
   [/(?<=^|\s)(-?)(?:level=|severity=)?(error|warn|info|debug)(?:s|ings?)?(?=\s|$)/gi, "$1level=$2"],
 ];
 
+const IPV4_NETWORK = /(?:^|=)\d+(?:\.\d+){3}\/(\d+)$/;
+const OPEN_GROUP = /(?:^|=)\([^)]*$/;
+
 /** Returns `null` if the search has no other meaning. */
 export function rewordSearch(query: LogQuery): { query: LogQuery; label: string } | null {
   const typed = findSearch(query)?.typed ?? "";
@@ -29,7 +32,15 @@ export function rewordSearch(query: LogQuery): { query: LogQuery; label: string 
 
 /** Tells that an operator is searched as text. Those that are common in lines are named only if nothing was found. */
 export function operatorHint(query: LogQuery, isEmpty: boolean): string | null {
-  const texts = parseSearch(findSearch(query)?.typed ?? "").flatMap((term) => term.texts);
+  const terms = parseSearch(findSearch(query)?.typed ?? "");
+  const texts = terms.flatMap((term) => term.texts);
+  if (isEmpty && texts.some((text) => Number(IPV4_NETWORK.exec(text)?.[1]) > 32)) {
+    return "The number after the slash of an IPv4 network is at most 32.";
+  }
+  if (terms.some((term) => term.texts.length > 1 && term.texts.some((text) => OPEN_GROUP.test(text)))) {
+    return "“(” is searched as text here. For alternatives, write (a OR b) or (status=200 OR status=404).";
+  }
+
   // A phrase, or a stage that was written by hand.
   if (isEmpty)
     texts.push(

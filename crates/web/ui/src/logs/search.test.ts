@@ -97,3 +97,7 @@ test("counts of whole words need not drop errors", () => {
 test("highlights the parts of terms that are not excluded", () => {
   expect(searchedTerms(splitQuery('{a="b"} | search "c<_>d" -"e" `f`')!)).toEqual(["c", "d", "f"]);
 });
+
+test("a field can have a list of values", () => {
+  expect(searchIn(ALL, "status=(200 OR 404)")).toBe(`${ALL} | where "status=200" or "status=404"`);
+});

@@ -33,6 +33,12 @@ pub async fn show_health_of_tenants(HealthArgs { insight: args, all_tenants }: H
     }
     let HealthListing { mut applications, unknown_tenants } =
         ApiClient::new(&args.look.server)?.get_json(path, &params).await?;
+    for named in args.look.server.tenant.iter().flat_map(|names| names.split('|')) {
+        let is_unknown = unknown_tenants.iter().any(|one| one.tenant == named);
+        if !is_unknown && !applications.iter().any(|one| one.tenant == named) {
+            eprintln!("warning: tenant {named} has no services");
+        }
+    }
     for UnknownTenant { tenant, error } in unknown_tenants {
         eprintln!("warning: the health of tenant {tenant} is unknown: {error}");
     }

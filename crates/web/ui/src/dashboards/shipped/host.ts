@@ -5,8 +5,8 @@ import { datasourceOf } from "../model/edit";
 import { dashboard, graph, guide, ranking, redFrom, row, stat } from "./build";
 
 const HOST = 'instance="$host"';
-/** Images are always full and read-only, and file systems in memory are no disks. */
-const DISKS = `${HOST}, fstype!~"squashfs|erofs|iso9660|tmpfs|ramfs"`;
+/** Images are always full and read-only. */
+const DISKS = `${HOST}, fstype!~"squashfs|erofs|iso9660|ramfs"`;
 const NO_METRICS = "No host metrics";
 
 const memory = (name: string) => `max(node_memory_${name}_bytes{${HOST}})`;

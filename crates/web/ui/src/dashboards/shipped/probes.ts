@@ -3,7 +3,7 @@
 import { datasourceOf } from "../model/edit";
 import type { PanelJson, VariableJson } from "../model/grafana";
 import { JOB } from "./applicationQueries";
-import { graph, ranking, row } from "./build";
+import { graph, row, stat } from "./build";
 
 /** The labels by which the crate `insights` finds the application of a target. `service_name` wins. */
 const OWNERS = [
@@ -40,11 +40,12 @@ export const PROBE_PANELS: PanelJson[] = [
     queries: { "{{instance}}": `max by (instance) (probe_duration_seconds${PROBED})` },
     unit: "s",
   }),
-  ranking({
+  stat({
     title: "Days until a certificate expires",
     description: "Of the certificate in the chain that expires first. Below zero, it has expired.",
     queries: { "{{instance}}": `sort((min by (instance) (probe_ssl_earliest_cert_expiry${PROBED}) - time()) / 86400)` },
     decimals: 0,
+    width: 8,
     noValue: "No probe has seen a certificate.",
   }),
 ];
