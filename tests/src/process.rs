@@ -24,10 +24,11 @@ max_size = "1GiB"
 reserve = "2MiB"
 "#;
 
-/// The series of health would add rows after about a minute, so they are off unless a test has settings for them.
+/// The health and the figures of applications would add rows, so they are off unless a test has settings for them.
 fn add_test_settings(settings: &str) -> String {
     let health = if settings.contains("ruler.health") { "" } else { "[ruler.health]\nenabled = false\n" };
-    format!("{settings}\n{TEST_SETTINGS}{health}")
+    let figures = if settings.contains("[web]") { "" } else { "[web]\nusage_by_application = false\n" };
+    format!("{settings}\n{TEST_SETTINGS}{health}{figures}")
 }
 
 /// The data folder and settings of a program under test. They outlive its processes, so a test can restart it.

@@ -5,10 +5,12 @@
 //! `object_selection` selects the objects to read so that a reader gets every row exactly once.
 //! A [`DerivedEntry`] lists an object that only makes reads of others faster.
 //! A [`CatalogGap`] stands for rows that a rebuild could not place.
+//! [`counts`] records which objects the exact counts of each tenant include.
 
 mod block_index;
 mod command;
 mod compaction_lease;
+pub mod counts;
 mod entry;
 mod gap;
 pub mod imports;

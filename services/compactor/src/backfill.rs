@@ -161,6 +161,8 @@ impl CheckedUpload {
             without: Vec::new(),
             shortened: Vec::new(),
             imports: vec![receipt],
+            arrival: None,
+            counts: None,
         };
         (entry, data)
     }

@@ -13,9 +13,10 @@ use crate::retention::{RetentionLedger, expired_objects};
 use crate::shard_heads;
 use crate::tenant_deletion::find_missing_request;
 use crate::tenant_removal::TenantRemovals;
+use control::catalog::counts::{CountCommand, MAX_COMPACTOR_WAIT};
 use control::catalog::object_name::OBJECT_FOLDERS;
 use control::catalog::{Catalog, CatalogCommand, CatalogReply};
-use control::deletes::DeleteReply;
+use control::deletes::{DeleteProgress, DeleteReply};
 use futures::TryStreamExt;
 use integrity::usage_reports::UsageReportSchedule;
 use mesh::ShardDirectory;
@@ -107,6 +108,7 @@ impl BucketJanitor {
         self.remove_expired(lease, &catalog, &ledger).await?;
         self.close_gaps(lease, &catalog, &ledger).await?;
         self.correct_deletes(lease, &catalog, &ledger).await?;
+        self.begin_counted_deletes(&catalog, &ledger).await?;
         self.save_catalog(lease).await?;
         self.sweep_orphans(lease, &catalog).await?;
         let reported = self.save_usage(lease).await;
@@ -167,6 +169,23 @@ impl BucketJanitor {
                     // Without room for the new request, the old one stays until the next maintenance.
                     _ => break,
                 }
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets exact counts subtract the lines of due requests. Merges remove these lines only afterwards.
+    async fn begin_counted_deletes(&self, catalog: &Catalog, ledger: &RetentionLedger) -> Result<(), CompactorError> {
+        let BlockMerger { control, settings, .. } = &*self.merger;
+        for (tenant, request) in catalog.deletes().open_requests() {
+            if !ledger.is_due(request, settings.delete_delay) || !catalog.waits_for_counts(tenant, request) {
+                continue;
+            }
+            let has_begun = request.progress == DeleteProgress::Begun;
+            let is_overdue = has_begun && ledger.is_due(request, settings.delete_delay + MAX_COMPACTOR_WAIT);
+            if !has_begun || is_overdue {
+                let command = CountCommand::BeginDelete { request: request.version, is_overdue };
+                control.propose(&CatalogCommand::Count { tenant: tenant.clone(), command }).await?;
             }
         }
         Ok(())

@@ -2,7 +2,7 @@
 //! the catalog and the time.
 
 use crate::due_sampling::DueSampling;
-use crate::retention::RetentionLedger;
+use crate::retention::{RetentionLedger, UncountedLines};
 use crate::settings::CompactorSettings;
 use control::catalog::{BlockEntry, Catalog, MergeInputs, SegmentEntry};
 use control::deletes::{DeleteRequest, DeleteRequests};
@@ -29,7 +29,10 @@ impl DueDeletes {
         let sampling = DueSampling::new(catalog, now, settings.segment_age, |tenant, signal| {
             ledger.rules(tenant).of_signal(signal).sampling()
         });
-        let due = DueDeletes::new(catalog.deletes(), |request| ledger.is_due(request, settings.delete_delay));
+        let mut due = DueDeletes::new(catalog.deletes(), |request| ledger.is_due(request, settings.delete_delay));
+        for (tenant, own) in &mut due.requests {
+            own.retain(|request| !catalog.waits_for_counts(tenant, request));
+        }
         DueDeletes { sampling, ..due.with_retention(catalog, now, |tenant| ledger.rules(tenant).retention()) }
     }
 
@@ -52,10 +55,13 @@ impl DueDeletes {
         let mut oldest_kept = BTreeMap::new();
         for tenant in catalog.tenants() {
             let retention = retention(tenant);
-            let oldest_times = Signal::all().map(|signal| (signal, retention.oldest_time(signal, now)));
+            let uncounted = UncountedLines::of_tenant(catalog, tenant);
+            let oldest_times =
+                Signal::all().map(|signal| (signal, uncounted.oldest_kept(signal, retention.oldest_time(signal, now))));
             oldest_kept.insert(tenant.clone(), oldest_times.collect());
 
             let all = Signal::all().flat_map(|signal| delete_filter::expired_requests(&retention, signal, now));
+            let all = all.map(|own| DeleteRequest { end: uncounted.oldest_kept(own.signal, own.end + 1) - 1, ..own });
             let all: Vec<Arc<DeleteRequest>> = all.map(Arc::new).collect();
             if !all.is_empty() {
                 expired.insert(tenant.clone(), all);

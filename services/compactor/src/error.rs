@@ -30,7 +30,7 @@ pub enum CompactorError {
     #[error(transparent)]
     Block(#[from] block::BlockError),
     /// The blocks that were written are unused and will be deleted.
-    #[error("a delete request was cancelled while a merge removed its rows")]
+    #[error("a delete request was cancelled during a merge, or a count needs its inputs")]
     Withdrawn,
     #[error("invalid delete request of tenant {tenant}: {source}")]
     Delete { tenant: TenantId, source: SignalError },

@@ -123,6 +123,7 @@ impl MergePlanner<'_> {
                 })
             };
             let len = self.mergeable_prefix(rest, |s| s.raw_bytes, |s| self.can_merge_segment(s) && is_adjacent(s));
+            let len = self.evenly_counted(&rest[..len], |s| &s.name);
             let segments = rest[..len].iter().map(|segment| Arc::clone(segment)).collect();
             return Some(self.new_job(signal, MergeInputs { segments, blocks: Vec::new() }));
         }
@@ -158,10 +159,13 @@ impl MergePlanner<'_> {
                     && !has_barrier(&barriers, first.place(), s.place())
             };
             let len = self.mergeable_prefix(rest, |s| s.raw_bytes, |s| self.can_merge_segment(s) && is_adjacent(s));
-            let run = &rest[..len];
             // At the end of a window even a single segment is merged. All rows are then in blocks of one tenant, where
             // retention applies.
             let is_full = rest.get(len).is_some_and(|next| self.can_merge_segment(next));
+            let counted_len = self.evenly_counted(&rest[..len], |s| &s.name);
+            let is_full = is_full && counted_len == len;
+            let len = counted_len;
+            let run = &rest[..len];
             // Segments do not wait longer because an unmergeable one has divided their run.
             let before =
                 all[..all.len() - rest.len()].last().filter(|s| !has_barrier(&barriers, s.place(), first.place()));
@@ -185,7 +189,7 @@ impl MergePlanner<'_> {
             if blocks.iter().any(|block| is_small_block(block, self.settings) && self.leased.contains(&block.name)) {
                 return None;
             }
-            let mut all = Vec::from_iter(blocks);
+            let mut all = Vec::from_iter(blocks.iter().filter(|block| block.counts.is_none()));
             all.sort_by(|a, b| (a.place, &a.name).cmp(&(b.place, &b.name)));
             let segments = self.catalog.segments().filter(|s| s.shard.signal == signal && s.tenant(tenant).is_some());
             let barriers = sort_places(segments.map(|s| s.place()));
@@ -222,6 +226,7 @@ impl MergePlanner<'_> {
             let fits = |block: &BlockEntry| self.can_merge_block(block, wider) && is_adjacent(block);
             let len = self.mergeable_prefix(rest, |block| block.raw_bytes, fits);
             let is_full = len >= self.settings.fan_in || rest.get(len).is_some_and(|next| fits(next));
+            let len = self.evenly_counted(&rest[..len], |block| &block.name);
             // The new block follows those of its place, so it must not leave one of them behind.
             let len = rest.get(len).map_or(len, |next| rest[..len].partition_point(|block| block.place < next.place));
             if len >= 2 && (is_last || (is_full && wider == 0)) {
@@ -241,6 +246,11 @@ impl MergePlanner<'_> {
             fits(object) && (bytes <= self.settings.job_bytes.0 || bytes == own)
         };
         all.iter().take(MAX_JOB_INPUTS).take_while(within).count()
+    }
+
+    /// See [`Catalog::evenly_counted_prefix`].
+    fn evenly_counted<T>(&self, all: &[&Arc<T>], name: fn(&T) -> &String) -> usize {
+        self.catalog.evenly_counted_prefix(&Vec::from_iter(all.iter().map(|object| name(object).as_str())))
     }
 
     fn can_merge_segment(&self, segment: &SegmentEntry) -> bool {

@@ -301,6 +301,8 @@ impl BlockMerger {
             without,
             shortened,
             imports: imports.into_iter().collect(),
+            arrival: None,
+            counts: None,
         };
         (entry, data)
     }

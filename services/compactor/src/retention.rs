@@ -13,8 +13,10 @@ mod held_rows;
 mod ledger;
 mod ledger_store;
 mod publisher;
+mod uncounted_lines;
 
 pub use expired_objects::expired_objects;
 pub use guard::RetentionGuard;
 pub use held_rows::HeldRows;
 pub use ledger::RetentionLedger;
+pub use uncounted_lines::UncountedLines;

@@ -70,6 +70,8 @@ pub fn replace_by_block(mut catalog: Catalog, owner: &str, removed: &[&str]) -> 
         without: Vec::new(),
         shortened: Vec::new(),
         imports: Vec::new(),
+        arrival: None,
+        counts: None,
     };
     apply_command(
         &mut catalog,

@@ -30,11 +30,7 @@ impl PlannedLogs {
         let has_tenant = needs_tenant_label && self.tenants.len() > 1;
         let mut selected = Vec::new();
         for rows in &self.tenants {
-            let mut added = AddedLabels { has_tenant, level_fields: None };
-            if read.needs_levels && rows.limits.discover.levels {
-                added.level_fields = Some(rows.limits.discover.level_fields.clone());
-            }
-
+            let added = AddedLabels { has_tenant, ..added_labels(rows, read) };
             let mut tenant = TenantScan::new(rows.clone(), added, &read.selection);
             tenant.selection.range = rows.retention.clip(tenant.selection.range);
             if tenant.labeler.selects_tenant() {
@@ -43,6 +39,13 @@ impl PlannedLogs {
         }
         selected
     }
+}
+
+/// Returns the labels that the rows of a single tenant get.
+pub fn added_labels(rows: &TenantRows, read: &LogRead) -> AddedLabels {
+    let discover = &rows.limits.discover;
+    let level_fields = (read.needs_levels && discover.levels).then(|| discover.level_fields.clone());
+    AddedLabels { has_tenant: false, level_fields }
 }
 
 impl LogSource for PlannedLogs {

@@ -11,7 +11,7 @@ pub mod rollups;
 pub mod row_group_ranges;
 pub mod row_mask;
 mod shared_times;
-mod stored_runs;
+pub mod stored_runs;
 pub mod stream_index;
 pub mod summaries;
 mod summary_history;

@@ -8,7 +8,7 @@ use crate::error::QueryError;
 use crate::result_cache::{CachedPeriod, PeriodKey, QueryKey, ResultCache, SourceObjects};
 use eval::source::SeriesSource;
 use eval::value::{QueryAnnotations, QueryAnswer, QueryValue, SeriesPoints};
-use model::{Labels, QueryMemory, TimeRange};
+use model::{Labels, Matcher, QueryMemory, TimeRange};
 use promql::{PromqlExpr, PromqlOptions, sample_range};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,9 +28,9 @@ pub fn align_range(start: i64, end: i64, step: i64) -> (i64, i64) {
 
 /// Rows of which a part is closed.
 pub trait ClosedSource: SeriesSource {
-    /// Returns the names of the objects with all rows of a range and of the delete requests that hide some, or `None`
-    /// if the range is not closed. Equal names mean equal rows.
-    fn source_objects(&self, range: TimeRange) -> Option<SourceObjects>;
+    /// Returns the names of the objects with all selected rows of a range and of the delete requests that hide some,
+    /// or `None` if the range is not closed. Equal names mean equal rows.
+    fn source_objects(&self, selectors: &[&[Matcher]], range: TimeRange) -> Option<SourceObjects>;
 }
 
 /// A range query. Times are Unix milliseconds.
@@ -80,7 +80,9 @@ impl RangeQuery<'_> {
 
         let query = Arc::new(self.cache_key());
         let separate_periods = results.is_annotated(&query);
-        let objects = |(first, last)| self.sample_range(first, last).and_then(|range| past.source_objects(range));
+        let selectors = self.expr.selectors();
+        let objects =
+            |(first, last)| self.sample_range(first, last).and_then(|range| past.source_objects(&selectors, range));
         let mut groups: Vec<PeriodGroup> = Vec::new();
         for period @ (first, last) in periods {
             let Some(made_of) = objects(period).filter(|_| last < today) else {

@@ -108,6 +108,16 @@ impl Querier {
         self.backends().catalog.newest().await
     }
 
+    /// Returns the last copy of the catalog, without a request.
+    pub fn last_catalog(&self) -> Arc<Catalog> {
+        self.backends().catalog.last_fetched()
+    }
+
+    /// Whether the ring gives the background work of a tenant to this querier.
+    pub fn is_assigned(&self, tenant: &TenantId) -> bool {
+        self.backends().peers.ring_owner(tenant.as_str()).is_none()
+    }
+
     /// Returns the tenants with rows, as far as shard leaders and the catalog can be reached.
     pub async fn list_tenants(&self) -> BTreeSet<TenantId> {
         let QueryBackends { heads, catalog, .. } = self.backends();

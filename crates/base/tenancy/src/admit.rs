@@ -48,6 +48,21 @@ impl<A> TenantAccess<A> {
     }
 }
 
+impl TenantAccess<ReadAccess> {
+    /// For what Ouro itself reads in the tenant. Limits of queries apply only if they are above the defaults.
+    pub fn for_own_reads(self) -> TenantAccess<ReadAccess> {
+        let defaults = TenantLimits::default();
+        let limits = TenantLimits {
+            query_memory: self.limits.query_memory.max(defaults.query_memory),
+            query_bytes: self.limits.query_bytes.max(defaults.query_bytes),
+            query_timeout: self.limits.query_timeout.max(defaults.query_timeout),
+            max_query_range: None,
+            ..TenantLimits::clone(&self.limits)
+        };
+        TenantAccess { limits: Arc::new(limits), ..self }
+    }
+}
+
 impl TenantAccess<WriteAccess> {
     /// For rows that Ouro itself stores in the tenant. No rate or relabeling applies to them.
     pub fn for_own_rows(self) -> TenantAccess<WriteAccess> {

@@ -17,6 +17,11 @@ pub struct RuleLimits {
     /// `limits.rules.max_regex_size`: maximum size of all regular expressions in these rules, once compiled. One
     /// that is repeated within a group counts once.
     pub max_regex_size: ByteSize,
+    /// `limits.rules.max_exact_rules`: maximum number of exact rules among them. Each reads all new lines.
+    pub max_exact_rules: usize,
+    /// `limits.rules.max_exact_series`: maximum number of series in one interval of an exact rule. Further ones are
+    /// left out, and the interval is reported as incomplete.
+    pub max_exact_series: u64,
     /// `limits.rules.min_interval`: the shortest `interval` that a group can set through the API.
     #[serde(with = "settings::duration")]
     pub min_interval: Duration,
@@ -58,6 +63,8 @@ impl Default for RuleLimits {
             max_rules: 2000,
             max_size: ByteSize::mib(1),
             max_regex_size: ByteSize::mib(32),
+            max_exact_rules: 20,
+            max_exact_series: 10_000_000,
             min_interval: Duration::from_secs(5),
             time_per_minute: Some(Duration::from_secs(10 * 60)),
             source_tenants: Vec::new(),

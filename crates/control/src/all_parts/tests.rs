@@ -202,6 +202,8 @@ fn any_catalog_command() -> impl Strategy<Value = Vec<u8>> {
         without: Vec::new(),
         shortened: Vec::new(),
         imports: Vec::new(),
+        arrival: None,
+        counts: None,
     });
     let tenant = TenantId::anonymous();
     let delete = prop_oneof![

@@ -11,6 +11,7 @@ use std::sync::Arc;
 const ENTRY_JSON_BYTES: usize = 250;
 const FLUSHED_JSON_BYTES: usize = 40;
 const RECEIPT_JSON_BYTES: usize = 105;
+const CELL_JSON_BYTES: usize = 250;
 
 /// Clones share their contents.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -78,7 +79,8 @@ impl BlockIndex {
 fn json_bytes(block: &BlockEntry) -> u64 {
     let texts = 2 * block.name.len() + block.tenant.as_str().len();
     let lists = block.flushed.len() * FLUSHED_JSON_BYTES + block.imports.len() * RECEIPT_JSON_BYTES;
-    (ENTRY_JSON_BYTES + texts + lists) as u64
+    let cell = if block.counts.is_some() { CELL_JSON_BYTES } else { 0 };
+    (ENTRY_JSON_BYTES + texts + lists + cell) as u64
 }
 
 impl Serialize for BlockIndex {

@@ -1,6 +1,7 @@
 //! Commands and replies of the catalog. Encoded as JSON, because they are few and old log entries must stay readable.
 
 use crate::catalog::compaction_lease::CompactionLease;
+use crate::catalog::counts::CountCommand;
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry};
 use crate::catalog::gap::CatalogGap;
 use crate::catalog::installation_id::InstallationId;
@@ -62,6 +63,8 @@ pub enum CatalogCommand {
     FillGap { segment: SegmentEntry },
     /// Gives up the rows of gaps. Accepted only under the maintenance lease of this epoch.
     CloseGaps { names: Vec<String>, epoch: u64 },
+    /// A command for the exact counts of a tenant.
+    Count { tenant: TenantId, command: CountCommand },
     /// A command for the delete requests. With an epoch, accepted only under the maintenance lease of that epoch.
     Delete {
         command: crate::deletes::DeleteCommand,
@@ -83,7 +86,9 @@ pub enum CatalogReply {
     Lease { lease: CompactionLease, version: u64 },
     /// Some inputs are no longer in the catalog, which has this version.
     Gone { version: u64 },
-    /// A delete request that was applied has been cancelled.
+    /// Blocks of counts may be written under this epoch.
+    Writing { epoch: u64 },
+    /// A delete request that was applied has been cancelled, or a count needs the inputs as they are.
     Withdrawn,
     /// The reply of the delete requests, and the catalog's version.
     Delete { reply: crate::deletes::DeleteReply, version: u64 },

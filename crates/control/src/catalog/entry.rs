@@ -1,7 +1,8 @@
 //! The catalog's entries for shards, segments, blocks and derived objects.
 
+use crate::catalog::counts::CountCell;
 use crate::catalog::imports::ImportReceipt;
-use model::{ShardId, Signal, TenantId, TimeRange};
+use model::{Matcher, ShardId, Signal, TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -102,6 +103,12 @@ pub struct BlockEntry {
     /// The uploads whose rows are in it, or in another block of the same merge.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub imports: Vec<ImportReceipt>,
+    /// Set by the catalog, unless the place implies it. See [`crate::catalog::counts`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub arrival: Option<i64>,
+    /// Set if it has the samples of an exact count. Such a block is never merged with others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counts: Option<Box<CountCell>>,
 }
 
 /// An object that was computed from a tenant's rows in other objects, such as an index. It can be built again.
@@ -126,6 +133,11 @@ pub struct DerivedEntry {
 }
 
 impl RowPlace {
+    /// Blocks of counts precede all others, so they lie between the inputs of no merge.
+    pub fn of_counts() -> RowPlace {
+        RowPlace { order: 0, after: 0, shard: ShardId::new(Signal::Metrics, 0) }
+    }
+
     /// Imported blocks precede all segments. They are ordered by day, so that merges join neighbouring days.
     pub fn of_import(signal: Signal, day: u32, epoch: u64) -> RowPlace {
         RowPlace { order: 0, after: u64::from(day) << 32 | epoch & u64::from(u32::MAX), shard: ShardId::new(signal, 0) }
@@ -139,6 +151,11 @@ impl DerivedEntry {
 }
 
 impl BlockEntry {
+    /// False if the catalog shows that none of its series matches.
+    pub fn may_match(&self, matchers: &[Matcher]) -> bool {
+        self.counts.as_ref().is_none_or(|cell| cell.may_match(matchers))
+    }
+
     /// Whether it may have rows of this tenant within the range.
     pub fn has_rows(&self, tenant: &TenantId, range: TimeRange) -> bool {
         self.tenant == *tenant && TimeRange::new(self.min, self.max).overlaps(range)

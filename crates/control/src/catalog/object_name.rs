@@ -11,6 +11,11 @@ pub const DASHBOARD_VERSION_FOLDER: &str = "dashboard-versions";
 pub const DISMISSAL_FOLDER: &str = "dismissals";
 pub const LINK_FOLDER: &str = "links";
 pub const SEARCH_FOLDER: &str = "searches";
+/// Documents that span tenants, and each tenant's parts of them.
+pub const SHARED_FOLDER: &str = "shared";
+pub const SHARED_PART_FOLDER: &str = "shared-parts";
+/// A folder within both of them.
+pub const STATUS_PAGE_KIND: &str = "status-pages";
 /// The most bytes of a tenant in a name. Longer ones are cut; epoch and serial number still make the name unique.
 const MAX_TENANT_BYTES: usize = 100;
 

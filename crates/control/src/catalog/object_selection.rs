@@ -2,7 +2,7 @@
 
 use crate::catalog::entry::RowPlace;
 use crate::catalog::state::Catalog;
-use model::{ShardId, Signal, TenantId, TimeRange};
+use model::{Matcher, ShardId, Signal, TenantId, TimeRange};
 
 /// A block has log entries that the reader already has from a head, which was read before they were flushed. The reader
 /// must read the heads again.
@@ -44,13 +44,24 @@ impl Catalog {
         Ok(found.into_iter().map(|(_, name)| name.clone()).collect())
     }
 
-    /// The latest time in the objects that may have a tenant's rows within the range. None if there are no such
-    /// objects.
-    pub fn newest_time(&self, signal: Signal, tenant: &TenantId, range: TimeRange) -> Option<i64> {
+    /// False for a block in which no series matches.
+    pub fn may_match(&self, name: &str, matchers: &[Matcher]) -> bool {
+        self.block(name).is_none_or(|block| block.may_match(matchers))
+    }
+
+    /// The latest time in the objects that may have a tenant's matching rows within the range. None if there are no
+    /// such objects.
+    pub fn newest_time(
+        &self,
+        signal: Signal,
+        tenant: &TenantId,
+        matchers: &[Matcher],
+        range: TimeRange,
+    ) -> Option<i64> {
         let segments =
             self.segments().filter(|segment| segment.shard.signal == signal && segment.has_rows(tenant, range));
         let segments = segments.filter_map(|segment| segment.tenant(tenant)).map(|entry| entry.max);
         let blocks = self.tenant_blocks(tenant, signal).iter().filter(|block| block.has_rows(tenant, range));
-        segments.chain(blocks.map(|block| block.max)).max()
+        segments.chain(blocks.filter(|block| block.may_match(matchers)).map(|block| block.max)).max()
     }
 }

@@ -102,6 +102,9 @@ pub(crate) fn check_replacement(catalog: &Catalog, removed: &[String], added: &[
     if signals.len() != 1 {
         return Err("logs and metrics cannot be merged".into());
     }
+    if inputs.blocks.iter().any(|block| block.counts != inputs.blocks[0].counts) {
+        return Err("a block of counts cannot be merged with others".into());
+    }
     check_order(catalog, &inputs, &tenants, oldest, newest)?;
     let level = inputs.level();
     let flushed = inputs.flushed();

@@ -1,6 +1,7 @@
 //! The catalog's state machine.
 
 mod changes;
+mod counts;
 mod derived;
 mod gaps;
 mod imports;
@@ -11,6 +12,7 @@ pub use changes::CatalogChange;
 use crate::catalog::block_index::BlockIndex;
 use crate::catalog::command::{CatalogCommand, CatalogReply};
 use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
+use crate::catalog::counts::{CountCommand, TenantCounts};
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry, ShardEntry};
 use crate::catalog::gap::CatalogGap;
 use crate::catalog::installation_id::InstallationId;
@@ -43,6 +45,8 @@ pub struct Catalog {
     derived: OrdMap<String, Arc<DerivedEntry>>,
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     gaps: OrdMap<String, Arc<CatalogGap>>,
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    counts: OrdMap<TenantId, Arc<TenantCounts>>,
     /// The maintenance lease.
     #[serde(default)]
     lease: CompactionLease,
@@ -144,9 +148,11 @@ impl Catalog {
         self.lease.epoch.max(self.merges.epoch)
     }
 
-    /// Whether no merge or import can add objects under this epoch any more.
+    /// Whether no merge, import or count can add objects under this epoch any more.
     pub fn has_lease_ended(&self, epoch: u64) -> bool {
-        epoch <= self.epoch() && self.merges.held.iter().all(|lease| lease.epoch != epoch)
+        epoch <= self.epoch()
+            && self.merges.held.iter().all(|lease| lease.epoch != epoch)
+            && !self.is_count_write(epoch)
     }
 
     pub fn deletes(&self) -> &DeleteRequests {
@@ -172,6 +178,7 @@ impl Catalog {
         let knows_derived = features >= FeatureVersion::DERIVED_OBJECTS;
         let knows_imports = features >= FeatureVersion::IMPORTS;
         let knows_gaps = features >= FeatureVersion::CATALOG_GAPS;
+        let knows_counts = features >= FeatureVersion::EXACT_COUNTS;
         match serde_json::from_slice(command) {
             Ok(CatalogCommand::Add { segment }) => self.add(segment),
             Ok(CatalogCommand::OpenGap { .. } | CatalogCommand::FillGap { .. } | CatalogCommand::CloseGaps { .. })
@@ -201,16 +208,26 @@ impl Catalog {
             }
             Ok(CatalogCommand::Remove { mut names, .. }) => {
                 names.retain(|name| self.merges.lease_on(name).is_none());
+                self.report_expired_lines(&names, &[]);
                 self.remove(&names);
                 self.increment_version()
             }
             Ok(CatalogCommand::Replace { without, .. }) if !self.deletes.are_open(&without) => CatalogReply::Withdrawn,
+            Ok(CatalogCommand::Replace { removed, without, .. }) if !self.counts_allow_merge(&removed, &without) => {
+                CatalogReply::Withdrawn
+            }
             Ok(CatalogCommand::Replace { epoch, removed, mut added, without, is_repair }) => {
                 match replacement::check_replacement(self, &removed, &added) {
                     Ok(()) => {
                         self.merges.release(epoch);
                         self.merge_records.record(self.version + 1, &removed, &added, is_repair);
                         self.pass_on_receipts(&removed, &mut added);
+                        if knows_counts {
+                            self.pass_on_count_marks(&removed, &mut added);
+                        }
+                        if without.is_empty() {
+                            self.report_expired_lines(&removed, &added);
+                        }
                         self.remove(&removed);
                         added.into_iter().for_each(|block| self.blocks.insert(Arc::new(block)));
                         if !without.is_empty() {
@@ -230,8 +247,12 @@ impl Catalog {
             Ok(CatalogCommand::MarkUnaffected { epoch, blocks, requests }) => {
                 self.mark_unaffected(epoch, &blocks, &requests)
             }
-            Ok(CatalogCommand::Import { epoch, block }) if knows_imports => self.import(epoch, block),
-            Ok(CatalogCommand::Import { .. }) => {
+            Ok(CatalogCommand::Import { epoch, block }) if knows_imports => {
+                let arrival = knows_counts.then_some(self.version.cast_signed() + 1);
+                self.import(epoch, BlockEntry { arrival, ..block })
+            }
+            Ok(CatalogCommand::Count { tenant, command }) if knows_counts => self.apply_count_command(&tenant, command),
+            Ok(CatalogCommand::Import { .. } | CatalogCommand::Count { .. }) => {
                 CatalogReply::Refused { why: format!("the cluster has feature version {features}") }
             }
             Ok(CatalogCommand::OpenGap { gap }) => self.open_gap(gap),
@@ -355,6 +376,9 @@ impl Catalog {
 
     /// The lowest feature version of a cluster that can take it over.
     pub fn min_feature_version(&self) -> FeatureVersion {
+        if !self.counts.is_empty() || self.blocks().any(|block| block.counts.is_some()) {
+            return FeatureVersion::EXACT_COUNTS;
+        }
         if self.gaps.is_empty() { FeatureVersion::INITIAL } else { FeatureVersion::CATALOG_GAPS }
     }
 
@@ -375,8 +399,12 @@ impl ControlPart for Catalog {
 
     type Change = CatalogChange;
 
-    fn may_commit(role: Role, _: &[u8]) -> bool {
-        role == Role::Compactor
+    fn may_commit(role: Role, command: &[u8]) -> bool {
+        if role != Role::Querier {
+            return role == Role::Compactor;
+        }
+        let Ok(CatalogCommand::Count { command, .. }) = serde_json::from_slice(command) else { return false };
+        !matches!(command, CountCommand::BeginDelete { .. })
     }
 
     fn apply_command(&mut self, command: &[u8], version: FeatureVersion) -> Vec<u8> {
@@ -398,6 +426,7 @@ impl ControlPart for Catalog {
     /// Its rows are gone by then, through delete requests. Its usage stays, because it may not be billed yet.
     fn remove_tenant(&mut self, tenant: &TenantId) {
         self.version += 1;
+        self.remove_counts(tenant);
         Arc::make_mut(&mut self.deletes).drop_processed_selectors(tenant, self.version);
     }
 
@@ -406,6 +435,7 @@ impl ControlPart for Catalog {
         (segments.sum::<usize>() + self.gaps.len() * GAP_JSON_BYTES) as u64
             + self.blocks.size_bytes()
             + self.derived_json_bytes()
+            + self.counts_json_bytes()
     }
 }
 

@@ -68,6 +68,8 @@ impl FeatureVersion {
     pub const HEALTH_SERIES: FeatureVersion = FeatureVersion(8);
     /// Tenants can save subscriptions. An older ingester or ruler could not read their documents.
     pub const SUBSCRIPTIONS: FeatureVersion = FeatureVersion(8);
+    /// The catalog keeps exact counts, and compactors neither merge nor destroy what these still need.
+    pub const EXACT_COUNTS: FeatureVersion = FeatureVersion(8);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(8);
 

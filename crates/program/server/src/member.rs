@@ -168,8 +168,11 @@ impl MemberServer {
             .merge(operator_routes::refuse_tenants(for_operators, settings.access.mode))
             .merge(ruler::proxy_router(mesh.clone(), gate.clone()))
             .merge(access::accounts::refusal_router(gate.clone(), Some(mesh.clone())));
-        let measured = querier.clone();
-        let write_metrics = with_store_metrics(store, move |out| measured.write_metrics(out));
+        let counts = starter.count_keeper(&querier, &store);
+        let write_metrics = with_store_metrics(store, move |out| {
+            counts.querier.write_metrics(out);
+            counts.write_metrics(out);
+        });
         Ok(StartedMember { querier: Some(querier), ..StartedMember::new(mesh, &starter, gate, routes, write_metrics) })
     }
 

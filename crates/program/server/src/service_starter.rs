@@ -4,6 +4,7 @@ use crate::settings::OuroSettings;
 use access::gate::AccessGate;
 use axum::Router;
 use compactor::Compactor;
+use counts::{CountKeeper, CountOptions};
 use distributor::{Distributor, LeaderAppender};
 use mesh::{Mesh, ShardDirectory};
 use node::ProcessNode;
@@ -55,6 +56,7 @@ impl ServiceStarter<'_> {
         }
 
         let backends = self.web_backends(querier, store, gate);
+        node.spawn_until_stop("exact counts", backends.counts.clone().run());
         querier::router(querier.clone()).merge(web::api::router(backends)).merge(access::accounts::router(gate.clone()))
     }
 
@@ -63,10 +65,26 @@ impl ServiceStarter<'_> {
         querier::ruler_router(querier.clone()).merge(web::api::health_router(self.web_backends(querier, store, gate)))
     }
 
+    pub fn count_keeper(&self, querier: &Querier, store: &ObjectStorage) -> CountKeeper {
+        let ServiceStarter { settings, node, directory, limits } = self;
+        CountKeeper {
+            querier: querier.clone(),
+            store: store.clone(),
+            directory: directory.clone(),
+            limits: limits.clone(),
+            compute: node.compute().clone(),
+            options: CountOptions {
+                keeps_figures: settings.web.usage_by_application,
+                segment_age: settings.compactor.segment_age,
+            },
+        }
+    }
+
     fn web_backends(&self, querier: &Querier, store: &ObjectStorage, gate: &Arc<AccessGate>) -> web::api::WebBackends {
         web::api::WebBackends {
             settings: self.settings.web.clone(),
             querier: querier.clone(),
+            counts: self.count_keeper(querier, store),
             store: store.clone(),
             gate: gate.clone(),
             is_exposed: self.settings.is_open_to_network(),

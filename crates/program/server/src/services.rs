@@ -7,6 +7,7 @@ use crate::settings::OuroSettings;
 use access::gate::AccessGate;
 use axum::Router;
 use compactor::Compactor;
+use counts::CountKeeper;
 use distributor::Distributor;
 use ingester::Ingester;
 use mesh::ShardDirectory;
@@ -22,6 +23,7 @@ pub struct ServiceRoles {
     pub distributor: Arc<Distributor>,
     pub ingester: Ingester,
     pub querier: Querier,
+    pub counts: CountKeeper,
     pub compactor: Compactor,
     pub ruler: Ruler,
     pub store: ObjectStorage,
@@ -46,6 +48,7 @@ impl ServiceRoles {
         let gate = starter.start_gate(distributor.refusals().clone())?;
         let querier = starter.start_querier(None, &store);
         querier.read_heads_directly(ingester.head_parts());
+        let counts = starter.count_keeper(&querier, &store);
         let compactor = starter.create_compactor(&store);
         fallback::spawn_compactor(compactor.clone(), node);
         let for_ruler = distributor::in_process_router(distributor.clone())
@@ -60,6 +63,6 @@ impl ServiceRoles {
             .merge(ingester.bucket_claims().router())
             .merge(compactor::router(compactor.clone()))
             .merge(access::accounts::refusal_router(gate.clone(), None));
-        Ok((ServiceRoles { distributor, ingester, querier, compactor, ruler, store, gate }, routes))
+        Ok((ServiceRoles { distributor, ingester, querier, counts, compactor, ruler, store, gate }, routes))
     }
 }

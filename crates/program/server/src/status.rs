@@ -55,6 +55,7 @@ impl ProcessStatus {
         roles.distributor.write_metrics(&mut out);
         roles.ingester.write_metrics(&mut out);
         roles.querier.write_metrics(&mut out);
+        roles.counts.write_metrics(&mut out);
         roles.compactor.write_metrics(&mut out);
         roles.ruler.write_metrics(&mut out);
         roles.store.write_metrics(&mut out);

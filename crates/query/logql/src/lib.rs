@@ -10,6 +10,7 @@
 //! - `columns` runs the same stages on stored rows, mostly without building their lines.
 //! - [`entries`] evaluates log queries, and [`metric`] metric queries, with the shared operators of the crate `eval`.
 //! - [`PipelineFilter`] tells which rows a log query would return, for delete requests.
+//! - [`check_additive`] accepts the queries that exact rules can add up.
 //! - [`detected_fields`] and [`patterns`] analyze lines for Loki's APIs of the same names.
 
 pub mod ast;
@@ -23,6 +24,7 @@ pub mod parse;
 pub mod pattern_miner;
 pub mod patterns;
 
+mod additive;
 mod capture_pattern;
 mod capture_regex;
 mod classify;
@@ -47,6 +49,7 @@ mod search_profile;
 mod term_search;
 mod text_template;
 
+pub use additive::{AdditiveQuery, NotAdditive, check_additive};
 pub use ast::LogqlExpr;
 pub use entries::search_task::{decode_found_lines, evaluate_search_task};
 pub use entries::select_entries;

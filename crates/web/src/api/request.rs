@@ -6,6 +6,7 @@ use crate::api::settings::WebSettings;
 use access::gate::AccessGate;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use counts::CountKeeper;
 use model::{CompactCollect, MemoryPool, QueryMemory, TenantId};
 use objects::ObjectStorage;
 use querier::Querier;
@@ -16,6 +17,7 @@ use tenancy::{AccessGrants, ReadAccess, RequestCaller, TenantAccess, TenantRight
 pub struct WebBackends {
     pub settings: WebSettings,
     pub querier: Querier,
+    pub counts: CountKeeper,
     pub store: ObjectStorage,
     pub gate: Arc<AccessGate>,
     /// Whether other machines can act as any tenant.

@@ -1,13 +1,19 @@
 //! Finds objects of which all rows have expired. This is a pure function of the catalog and the time.
 
+use crate::retention::uncounted_lines::UncountedLines;
 use control::catalog::Catalog;
 use model::{Signal, TenantId};
+use std::collections::HashMap;
 use tenancy::RetentionSettings;
 
 /// Returns the names of objects in which every tenant's rows have passed that tenant's retention. `now` is in Unix
 /// milliseconds.
 pub fn expired_objects(catalog: &Catalog, now: i64, retention: impl Fn(&TenantId) -> RetentionSettings) -> Vec<String> {
-    let oldest_kept = |tenant: &TenantId, signal: Signal| retention(tenant).oldest_time(signal, now);
+    let tenants = catalog.tenants().into_iter();
+    let uncounted: HashMap<_, _> = tenants.map(|tenant| (tenant, UncountedLines::of_tenant(catalog, tenant))).collect();
+    let oldest_kept = |tenant: &TenantId, signal: Signal| {
+        uncounted[tenant].oldest_kept(signal, retention(tenant).oldest_time(signal, now))
+    };
     let segments = catalog.segments().filter(|segment| {
         let signal = segment.shard.signal;
         let mut tenants = segment.tenants.iter();

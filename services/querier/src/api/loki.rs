@@ -16,8 +16,7 @@ use self::explain::{add_explanation, observed_lines};
 use self::line_query::prepare_lines;
 use self::progress::{SearchProgress, respond_with_progress};
 use self::request::{
-    DataWithWarnings, LokiRequest, check_query_range, failure, parse_logql, parse_selector, query_options, respond,
-    respond_bare,
+    DataWithWarnings, LokiRequest, check_query_range, failure, parse_logql, parse_selector, respond, respond_bare,
 };
 use crate::api::api_request::{ApiEndpoint, GET_OR_POST, endpoint};
 use crate::api::loki_json::{self, LokiStats};
@@ -102,7 +101,7 @@ where
     let caches_partials = !request.forbids_cached_results();
 
     Ok(Arc::new(move |context| {
-        let options = LogqlOptions { caches_partials, ..query_options(context) };
+        let options = LogqlOptions { caches_partials, ..context.logql_options() };
         let lines = observed_lines(context, is_explained);
         let answer = evaluate(context, &lines, &expr, &options)?;
 

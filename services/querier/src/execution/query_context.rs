@@ -8,6 +8,7 @@ use crate::read_control::read_budget::ReadBudget;
 use crate::read_control::read_counters::ReadCounters;
 use crate::trace_rows::TraceRows;
 use log_columns::ScanStats;
+use model::clock::unix_nanos;
 use model::{QueryMemory, TenantId};
 use std::sync::Arc;
 use tenancy::TenantLimits;
@@ -34,6 +35,17 @@ pub struct QueryContext {
 }
 
 impl QueryContext {
+    pub fn logql_options(&self) -> logql::LogqlOptions {
+        logql::LogqlOptions {
+            memory: self.memory.clone(),
+            is_cancelled: self.cancelled.clone(),
+            spare_threads: self.spare_threads.clone(),
+            scan_stats: self.scan_stats.clone(),
+            now: unix_nanos(),
+            ..logql::LogqlOptions::default()
+        }
+    }
+
     /// Charges memory for the answer. It is released when the answer has been sent.
     pub fn reserve_answer(&self, bytes: usize) -> Result<(), QueryError> {
         Ok(self.memory.charge(bytes as u64)?)

@@ -20,6 +20,8 @@ pub enum RequestKind {
     Names,
     /// Queries by rulers.
     Rules,
+    /// What no client waits for, such as exact counts.
+    Background,
 }
 
 /// Who sent which request, for the log of slow queries.
@@ -114,6 +116,18 @@ pub async fn run_in_scope(request: Request, next: Next) -> Response {
         Some(account) if account.held() > 0 => hold_until_sent(account.clone(), response),
         _ => response,
     }
+}
+
+/// Runs the queries of `work` with their own read permits. Their answers stay charged until it ends.
+pub async fn run_in_background<T>(work: impl Future<Output = T>) -> T {
+    let scope = RequestScope {
+        origin: Mutex::default(),
+        kind: RequestKind::Background,
+        regexes: Mutex::default(),
+        gate_account: None,
+        own_account: Arc::default(),
+    };
+    SCOPE.scope(scope, work).await
 }
 
 /// Keeps `held` until the body was sent or dropped.

@@ -95,7 +95,11 @@ pub fn slice_end(readers: &[SeriesReader], matchers: &[Matcher], range: TimeRang
         return Ok(Some(range.max));
     }
     let tenants = TenantSelection::new(readers, matchers);
-    let sliced: Vec<_> = tenants.map(range, |reader| reader.prepare_slices(range))?.into_iter().flatten().collect();
+    let sliced: Vec<_> = tenants
+        .map(range, |reader| reader.prepare_slices(tenants.stored_matchers(), range))?
+        .into_iter()
+        .flatten()
+        .collect();
     let end = find_slice_end(&sliced, range)?;
 
     // Series of spans leave out repeated samples, which the folds of sliced windows would miss.

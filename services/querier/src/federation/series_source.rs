@@ -81,8 +81,8 @@ impl FederatedRows<SeriesReader> {
 }
 
 impl ClosedSource for FederatedRows<SeriesReader> {
-    fn source_objects(&self, range: TimeRange) -> Option<SourceObjects> {
-        self.tenants().map(|reader| reader.source_names(range)).collect()
+    fn source_objects(&self, selectors: &[&[Matcher]], range: TimeRange) -> Option<SourceObjects> {
+        self.tenants().map(|reader| reader.source_names(selectors, range)).collect()
     }
 }
 

@@ -137,7 +137,7 @@ async fn evaluate_in_heads(
     let rows = &tenant.rows;
     let newest_hidden = |hidden: &HiddenRows| hidden.overlapping_selections(query.matchers).map(|(_, at)| at.max).max();
     let known_hidden = rows.hidden_rows(&tenant.catalog, query.range, u64::MAX)?;
-    let mut stored_until = rows.newest_known_time(query.range).max(newest_hidden(&known_hidden));
+    let mut stored_until = rows.newest_known_time(query.matchers, query.range).max(newest_hidden(&known_hidden));
 
     let mut snapshot = loop {
         let Ok(snapshot) = rows.try_snapshot(&HeadQuery { stored_until, ..query }).await? else { return Ok(None) };

@@ -35,21 +35,42 @@ pub fn open_row_groups(scope: &UnitScope, objects: &[PendingObject]) -> Result<S
     Ok(ScanPlan { units: units.collect() }.rewrite(confine_hidden_rows))
 }
 
+/// Opens objects without the rows that some `earlier` row groups have too. Blocks.
+pub fn open_after(
+    scope: &UnitScope,
+    earlier: Vec<RowGroupRange>,
+    objects: &[PendingObject],
+) -> Result<ScanPlan, QueryError> {
+    let (ranges, charge) = select_groups(scope, objects, UNCHARGED_READER_BYTES)?;
+    let skipped = earlier.len();
+    let all = earlier.into_iter().chain(ranges).collect();
+    let mut stored = StoredStreams::new(&scope.tenant.rows, all, scope.range)?.skip_ranges(skipped);
+    Ok(ScanPlan { units: unique_row_units(scope, &mut stored, &charge)? }.rewrite(confine_hidden_rows))
+}
+
 fn open_object_set(scope: &UnitScope, set: ObjectSet, uncharged_bytes: usize) -> Result<Vec<ScanUnit>, QueryError> {
     let (ranges, charge) = select_groups(scope, &set.objects, uncharged_bytes)?;
     let mut stored = StoredStreams::new(&scope.tenant.rows, ranges, scope.range)?;
-
-    let mut units = Vec::new();
-    for (groups, duplicates) in stored.split_duplicates()? {
-        let scan = RowGroupScan { duplicates: duplicates.map(Arc::new), ..new_scan(scope, groups, &charge) };
-        units.push(scope.unit(UnitSource::RowGroups(scan)));
-    }
+    let mut units = unique_row_units(scope, &mut stored, &charge)?;
 
     if let Some(HeadLines { pages, head_count }) = set.head_lines {
         let mut stored = stored.with_unopened(set.moved)?;
         let pages = charge.hold_during(pages).map(move |page| Ok(stored.remove_stored(page?)?));
         let lines = HeadLines { pages: Box::new(pages), head_count };
         units.push(scope.with_range(scope.tenant.selection.range).unit(UnitSource::HeadLines(lines)));
+    }
+    Ok(units)
+}
+
+fn unique_row_units(
+    scope: &UnitScope,
+    stored: &mut StoredStreams,
+    charge: &Arc<MemoryCharge>,
+) -> Result<Vec<ScanUnit>, QueryError> {
+    let mut units = Vec::new();
+    for (groups, duplicates) in stored.split_duplicates()? {
+        let scan = RowGroupScan { duplicates: duplicates.map(Arc::new), ..new_scan(scope, groups, charge) };
+        units.push(scope.unit(UnitSource::RowGroups(scan)));
     }
     Ok(units)
 }

@@ -84,6 +84,7 @@ pub struct StoredStreams {
     newest: i64,
     run_times: RunTimesCache,
     unopened: UnopenedObjects,
+    skipped_ranges: usize,
     charge: MemoryCharge,
 }
 
@@ -149,8 +150,14 @@ impl StoredStreams {
             newest,
             run_times: RunTimesCache::default(),
             unopened: UnopenedObjects::default(),
+            skipped_ranges: 0,
             charge,
         })
+    }
+
+    /// The first ranges are not read. They only tell which rows of the others are repeats.
+    pub fn skip_ranges(self, skipped_ranges: usize) -> StoredStreams {
+        StoredStreams { skipped_ranges, ..self }
     }
 
     pub fn with_unopened(mut self, unopened: UnopenedObjects) -> Result<StoredStreams, QueryError> {
@@ -166,7 +173,7 @@ impl StoredStreams {
             unordered.push((range_index, self.reader.row_groups[range_index].clone(), streams));
         }
 
-        let mut comparison = RunComparison::new(&self.rows, &mut self.reader);
+        let mut comparison = RunComparison::new(&self.rows, &mut self.reader, self.skipped_ranges);
         for (range_index, group_range, streams) in unordered {
             let mut wanted = vec![false; group_range.selected_streams.len()];
             for stream in streams.keys() {
@@ -189,7 +196,7 @@ impl StoredStreams {
     pub fn split_duplicates(&mut self) -> Result<Vec<(RowGroupRange, Option<DuplicateRows>)>, QueryError> {
         let mut repeats = self.find_duplicates()?;
         let mut all = Vec::with_capacity(self.reader.row_groups.len());
-        for (number, range) in self.reader.row_groups.iter().enumerate() {
+        for (number, range) in self.reader.row_groups.iter().enumerate().skip(self.skipped_ranges) {
             let key = |group: usize| Some((number, group)).filter(|key| repeats.contains_key(key));
             let keys: Vec<_> = range.groups().map(key).collect();
             for (key, part) in range.split_by(&keys) {

@@ -40,6 +40,8 @@ pub struct RunComparison<'a> {
     index_charge: MemoryCharge,
     /// The most runs that one overlaps, with itself.
     max_overlap: usize,
+    /// The runs of the first ranges are compared only with those of the others.
+    skipped_ranges: usize,
 }
 
 struct ComparedRuns<'a> {
@@ -76,7 +78,7 @@ pub fn max_held_times(rows: &TenantRows) -> usize {
 }
 
 impl<'a> RunComparison<'a> {
-    pub fn new(rows: &'a TenantRows, reader: &'a mut RunReader) -> RunComparison<'a> {
+    pub fn new(rows: &'a TenantRows, reader: &'a mut RunReader, skipped_ranges: usize) -> RunComparison<'a> {
         let charge = rows.budget.charge();
         RunComparison {
             runs: ComparedRuns { rows, reader, all: Vec::new(), held_times: 0, shared_times: 0, charge },
@@ -84,6 +86,7 @@ impl<'a> RunComparison<'a> {
             index: StreamIndex::default(),
             index_charge: rows.budget.charge(),
             max_overlap: 1,
+            skipped_ranges,
         }
     }
 
@@ -96,7 +99,7 @@ impl<'a> RunComparison<'a> {
         let mut own = ComparedRun { stored, stream_key, id, is_unique_in_range, cache_key: None, shared: Vec::new() };
         let mut earlier: Vec<usize> = self.index.overlapping(stream_key, own_times).copied().collect();
         self.max_overlap = self.max_overlap.max(earlier.len() + 1);
-        earlier.retain(|other| own.may_repeat(&all[*other]));
+        earlier.retain(|other| own.stored.range_index >= self.skipped_ranges && own.may_repeat(&all[*other]));
 
         let mut times = RunTimes::default();
         let cache_key = hash_of((id, earlier.iter().fold(0u64, |sum, other| sum.wrapping_add(all[*other].id))));

@@ -7,7 +7,7 @@
 use crate::error::QueryError;
 use crate::rows::tenant_rows::TenantRows;
 use control::catalog::Catalog;
-use model::{ShardId, TimeRange};
+use model::{Matcher, ShardId, TimeRange};
 use std::sync::Arc;
 use transport::v1::select_reply::Reply;
 use transport::v1::{OldestTime, SelectKind};
@@ -44,11 +44,14 @@ impl ClosedRange {
         Ok(Some(ClosedRange { catalog, flushed, range: closed }))
     }
 
-    /// Returns the objects that have samples in a range, or `None` if part of it is not closed.
-    pub fn objects(&self, rows: &TenantRows, range: TimeRange) -> Option<Vec<String>> {
-        let is_closed = self.range.contains(range.min) && self.range.contains(range.max);
-        let objects = || self.catalog.objects(rows.signal, &rows.tenant, range, &self.flushed).ok();
-        is_closed.then(objects).flatten()
+    /// Returns the objects that may have samples of some selectors in a range, or `None` if part of it is not closed.
+    pub fn objects(&self, rows: &TenantRows, selectors: &[&[Matcher]], range: TimeRange) -> Option<Vec<String>> {
+        if !self.range.contains(range.min) || !self.range.contains(range.max) {
+            return None;
+        }
+        let mut names = self.catalog.objects(rows.signal, &rows.tenant, range, &self.flushed).ok()?;
+        names.retain(|name| selectors.iter().any(|matchers| self.catalog.may_match(name, matchers)));
+        Some(names)
     }
 
     /// Whether a delete request or a shorter retention hides samples in a range.
@@ -59,12 +62,12 @@ impl ClosedRange {
 
     /// Returns the names of the objects and delete requests that determine the samples of a range, or `None` if these
     /// can change.
-    pub fn source_names(&self, rows: &TenantRows, range: TimeRange) -> Option<Vec<String>> {
+    pub fn source_names(&self, rows: &TenantRows, selectors: &[&[Matcher]], range: TimeRange) -> Option<Vec<String>> {
         // A retention that hides only some rows of a range hides more as time passes.
         let is_retained = rows.retention.clip(range) == range;
         let is_stable =
             is_retained && rows.retention.delete_requests(range).all(|request| request.range().contains(range.max));
-        let mut names = is_stable.then(|| self.objects(rows, range)).flatten()?;
+        let mut names = is_stable.then(|| self.objects(rows, selectors, range)).flatten()?;
         let hiding = rows.hiding_requests(&self.catalog, range, u64::MAX);
         names.extend(hiding.map(|request| format!("without {}", request.id())));
         Some(names)

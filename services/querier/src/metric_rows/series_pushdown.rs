@@ -58,7 +58,7 @@ pub async fn evaluate_in_heads(
     range: TimeRange,
     task: &[u8],
 ) -> Result<Option<Vec<PartialResult>>, QueryError> {
-    if rows.newest_known_time(range).is_some() {
+    if rows.newest_known_time(matchers, range).is_some() {
         return Ok(None);
     }
     let query = HeadQuery { argument: task, ..rows.head_query(SelectKind::Pushdown, matchers, range) };
@@ -73,11 +73,12 @@ pub async fn evaluate_in_heads(
 
 /// Returns `None` if objects have none of a range, or reach its end.
 pub fn find_head_period(rows: &TenantRows, matchers: &[Matcher], range: TimeRange) -> Option<HeadPeriod> {
-    let newest = rows.newest_known_time(range).filter(|newest| *newest < range.max)?;
+    let newest = rows.newest_known_time(matchers, range).filter(|newest| *newest < range.max)?;
     let length = range.max.saturating_sub(newest);
     let before = TimeRange::new(newest.saturating_sub(length), newest).intersect(range);
     let catalog = rows.backends.catalog.last_fetched();
-    let objects = catalog.objects(rows.signal, &rows.tenant, before, &[]).unwrap_or_default();
+    let mut objects = catalog.objects(rows.signal, &rows.tenant, before, &[]).unwrap_or_default();
+    objects.retain(|name| catalog.may_match(name, matchers));
 
     // The query reads these objects too, and reports their errors.
     let found = find_matched_objects(&rows.backends, &rows.tenant, &objects, matchers, &rows.budget);
@@ -106,7 +107,7 @@ pub fn share_with_peers(
     let SampleSelection { matchers, range, .. } = *selection;
     let peers = rows.backends.peers.available();
     let hides = closed.hides_samples(rows, range);
-    let Some(objects) = closed.objects(rows, range).filter(|_| !peers.is_empty() && !hides) else {
+    let Some(objects) = closed.objects(rows, &[matchers], range).filter(|_| !peers.is_empty() && !hides) else {
         return Ok(None);
     };
     let mut rest = find_matched_objects(&rows.backends, &rows.tenant, &objects, matchers, &rows.budget)?;

@@ -114,8 +114,12 @@ impl SeriesReader {
     }
 
     /// See [`SlicePlanner::prepare`].
-    pub fn prepare_slices(&self, range: TimeRange) -> Result<Option<SlicedTenant<'_>>, QueryError> {
-        self.slices.prepare(&self.rows, range)
+    pub fn prepare_slices<'s>(
+        &'s self,
+        matchers: &'s [Matcher],
+        range: TimeRange,
+    ) -> Result<Option<SlicedTenant<'s>>, QueryError> {
+        self.slices.prepare(&self.rows, matchers, range)
     }
 
     /// Returns the stored series with all their labels, and all their samples within a range.
@@ -148,8 +152,8 @@ impl SeriesReader {
     }
 
     /// See [`ClosedRange::source_names`].
-    pub fn source_names(&self, range: TimeRange) -> Option<Vec<String>> {
-        self.closed.as_ref()?.source_names(&self.rows, range)
+    pub fn source_names(&self, selectors: &[&[Matcher]], range: TimeRange) -> Option<Vec<String>> {
+        self.closed.as_ref()?.source_names(&self.rows, selectors, range)
     }
 
     /// Returns the metadata of the tenant's metric families, with the newest entry of each.
@@ -216,7 +220,7 @@ impl SeriesReader {
 
     fn snapshot(&self, query: &HeadQuery<'_>) -> Result<RowSnapshot, QueryError> {
         if let Some(closed) = &self.closed
-            && let Some(objects) = closed.objects(&self.rows, query.range)
+            && let Some(objects) = closed.objects(&self.rows, &[query.matchers], query.range)
         {
             return self.rows.stored_snapshot(closed.catalog.clone(), objects, query.range);
         }
@@ -304,7 +308,7 @@ impl SignalReader for SeriesReader {
     ) -> Result<(), QueryError> {
         let mut rest = range;
         loop {
-            let end = find_slice_end(self.prepare_slices(rest)?.as_slice(), rest)?;
+            let end = find_slice_end(self.prepare_slices(matchers, rest)?.as_slice(), rest)?;
             for series in self.stored_samples(matchers, TimeRange::new(rest.min, end))? {
                 visit(&series?.labels());
             }

@@ -8,7 +8,7 @@ use crate::metric_rows::object_series::IDENTITY_BYTES;
 use crate::read_control::parallel_reads::{MAX_PARALLEL_ITEMS, map_in_parallel};
 use crate::rows::tenant_rows::{TenantRows, stored_times};
 use control::catalog::Catalog;
-use model::TimeRange;
+use model::{Matcher, TimeRange};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
 use transport::v1::SelectKind;
@@ -39,6 +39,7 @@ pub struct SlicePlanner {
 /// A tenant whose objects count towards a slice.
 pub struct SlicedTenant<'r> {
     rows: &'r TenantRows,
+    matchers: &'r [Matcher],
     catalog: Arc<Catalog>,
 }
 
@@ -83,12 +84,17 @@ pub fn find_slice_end(tenants: &[SlicedTenant<'_>], range: TimeRange) -> Result<
 
 impl SlicePlanner {
     /// Returns what [`find_slice_end`] needs of a tenant, or `None` if little of the range is retained. Blocks.
-    pub fn prepare<'r>(&self, rows: &'r TenantRows, range: TimeRange) -> Result<Option<SlicedTenant<'r>>, QueryError> {
+    pub fn prepare<'r>(
+        &self,
+        rows: &'r TenantRows,
+        matchers: &'r [Matcher],
+        range: TimeRange,
+    ) -> Result<Option<SlicedTenant<'r>>, QueryError> {
         let range = rows.retention.clip(range);
         if is_short(range) {
             return Ok(None);
         }
-        Ok(Some(SlicedTenant { rows, catalog: self.recent_catalog(rows, range)? }))
+        Ok(Some(SlicedTenant { rows, matchers, catalog: self.recent_catalog(rows, range)? }))
     }
 
     /// A backfill can add years between two refreshes of the catalog, so for long ranges the heads name its version.
@@ -102,13 +108,13 @@ impl SlicePlanner {
 
 /// Returns the objects with retained samples in a range.
 fn list_objects<'t>(tenant: &'t SlicedTenant<'t>, range: TimeRange) -> Vec<SlicedObject<'t>> {
-    let SlicedTenant { rows, catalog } = tenant;
+    let SlicedTenant { rows, matchers, catalog } = tenant;
     let range = rows.retention.clip(range);
     let segments = catalog.segments().filter(|segment| segment.shard.signal == rows.signal).filter_map(|segment| {
         let entry = segment.tenant(&rows.tenant)?;
         Some((TimeRange::new(entry.min, entry.max), segment.name.as_str()))
     });
-    let blocks = catalog.tenant_blocks(&rows.tenant, rows.signal).iter();
+    let blocks = catalog.tenant_blocks(&rows.tenant, rows.signal).iter().filter(|block| block.may_match(matchers));
     let blocks = blocks.map(|block| (TimeRange::new(block.min, block.max), block.name.as_str()));
 
     let overlapping = segments.chain(blocks).filter(|(times, _)| times.overlaps(range));

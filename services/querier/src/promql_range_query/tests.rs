@@ -101,7 +101,7 @@ impl MemorySeries for FakeClosedRange<'_> {
 }
 
 impl ClosedSource for FakeClosedRange<'_> {
-    fn source_objects(&self, range: TimeRange) -> Option<SourceObjects> {
+    fn source_objects(&self, _: &[&[Matcher]], range: TimeRange) -> Option<SourceObjects> {
         let is_closed = self.1.contains(range.min) && self.1.contains(range.max);
         is_closed.then(|| vec![self.0.objects_overlapping(range).map(|(name, _)| name.clone()).collect()])
     }

@@ -143,10 +143,11 @@ impl TenantRows {
         let version = heads.iter().map(|head| head.catalog_version).max().unwrap_or(0);
         let catalog = self.backends.catalog.at_least(version).await?;
         let flushed: Vec<_> = heads.iter().map(|head| (head.shard, head.flushed)).collect();
-        let mut objects: Vec<String> = match catalog.objects(self.signal, &self.tenant, query.range, &flushed) {
-            Ok(names) => names.into_iter().filter_map(|name| self.partial.readable_name(name)).collect(),
+        let names = match catalog.objects(self.signal, &self.tenant, query.range, &flushed) {
+            Ok(names) => names.into_iter().filter(|name| catalog.may_match(name, query.matchers)),
             Err(stale) => return Ok(Err(stale)),
         };
+        let mut objects = Vec::from_iter(names.filter_map(|name| self.partial.readable_name(name)));
         self.report_gap(&catalog, query.range)?;
         let mut part_times = HashMap::new();
         for part in self.select_parts(query, &heads) {
@@ -218,7 +219,7 @@ impl TenantRows {
     }
 
     /// Returns the time of the newest row in objects that overlap a range, by the last copy of the catalog.
-    pub fn newest_known_time(&self, range: TimeRange) -> Option<i64> {
-        self.backends.catalog.last_fetched().newest_time(self.signal, &self.tenant, range)
+    pub fn newest_known_time(&self, matchers: &[Matcher], range: TimeRange) -> Option<i64> {
+        self.backends.catalog.last_fetched().newest_time(self.signal, &self.tenant, matchers, range)
     }
 }

@@ -61,6 +61,8 @@ fn merged_block(catalog: &Catalog, name: &str, owner: &str, removed: &[&str]) ->
         without: Vec::new(),
         shortened: Vec::new(),
         imports: Vec::new(),
+        arrival: None,
+        counts: None,
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::Catalog;
 use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
+use crate::catalog::counts::TenantCounts;
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry, ShardEntry};
 use crate::catalog::gap::CatalogGap;
 use crate::catalog::installation_id::InstallationId;
@@ -9,7 +10,7 @@ use crate::catalog::merge_records::MergeRecord;
 use crate::catalog::usage::IntakeChange;
 use crate::deletes::DeleteRequests;
 use crate::state::collections::{list_changes, map_changes, set_in_list, set_in_map, value_change};
-use model::ShardId;
+use model::{ShardId, TenantId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -22,6 +23,7 @@ pub enum CatalogChange {
     BlockRemoved(Arc<str>),
     Derived(String, Option<Arc<DerivedEntry>>),
     Gap(String, Option<Arc<CatalogGap>>),
+    Counts(TenantId, Option<Arc<TenantCounts>>),
     Shard(ShardId, ShardEntry),
     MaintenanceLease(CompactionLease),
     MergeLeases(MergeLeases),
@@ -39,6 +41,7 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
         .map(|(name, block)| block.map_or(CatalogChange::BlockRemoved(name), CatalogChange::Block));
     let derived = map_changes(&older.derived, &newer.derived).map(|(name, entry)| CatalogChange::Derived(name, entry));
     let gaps = map_changes(&older.gaps, &newer.gaps).map(|(name, gap)| CatalogChange::Gap(name, gap));
+    let counts = map_changes(&older.counts, &newer.counts).map(|(tenant, own)| CatalogChange::Counts(tenant, own));
     let shards = (newer.shards().filter(|shard| !older.shards.contains(shard)))
         .map(|(shard, entry)| CatalogChange::Shard(shard, entry));
     let merge_records = list_changes(&older.merge_records.0, &newer.merge_records.0, |record| &record.version)
@@ -52,7 +55,7 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
         value_change(&older.installation, &newer.installation).map(CatalogChange::Installation),
         value_change(&older.version, &newer.version).map(CatalogChange::Version),
     ];
-    let objects = segments.chain(blocks).chain(derived).chain(gaps);
+    let objects = segments.chain(blocks).chain(derived).chain(gaps).chain(counts);
     objects.chain(shards).chain(merge_records).chain(intake).chain(values.into_iter().flatten())
 }
 
@@ -64,6 +67,7 @@ pub(super) fn apply_change(catalog: &mut Catalog, change: CatalogChange) {
         CatalogChange::BlockRemoved(name) => catalog.blocks.remove(&name),
         CatalogChange::Derived(name, entry) => drop(set_in_map(&mut catalog.derived, name, entry)),
         CatalogChange::Gap(name, gap) => drop(set_in_map(&mut catalog.gaps, name, gap)),
+        CatalogChange::Counts(tenant, counts) => drop(set_in_map(&mut catalog.counts, tenant, counts)),
         CatalogChange::Shard(shard, entry) => catalog.set_shard(shard, entry),
         CatalogChange::MaintenanceLease(lease) => catalog.lease = lease,
         CatalogChange::MergeLeases(leases) => catalog.merges = leases,

@@ -84,6 +84,13 @@ fn block_contents(mut directory: ContainerDirectory) -> Option<(BlockMeta, PartE
 /// its number of rows.
 fn are_inputs_present(meta: &BlockMeta, part: &PartEntry, catalog: &Catalog, present: &HashSet<&str>) -> bool {
     let PartEntry { tenant, times, .. } = part;
+    // Only counts write blocks of level 0. They go on from the blocks of the copy, and count later lines again.
+    if meta.level == 0 {
+        let mut earlier = catalog.tenant_blocks(tenant, meta.signal).iter().filter(|block| block.counts.is_some());
+        let has_lines = catalog.find_gap(tenant, Signal::Logs, TimeRange::ALL).is_none();
+        return has_lines && earlier.all(|block| present.contains(block.name.as_str()));
+    }
+
     let is_imported = meta.level == 1 && meta.flushed.is_empty();
     if is_imported || catalog.find_gap(tenant, meta.signal, *times).is_some() {
         return false;

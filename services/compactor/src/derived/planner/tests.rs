@@ -98,6 +98,8 @@ impl PlannedBucket {
             without: Vec::new(),
             shortened: Vec::new(),
             imports: Vec::new(),
+            arrival: None,
+            counts: None,
         }];
         self.apply(CatalogCommand::Replace { epoch: 1, removed, added, without: Vec::new(), is_repair: false });
     }

@@ -1,7 +1,7 @@
 //! Compares all fields of lines, which summaries do not count, in samples of the lines.
 
 use super::InsightRequest;
-use crate::api::loki::request::{check_query_range, parse_logql, query_options};
+use crate::api::loki::request::{check_query_range, parse_logql};
 use crate::api::request_params::parse_loki_time;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
@@ -63,7 +63,7 @@ fn sample_fields(
     check_query_range(&context.limits, start, end)?;
     stages.push(PipelineStage::Classify);
     let expr = LogqlExpr::Log(LogExpr { matchers: matchers.to_vec(), stages });
-    let options = query_options(context);
+    let options = context.logql_options();
     let part_ns = end.saturating_sub(start).max(0) / SAMPLE_PARTS;
 
     let mut sample = FieldSample::default();

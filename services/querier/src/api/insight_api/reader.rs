@@ -1,6 +1,5 @@
 //! Reads the summaries, metrics and events that the crate `insights` works on.
 
-use crate::api::loki::request::query_options;
 use crate::api::request_metrics::{MeasuredApplications, measure_history, measure_processes};
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
@@ -183,7 +182,7 @@ pub fn read_event(
     title: &str,
 ) -> Result<Option<String>, QueryError> {
     let expr = LogqlExpr::Log(LogExpr { matchers, stages: Vec::new() });
-    let options = query_options(context);
+    let options = context.logql_options();
     let read = |start, end, direction| {
         logql::select_entries(&context.logs.lines(), &expr, start, end, MAX_EVENT_LINES, direction, &options)
     };

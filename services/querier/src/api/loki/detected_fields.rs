@@ -2,7 +2,7 @@
 
 use crate::api::label_counts::count_series_by_value;
 use crate::api::loki::entry_levels::EntryLevels;
-use crate::api::loki::request::{LokiRequest, check_query_range, parse_logql, parse_selector, query_options};
+use crate::api::loki::request::{LokiRequest, check_query_range, parse_logql, parse_selector};
 use crate::error::QueryError;
 use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::federation::combined_limits::combine_limits;
@@ -59,7 +59,7 @@ fn prepare_with_fields(
 
     Ok(Arc::new(move |context: &QueryContext| {
         check_query_range(&context.limits, start, end)?;
-        let mut options = query_options(context);
+        let mut options = context.logql_options();
         let rows = context.logs.lines();
         let levels = EntryLevels::plan(&expr, &rows, &mut options);
         let mut found = logql::select_entries(&rows, &expr, start, end, lines, LogDirection::Backward, &options)?;

@@ -4,7 +4,7 @@ use super::entry_levels::EntryLevels;
 use super::explain::{add_explanation, observed_lines};
 use super::interval::entries_at_interval;
 use super::progress::SearchProgress;
-use super::request::{LokiRequest, check_query_range, query_options};
+use super::request::{LokiRequest, check_query_range};
 use crate::api::loki_json::{self, LokiStats};
 use crate::error::QueryError;
 use crate::execution::answer_size;
@@ -67,7 +67,7 @@ impl LineQuery {
     /// Returns the streams of the response.
     fn find_lines(&self, context: &QueryContext, lines: &PlannedLogs) -> Result<Vec<StreamEntries>, QueryError> {
         let LineQuery { ref expr, range_ns: (start, end), limit, order, categorize, interval_ns, .. } = *self;
-        let mut options = query_options(context);
+        let mut options = context.logql_options();
         let levels = if categorize { EntryLevels::plan(expr, lines, &mut options) } else { EntryLevels::default() };
         let arrange = move |mut found: Vec<StreamEntries>| {
             levels.add_to(&mut found);

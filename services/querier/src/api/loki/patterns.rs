@@ -1,6 +1,6 @@
 //! Patterns of log lines with the number of lines over time, for Loki's `/patterns`.
 
-use crate::api::loki::request::{LokiRequest, check_query_range, parse_logql, query_options};
+use crate::api::loki::request::{LokiRequest, check_query_range, parse_logql};
 use crate::error::QueryError;
 use crate::execution::query_context::QueryWork;
 use eval::json;
@@ -18,7 +18,7 @@ pub fn patterns(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> 
     Ok(Arc::new(move |context| {
         check_query_range(&context.limits, start, end)?;
         let rows = context.logs.lines();
-        let found = logql::mine_patterns(&rows, &expr, (start, end), step, &query_options(context))?;
+        let found = logql::mine_patterns(&rows, &expr, (start, end), step, &context.logql_options())?;
         let mut out = String::new();
         json::write_charged_list(&mut out, &context.memory, &found, |out, pattern| {
             out.push_str("{\"pattern\":");

@@ -5,7 +5,7 @@ use crate::api::loki_json;
 use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
 use crate::execution::QueryOptions;
-use crate::execution::query_context::{QueryContext, QueryWork};
+use crate::execution::query_context::QueryWork;
 use crate::execution::request_scope::parse_in_scope;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -179,17 +179,6 @@ pub fn parse_logql(text: &str) -> Result<logql::LogqlExpr, QueryError> {
     parse_in_scope(text.len(), |regexes| {
         logql::parse_with_budget(text, regexes).map_err(|e| QueryError::bad_input(e.to_string()))
     })
-}
-
-pub fn query_options(context: &QueryContext) -> logql::LogqlOptions {
-    logql::LogqlOptions {
-        memory: context.memory.clone(),
-        is_cancelled: context.cancelled.clone(),
-        spare_threads: context.spare_threads.clone(),
-        scan_stats: context.scan_stats.clone(),
-        now: unix_nanos(),
-        ..logql::LogqlOptions::default()
-    }
 }
 
 pub fn check_query_range(limits: &TenantLimits, start: i64, end: i64) -> Result<(), QueryError> {

@@ -92,6 +92,8 @@ impl TestWorld {
                 without: asked.iter().map(|request| request.version).collect(),
                 shortened: Vec::new(),
                 imports: Vec::new(),
+                arrival: None,
+                counts: None,
             });
             self.write_object(&name, data);
         }

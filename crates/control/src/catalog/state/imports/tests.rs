@@ -22,6 +22,8 @@ fn block_of_day(name: &str, day: u32) -> BlockEntry {
         without: Vec::new(),
         shortened: Vec::new(),
         imports: vec![ImportReceipt { id: day.into(), window: 0, rows: 1, total: 1, read: 1 }],
+        arrival: None,
+        counts: None,
     }
 }
 

@@ -54,6 +54,8 @@ fn merged_catalog(change: impl Fn(&mut BlockEntry)) -> Catalog {
         without: Vec::new(),
         shortened: Vec::new(),
         imports: Vec::new(),
+        arrival: None,
+        counts: None,
     };
     change(&mut block);
 

@@ -1,0 +1,312 @@
+//! What the catalog knows of exact counts: what is wanted, how far it is counted, and which blocks have the samples.
+//!
+//! Each object has an *arrival*, which grows with the time at which its newest rows entered the catalog. A count has
+//! exactly the lines of the objects before its cursor. One command replaces its blocks and moves the cursor, and no
+//! merge joins objects from both sides of it. So a line is counted once, whenever a process dies.
+
+use crate::catalog::entry::BlockEntry;
+use crate::deletes::DeleteRequest;
+use model::labels::METRIC_NAME;
+use model::{CompactSort, Matcher, Signal, TenantId, TimeRange};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// How long expired and deleted lines are kept at most, hidden, for a count that still needs them.
+pub const MAX_COMPACTOR_WAIT: Duration = Duration::from_hours(6);
+/// Beyond this, the two closest ranges of a count become one.
+const MAX_INCOMPLETE_RANGES: usize = 32;
+
+/// The definitions of a tenant's counts, by name.
+pub type CountDefinitions = BTreeMap<String, CountDefinition>;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct TenantCounts {
+    /// The exact rules, as a ruler has last reported them.
+    pub rules: CountDefinitions,
+    /// Of these rules and of built-in counts, by name.
+    pub progress: BTreeMap<String, CountProgress>,
+    /// The epoch in the names of the blocks that are being written.
+    pub write_epoch: Option<u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct CountDefinition {
+    /// Divides a day. The sample at a multiple of it has the lines after the previous multiple, up to its own time.
+    pub interval_ms: i64,
+    /// Empty if the samples do not come from lines.
+    pub outputs: Vec<CountOutput>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct CountOutput {
+    /// The name of the metric.
+    pub record: String,
+    /// Set on each series.
+    pub labels: BTreeMap<String, String>,
+    /// LogQL.
+    pub expr: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct CountProgress {
+    pub definition: CountDefinition,
+    /// The catalog version of its last change. The catalog sets it.
+    pub revision: u64,
+    /// When counting began, in Unix milliseconds.
+    pub started_ms: i64,
+    /// Only later lines count. Earlier ones had expired, or are in the samples of a former definition.
+    pub since_ms: i64,
+    /// Objects with a lower arrival are counted.
+    pub cursor: i64,
+    /// For open delete requests: the time of the first line that is not subtracted yet, or `i64::MAX`.
+    pub subtracted: Vec<(u64, i64)>,
+    /// Sorted by time.
+    pub incomplete: Vec<IncompleteRange>,
+    /// Why the last step failed.
+    pub error: Option<String>,
+}
+
+/// What users are told of a count.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct CountStatus {
+    /// How long flushed lines of a finished interval have been waiting.
+    pub lag_ms: i64,
+    /// The flushed lines of the tenant that it has not looked at, and the time of the oldest.
+    pub uncounted_lines: u64,
+    pub oldest_uncounted_ms: Option<i64>,
+    /// Of its newest blocks.
+    pub series: u64,
+    pub incomplete: Vec<IncompleteRange>,
+    pub error: Option<String>,
+}
+
+/// Intervals that could not be counted whole.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IncompleteRange {
+    /// The start of the first interval, in Unix milliseconds.
+    pub start_ms: i64,
+    /// The end of the last interval, which is the time of its sample.
+    pub end_ms: i64,
+    pub cause: IncompleteCause,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum IncompleteCause {
+    /// Lines may have expired before they were counted.
+    Expired,
+    /// Stored rows were damaged or missing.
+    Unreadable,
+    /// The pipeline failed on some lines, which are left out.
+    PipelineError,
+    /// Further series were left out.
+    SeriesLimit,
+    /// A delete request could not wait until its lines were subtracted.
+    NotSubtracted,
+    /// The rule was changed or absent, and these lines could not be counted again.
+    RuleChanged,
+}
+
+/// The samples that belong into a block of counts. The cells of one count do not overlap.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct CountCell {
+    /// The name of the count.
+    pub count: String,
+    pub interval_ms: i64,
+    /// The times of samples. All partitions of these times have the same.
+    pub first_ms: i64,
+    pub last_ms: i64,
+    pub partition: SeriesPartition,
+    /// The names of the block's metrics.
+    pub metrics: Vec<String>,
+    /// An upper bound.
+    pub series: u64,
+}
+
+/// The series in which the hash of one label has this remainder.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeriesPartition {
+    pub label: String,
+    /// A power of two.
+    pub count: u32,
+    pub index: u32,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CountCommand {
+    /// Replaces the tenant's exact rules.
+    Define(CountDefinitions),
+    /// Takes an epoch for the names of new blocks. An earlier write of the tenant can no longer be committed.
+    BeginWrite,
+    Commit(Box<CountChange>),
+    /// Ends the time in which a delete request can be cancelled, so that counts subtract its lines. An overdue one no
+    /// longer waits for them.
+    BeginDelete {
+        request: u64,
+        is_overdue: bool,
+    },
+}
+
+/// One step of a count. It is refused if anything that it was computed from has changed.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct CountChange {
+    pub name: String,
+    /// The revision of the progress before this step, if there was any.
+    pub revision: Option<u64>,
+    /// `None` ends the count. Its samples stay.
+    pub progress: Option<CountProgress>,
+    /// The objects that the cursor passes.
+    pub sources: Vec<String>,
+    pub removed: Vec<String>,
+    pub added: Vec<BlockEntry>,
+    /// That of `added`.
+    pub epoch: Option<u64>,
+}
+
+/// A tenant's rows in a segment or block.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct CountSource<'a> {
+    pub name: &'a str,
+    pub tenant: &'a TenantId,
+    pub signal: Signal,
+    pub arrival: i64,
+    /// See [`BlockEntry::created`].
+    pub created_ms: i64,
+    pub rows: u64,
+    pub times: TimeRange,
+}
+
+/// `version` is the catalog version that added the rows. Objects that do not know it come first, in the order of time.
+pub(crate) fn arrival(version: u64, created_ms: i64) -> i64 {
+    if version == 0 { created_ms.saturating_add(i64::MIN / 2) } else { version.cast_signed() }
+}
+
+/// Whether counts must subtract the lines of a request. The deletion of a tenant takes the samples along.
+pub fn changes_counts(request: &DeleteRequest) -> bool {
+    request.signal == Signal::Logs && request.is_open() && !request.is_whole_tenant()
+}
+
+impl CountDefinition {
+    pub fn counts_lines(&self) -> bool {
+        !self.outputs.is_empty()
+    }
+
+    /// Returns the time of the sample that has a line, in Unix milliseconds.
+    pub fn sample_time(&self, line_ns: i64) -> i64 {
+        let interval_ms = self.interval_ms.max(1);
+        let before_ms = line_ns.saturating_sub(1).div_euclid(Signal::Logs.units_per_milli());
+        (before_ms.div_euclid(interval_ms) + 1).saturating_mul(interval_ms)
+    }
+}
+
+impl CountProgress {
+    /// Has counted nothing.
+    pub fn new(definition: CountDefinition, now_ms: i64) -> CountProgress {
+        CountProgress {
+            definition,
+            revision: 0,
+            started_ms: now_ms,
+            since_ms: i64::MIN,
+            cursor: i64::MIN,
+            subtracted: Vec::new(),
+            incomplete: Vec::new(),
+            error: None,
+        }
+    }
+
+    pub fn has_counted(&self, source: &CountSource<'_>) -> bool {
+        source.arrival < self.cursor
+    }
+
+    /// The times of the lines that count.
+    pub fn line_times(&self) -> TimeRange {
+        TimeRange::new(self.since_ms.saturating_mul(Signal::Logs.units_per_milli()) + 1, i64::MAX)
+    }
+
+    /// Returns the time of a request's first line that is not subtracted, or `None` if that has not begun.
+    pub fn subtracted_until(&self, request: u64) -> Option<i64> {
+        self.subtracted.iter().find(|(own, _)| *own == request).map(|(_, time)| *time)
+    }
+
+    pub fn has_subtracted(&self, request: u64) -> bool {
+        self.subtracted_until(request) == Some(i64::MAX)
+    }
+
+    pub fn set_subtracted(&mut self, request: u64, until: i64) {
+        self.subtracted.retain(|(own, _)| *own != request);
+        self.subtracted.push((request, until));
+    }
+
+    /// Reports the intervals of the lines with these times.
+    pub fn mark_lines_incomplete(&mut self, lines: TimeRange, cause: IncompleteCause) {
+        let lines = lines.intersect(self.line_times());
+        if !lines.is_empty() {
+            let [first_ms, last_ms] = [lines.min, lines.max].map(|time| self.definition.sample_time(time));
+            self.mark_incomplete(TimeRange::new(first_ms, last_ms), cause);
+        }
+    }
+
+    /// Reports the intervals of the samples with these times.
+    pub fn mark_incomplete(&mut self, samples: TimeRange, cause: IncompleteCause) {
+        let mut times = TimeRange::new(samples.min.saturating_sub(self.definition.interval_ms), samples.max);
+        let all = &mut self.incomplete;
+        while let Some(at) = all.iter().position(|own| own.cause == cause && own.times().overlaps(times)) {
+            times = times.union(all.remove(at).times());
+        }
+        all.push(IncompleteRange { start_ms: times.min, end_ms: times.max, cause });
+        all.compact_sort_by_key(|range| range.start_ms);
+
+        let distance = |at: &usize| all[*at].start_ms.saturating_sub(all[at - 1].end_ms);
+        if all.len() > MAX_INCOMPLETE_RANGES
+            && let Some(at) = (1..all.len()).min_by_key(distance)
+        {
+            let later = all.remove(at);
+            all[at - 1].end_ms = all[at - 1].end_ms.max(later.end_ms);
+        }
+    }
+}
+
+impl IncompleteRange {
+    fn times(&self) -> TimeRange {
+        TimeRange::new(self.start_ms, self.end_ms)
+    }
+}
+
+impl CountCell {
+    pub fn times(&self) -> TimeRange {
+        TimeRange::new(self.first_ms, self.last_ms)
+    }
+
+    /// False if no series of the block matches.
+    pub fn may_match(&self, matchers: &[Matcher]) -> bool {
+        matchers.iter().all(|matcher| {
+            if matcher.name == METRIC_NAME {
+                return self.metrics.iter().any(|name| matcher.matches(name));
+            }
+            if matcher.name != self.partition.label {
+                return true;
+            }
+            matcher.values().is_none_or(|values| values.iter().any(|value| self.partition.contains(value)))
+        })
+    }
+}
+
+impl SeriesPartition {
+    /// Returns the partition of the series with this value of the label.
+    pub fn index_of(value: &str, count: u32) -> u32 {
+        xxh3_64(value.as_bytes()) as u32 % count.max(1)
+    }
+
+    pub fn contains(&self, value: &str) -> bool {
+        SeriesPartition::index_of(value, self.count) == self.index
+    }
+
+    /// Whether a series can be in both.
+    pub fn overlaps(&self, other: &SeriesPartition) -> bool {
+        let count = self.count.min(other.count).max(1);
+        self.label != other.label || self.index % count == other.index % count
+    }
+}

@@ -1,0 +1,269 @@
+//! Keeps exact counts in step with the objects that they count.
+
+use super::Catalog;
+use crate::catalog::command::CatalogReply;
+use crate::catalog::counts::{
+    CountChange, CountCommand, CountProgress, CountSource, IncompleteCause, TenantCounts, arrival, changes_counts,
+};
+use crate::catalog::entry::{BlockEntry, SegmentEntry, TenantEntry};
+use crate::deletes::DeleteRequest;
+use crate::state::collections::set_in_map;
+use model::{Signal, TenantId, TimeRange};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// The JSON of a typical definition with its progress.
+const COUNT_JSON_BYTES: usize = 1000;
+
+impl Catalog {
+    pub fn all_counts(&self) -> impl Iterator<Item = (&TenantId, &Arc<TenantCounts>)> {
+        self.counts.iter()
+    }
+
+    pub fn tenant_counts(&self, tenant: &TenantId) -> Option<&Arc<TenantCounts>> {
+        self.counts.get(tenant)
+    }
+
+    pub fn count_progress(&self, tenant: &TenantId, name: &str) -> Option<&CountProgress> {
+        self.counts.get(tenant)?.progress.get(name)
+    }
+
+    /// A tenant's segments and blocks that have rows, except those with counts.
+    pub fn count_sources<'a>(&'a self, tenant: &'a TenantId, signal: Signal) -> impl Iterator<Item = CountSource<'a>> {
+        let segments = self.segments().filter(move |segment| segment.shard.signal == signal);
+        let segments = segments.filter_map(|segment| Some(segment_source(segment, segment.tenant(tenant)?)));
+        let blocks = self.tenant_blocks(tenant, signal).iter().filter(|block| block.counts.is_none());
+        segments.chain(blocks.map(|block| block_source(block))).filter(|source| !source.times.is_empty())
+    }
+
+    /// The time of a tenant's oldest line that some count lacks.
+    pub fn oldest_uncounted_line(&self, tenant: &TenantId) -> Option<i64> {
+        let cursor = self.line_counts(tenant).map(|progress| progress.cursor).min()?;
+        let uncounted = self.count_sources(tenant, Signal::Logs).filter(|source| source.arrival >= cursor);
+        uncounted.map(|source| source.times.min).min()
+    }
+
+    /// Whether the rows of a request must stay, because a count has not subtracted them.
+    pub fn waits_for_counts(&self, tenant: &TenantId, request: &DeleteRequest) -> bool {
+        changes_counts(request) && self.line_counts(tenant).any(|progress| !progress.has_subtracted(request.version))
+    }
+
+    /// Whether counting rests, because all rows of the tenant are being deleted.
+    pub fn is_counting_paused(&self, tenant: &TenantId) -> bool {
+        self.deletes.tenant_requests(tenant).iter().any(|request| request.is_open() && request.is_whole_tenant())
+    }
+
+    /// Returns how many objects at the start of a list can be merged without mixing counted and uncounted lines.
+    pub fn evenly_counted_prefix(&self, names: &[&str]) -> usize {
+        let mut first_sources = HashMap::new();
+        for (position, name) in names.iter().enumerate() {
+            for source in self.lines_in(name) {
+                let first = first_sources.entry(source.tenant).or_insert(source);
+                if self.line_counts(source.tenant).any(|own| own.has_counted(first) != own.has_counted(&source)) {
+                    return position;
+                }
+            }
+        }
+        names.len()
+    }
+
+    /// Whether a merge that leaves out the rows of some requests keeps all counts exact.
+    pub(super) fn counts_allow_merge(&self, inputs: &[String], without: &[(TenantId, u64)]) -> bool {
+        let is_waiting = |(tenant, version): &(TenantId, u64)| {
+            self.find_request(tenant, *version).is_some_and(|request| self.waits_for_counts(tenant, request))
+        };
+        let names = Vec::from_iter(inputs.iter().map(String::as_str));
+        self.evenly_counted_prefix(&names) == names.len() && !without.iter().any(is_waiting)
+    }
+
+    /// Gives merged blocks what counts need to know of their inputs.
+    pub(super) fn pass_on_count_marks(&self, removed: &[String], added: &mut [BlockEntry]) {
+        let mut newest = HashMap::new();
+        for source in removed.iter().flat_map(|name| self.sources_in(name)) {
+            let known = newest.entry(source.tenant).or_insert(source.arrival);
+            *known = source.arrival.max(*known);
+        }
+        let cell = removed.iter().find_map(|name| self.block(name)?.counts.clone());
+
+        for block in added {
+            let by_place = arrival(block.place.order, block.created);
+            block.arrival = newest.get(&block.tenant).copied().filter(|own| *own != by_place);
+            block.counts = cell.clone();
+        }
+    }
+
+    /// Reports the uncounted lines that expire when objects are removed or merged.
+    pub(super) fn report_expired_lines(&mut self, removed: &[String], added: &[BlockEntry]) {
+        let mut expired = Vec::new();
+        for source in removed.iter().flat_map(|name| self.lines_in(name)) {
+            if self.line_counts(source.tenant).all(|progress| progress.has_counted(&source)) {
+                continue;
+            }
+            let oldest_kept = added.iter().filter(|block| block.tenant == *source.tenant).map(|block| block.min).min();
+            let gone = TimeRange::new(i64::MIN, oldest_kept.unwrap_or(i64::MAX).saturating_sub(1));
+            if gone.overlaps(source.times) {
+                expired.push((source.tenant.clone(), source.arrival, gone.intersect(source.times)));
+            }
+        }
+
+        for (tenant, arrival, lines) in expired {
+            self.change_line_counts(&tenant, |progress| {
+                if arrival >= progress.cursor {
+                    progress.mark_lines_incomplete(lines, IncompleteCause::Expired);
+                }
+            });
+        }
+    }
+
+    pub(super) fn apply_count_command(&mut self, tenant: &TenantId, command: CountCommand) -> CatalogReply {
+        match command {
+            CountCommand::Define(rules) => {
+                self.change_counts(tenant, |counts| counts.rules = rules);
+                self.increment_version()
+            }
+            CountCommand::BeginWrite => {
+                let epoch = self.epoch() + 1;
+                self.merges.epoch = epoch;
+                self.change_counts(tenant, |counts| counts.write_epoch = Some(epoch));
+                CatalogReply::Writing { epoch }
+            }
+            CountCommand::Commit(change) => self.commit_count(tenant, *change),
+            CountCommand::BeginDelete { request, is_overdue } => self.begin_delete(tenant, request, is_overdue),
+        }
+    }
+
+    pub(super) fn is_count_write(&self, epoch: u64) -> bool {
+        self.counts.values().any(|counts| counts.write_epoch == Some(epoch))
+    }
+
+    /// The sample of an open interval lies after the end of the requests that have deleted the tenant's rows.
+    pub(super) fn remove_counts(&mut self, tenant: &TenantId) {
+        self.counts.remove(tenant);
+        let blocks = self.tenant_blocks(tenant, Signal::Metrics).iter().filter(|block| block.counts.is_some());
+        self.remove(&Vec::from_iter(blocks.map(|block| block.name.clone())));
+    }
+
+    pub(super) fn counts_json_bytes(&self) -> u64 {
+        self.counts.values().map(|counts| (counts.progress.len() * COUNT_JSON_BYTES) as u64).sum()
+    }
+
+    fn commit_count(&mut self, tenant: &TenantId, change: CountChange) -> CatalogReply {
+        let write_epoch = self.counts.get(tenant).and_then(|counts| counts.write_epoch);
+        if !change.added.is_empty() && (change.epoch.is_none() || change.epoch != write_epoch) {
+            return CatalogReply::Fenced { epoch: self.epoch() };
+        }
+        if !self.is_current(tenant, &change) {
+            return CatalogReply::Gone { version: self.version };
+        }
+        let is_own = |block: &BlockEntry| {
+            let is_of_count = block.counts.as_ref().is_some_and(|cell| cell.count == change.name);
+            is_of_count && block.tenant == *tenant && block.signal == Signal::Metrics
+        };
+        let removes_own = change.removed.iter().filter_map(|name| self.block(name)).all(|block| is_own(block));
+        if !removes_own || !change.added.iter().all(|block| is_own(block) && !self.contains(&block.name)) {
+            return CatalogReply::Refused { why: format!("a block does not belong to the count {}", change.name) };
+        }
+
+        let CountChange { name, progress, removed, added, epoch, .. } = change;
+        self.remove(&removed);
+        for block in added {
+            self.blocks.insert(Arc::new(block));
+        }
+        let revision = self.version + 1;
+        self.change_counts(tenant, |counts| {
+            counts.write_epoch.take_if(|own| Some(*own) == epoch);
+            match progress {
+                Some(progress) => counts.progress.insert(name, CountProgress { revision, ..progress }),
+                None => counts.progress.remove(&name),
+            };
+        });
+        self.increment_version()
+    }
+
+    fn is_current(&self, tenant: &TenantId, change: &CountChange) -> bool {
+        !self.is_counting_paused(tenant)
+            && self.count_progress(tenant, &change.name).map(|progress| progress.revision) == change.revision
+            && change.sources.iter().all(|name| self.contains(name))
+            && change.removed.iter().all(|name| self.block(name).is_some() && !self.is_being_merged(name))
+    }
+
+    fn begin_delete(&mut self, tenant: &TenantId, version: u64, is_overdue: bool) -> CatalogReply {
+        let Some(request) = self.find_request(tenant, version) else { return CatalogReply::Withdrawn };
+        let stored = self.count_sources(tenant, Signal::Logs).fold(TimeRange::EMPTY, |all, own| all.union(own.times));
+        let lines = request.range().intersect(stored);
+
+        Arc::make_mut(&mut self.deletes).mark_begun(&[(tenant.clone(), version)], self.version + 1);
+        self.change_line_counts(tenant, |progress| {
+            if is_overdue && !progress.has_subtracted(version) {
+                progress.set_subtracted(version, i64::MAX);
+                progress.mark_lines_incomplete(lines, IncompleteCause::NotSubtracted);
+            }
+        });
+        self.increment_version()
+    }
+
+    fn find_request(&self, tenant: &TenantId, version: u64) -> Option<&Arc<DeleteRequest>> {
+        self.deletes.tenant_requests(tenant).iter().find(|request| request.version == version)
+    }
+
+    fn line_counts<'a>(&'a self, tenant: &TenantId) -> impl Iterator<Item = &'a CountProgress> + use<'a> {
+        let all = self.counts.get(tenant).into_iter().flat_map(|counts| counts.progress.values());
+        all.filter(|progress| progress.definition.counts_lines())
+    }
+
+    fn lines_in<'a>(&'a self, name: &str) -> impl Iterator<Item = CountSource<'a>> + use<'a> {
+        self.sources_in(name).into_iter().filter(|source| source.signal == Signal::Logs)
+    }
+
+    /// Returns the rows of each tenant in an object.
+    fn sources_in(&self, name: &str) -> Vec<CountSource<'_>> {
+        if let Some(segment) = self.segment(name) {
+            return segment.tenants.iter().map(|part| segment_source(segment, part)).collect();
+        }
+        Vec::from_iter(self.block(name).map(|block| block_source(block)))
+    }
+
+    fn change_counts(&mut self, tenant: &TenantId, change: impl FnOnce(&mut TenantCounts)) {
+        let mut counts = self.counts.get(tenant).cloned().unwrap_or_default();
+        change(Arc::make_mut(&mut counts));
+        set_in_map(&mut self.counts, tenant.clone(), Some(counts).filter(|own| **own != TenantCounts::default()));
+    }
+
+    /// A running step of a count that this changes can no longer be committed.
+    fn change_line_counts(&mut self, tenant: &TenantId, change: impl Fn(&mut CountProgress)) {
+        let revision = self.version + 1;
+        self.change_counts(tenant, |counts| {
+            for progress in counts.progress.values_mut().filter(|progress| progress.definition.counts_lines()) {
+                let before = progress.clone();
+                change(progress);
+                if *progress != before {
+                    progress.revision = revision;
+                }
+            }
+        });
+    }
+}
+
+fn segment_source<'a>(segment: &'a SegmentEntry, part: &'a TenantEntry) -> CountSource<'a> {
+    CountSource {
+        name: &segment.name,
+        tenant: &part.tenant,
+        signal: segment.shard.signal,
+        arrival: arrival(segment.order, segment.created),
+        created_ms: segment.created,
+        rows: part.rows,
+        times: TimeRange::new(part.min, part.max),
+    }
+}
+
+fn block_source(block: &BlockEntry) -> CountSource<'_> {
+    CountSource {
+        name: &block.name,
+        tenant: &block.tenant,
+        signal: block.signal,
+        arrival: block.arrival.unwrap_or(arrival(block.place.order, block.created)),
+        created_ms: block.created,
+        rows: block.rows,
+        times: TimeRange::new(block.min, block.max),
+    }
+}

@@ -1,0 +1,182 @@
+//! Encodes one block: the stored samples of its partition, with a change applied. It holds one series at a time.
+
+use super::layout::PartitionRewrite;
+use super::{CountSample, SampleEffect};
+use crate::error::CountError;
+use block::{BlockMeta, SegmentReader, TenantPart};
+use bytes::Bytes;
+use control::catalog::counts::CountCell;
+use control::catalog::{BlockEntry, ObjectName, RowPlace};
+use integrity::LoadedObject;
+use metrics::{MetricEncoder, MetricPartReader, MetricStoreError, MetricStoreSettings, SeriesMerge, compare_labels};
+use model::{CompactSort, SeriesSamples, Signal, TenantId, TimeRange};
+use std::cmp::Ordering;
+
+/// What is left of a sum of fractions after all of them were subtracted in another order, relative to that sum.
+const ROUNDING_ERROR: f64 = 1e-12;
+
+/// What a block needs beside its samples.
+#[derive(Clone)]
+pub struct BlockIdentity {
+    pub tenant: TenantId,
+    pub count: String,
+    pub interval_ms: i64,
+    pub epoch: u64,
+    pub serial: u32,
+}
+
+/// Returns the series of some blocks, merged and in order.
+pub fn read_series(
+    tenant: &TenantId,
+    objects: Vec<LoadedObject>,
+) -> Result<impl Iterator<Item = Result<SeriesSamples, MetricStoreError>> + use<>, CountError> {
+    let mut sources = Vec::new();
+    for object in objects {
+        let name = object.name.clone();
+        let sections = SegmentReader::open(object)?.tenant_sections(tenant).ok_or(CountError::Upload(name))?;
+        sources.push(MetricPartReader::open(sections)?.select(&[], TimeRange::ALL)?);
+    }
+    Ok(SeriesMerge::new(sources))
+}
+
+/// `inputs` are those of the rewrite. Returns `None` if no sample is left.
+pub fn write_partition(
+    identity: BlockIdentity,
+    mut rewrite: PartitionRewrite,
+    inputs: Vec<LoadedObject>,
+) -> Result<Option<(BlockEntry, Bytes)>, CountError> {
+    rewrite.samples.compact_sort_by(|a, b| compare_labels(&a.labels, &b.labels));
+    let mut changes = rewrite.samples.chunk_by(|a, b| a.labels == b.labels).peekable();
+    let mut writer =
+        SeriesWriter { encoder: MetricEncoder::new(&MetricStoreSettings::default())?, metrics: Vec::new() };
+
+    for series in read_series(&identity.tenant, inputs)? {
+        let mut series = series?;
+        let labels = series.labels();
+        if !rewrite.partition.contains(labels.value(&rewrite.partition.label)) {
+            continue;
+        }
+        let is_before =
+            |own: &&[CountSample]| own[0].labels != labels && compare_labels(&own[0].labels, &labels) == Ordering::Less;
+        while let Some(new) = changes.next_if(is_before) {
+            writer.push_new(new)?;
+        }
+        if let Some(cleared) = rewrite.cleared {
+            clear_samples(&mut series, cleared);
+        }
+        writer.push(series, changes.next_if(|own| own[0].labels == labels).unwrap_or_default())?;
+    }
+    for new in changes {
+        writer.push_new(new)?;
+    }
+
+    let part = writer.encoder.finish(identity.tenant.clone())?;
+    if part.rows == 0 {
+        return Ok(None);
+    }
+    let cell = CountCell {
+        count: identity.count.clone(),
+        interval_ms: identity.interval_ms,
+        first_ms: rewrite.times.min,
+        last_ms: rewrite.times.max,
+        partition: rewrite.partition,
+        metrics: writer.metrics,
+        series: part.series,
+    };
+    Ok(Some(build_block(&identity, cell, part)))
+}
+
+struct SeriesWriter {
+    encoder: MetricEncoder,
+    metrics: Vec<String>,
+}
+
+impl SeriesWriter {
+    fn push_new(&mut self, changes: &[CountSample]) -> Result<(), MetricStoreError> {
+        self.push(SeriesSamples { labels: Some(changes[0].labels.clone()), ..SeriesSamples::default() }, changes)
+    }
+
+    fn push(&mut self, mut series: SeriesSamples, changes: &[CountSample]) -> Result<(), MetricStoreError> {
+        for change in changes {
+            apply_sample(&mut series, change);
+        }
+        if series.is_empty() {
+            return Ok(());
+        }
+
+        let labels = series.labels();
+        if self.metrics.last().is_none_or(|last| last != labels.metric_name()) {
+            self.metrics.push(labels.metric_name().to_owned());
+        }
+        self.encoder.push(&series, &[])
+    }
+}
+
+fn clear_samples(series: &mut SeriesSamples, cleared: TimeRange) {
+    let start = series.times.partition_point(|time| *time < cleared.min);
+    let end = series.times.partition_point(|time| *time <= cleared.max).max(start);
+    series.times.to_mut().drain(start..end);
+    series.values.drain(start..end);
+}
+
+fn apply_sample(series: &mut SeriesSamples, change: &CountSample) {
+    match (change.effect, series.times.binary_search(&change.time_ms)) {
+        (SampleEffect::Add, Ok(at)) => series.values[at] += change.value,
+        (SampleEffect::Add, Err(at)) => {
+            series.times.to_mut().insert(at, change.time_ms);
+            series.values.insert(at, change.value);
+        }
+        (SampleEffect::Subtract { can_be_negative }, Ok(at)) => {
+            let rest = series.values[at] - change.value;
+            let is_rounding_error = rest.fract() != 0.0 && rest.abs() <= change.value.abs() * ROUNDING_ERROR;
+            series.values[at] = rest;
+            if rest == 0.0 || is_rounding_error || rest.is_nan() || (rest < 0.0 && !can_be_negative) {
+                series.times.to_mut().remove(at);
+                series.values.remove(at);
+            }
+        }
+        // The sample has expired, was deleted, or was over the limit.
+        (SampleEffect::Subtract { .. }, Err(_)) => {}
+    }
+}
+
+/// Level 0 tells a rebuild of the catalog that the block is neither merged nor imported.
+fn build_block(identity: &BlockIdentity, cell: CountCell, part: TenantPart) -> (BlockEntry, Bytes) {
+    let BlockIdentity { epoch, serial, .. } = *identity;
+    let TenantPart { rows, raw_bytes, times, .. } = part;
+    let signal = Signal::Metrics;
+    let place = RowPlace::of_counts();
+    let RowPlace { order, after, shard } = place;
+    let meta = BlockMeta {
+        signal,
+        level: 0,
+        epoch,
+        created: times.max,
+        order,
+        after,
+        shard: shard.index,
+        flushed: Vec::new(),
+    };
+    let data = Bytes::from(block::write_block_pieces(meta, part).concat());
+
+    let entry = BlockEntry {
+        name: ObjectName::block(&identity.tenant, signal, epoch, serial).to_string(),
+        signal,
+        tenant: identity.tenant.clone(),
+        level: 0,
+        place,
+        created: times.max,
+        rows,
+        raw_bytes,
+        bytes: data.len() as u64,
+        min: times.min,
+        max: times.max,
+        flushed: Vec::new(),
+        without: Vec::new(),
+        shortened: Vec::new(),
+        imports: Vec::new(),
+        arrival: None,
+        counts: Some(Box::new(cell)),
+    };
+    (entry, data)
+}

@@ -1,0 +1,186 @@
+//! Stores what the steps of counts have computed.
+
+use crate::blocks::layout::{BlockLayout, CountBlock, PartitionRewrite, SliceRewrite, list_slices};
+use crate::blocks::partition_writer::{BlockIdentity, read_series, write_partition};
+use crate::blocks::series_limit::SeriesLimit;
+use crate::error::CountError;
+use crate::steps::{StepContext, StepResult};
+use control::catalog::counts::{CountChange, CountCommand, CountDefinitions, IncompleteCause};
+use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply};
+use integrity::LoadedObject;
+use mesh::ShardDirectory;
+use mesh::control_client::ControlGroupClient;
+use model::{Signal, TenantId, TimeRange};
+use node::{ComputePools, WorkKind};
+use objects::ObjectStorage;
+use querier::Querier;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tenancy::LimitTable;
+
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Keeps the counts of a querier. Cheap to clone.
+#[derive(Clone)]
+pub struct CountKeeper {
+    pub querier: Querier,
+    pub store: ObjectStorage,
+    pub directory: ShardDirectory,
+    pub limits: Arc<LimitTable>,
+    pub compute: ComputePools,
+    pub options: CountOptions,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct CountOptions {
+    /// Whether all tenants get the built-in counts.
+    pub keeps_figures: bool,
+    /// `compactor.segment_age`. Segments are counted before that age, so that no merge has to wait.
+    pub segment_age: Duration,
+}
+
+impl CountKeeper {
+    /// Fetches the newest catalog.
+    pub async fn catalog(&self) -> Result<Arc<Catalog>, CountError> {
+        Ok(self.querier.newest_catalog().await?)
+    }
+
+    /// Replaces a tenant's exact rules. Commits nothing if the catalog has the same ones.
+    pub async fn define_rules(&self, tenant: &TenantId, rules: CountDefinitions) -> Result<(), CountError> {
+        let catalog = self.catalog().await?;
+        if catalog.tenant_counts(tenant).map_or(rules.is_empty(), |counts| counts.rules == rules) {
+            return Ok(());
+        }
+        self.propose(tenant, CountCommand::Define(rules)).await.map(drop)
+    }
+
+    /// Writes the blocks of a step, and commits them with its progress. Returns how many samples they have. A failure
+    /// leaves only unlisted objects, which the janitor deletes.
+    pub(crate) async fn commit(&self, context: &StepContext, result: StepResult) -> Result<u64, CountError> {
+        let StepContext { tenant, name, catalog, limits, .. } = context;
+        let StepResult { mut progress, sources, change, is_last } = result;
+        let layout = BlockLayout::new(&limits.retention);
+        let slices = list_slices(catalog, tenant, name);
+
+        let mut partitions = Vec::new();
+        for mut slice in self.run_on_pool(move || layout.assign_to_slices(slices, change)).await {
+            for time_ms in self.limit_series(context, &mut slice).await? {
+                progress.mark_incomplete(TimeRange::new(time_ms, time_ms), IncompleteCause::SeriesLimit);
+            }
+            partitions.extend(self.run_on_pool(move || layout.assign_to_partitions(slice)).await);
+        }
+        let inputs = partitions.iter().flat_map(|partition| &partition.inputs);
+        let removed = Vec::from_iter(BTreeSet::from_iter(inputs.map(|block| block.entry.name.clone())));
+
+        let mut added = Vec::new();
+        let epoch = if partitions.is_empty() { None } else { Some(self.begin_write(tenant).await?) };
+        if let Some(epoch) = epoch {
+            let interval_ms = progress.definition.interval_ms;
+            for (serial, partition) in (0..).zip(partitions) {
+                let identity =
+                    BlockIdentity { tenant: tenant.clone(), count: name.clone(), interval_ms, epoch, serial };
+                added.extend(self.upload_block(catalog, identity, partition).await?);
+            }
+        }
+
+        let written = added.iter().map(|block| block.rows).sum();
+        let revision = context.progress().map(|before| before.revision);
+        let progress = if is_last { None } else { Some(progress) };
+        let change = CountChange { name: name.clone(), revision, progress, sources, removed, added, epoch };
+        fail::fail_point!("counts::before_commit");
+        self.propose(tenant, CountCommand::Commit(Box::new(change))).await?;
+        fail::fail_point!("counts::after_commit");
+        Ok(written)
+    }
+
+    pub(crate) async fn run_on_pool<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        self.compute.run(WorkKind::DerivedObjects, work).await
+    }
+
+    /// Returns the times at which series were left out.
+    async fn limit_series(
+        &self,
+        context: &StepContext,
+        rewrite: &mut SliceRewrite,
+    ) -> Result<BTreeSet<i64>, CountError> {
+        let max_series = context.limits.rules.max_exact_series;
+        let Some(mut limit) = node::run_blocking(|| SeriesLimit::new(rewrite, max_series)) else {
+            return Ok(BTreeSet::new());
+        };
+        for block in &rewrite.slice.blocks {
+            let object = self.load_block(block).await?;
+            let tenant = context.tenant.clone();
+            let add_block = move || -> Result<SeriesLimit, CountError> {
+                limit.add_stored(read_series(&tenant, vec![object])?)?;
+                Ok(limit)
+            };
+            limit = self.run_on_pool(add_block).await?;
+        }
+        Ok(node::run_blocking(|| limit.drop_excess(&mut rewrite.samples)))
+    }
+
+    async fn load_block(&self, block: &CountBlock) -> Result<LoadedObject, CountError> {
+        let name = block.entry.name.clone();
+        Ok(LoadedObject { data: self.store.get(&name).await?, name })
+    }
+
+    async fn upload_block(
+        &self,
+        catalog: &Catalog,
+        identity: BlockIdentity,
+        rewrite: PartitionRewrite,
+    ) -> Result<Option<BlockEntry>, CountError> {
+        let mut inputs = Vec::new();
+        for block in &rewrite.inputs {
+            inputs.push(self.load_block(block).await?);
+        }
+        let without = requests_without_samples(catalog, &identity.tenant, &rewrite);
+        let written = self.run_on_pool(move || write_partition(identity, rewrite, inputs)).await?;
+        let Some((entry, data)) = written else { return Ok(None) };
+
+        // The block replaces the only copy of samples whose lines are gone.
+        self.store.put(&entry.name, data.clone()).await?;
+        if self.store.get(&entry.name).await? != data {
+            return Err(CountError::Upload(entry.name));
+        }
+        Ok(Some(BlockEntry { without, ..entry }))
+    }
+
+    async fn begin_write(&self, tenant: &TenantId) -> Result<u64, CountError> {
+        match self.propose(tenant, CountCommand::BeginWrite).await? {
+            CatalogReply::Writing { epoch } => Ok(epoch),
+            other => Err(CountError::Refused(format!("{other:?}"))),
+        }
+    }
+
+    async fn propose(&self, tenant: &TenantId, command: CountCommand) -> Result<CatalogReply, CountError> {
+        let control = ControlGroupClient::new(self.directory.control_link());
+        let command = CatalogCommand::Count { tenant: tenant.clone(), command }.encode();
+        let reply = tokio::time::timeout(COMMIT_TIMEOUT, control.commit::<Catalog>(command)).await;
+        let reply = reply.map_err(|_| tonic::Status::deadline_exceeded("no answer in time"))??;
+        match CatalogReply::decode(&reply) {
+            CatalogReply::Gone { .. } | CatalogReply::Fenced { .. } => Err(CountError::Outdated),
+            CatalogReply::Refused { why } => Err(CountError::Refused(why)),
+            reply => Ok(reply),
+        }
+    }
+}
+
+/// Returns the open requests of which a new block has no samples. A compactor would otherwise have to search the block
+/// again after each step, and might never finish.
+fn requests_without_samples(catalog: &Catalog, tenant: &TenantId, rewrite: &PartitionRewrite) -> Vec<u64> {
+    let mut versions = Vec::new();
+    for request in catalog.deletes().tenant_requests(tenant) {
+        let is_free =
+            |own: &BlockEntry| own.without.contains(&request.version) || !own.has_rows(tenant, request.range());
+        if request.is_open()
+            && request.signal == Signal::Metrics
+            && rewrite.inputs.iter().all(|block| is_free(&block.entry))
+            && !rewrite.samples.iter().any(|sample| request.range().contains(sample.time_ms))
+        {
+            versions.push(request.version);
+        }
+    }
+    versions
+}

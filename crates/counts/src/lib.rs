@@ -1,0 +1,22 @@
+//! Counts each line once, and keeps the sums as metrics that outlive the lines. ARCHITECTURE.md has the design.
+//!
+//! - `scheduler` runs the counts of the tenants that the ring gives this querier, one step at a time.
+//! - `planner` chooses the next step of a count from the catalog.
+//! - `steps` computes what a step changes: it starts or ends a count, adds new lines, or subtracts deleted ones.
+//! - `blocks` applies that change to the blocks with the samples.
+//! - `keeper` uploads these blocks, and commits them together with the progress.
+//! - `status` says how far the counts are.
+//! - [`figures`] defines and reads the counts that every application has.
+
+mod blocks;
+mod error;
+pub mod figures;
+mod keeper;
+mod planner;
+mod scheduler;
+mod status;
+mod steps;
+
+pub use error::CountError;
+pub use keeper::{CountKeeper, CountOptions};
+pub use status::count_statuses;

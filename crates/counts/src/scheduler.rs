@@ -1,0 +1,249 @@
+//! Runs the steps of all counts whose tenant the ring gives this querier.
+//!
+//! It needs no lease. If two queriers take the same step, the catalog accepts one of them.
+
+use crate::blocks::SampleChange;
+use crate::error::CountError;
+use crate::figures::built_in_counts;
+use crate::keeper::CountKeeper;
+use crate::planner::{CountStep, StepPacing, plan_step};
+use crate::steps::definitions::{end_count, start_count};
+use crate::steps::lines::LineStep;
+use crate::steps::{StepContext, StepResult};
+use control::catalog::Catalog;
+use control::catalog::counts::{CountDefinitions, CountProgress};
+use control::state::FeatureVersion;
+use futures::future::BoxFuture;
+use futures::{StreamExt, stream::FuturesUnordered};
+use model::TenantId;
+use model::clock::unix_millis;
+use model::duration::saturating_millis;
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How often the catalog is fetched. Queries of this querier see the steps of others after the same time.
+const ROUND_INTERVAL: Duration = Duration::from_secs(2);
+/// A tenant takes one step at a time, so a slow rule delays no other tenant.
+const MAX_RUNNING_STEPS: usize = 4;
+const MAX_OPEN_DELAY: Duration = Duration::from_mins(30);
+/// Rewriting a sample takes about a microsecond, so a count spends a hundredth of its time on that.
+const REST_PER_SAMPLE: Duration = Duration::from_micros(100);
+const MAX_RETRY_PAUSE: Duration = Duration::from_mins(1);
+const MAX_HALVINGS: u32 = 8;
+/// A count tries steps of twice the size after this many good ones.
+const STEPS_PER_DOUBLING: u32 = 8;
+const FAILURES_BEFORE_REPORT: u32 = 2;
+const MAX_ERROR_CHARS: usize = 300;
+
+/// What the last steps of a count mean for its next one.
+#[derive(Clone, Copy, Default)]
+struct StepHistory {
+    ended: Option<Instant>,
+    /// After a failure, no step is taken for this time. Otherwise only a full one.
+    pause: Duration,
+    failures: u32,
+    /// In units of `STEPS_PER_DOUBLING`, how often the size of steps is halved.
+    penalty: u32,
+}
+
+/// A step, and how many samples it has written.
+type FinishedStep = (StepContext, Result<u64, CountError>);
+
+struct CountScheduler {
+    keeper: CountKeeper,
+    built_in: CountDefinitions,
+    histories: HashMap<TenantId, BTreeMap<String, StepHistory>>,
+    /// The tenants that this round has still to look at.
+    waiting: VecDeque<TenantId>,
+    busy: BTreeSet<TenantId>,
+    running: FuturesUnordered<BoxFuture<'static, FinishedStep>>,
+}
+
+impl CountKeeper {
+    /// Never ends.
+    pub fn run(self) -> BoxFuture<'static, ()> {
+        let built_in = if self.options.keeps_figures { built_in_counts() } else { CountDefinitions::new() };
+        let scheduler = CountScheduler {
+            keeper: self,
+            built_in,
+            histories: HashMap::new(),
+            waiting: VecDeque::new(),
+            busy: BTreeSet::new(),
+            running: FuturesUnordered::new(),
+        };
+        Box::pin(scheduler.run())
+    }
+
+    async fn take_step(self, context: StepContext, step: CountStep) -> FinishedStep {
+        let work = async { self.commit(&context, self.compute_step(&context, step).await?).await };
+        let outcome = querier::run_in_background(work).await;
+        match &outcome {
+            Ok(_) | Err(CountError::Outdated) => {}
+            Err(error) => self.report_failure(&context, error).await,
+        }
+        // If this fails, the next step is planned from an old catalog, and is refused.
+        let _ = self.catalog().await;
+        (context, outcome)
+    }
+
+    async fn compute_step(&self, context: &StepContext, step: CountStep) -> Result<StepResult, CountError> {
+        let progress = || current_progress(context).ok_or(CountError::Outdated);
+        let lines = || -> Result<LineStep<'_>, CountError> {
+            Ok(LineStep {
+                context,
+                querier: &self.querier,
+                admitted: context.admit(&self.limits)?,
+                progress: progress()?,
+            })
+        };
+        match step {
+            CountStep::Start(definition) => start_count(context, definition),
+            CountStep::End => Ok(end_count(context, progress()?)),
+            CountStep::SubtractLines(request) => lines()?.subtract_lines(&request).await,
+            CountStep::AddLines => lines()?.add_lines().await,
+            CountStep::JoinSlices(times) => {
+                Ok(StepResult::new(progress()?, SampleChange { joined: Some(times), ..SampleChange::default() }))
+            }
+        }
+    }
+
+    /// Shows a lasting error in the status of its count.
+    async fn report_failure(&self, context: &StepContext, error: &CountError) {
+        if context.failures < FAILURES_BEFORE_REPORT {
+            return;
+        }
+        tracing::warn!(tenant = %context.tenant, count = context.name, %error, "counting failed, retrying");
+        if let Some(progress) = context.progress().filter(|progress| progress.error.is_none()) {
+            let error = Some(error.to_string().chars().take(MAX_ERROR_CHARS).collect());
+            let result = StepResult::new(CountProgress { error, ..progress.clone() }, SampleChange::default());
+            // The next failure tries again.
+            let _ = self.commit(context, result).await;
+        }
+    }
+}
+
+/// Returns the progress without its error and without finished requests.
+fn current_progress(context: &StepContext) -> Option<CountProgress> {
+    let mut progress = CountProgress { error: None, ..context.progress()?.clone() };
+    let requests = context.catalog.deletes().tenant_requests(&context.tenant);
+    progress.subtracted.retain(|(version, _)| requests.iter().any(|own| own.version == *version && own.is_open()));
+    Some(progress)
+}
+
+impl CountScheduler {
+    async fn run(mut self) {
+        while self.keeper.directory.feature_version().await < FeatureVersion::EXACT_COUNTS {
+            tokio::time::sleep(ROUND_INTERVAL).await;
+        }
+
+        let mut round = Box::pin(wait_for_round(self.keeper.clone()));
+        loop {
+            tokio::select! {
+                catalog = &mut round => {
+                    round.set(wait_for_round(self.keeper.clone()));
+                    self.begin_round(&catalog);
+                }
+                Some(finished) = self.running.next() => self.finish_step(finished),
+            }
+            node::run_blocking(|| self.start_steps());
+        }
+    }
+
+    fn begin_round(&mut self, catalog: &Catalog) {
+        let mut tenants = BTreeSet::from_iter(catalog.all_counts().map(|(tenant, _)| tenant));
+        if !self.built_in.is_empty() {
+            tenants.extend(catalog.tenants());
+        }
+        tenants.retain(|tenant| self.keeper.querier.is_assigned(tenant));
+        self.histories.retain(|tenant, _| tenants.contains(tenant));
+
+        for known in self.waiting.iter().chain(&self.busy) {
+            tenants.remove(known);
+        }
+        self.waiting.extend(tenants.into_iter().cloned());
+    }
+
+    fn start_steps(&mut self) {
+        while self.running.len() < MAX_RUNNING_STEPS
+            && let Some(tenant) = self.waiting.pop_front()
+        {
+            if let Some((context, step)) = self.plan_tenant(&tenant) {
+                self.busy.insert(tenant);
+                self.running.push(Box::pin(self.keeper.clone().take_step(context, step)));
+            }
+        }
+    }
+
+    /// The count that has waited longest comes first.
+    fn plan_tenant(&mut self, tenant: &TenantId) -> Option<(StepContext, CountStep)> {
+        let CountKeeper { querier, limits, options, .. } = &self.keeper;
+        let catalog = querier.last_catalog();
+        if catalog.is_counting_paused(tenant) || !querier.is_assigned(tenant) {
+            return None;
+        }
+        let counts = catalog.tenant_counts(tenant).cloned().unwrap_or_default();
+        let names = BTreeSet::from_iter(self.built_in.keys().chain(counts.rules.keys()).chain(counts.progress.keys()));
+        let histories = self.histories.entry(tenant.clone()).or_default();
+        histories.retain(|name, _| names.contains(name));
+        let history_of = |name: &String| histories.get(name).copied().unwrap_or_default();
+
+        let max_delay = MAX_OPEN_DELAY.min(options.segment_age / 2);
+        for (_, name) in BTreeSet::from_iter(names.into_iter().map(|name| (history_of(name).ended, name))) {
+            let StepHistory { ended, pause, failures, penalty } = history_of(name);
+            let elapsed = ended.map_or(Duration::MAX, |ended| ended.elapsed());
+            if failures > 0 && elapsed < pause {
+                continue;
+            }
+
+            let context = StepContext {
+                tenant: tenant.clone(),
+                name: name.clone(),
+                catalog: catalog.clone(),
+                limits: limits.tenant_limits(tenant),
+                now_ms: unix_millis(),
+                failures,
+                halvings: penalty.div_ceil(STEPS_PER_DOUBLING),
+            };
+            let pacing =
+                StepPacing { max_delay_ms: saturating_millis(max_delay), is_resting: elapsed < pause.min(max_delay) };
+            if let Some(step) = plan_step(&context, self.built_in.get(name).or(counts.rules.get(name)), pacing) {
+                return Some((context, step));
+            }
+        }
+        None
+    }
+
+    fn finish_step(&mut self, (context, outcome): FinishedStep) {
+        let StepContext { tenant, name, .. } = context;
+        let history = self.histories.entry(tenant.clone()).or_default().entry(name).or_default();
+        history.ended = Some(Instant::now());
+        self.busy.remove(&tenant);
+
+        match outcome {
+            Ok(samples) => {
+                history.failures = 0;
+                history.penalty = history.penalty.saturating_sub(1);
+                history.pause = REST_PER_SAMPLE.mul_f64(samples as f64);
+                self.waiting.push_back(tenant);
+            }
+            // A smaller step is less likely to be overtaken by a merge, and needs less memory and time.
+            Err(error) => {
+                history.failures += u32::from(!matches!(error, CountError::Outdated));
+                history.penalty = (history.penalty + STEPS_PER_DOUBLING).min(MAX_HALVINGS * STEPS_PER_DOUBLING);
+                history.pause = MAX_RETRY_PAUSE.min(Duration::from_secs(2u64.saturating_pow(history.failures) - 1));
+            }
+        }
+    }
+}
+
+/// Returns the newest catalog after a pause.
+async fn wait_for_round(keeper: CountKeeper) -> Arc<Catalog> {
+    loop {
+        tokio::time::sleep(ROUND_INTERVAL).await;
+        if let Ok(catalog) = keeper.catalog().await {
+            return catalog;
+        }
+    }
+}

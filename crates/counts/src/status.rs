@@ -1,0 +1,77 @@
+//! How far counts are, as the catalog shows it.
+
+use crate::blocks::layout::list_slices;
+use crate::keeper::CountKeeper;
+use crate::steps::NANOS_PER_MILLI;
+use control::catalog::Catalog;
+use control::catalog::counts::{CountProgress, CountStatus, IncompleteCause};
+use integrity::loss_marker::is_loss_marker;
+use model::clock::unix_millis;
+use model::{Signal, TenantId, TimeRange};
+use std::collections::BTreeMap;
+use telemetry::Exposition;
+
+/// Returns the status of a tenant's rules and built-in counts, by name.
+pub fn count_statuses(catalog: &Catalog, tenant: &TenantId, now_ms: i64) -> BTreeMap<String, CountStatus> {
+    let Some(counts) = catalog.tenant_counts(tenant) else { return BTreeMap::new() };
+    let mut all = counts.progress.clone();
+    for (name, wanted) in &counts.rules {
+        let before = all.get(name);
+        if before.is_none_or(|progress| progress.definition != *wanted) {
+            let error = before.and_then(|progress| progress.error.clone());
+            all.insert(name.clone(), CountProgress { error, ..CountProgress::new(wanted.clone(), now_ms) });
+        }
+    }
+    all.into_iter().map(|(name, own)| (name.clone(), describe_count(catalog, tenant, &name, own, now_ms))).collect()
+}
+
+fn describe_count(
+    catalog: &Catalog,
+    tenant: &TenantId,
+    name: &str,
+    mut own: CountProgress,
+    now_ms: i64,
+) -> CountStatus {
+    let mut status = CountStatus::default();
+    if own.definition.counts_lines() {
+        for source in catalog.count_sources(tenant, Signal::Logs).filter(|source| !own.has_counted(source)) {
+            let first_ms = source.times.min.div_euclid(NANOS_PER_MILLI);
+            let due_ms = own.definition.sample_time(source.times.min).max(source.created_ms).max(own.started_ms);
+            status.lag_ms = status.lag_ms.max(now_ms.saturating_sub(due_ms));
+            status.uncounted_lines += source.rows;
+            status.oldest_uncounted_ms = Some(status.oldest_uncounted_ms.unwrap_or(i64::MAX).min(first_ms));
+        }
+        if let Some(gap) = catalog.find_gap(tenant, Signal::Logs, TimeRange::ALL) {
+            let lines = TimeRange::new(gap.min.max(1), gap.max.min(now_ms.saturating_mul(NANOS_PER_MILLI)));
+            own.mark_lines_incomplete(lines, IncompleteCause::Unreadable);
+        }
+    }
+
+    for block in catalog.tenant_blocks(tenant, Signal::Metrics) {
+        if block.counts.as_ref().is_some_and(|cell| cell.count == name) && is_loss_marker(&block.name) {
+            own.mark_incomplete(TimeRange::new(block.min, block.max), IncompleteCause::Unreadable);
+        }
+    }
+    status.series = list_slices(catalog, tenant, name).last().map_or(0, |newest| newest.series());
+    CountStatus { incomplete: own.incomplete, error: own.error, ..status }
+}
+
+impl CountKeeper {
+    /// Writes the metrics of the tenants that this querier counts.
+    pub fn write_metrics(&self, out: &mut Exposition) {
+        let catalog = self.querier.last_catalog();
+        let now_ms = unix_millis();
+        let mut lag_ms = 0;
+        let mut failing = 0;
+        for (tenant, _) in catalog.all_counts().filter(|(tenant, _)| self.querier.is_assigned(tenant)) {
+            for status in count_statuses(&catalog, tenant, now_ms).into_values() {
+                lag_ms = status.lag_ms.max(lag_ms);
+                failing += u32::from(status.error.is_some());
+            }
+        }
+
+        let help = "How long flushed lines of a finished interval have waited for an exact count, at most.";
+        out.gauge("ouro_counts_lag_seconds", help, &[], lag_ms as f64 / 1000.0);
+        out.gauge("ouro_counts_failing", "Exact counts whose last steps have failed.", &[], failing.into());
+    }
+}

@@ -1,0 +1,78 @@
+//! The steps of a count. Each reads one version of the catalog, and returns a change without storing it.
+
+pub mod definitions;
+pub mod lines;
+
+use crate::blocks::SampleChange;
+use crate::error::CountError;
+use control::catalog::Catalog;
+use control::catalog::counts::{CountDefinition, CountOutput, CountProgress, CountSource};
+use delete_filter::{HiddenRows, expired_requests};
+use logql::AdditiveQuery;
+use model::{Signal, TenantId};
+use std::sync::Arc;
+use tenancy::{ReadAccess, RequestCaller, TenantAccess, TenantLimits};
+
+pub const NANOS_PER_MILLI: i64 = 1_000_000;
+
+/// What a step is planned and computed from.
+pub struct StepContext {
+    pub tenant: TenantId,
+    /// Of the count.
+    pub name: String,
+    pub catalog: Arc<Catalog>,
+    pub limits: Arc<TenantLimits>,
+    pub now_ms: i64,
+    /// How often the step has failed in a row.
+    pub failures: u32,
+    /// How often the size of a step is halved, because larger ones have failed.
+    pub halvings: u32,
+}
+
+pub struct StepResult {
+    pub progress: CountProgress,
+    /// The objects that the cursor passes.
+    pub sources: Vec<String>,
+    pub change: SampleChange,
+    /// Whether it ends the count.
+    pub is_last: bool,
+}
+
+impl StepResult {
+    pub fn new(progress: CountProgress, change: SampleChange) -> StepResult {
+        StepResult { progress, sources: Vec::new(), change, is_last: false }
+    }
+}
+
+impl StepContext {
+    pub fn progress(&self) -> Option<&CountProgress> {
+        self.catalog.count_progress(&self.tenant, &self.name)
+    }
+
+    /// The tenant's objects with lines.
+    pub fn sources(&self) -> impl Iterator<Item = CountSource<'_>> {
+        self.catalog.count_sources(&self.tenant, Signal::Logs)
+    }
+
+    pub fn admit(&self, limits: &tenancy::LimitTable) -> Result<TenantAccess<ReadAccess>, CountError> {
+        let admitted = tenancy::admit_reads(limits, &RequestCaller::trusted_for(self.tenant.as_str()))?.pop();
+        Ok(admitted.ok_or(CountError::Outdated)?.for_own_reads())
+    }
+
+    /// Returns the time of the first line from which on a count's lines have all been kept until `now_ms`.
+    pub fn first_unexpired_line(&self, definition: &CountDefinition, now_ms: i64) -> Result<i64, CountError> {
+        let retention = &self.limits.retention;
+        let shorter = HiddenRows::from_requests(&expired_requests(retention, Signal::Logs, now_ms))?;
+        let mut first = retention.oldest_time(Signal::Logs, now_ms);
+        for output in &definition.outputs {
+            for (_, expired) in shorter.overlapping_selections(parse_query(definition, output)?.matchers()) {
+                first = first.max(expired.max + 1);
+            }
+        }
+        Ok(first)
+    }
+}
+
+fn parse_query(definition: &CountDefinition, output: &CountOutput) -> Result<AdditiveQuery, CountError> {
+    Ok(logql::check_additive(&logql::parse(&output.expr)?, definition.interval_ms.saturating_mul(NANOS_PER_MILLI))?)
+}

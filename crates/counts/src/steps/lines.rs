@@ -1,0 +1,227 @@
+//! Adds the lines of new objects to a count, and subtracts those of a delete request.
+
+use super::{NANOS_PER_MILLI, StepContext, StepResult, parse_query};
+use crate::blocks::{CountSample, SampleChange, SampleEffect};
+use crate::error::CountError;
+use control::catalog::counts::{
+    CountOutput, CountProgress, CountSource, IncompleteCause, MAX_COMPACTOR_WAIT, changes_counts,
+};
+use control::deletes::DeleteRequest;
+use delete_filter::{HiddenRows, expired_requests};
+use logql::{AdditiveQuery, LogqlExpr};
+use model::duration::saturating_millis;
+use model::labels::METRIC_NAME;
+use model::{CompactSort, Labels, Signal, TimeRange};
+use querier::{LineSumRequest, LineSums, Querier};
+use std::collections::HashMap;
+use std::sync::Arc;
+use tenancy::{ReadAccess, TenantAccess};
+
+/// About ten minutes of the largest package index, and some seconds of work.
+pub const MAX_STEP_ROWS: u64 = 1 << 25;
+const MAX_STEP_OBJECTS: usize = 256;
+const MAX_EVALUATED_INTERVALS: i64 = 32;
+/// A line can wait this long for its flush. If it had expired even before, it was never visible, and its earlier copy
+/// may be counted and gone.
+const MAX_FLUSH_DELAY_MS: i64 = 3_600_000;
+/// A store can lack an object for a moment, so lost rows are accepted only after some attempts.
+const ATTEMPTS_BEFORE_LOSS: u32 = 5;
+
+pub struct LineStep<'a> {
+    pub context: &'a StepContext,
+    pub querier: &'a Querier,
+    pub admitted: TenantAccess<ReadAccess>,
+    pub progress: CountProgress,
+}
+
+/// Which lines are added up.
+#[derive(Clone)]
+struct LineChoice {
+    objects: Vec<String>,
+    counted: Vec<String>,
+    range: TimeRange,
+    hidden: Vec<DeleteRequest>,
+}
+
+impl LineStep<'_> {
+    /// Counts the objects that arrived next.
+    pub async fn add_lines(mut self) -> Result<StepResult, CountError> {
+        let context = self.context;
+        let (counted, new): (Vec<_>, Vec<_>) = context.sources().partition(|own| self.progress.has_counted(own));
+        let (batch, _) = self.split_off_batch(new, |source| source.arrival);
+        let flushes = batch.iter().map(|source| source.created_ms);
+        let first_flush_ms = flushes.min().unwrap_or(0).min(context.now_ms);
+
+        let visible = self.lines_visible_at(self.progress.started_ms.max(first_flush_ms - MAX_FLUSH_DELAY_MS));
+        let times = batch.iter().fold(TimeRange::EMPTY, |all, own| all.union(own.times)).intersect(visible.range);
+        let choice =
+            LineChoice { objects: names_within(&batch, times), counted: names_within(&counted, times), ..visible };
+
+        let mut change = SampleChange::default();
+        let definition = self.progress.definition.clone();
+        for output in &definition.outputs {
+            let sums = self.sum_lines(parse_query(&definition, output)?, choice.clone()).await?;
+            node::run_blocking(|| change.samples.extend(list_samples(output, sums)));
+        }
+
+        for source in &batch {
+            self.report_expired(source)?;
+            self.progress.cursor = source.arrival + 1;
+        }
+        Ok(StepResult { sources: names_within(&batch, TimeRange::ALL), ..StepResult::new(self.progress, change) })
+    }
+
+    /// Subtracts the oldest lines of a request: the difference that hiding them makes to the counted objects.
+    pub async fn subtract_lines(mut self, request: &DeleteRequest) -> Result<StepResult, CountError> {
+        let context = self.context;
+        let visible = self.lines_visible_at(context.now_ms);
+        let start = self.progress.subtracted_until(request.version).unwrap_or(request.start);
+        let rest = TimeRange::new(start, request.end).intersect(visible.range);
+        let counted = context.sources().filter(|own| self.progress.has_counted(own) && own.times.overlaps(rest));
+        let counted = Vec::from_iter(counted);
+
+        // The step ends with an object, so it also gets on if all of them begin before it.
+        let (batch, has_more) = self.split_off_batch(counted.clone(), |source| source.times.max);
+        let end = if has_more { batch.last().map_or(rest.max, |last| last.times.max) } else { rest.max };
+        let range = TimeRange::new(rest.min, end.min(rest.max));
+        let before = LineChoice { objects: names_within(&counted, range), range, ..visible };
+        let mut after = before.clone();
+        after.hidden.push(request.clone());
+
+        let mut change = SampleChange::default();
+        let definition = self.progress.definition.clone();
+        for output in &definition.outputs {
+            let mut query = parse_query(&definition, output)?;
+            if let Ok(LogqlExpr::Log(deleted)) = logql::parse(&request.query) {
+                query = query.narrowed_to(&deleted);
+            }
+            let effect = SampleEffect::Subtract { can_be_negative: query.can_be_negative() };
+            let before = self.sum_lines(query.clone(), before.clone()).await?;
+            if !before.series.is_empty() {
+                let after = self.sum_lines(query, after.clone()).await?;
+                change.samples.extend(node::run_blocking(|| list_differences(output, before, after, effect)));
+            }
+        }
+
+        self.progress.set_subtracted(request.version, if range.max < rest.max { range.max + 1 } else { i64::MAX });
+        Ok(StepResult::new(self.progress, change))
+    }
+
+    /// Returns the first objects by some key, and whether there are more. Objects with the same key stay together.
+    fn split_off_batch<'c>(
+        &self,
+        mut all: Vec<CountSource<'c>>,
+        key: fn(&CountSource<'_>) -> i64,
+    ) -> (Vec<CountSource<'c>>, bool) {
+        all.compact_sort_by_key(key);
+        let halvings = self.context.halvings;
+        let mut batch = Vec::new();
+        let mut rows = 0;
+        for same in all.chunk_by(|a, b| key(a) == key(b)) {
+            if !batch.is_empty() && (rows >= MAX_STEP_ROWS >> halvings || batch.len() >= MAX_STEP_OBJECTS >> halvings) {
+                return (batch, true);
+            }
+            rows += same.iter().map(|source| source.rows).sum::<u64>();
+            batch.extend_from_slice(same);
+        }
+        (batch, false)
+    }
+
+    /// Returns a choice without objects, of the lines that had not expired at a time and are not subtracted.
+    fn lines_visible_at(&self, time_ms: i64) -> LineChoice {
+        let StepContext { tenant, catalog, limits, .. } = self.context;
+        let mut hidden = expired_requests(&limits.retention, Signal::Logs, time_ms);
+        for request in catalog.deletes().tenant_requests(tenant) {
+            if changes_counts(request) && self.progress.has_subtracted(request.version) {
+                hidden.push(DeleteRequest::clone(request));
+            }
+        }
+        let kept = TimeRange::new(limits.retention.oldest_time(Signal::Logs, time_ms), i64::MAX);
+        LineChoice {
+            objects: Vec::new(),
+            counted: Vec::new(),
+            range: kept.intersect(self.progress.line_times()),
+            hidden,
+        }
+    }
+
+    /// Compactors keep the lines of an object, and their earlier copies, only from its flush on and for a limited time.
+    fn report_expired(&mut self, source: &CountSource<'_>) -> Result<(), CountError> {
+        let overdue_ms = self.context.now_ms - saturating_millis(MAX_COMPACTOR_WAIT);
+        let kept_since_ms = source.created_ms.max(self.progress.started_ms).max(overdue_ms);
+        let unexpired = self.context.first_unexpired_line(&self.progress.definition, kept_since_ms)?;
+        let expired = TimeRange::new(i64::MIN, unexpired.saturating_sub(1));
+        self.progress.mark_lines_incomplete(source.times.intersect(expired), IncompleteCause::Expired);
+        Ok(())
+    }
+
+    async fn sum_lines(&mut self, query: AdditiveQuery, choice: LineChoice) -> Result<LineSums, CountError> {
+        let LineChoice { objects, counted, range, hidden } = choice;
+        if objects.is_empty() {
+            return Ok(LineSums::default());
+        }
+        let request = LineSumRequest {
+            query,
+            interval_ns: self.progress.definition.interval_ms * NANOS_PER_MILLI,
+            max_intervals: (MAX_EVALUATED_INTERVALS >> self.context.halvings).max(1),
+            catalog: self.context.catalog.clone(),
+            objects,
+            counted,
+            range,
+            hidden: Arc::new(HiddenRows::from_requests(&hidden)?),
+        };
+        let sums = self.querier.sum_lines(&self.admitted, request).await?;
+        if !sums.unreadable.is_empty() && self.context.failures < ATTEMPTS_BEFORE_LOSS {
+            return Err(CountError::UnreadableLines);
+        }
+
+        for times in &sums.unreadable {
+            self.progress.mark_lines_incomplete(*times, IncompleteCause::Unreadable);
+        }
+        for end in &sums.failed_intervals {
+            self.progress.mark_lines_incomplete(TimeRange::new(*end, *end), IncompleteCause::PipelineError);
+        }
+        Ok(sums)
+    }
+}
+
+fn names_within(sources: &[CountSource<'_>], times: TimeRange) -> Vec<String> {
+    let within = sources.iter().filter(|source| !source.times.intersect(times).is_empty());
+    within.map(|source| source.name.to_owned()).collect()
+}
+
+fn list_samples(output: &CountOutput, sums: LineSums) -> impl Iterator<Item = CountSample> {
+    sums.series.into_iter().flat_map(|series| {
+        let named = series.labels().with(METRIC_NAME, &output.record);
+        let labels = output.labels.iter().fold(named, |labels, (name, value)| labels.with(name, value));
+        let effect = SampleEffect::Add;
+        series.points.into_iter().map(move |(time_ms, value)| CountSample {
+            labels: labels.clone(),
+            time_ms,
+            value,
+            effect,
+        })
+    })
+}
+
+fn list_differences(output: &CountOutput, before: LineSums, after: LineSums, effect: SampleEffect) -> Vec<CountSample> {
+    let after = add_up(list_samples(output, after));
+    let mut differences = Vec::new();
+    for (key, sum) in add_up(list_samples(output, before)) {
+        let rest = after.get(&key).copied();
+        if rest != Some(sum) {
+            let (labels, time_ms) = key;
+            differences.push(CountSample { labels, time_ms, value: sum - rest.unwrap_or(0.0), effect });
+        }
+    }
+    differences
+}
+
+/// The labels of a rule can make several series equal.
+fn add_up(samples: impl Iterator<Item = CountSample>) -> HashMap<(Labels, i64), f64> {
+    let mut sums = HashMap::new();
+    for sample in samples {
+        *sums.entry((sample.labels, sample.time_ms)).or_default() += sample.value;
+    }
+    sums
+}

@@ -1,0 +1,166 @@
+//! Adds up the lines of chosen objects by interval, for exact counts. It reads no head and applies no retention.
+
+mod occupied_times;
+
+use crate::error::QueryError;
+use crate::execution::QueryOptions;
+use crate::execution::query_context::QueryContext;
+use crate::log_execution::read_observers::ReadObservers;
+use crate::log_execution::scan::run_scan;
+use crate::log_plan::opening::open_after;
+use crate::log_plan::scan_plan::UnitScope;
+use crate::log_plan::tenant_scan::TenantScan;
+use crate::log_reader::added_labels;
+use crate::log_rows::pending_object::PendingObject;
+use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
+use crate::querier::Querier;
+use crate::rows::signal_reader::SignalReader;
+use crate::rows::tenant_rows::{TenantRows, stored_times};
+use control::catalog::Catalog;
+use delete_filter::HiddenRows;
+use eval::source::{LogRead, LogSource, PageScans, PlannedScan, ScanOptions, SearchOptions, SourceError};
+use eval::value::{QueryValue, SeriesPoints};
+use logql::{AdditiveQuery, LogqlError, LogqlOptions};
+use logs::LineSelection;
+use model::{Reason, TimeRange};
+use occupied_times::OccupiedTimes;
+use std::sync::Arc;
+use tenancy::{ReadAccess, TenantAccess};
+
+#[derive(Clone)]
+pub struct LineSumRequest {
+    pub query: AdditiveQuery,
+    pub interval_ns: i64,
+    /// How many intervals are evaluated together. Each takes memory for all series.
+    pub max_intervals: i64,
+    pub catalog: Arc<Catalog>,
+    pub objects: Vec<String>,
+    /// A line that one of these objects has too is left out.
+    pub counted: Vec<String>,
+    pub range: TimeRange,
+    pub hidden: Arc<HiddenRows>,
+}
+
+#[derive(Default)]
+pub struct LineSums {
+    /// Each point is at the end of an interval. Labels can repeat, with other times.
+    pub series: Vec<SeriesPoints>,
+    /// The ends of the intervals without the lines on which a stage fails, in nanoseconds.
+    pub failed_intervals: Vec<i64>,
+    /// The times of objects that have lost rows.
+    pub unreadable: Vec<TimeRange>,
+}
+
+impl Querier {
+    pub async fn sum_lines(
+        &self,
+        admitted: &TenantAccess<ReadAccess>,
+        request: LineSumRequest,
+    ) -> Result<LineSums, QueryError> {
+        let work = Arc::new(move |context: &QueryContext| sum_lines(context, &request));
+        let (mut sums, warnings) =
+            self.executor().run_query(vec![admitted.clone()], QueryOptions::default(), work).await?;
+        if warnings.is_empty() {
+            // Any damage was corrected.
+            sums.unreadable.clear();
+        }
+        Ok(sums)
+    }
+}
+
+fn sum_lines(context: &QueryContext, request: &LineSumRequest) -> Result<LineSums, QueryError> {
+    let Some(rows) = context.logs.tenants().next().map(SignalReader::rows) else { return Ok(LineSums::default()) };
+    let options = LogqlOptions { max_series: usize::MAX, ..context.logql_options() };
+    let mut lines = ChosenLines { rows, request, options, counted: Vec::new() };
+
+    let occupied = OccupiedTimes::find(lines.open(request.objects.iter())?, request.range, &rows.budget)?;
+    let neighbours = request.counted.iter().filter(|name| occupied.overlaps(lines.times_of(name)));
+    for groups in lines.open(neighbours)? {
+        lines.counted.extend(occupied.keep_overlapping(groups));
+    }
+
+    let mut sums = LineSums::default();
+    for ends in occupied.interval_ends(request.interval_ns, request.max_intervals) {
+        lines.add_intervals(ends, &mut sums)?;
+    }
+    let damaged = request.objects.iter().chain(&request.counted).filter(|name| rows.partial.failed_reads(name) > 0);
+    sums.unreadable = damaged.map(|name| lines.times_of(name).intersect(request.range)).collect();
+    Ok(sums)
+}
+
+/// The lines of a request, for the engine.
+struct ChosenLines<'a> {
+    rows: &'a TenantRows,
+    request: &'a LineSumRequest,
+    options: LogqlOptions,
+    /// The counted row groups that may have some of these lines.
+    counted: Vec<RowGroupRange>,
+}
+
+impl ChosenLines<'_> {
+    fn times_of(&self, name: &str) -> TimeRange {
+        stored_times(&self.request.catalog, name, &self.rows.tenant)
+    }
+
+    fn readable_names<'n>(&self, names: impl Iterator<Item = &'n String>) -> Vec<String> {
+        names.filter_map(|name| self.rows.partial.readable_name(name.clone())).collect()
+    }
+
+    fn open<'n>(&self, names: impl Iterator<Item = &'n String>) -> Result<Vec<RowGroupRange>, QueryError> {
+        let matchers = self.request.query.matchers().to_vec();
+        let selection = LineSelection { matchers, range: self.request.range, ..LineSelection::all() };
+        select_row_groups(self.rows.opener(), &self.readable_names(names), &selection)
+    }
+
+    /// One malformed line fails a query. It must not stop a count.
+    fn add_intervals(&self, ends: TimeRange, sums: &mut LineSums) -> Result<(), LogqlError> {
+        let LineSumRequest { query, interval_ns, .. } = self.request;
+        match self.evaluate(query, ends) {
+            Err(LogqlError::Pipeline { .. }) if ends.min == ends.max => {
+                sums.series.extend(self.evaluate(&query.clone().without_failed_lines(), ends)?);
+                sums.failed_intervals.push(ends.min);
+            }
+            Err(LogqlError::Pipeline { .. }) => {
+                let middle = ends.min + (ends.max - ends.min) / interval_ns / 2 * interval_ns;
+                self.add_intervals(TimeRange::new(ends.min, middle), sums)?;
+                self.add_intervals(TimeRange::new(middle + interval_ns, ends.max), sums)?;
+            }
+            series => sums.series.extend(series?),
+        }
+        Ok(())
+    }
+
+    fn evaluate(&self, query: &AdditiveQuery, ends: TimeRange) -> Result<Vec<SeriesPoints>, LogqlError> {
+        let step_ns = self.request.interval_ns;
+        match logql::evaluate_range(self, &query.to_expr(), ends.min, ends.max, step_ns, &self.options)? {
+            QueryValue::Matrix(series) => Ok(series),
+            _ => Err(LogqlError::WrongQueryType("expected series")),
+        }
+    }
+}
+
+impl LogSource for ChosenLines<'_> {
+    fn search_lines(&self, _: &LogRead, _: &SearchOptions) -> Result<PageScans<'_>, SourceError> {
+        Err(QueryError::new(Reason::Internal, "a count cannot search for lines").into())
+    }
+
+    fn scan_rows(&self, read: &LogRead, scan: &ScanOptions) -> Result<PlannedScan<'_>, SourceError> {
+        let ChosenLines { rows, request, .. } = *self;
+        let mut tenant = TenantScan::new(rows.clone(), added_labels(rows, read), &read.selection).with_options(scan);
+        tenant.catalog = request.catalog.clone();
+        tenant.selection.range = tenant.selection.range.intersect(request.range);
+        let scope = UnitScope::new(tenant, request.hidden.clone());
+
+        let names =
+            self.readable_names(request.objects.iter().filter(|name| self.times_of(name).overlaps(scope.range)));
+        let candidates = scope.tenant.find_candidates(names.iter())?;
+        let mut objects = Vec::new();
+        for (ordinal, name) in (0..).zip(&names) {
+            objects.push(PendingObject::new(name.clone(), self.times_of(name), ordinal));
+        }
+        objects.retain_mut(|object| object.keep_candidates(&candidates));
+
+        let plan = open_after(&scope, self.counted.clone(), &objects)?;
+        Ok(run_scan(plan, None, &read.selection.hints.stats, &ReadObservers::default())?)
+    }
+}

@@ -1,0 +1,91 @@
+//! The times at which some row groups have lines. One late line widens the range of its object by days, and must not
+//! cause work for all that time.
+
+use crate::error::QueryError;
+use crate::log_rows::row_group_ranges::RowGroupRange;
+use crate::log_rows::stored_runs::{RunReader, StoredRun};
+use crate::read_control::read_budget::ReadBudget;
+use model::{CompactSort, TimeRange};
+
+/// A run up to this length is taken as a whole. A longer one is split at gaps of this length.
+const MAX_GAP_NS: i64 = 15 * 60 * 1_000_000_000;
+
+/// Sorted ranges that do not overlap.
+pub struct OccupiedTimes(Vec<TimeRange>);
+
+impl OccupiedTimes {
+    /// Blocks.
+    pub fn find(all: Vec<RowGroupRange>, range: TimeRange, budget: &ReadBudget) -> Result<OccupiedTimes, QueryError> {
+        let mut reader = RunReader::new(all.clone());
+        let mut occupied = OccupiedTimes(Vec::new());
+        for (range_index, groups) in all.iter().enumerate() {
+            for run in groups.reader.runs(&groups.selected_streams, range, groups.groups()) {
+                let times = run.times.intersect(range);
+                if times.max.saturating_sub(times.min) <= MAX_GAP_NS {
+                    occupied.0.push(times);
+                    continue;
+                }
+                let each = reader.read_times(&StoredRun { range_index, run }, times)?;
+                for close in each.chunk_by(|before, next| next.saturating_sub(*before) <= MAX_GAP_NS) {
+                    occupied.0.push(TimeRange::new(close[0], close[close.len() - 1]));
+                }
+            }
+            occupied.join_overlapping();
+            budget.check()?;
+        }
+        Ok(occupied)
+    }
+
+    fn join_overlapping(&mut self) {
+        self.0.compact_sort_by_key(|times| times.min);
+        self.0.dedup_by(|next, before| {
+            let overlaps = before.overlaps(*next);
+            if overlaps {
+                *before = before.union(*next);
+            }
+            overlaps
+        });
+    }
+
+    pub fn overlaps(&self, times: TimeRange) -> bool {
+        let first = self.0.partition_point(|own| own.max < times.min);
+        self.0.get(first).is_some_and(|own| own.overlaps(times))
+    }
+
+    /// Returns the row groups that may have a selected line at one of these times.
+    pub fn keep_overlapping(&self, groups: RowGroupRange) -> Vec<RowGroupRange> {
+        let runs = groups.reader.runs(&groups.selected_streams, TimeRange::ALL, groups.groups());
+        let mut kept = Vec::from_iter(runs.filter(|run| self.overlaps(run.times)).map(|run| run.group as u32));
+        kept.dedup();
+        groups.keep_groups(Some(&kept))
+    }
+
+    /// Covers these times with lists of up to `max_count` intervals. Returns the first and the last end of each list.
+    pub fn interval_ends(&self, interval: i64, max_count: i64) -> Vec<TimeRange> {
+        let number_of = |time: i64| time.saturating_sub(1).div_euclid(interval) + 1;
+        let mut lists: Vec<TimeRange> = Vec::new();
+        for number in self.0.iter().flat_map(|times| number_of(times.min)..=number_of(times.max)) {
+            match lists.last_mut() {
+                Some(last) if number - last.min < max_count => last.max = number,
+                _ => lists.push(TimeRange::new(number, number)),
+            }
+        }
+        let to_times =
+            |list: &TimeRange| Some(TimeRange::new(list.min.checked_mul(interval)?, list.max.checked_mul(interval)?));
+        lists.iter().filter_map(to_times).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_occupied_interval_is_in_one_list() {
+        let occupied =
+            OccupiedTimes([(10, 11), (15, 45), (901, 901)].map(|(min, max)| TimeRange::new(min, max)).into());
+        let ends = Vec::from_iter(occupied.interval_ends(10, 2).iter().map(|list| (list.min, list.max)));
+        assert_eq!(ends, [(10, 20), (30, 40), (50, 50), (910, 910)]);
+        assert!(occupied.overlaps(TimeRange::new(45, 50)) && !occupied.overlaps(TimeRange::new(46, 900)));
+    }
+}
