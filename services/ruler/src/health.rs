@@ -3,7 +3,9 @@
 //! `tenant_judge` stores the verdicts as series, and `outages` turns them into alerts for subscribers. The ring alone
 //! assigns tenants to rulers, so a server without rules needs no leases. If two rulers overlap briefly, both write
 //! samples with the same time, and both continue the alerts that the tenant's dispatcher has.
+//! `burn_alerts` adds the alerts of objectives.
 
+mod burn_alerts;
 mod outage_alerts;
 mod outages;
 mod tenant_judge;

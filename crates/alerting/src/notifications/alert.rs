@@ -19,6 +19,12 @@ pub type LabelMap = BTreeMap<String, String>;
 pub const OUTAGE_ALERT_NAME: &str = "ApplicationBroken";
 /// Equal for the alerts of one outage.
 pub const OUTAGE_LABEL: &str = "outage";
+/// The name of the alerts that Ouro raises for error budgets that burn fast.
+pub const BURN_ALERT_NAME: &str = "ApplicationBudgetBurning";
+
+pub fn is_of_burn(labels: &LabelMap) -> bool {
+    labels.get("alertname").is_some_and(|name| name == BURN_ALERT_NAME)
+}
 
 /// Takes the labels of an alert or of its group.
 pub fn is_of_outage(labels: &LabelMap) -> bool {

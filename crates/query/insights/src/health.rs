@@ -19,6 +19,7 @@ mod minute_counts;
 mod missing_step;
 mod owners;
 mod processes;
+mod recent_requests;
 mod repeated_start;
 mod request_groups;
 mod restarts;
@@ -32,6 +33,7 @@ pub use hosts::HostSignal;
 pub use measured::{
     DurationSample, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RequestFigures,
 };
+pub use recent_requests::{RecentRequests, RequestWindow};
 
 use crate::application::{ApplicationKey, application_of, is_of_events};
 use crate::steps::{DAY_SECONDS, to_seconds};
@@ -127,6 +129,7 @@ pub struct HealthVerdict {
     pub evidence: BTreeSet<HealthEvidence>,
     /// The Unix second of its last line or sample.
     pub last_seen: i64,
+    pub recent_requests: RecentRequests,
 }
 
 /// The history of one tenant. Whatever is later than `now` is ignored.
@@ -241,6 +244,7 @@ fn judge_application(
         finding,
         evidence: evidence::list_evidence(&activity, measured, processes),
         last_seen: activity.last_seen,
+        recent_requests: RecentRequests::count(activity.minutes.iter().rev().map(|minute| minute.requests)),
     };
     Some(HealthVerdict { badge: evidence::choose_badge(&verdict, has_errors, now), ..verdict })
 }

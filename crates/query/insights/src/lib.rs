@@ -10,6 +10,7 @@
 //! - `overview` and `changes` build their responses of a tally, with the tests in `statistics`. `headline` shortens
 //!   the messages in them.
 //! - `joint_overview` joins the overviews of several tenants, and `status` shortens a tile to what is stored and sent.
+//! - `objectives` tells whether an error budget burns fast.
 //! - `error_history` adds the first and last line of each error, and its state.
 //! - [`traces`] tells from spans where the time of views and tasks goes.
 
@@ -24,6 +25,7 @@ mod health;
 mod joint_overview;
 mod long_tail;
 mod marks;
+mod objectives;
 mod overview;
 mod random_ids;
 mod report;
@@ -44,12 +46,13 @@ pub use changes::{
 pub use error_history::{ErrorHistoryReport, ErrorHistoryRequest, ErrorState, TrackedError, track_errors};
 pub use health::{
     ApplicationHealth, DETAIL_SECONDS, DurationSample, HABIT_SECONDS, HealthEvidence, HealthFinding, HealthInput,
-    HealthVerdict, HostSignal, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RequestFigures,
-    TroubleKind, judge_applications,
+    HealthVerdict, HostSignal, MeasuredApplication, MeasuredRequests, ProcessSeries, ProcessSignal, RecentRequests,
+    RequestFigures, TroubleKind, judge_applications,
 };
 pub use joint_overview::join_overviews;
 pub use line_reading::{LineSeverity, fold_event};
 pub use marks::{ActiveMarks, ErrorMark, MutedFailures};
+pub use objectives::{AvailabilityObjective, BurnEvidence, BurnVerdict, BurnVerdicts, TenantObjectives};
 pub use overview::{ErrorReport, OverviewReport, build_overview, list_errors, overview_steps};
 pub use report::{InsightInput, PatternReport, format_pattern_filters};
 pub use status::{ApplicationStatus, STATUS_SELECTOR, StatusDetails, TenantStatus};

@@ -3,7 +3,7 @@
 use crate::companions::{ErrorRow, join_companions};
 use crate::health::{
     ApplicationHealth, HealthEvidence, HealthFinding, HealthVerdict, MeasuredApplication, MeasuredRequests,
-    RequestFigures, TroubleKind,
+    RecentRequests, RequestFigures, TroubleKind,
 };
 use crate::report::{
     CountedPattern, InsightInput, PatternReport, ReleaseReport, expand_url, largest_patterns, list_releases,
@@ -51,6 +51,8 @@ pub struct ApplicationReport {
     pub badge: &'static str,
     pub doubt: Option<String>,
     pub evidence: BTreeSet<HealthEvidence>,
+    #[serde(skip)]
+    pub recent_requests: RecentRequests,
     pub last_seen: i64,
     pub lines: u64,
     pub errors: u64,
@@ -135,6 +137,7 @@ fn describe_application(
         badge: verdict.badge,
         doubt: verdict.doubt.clone(),
         evidence: verdict.evidence.clone(),
+        recent_requests: verdict.recent_requests,
         last_seen: verdict.last_seen,
         lines,
         errors: error_counts.iter().sum(),

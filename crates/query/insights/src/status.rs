@@ -1,6 +1,7 @@
 //! The short form of a tile, and the series that store it.
 
-use crate::health::ApplicationHealth;
+use crate::health::{ApplicationHealth, RecentRequests};
+use crate::objectives::BurnVerdicts;
 use crate::overview::{ApplicationReport, OverviewReport};
 use model::Labels;
 use model::health_series::{HEALTH_METRIC, INFO_METRIC};
@@ -39,14 +40,18 @@ pub struct StatusDetails {
     /// When the trouble began.
     pub since: Option<i64>,
     pub last_seen: i64,
+    #[serde(skip)]
+    pub recent_requests: RecentRequests,
 }
 
 /// The applications of one tenant, the worst first.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct TenantStatus {
     pub applications: Vec<ApplicationStatus>,
     /// The names of those that are left out because the tenant has dismissed them.
     pub dismissed: BTreeSet<String>,
+    /// `None` if the objectives were not read, or the querier is of an older release.
+    pub burns: Option<BurnVerdicts>,
 }
 
 impl ApplicationHealth {
@@ -84,6 +89,7 @@ impl ApplicationStatus {
             since: tile.finding.as_ref().map(|finding| finding.since),
             reason: tile.finding.map(|finding| finding.text).or(tile.doubt),
             last_seen: tile.last_seen,
+            recent_requests: tile.recent_requests,
         };
         ApplicationStatus {
             name: tile.name,

@@ -1,5 +1,6 @@
 //! One round of one tenant: fetches its verdicts, stores them, and updates its alerts.
 
+use super::burn_alerts::{advance_burns, count_burns_as_failures, has_burning_budget};
 use super::outage_alerts::AlertTemplate;
 use super::outages::OutageTracker;
 use crate::counters::increment;
@@ -8,7 +9,7 @@ use crate::memory_account::MemoryReservation;
 use crate::record::{self, RecordedValue};
 use crate::ruler::Ruler;
 use crate::storage::QueryTenants;
-use alerting::notifications::is_of_outage;
+use alerting::notifications::{PostedAlert, is_of_burn, is_of_outage};
 use insights::{ApplicationStatus, STATUS_SELECTOR, TenantStatus};
 use model::clock::unix_millis;
 use model::health_series::MAX_FREE_SERIES;
@@ -24,6 +25,8 @@ pub const SLOW_ROUND: Duration = Duration::from_secs(10);
 /// After this many slow rounds in a row, a tenant is judged less often, but its series get no gaps.
 const SLOW_ROUNDS_BEFORE_REST: u64 = 3;
 const SLOW_TENANT_INTERVAL: Duration = Duration::from_secs(130);
+/// An external Alertmanager gets the end of a burn only once. If it misses that, the alert expires.
+const EXTERNAL_LIFETIME_MS: i64 = 15 * 60_000;
 
 pub struct TenantJudge {
     ruler: Ruler,
@@ -32,6 +35,8 @@ pub struct TenantJudge {
     live_series: Option<HashSet<Labels>>,
     outages: OutageTracker,
     may_have_alerts: bool,
+    /// The firing burns on a server without dispatchers, which may still have external Alertmanagers.
+    undispatched: Vec<PostedAlert>,
     failures_in_a_row: u64,
     slow_rounds_in_a_row: u64,
 }
@@ -45,6 +50,7 @@ impl TenantJudge {
             live_series: None,
             outages,
             may_have_alerts: true,
+            undispatched: Vec::new(),
             failures_in_a_row: 0,
             slow_rounds_in_a_row: 0,
         }
@@ -115,27 +121,52 @@ impl TenantJudge {
     /// Without a status, the alerts go on as they are.
     async fn update_alerts(&mut self, status: Option<&TenantStatus>) -> Result<(), RulerError> {
         let Some(subscribed) = self.ruler.subscribed_applications(&self.tenant) else { return Ok(()) };
-        if subscribed.is_empty() && !(self.may_have_alerts && self.ruler.is_in_use()) {
+        let has_burn = status.is_some_and(has_burning_budget);
+        if subscribed.is_empty() && !self.may_have_alerts && !has_burn {
             return Ok(());
         }
+        let has_dispatcher = !subscribed.is_empty() || self.ruler.is_in_use();
+        let firing = if has_dispatcher { self.fetch_firing().await? } else { self.undispatched.clone() };
+        let (burns, outages): (Vec<_>, Vec<_>) = firing.into_iter().partition(|alert| is_of_burn(&alert.labels));
 
-        let dispatchers = &self.ruler.inner.services.dispatchers;
+        let now_ms = unix_millis();
+        let template = AlertTemplate { settings: self.ruler.settings(), tenant: &self.tenant, now_ms };
+        let mut alerts = advance_burns(burns, status, &template);
+        self.send_to_alertmanagers(alerts.clone(), now_ms);
+        if let Some(status) = status {
+            let status = count_burns_as_failures(status, &alerts, now_ms);
+            alerts.extend(self.outages.advance(outages, &status, &subscribed, &template));
+        } else {
+            alerts.extend(outages.into_iter().map(|alert| template.prolong(alert)));
+        }
+
+        if !has_dispatcher {
+            alerts.retain(|alert| alert.is_firing(now_ms));
+            self.undispatched = alerts;
+            return Ok(());
+        }
+        self.may_have_alerts = !alerts.is_empty();
+        if self.may_have_alerts {
+            self.ruler.inner.services.dispatchers.call_owner(&self.tenant, Some(alerts)).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the alerts of outages and burns.
+    async fn fetch_firing(&self) -> Result<Vec<PostedAlert>, RulerError> {
         let mut firing = Vec::new();
-        for alert in dispatchers.call_owner(&self.tenant, None).await?.firing {
-            if is_of_outage(&alert.posted.labels) {
+        for alert in self.ruler.inner.services.dispatchers.call_owner(&self.tenant, None).await?.firing {
+            if is_of_outage(&alert.posted.labels) || is_of_burn(&alert.posted.labels) {
                 firing.push(alert.posted.clone());
             }
         }
+        Ok(firing)
+    }
 
-        let template = AlertTemplate { settings: self.ruler.settings(), tenant: &self.tenant, now_ms: unix_millis() };
-        let alerts = match status {
-            Some(status) => self.outages.advance(firing, status, &subscribed, &template),
-            None => firing.into_iter().map(|alert| template.prolong(alert)).collect(),
-        };
-        self.may_have_alerts = !alerts.is_empty();
-        if self.may_have_alerts {
-            dispatchers.call_owner(&self.tenant, Some(alerts)).await?;
+    fn send_to_alertmanagers(&self, mut burns: Vec<PostedAlert>, now_ms: i64) {
+        for alert in &mut burns {
+            alert.ends_at = alert.ends_at.min(now_ms + EXTERNAL_LIFETIME_MS);
         }
-        Ok(())
+        self.ruler.inner.services.notifier.enqueue(&self.tenant, &burns);
     }
 }

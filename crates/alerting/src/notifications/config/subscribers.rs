@@ -1,7 +1,7 @@
 //! Adds subscribers to a configuration. The alerts of outages go to them alone, and all others down the routing tree.
 
 use super::NotificationConfig;
-use crate::notifications::alert::{LabelMap, is_of_outage};
+use crate::notifications::alert::{LabelMap, is_of_burn, is_of_outage};
 use crate::notifications::route::AlertRoute;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -69,12 +69,22 @@ impl NotificationConfig {
         NotificationConfig { subscriber_table: Some(Arc::new(table)), digest, ..NotificationConfig::clone(self) }
     }
 
-    /// Returns the routes of an alert. Only that of an outage can have none.
+    /// Returns the routes of an alert. Only that of an outage or a burn can have none.
     pub fn find_routes(&self, labels: &LabelMap) -> Vec<&AlertRoute> {
-        if !is_of_outage(labels) {
-            return self.route.find_routes(labels);
+        if is_of_outage(labels) {
+            return self.find_subscriber_routes(labels);
         }
 
+        let mut routes = self.route.find_routes(labels);
+        if is_of_burn(labels) {
+            // Subscribers hear of a burn as an outage.
+            let subscribed = self.find_subscriber_routes(labels);
+            routes.retain(|route| subscribed.iter().all(|other| other.receiver != route.receiver));
+        }
+        routes
+    }
+
+    fn find_subscriber_routes(&self, labels: &LabelMap) -> Vec<&AlertRoute> {
         let Some(table) = &self.subscriber_table else { return Vec::new() };
         let application = labels.get(APPLICATION_LABEL).map_or("", String::as_str);
         let subscribers = table.subscribers.iter().filter(|subscriber| subscriber.applications.contains(application));

@@ -1,9 +1,10 @@
 //! Which messages the verdicts of some rounds cause.
 
 use super::*;
+use crate::health::burn_alerts::{advance_burns, count_burns_as_failures};
 use crate::health::outage_alerts::GONE_ANNOTATION;
 use crate::settings::RulerSettings;
-use insights::StatusDetails;
+use insights::{BurnVerdict, BurnVerdicts, StatusDetails};
 use model::TenantId;
 use proptest::prelude::*;
 
@@ -105,6 +106,47 @@ fn missing_data_is_no_recovery() {
     check(&[("a", ".FF-----")], "2+a 6?a");
     check(&[("a", ".FFqqqqqqqSSS....")], "2+a 16-a");
     check(&[("a", ".FFqqqqqqqqqqqqqqqq")], "2+a 17-a");
+}
+
+/// The budget of `a` has a letter for each round: `.` calm, `B` burning, `u` undecided, and `?` not judged. Expects the
+/// rounds in which the burn alert fires, and the number of outages.
+#[track_caller]
+fn check_burn(health: &str, budget: &str, expected: &str, outage_count: usize) {
+    let mut subscribed = SubscribedApplications::default();
+    subscribed.add(true, &BTreeSet::new());
+    let settings = RulerSettings::default();
+    let mut tracker = OutageTracker::default();
+    let mut burns = Vec::new();
+    let mut outages = Vec::new();
+    let mut fired = String::new();
+    let mut outage_ids = BTreeSet::new();
+    for (round, letter) in budget.chars().enumerate() {
+        let mut status = status_at(&[("a", health)], round);
+        status.burns = match letter {
+            'B' => Some([("a".into(), BurnVerdict::Burning { description: String::new() })].into()),
+            'u' => Some([("a".into(), BurnVerdict::Undecided)].into()),
+            '?' => None,
+            _ => Some(BurnVerdicts::new()),
+        };
+
+        let now_ms = (START + 60 * round as i64) * 1000;
+        let template = AlertTemplate { settings: &settings, tenant: &TenantId::anonymous(), now_ms };
+        burns = advance_burns(burns, Some(&status), &template);
+        outages = tracker.advance(outages, &count_burns_as_failures(&status, &burns, now_ms), &subscribed, &template);
+        burns.retain(|alert| alert.is_firing(now_ms));
+        outages.retain(|alert| alert.is_firing(now_ms));
+        fired.push_str(&burns.len().to_string());
+        outage_ids.extend(outages.iter().map(PostedAlert::fingerprint));
+    }
+    assert_eq!((fired.as_str(), outage_ids.len(), outages.len()), (expected, outage_count, 0));
+}
+
+#[test]
+fn a_burn_and_a_red_tile_are_one_outage() {
+    check_burn("............", "uu??uu......", "000000000000", 0);
+    check_burn("............", ".BBu??B.u...", "011111100000", 1);
+    check_burn("....FFFF....", ".BBBBB......", "011111000000", 1);
+    check_burn("FFF.........", "..BuuuuB....", "001111110000", 1);
 }
 
 proptest! {

@@ -1,0 +1,84 @@
+//! The alerts of error budgets that burn fast.
+//!
+//! They go down the tenant's routes. For subscribers, a burn is part of the application's outage, or begins one.
+
+use super::outage_alerts::{AlertTemplate, application_of};
+use crate::evaluate::outgoing_labels;
+use alerting::notifications::{BURN_ALERT_NAME, LabelMap, PostedAlert};
+use insights::{ApplicationHealth, BurnVerdict, TenantStatus};
+use model::Labels;
+use model::percent::encode_query;
+use std::collections::{BTreeMap, BTreeSet};
+use wire::discover::SERVICE_NAME;
+
+const BURN_BADGE: &str = "burning its error budget";
+
+/// Returns the alerts to post: each of `firing`, prolonged or ended, and those of new burns.
+pub fn advance_burns(
+    firing: Vec<PostedAlert>,
+    status: Option<&TenantStatus>,
+    template: &AlertTemplate<'_>,
+) -> Vec<PostedAlert> {
+    let Some(TenantStatus { applications, burns: Some(burns), .. }) = status else {
+        return firing.into_iter().map(|alert| template.prolong(alert)).collect();
+    };
+
+    let mut alerts = Vec::new();
+    let reported = BTreeSet::from_iter(firing.iter().map(application_of));
+    for (name, verdict) in burns {
+        if let BurnVerdict::Burning { description } = verdict
+            && !reported.contains(name.as_str())
+        {
+            alerts.push(begin_burn(name, description, template));
+        }
+    }
+
+    let tiles = BTreeSet::from_iter(applications.iter().map(|one| one.name.as_str()));
+    for alert in firing {
+        let name = application_of(&alert);
+        let has_tile = tiles.contains(name);
+        alerts.push(if burns.contains_key(name) { template.prolong(alert) } else { template.end(alert, has_tile) });
+    }
+    alerts
+}
+
+pub fn has_burning_budget(status: &TenantStatus) -> bool {
+    status.burns.iter().flatten().any(|(_, verdict)| matches!(verdict, BurnVerdict::Burning { .. }))
+}
+
+/// Returns the status that outages follow, in which an application is broken while its burn alert fires.
+pub fn count_burns_as_failures(status: &TenantStatus, alerts: &[PostedAlert], now_ms: i64) -> TenantStatus {
+    let firing = alerts.iter().filter(|alert| alert.is_firing(now_ms));
+    let firing = BTreeMap::from_iter(firing.map(|alert| (application_of(alert), alert)));
+
+    let mut status = status.clone();
+    for application in &mut status.applications {
+        if !application.health.is_broken()
+            && let Some(alert) = firing.get(application.name.as_str())
+        {
+            application.health = ApplicationHealth::Failing;
+            application.badge = BURN_BADGE.to_owned();
+            let details = application.details.get_or_insert_default();
+            details.reason = alert.annotations.get("description").cloned();
+            details.since = Some(alert.starts_at / 1000);
+        }
+    }
+    status
+}
+
+fn begin_burn(name: &str, description: &str, template: &AlertTemplate<'_>) -> PostedAlert {
+    let AlertTemplate { settings, tenant, now_ms } = template;
+    let labels = Labels::from_pairs([("alertname", BURN_ALERT_NAME), (SERVICE_NAME, name), ("severity", "critical")]);
+    let base = settings.external_url.trim_end_matches('/');
+    let page = format!("figures?tenant={}&application={}", encode_query(tenant.as_str()), encode_query(name));
+    template.prolong(PostedAlert {
+        labels: outgoing_labels(settings, tenant, &labels),
+        annotations: LabelMap::from([
+            ("summary".into(), format!("{name} is {BURN_BADGE}")),
+            ("description".into(), description.to_owned()),
+        ]),
+        starts_at: *now_ms,
+        generator_url: format!("{base}/ui/{page}"),
+        ..PostedAlert::default()
+    })
+}
