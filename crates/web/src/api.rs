@@ -4,7 +4,9 @@
 //! - `dashboards` and `links` keep a tenant's dashboards and public links in the object store (`documents`).
 //! - `searches` keeps its saved searches there too, and `dismissals` the tiles that it has dismissed.
 //! - `error_marks` keeps the errors that it has resolved or ignores.
+//! - `exact_rules` takes the exact rules from the rulers, and returns their status.
 //! - `health` judges a tenant for the rulers, and lists the verdicts of many tenants.
+//! - `figures` reports what applications served, and `objectives` keeps the availability that they should reach.
 //! - `public` shows the dashboard of a link to anyone who has its secret.
 //! - `usage` reports what tenants send and store, and what that costs.
 //! - `offboarding` lists and ends the credentials and links of a person who leaves.
@@ -15,8 +17,11 @@ mod dismissals;
 mod documents;
 mod error;
 mod error_marks;
+mod exact_rules;
+mod figures;
 mod health;
 mod links;
+mod objectives;
 mod offboarding;
 mod operator;
 mod public;
@@ -28,6 +33,7 @@ mod usage;
 
 pub use dashboards::to_classic_dashboard;
 pub use documents::WriteLocks;
+pub use exact_rules::exact_rule_router;
 pub use health::health_router;
 pub use operator::tenant_router;
 pub use request::WebBackends;
@@ -72,6 +78,10 @@ pub fn router(backends: WebBackends) -> Router {
         .route("/api/v1/ouro/dismissals", POST, dismissals::change_dismissal)
         .route("/api/v1/ouro/errors/marks", GET, error_marks::list_marks)
         .route("/api/v1/ouro/errors/marks", POST, error_marks::change_mark)
+        .route("/api/v1/ouro/figures", GET, figures::report_figures)
+        .route("/api/v1/ouro/objectives", GET, objectives::list_objectives)
+        .route("/api/v1/ouro/objectives", POST, objectives::change_objective)
+        .route("/api/v1/ouro/objectives/budgets", GET, objectives::budgets::list_budgets)
         .route("/api/v1/ouro/links", GET, links::list_links)
         .route("/api/v1/ouro/links", POST, links::create_link)
         .route("/api/v1/ouro/links/{id}", DELETE, links::revoke_link)

@@ -97,9 +97,13 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "format_query" | "parse_query" | "ouro/usage" => (Authenticated, LOOKUP),
         "ouro/changes/fields" | "ouro/usage/applications" => (Tenant(Read), QUERY),
         "ouro/traces/operations" | "ouro/traces/export" => (Tenant(Read), QUERY),
-        "ouro/health" => (Tenant(Read), QUERY),
+        "ouro/health" | "ouro/figures" | "ouro/objectives/budgets" => (Tenant(Read), QUERY),
+        "ouro/objectives" => (editor, DOCUMENT),
         "ouro/health/all" => (Authenticated, QUERY),
         "ouro/usage/links" => (Tenant(Manage), DOCUMENT),
+        // The handlers check the rights for each tenant of a report.
+        "ouro/reports" | "ouro/reports/draft" => (Authenticated, CostPolicy { work: RouteWork::Query, ..ACCOUNT }),
+        "ouro/reports/{id}" | "ouro/reports/{id}/link" => (Authenticated, ACCOUNT),
         "status/buildinfo" => (Authenticated, CONSTANT),
         "ouro/refused" => (Tenant(Read), ACCOUNT),
         "ouro/dashboards" | "ouro/dashboards/{id}" => (editor, DOCUMENT),
@@ -108,6 +112,10 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "ouro/links" | "ouro/links/{id}" | "delete" | "admin/tsdb/delete_series" => (Tenant(Manage), DOCUMENT),
         "ouro/whoami" | "ouro/tokens" | "ouro/tokens/{id}" | "ouro/session" => (Authenticated, ACCOUNT),
         "ouro/people" | "ouro/people/{id}" | "ouro/people/{id}/creations" => (Authenticated, ACCOUNT),
+        // The handlers check the rights for each tenant of the page.
+        "ouro/status-pages" | "ouro/status-pages/{id}" | "ouro/status-pages/{id}/notice" => (Authenticated, ACCOUNT),
+        "ouro/status-page/preview" => (Authenticated, CostPolicy { work: RouteWork::Query, ..ACCOUNT }),
+        "ouro/status-page/choices" => (Tenant(Read), QUERY),
         // The handlers check the secret of the link.
         "ouro/public/dashboard" | "ouro/public/query" | "ouro/public/usage" => (Public, QUERY),
         _ => (Administrator, OPERATOR),
@@ -121,9 +129,11 @@ fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export" => (Tenant(Write), PUSH),
         "/config/tenant/v1/limits" => (Tenant(Read), LOOKUP),
         "/api/dashboards/db" | "/api/dashboards/uid/{uid}" | "/api/search" => (editor, DOCUMENT),
+        "/reports/{secret}" => (Public, ACCOUNT),
         "/metrics" => (OwnMetrics, OPERATOR),
         "/" | "/graph" | "/ui" | "/ui/" | "/ui/{*path}" => (Public, CONSTANT),
         "/ready" | "/openapi.json" | "/.well-known/fastly/logging/challenge" => (Public, CONSTANT),
+        "/status/{id}" | "/status/{id}/" | "/status/{id}/{file}" => (Public, CONSTANT),
         "/auth/page.js" | "/auth/page.css" => (Public, CONSTANT),
         "/auth" | "/auth/link" | "/auth/login" | "/auth/callback" | "/auth/handover" | "/auth/logout" => {
             (Public, ACCOUNT)
@@ -131,7 +141,9 @@ fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "/auth/token" | "/auth/invitation" | "/auth/invitation/accept" => (Public, ACCOUNT),
         "/auth/github" | "/auth/github/callback" => (Public, ACCOUNT),
         "/prometheus/rule_batch/1" | "/health/verdicts" => (Tenant(Read), QUERY),
+        "/status_pages/changed" => (Administrator, MEMBER),
         "/compactor/import" => (Administrator, IMPORT),
+        "/counts/rules" | "/counts/define" | "/counts/status" => (Administrator, MEMBER),
         "/ruler/groups" | "/ruler/alerts" | "/health/tenants" => (Administrator, MEMBER),
         _ => (Administrator, OPERATOR),
     }

@@ -1,0 +1,90 @@
+//! `GET /objectives/budgets`: compares each objective with the figures of its days.
+
+use super::read_objectives;
+use crate::api::error::WebError;
+use crate::api::request::WebRequest;
+use axum::Json;
+use counts::figures::{AvailabilityParts, DAY_MS, FigureQuery, FigureStep, TenantFigures};
+use insights::AvailabilityObjective;
+use model::clock::unix_millis;
+use serde::Serialize;
+
+#[derive(Default, Serialize)]
+pub struct BudgetListing {
+    budgets: Vec<ErrorBudget>,
+}
+
+#[derive(Serialize)]
+struct ErrorBudget {
+    application: String,
+    objective: AvailabilityObjective,
+    availability: Option<f64>,
+    coverage: f64,
+    /// Unknown time earns no budget, since that would count it as available.
+    allowed_seconds: f64,
+    spent_seconds: f64,
+    /// A share of the budget. Negative if the objective is missed.
+    remaining: Option<f64>,
+    is_incomplete: bool,
+}
+
+pub async fn list_budgets(request: WebRequest) -> Result<Json<BudgetListing>, WebError> {
+    let admitted = request.admit_one_read("objectives")?;
+    let objectives = read_objectives(&request.backends.store, admitted.tenant()).await?;
+    let mut listing = BudgetListing::default();
+    let Some(max_days) = objectives.values().map(|objective| objective.days).max() else { return Ok(Json(listing)) };
+
+    let end_ms = (unix_millis() / DAY_MS + 1) * DAY_MS;
+    let mut query = FigureQuery::new(end_ms - i64::from(max_days) * DAY_MS, end_ms, FigureStep::Day);
+    query.applications = Some(objectives.keys().cloned().collect());
+    let figures = request.backends.counts.read_figures(&admitted, &query).await?;
+
+    for (application, objective) in objectives {
+        listing.budgets.push(compute_budget(application, objective, &figures));
+    }
+    Ok(Json(listing))
+}
+
+/// `figures` are by day, and end with today.
+fn compute_budget(application: String, objective: AvailabilityObjective, figures: &TenantFigures) -> ErrorBudget {
+    let mut parts = AvailabilityParts::default();
+    if let Some(own) = figures.applications.get(&application) {
+        for day in own.steps.iter().rev().take(objective.days.into()) {
+            parts.add(&day.parts);
+        }
+    }
+
+    let start_ms = figures.end_ms - i64::from(objective.days) * DAY_MS;
+    let allowed_seconds = objective.allowed_share() * parts.known_seconds;
+    ErrorBudget {
+        application,
+        objective,
+        availability: parts.availability(),
+        coverage: parts.coverage(),
+        allowed_seconds,
+        spent_seconds: parts.unavailable_seconds,
+        remaining: if allowed_seconds > 0.0 { Some(1.0 - parts.unavailable_seconds / allowed_seconds) } else { None },
+        is_incomplete: figures.incomplete.iter().any(|range| range.end_ms > start_ms),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use counts::figures::{ApplicationFigures, PeriodFigures};
+
+    #[test]
+    fn only_the_known_time_of_its_days_earns_a_budget() {
+        let mut shop = ApplicationFigures::default();
+        for (known_seconds, unavailable_seconds) in [(1000.0, 35.0), (1000.0, 5.0), (0.0, 0.0)] {
+            let parts = AvailabilityParts { elapsed_seconds: 86_400.0, known_seconds, unavailable_seconds };
+            shop.steps.push(PeriodFigures { parts, ..PeriodFigures::default() });
+        }
+        let figures = TenantFigures { applications: [("shop".into(), shop)].into(), ..TenantFigures::default() };
+
+        for (days, remaining) in [(1, None), (2, Some(0.5)), (3, Some(-1.0))] {
+            let budget = compute_budget("shop".into(), AvailabilityObjective { percent: 99.0, days }, &figures);
+            assert_eq!(budget.remaining, remaining, "{days}");
+        }
+    }
+}
