@@ -1,7 +1,20 @@
 //! The counts that every application has.
+//!
+//! - `definitions` has the two built-in counts: one of lines, and one of everything else.
+//! - `hours` has their metrics, and chooses the source of an hour's requests.
+//! - `pending` finds the hours that have new rows, and `step` measures them.
+//! - `reader` adds the hours up to an `answer`, with their `availability`.
 
-use control::catalog::counts::CountDefinitions;
+mod answer;
+mod availability;
+mod definitions;
+mod hours;
+pub(crate) mod pending;
+mod reader;
+mod step;
 
-pub(crate) fn built_in_counts() -> CountDefinitions {
-    CountDefinitions::new()
-}
+pub use answer::{
+    ApplicationFigures, DAY_MS, FigureQuery, FigureStep, HOUR_MS, PeriodFigures, RequestSource, TenantFigures,
+};
+pub use availability::{AVAILABILITY_EXPLANATION, AvailabilityEvidence, AvailabilityParts};
+pub(crate) use definitions::built_in_counts;

@@ -1,6 +1,7 @@
 //! Chooses the next step of a count. This is a pure function of the catalog, the limits and the time.
 
 use crate::blocks::layout::{BlockLayout, list_slices};
+use crate::figures::pending::{is_awaited_by_measuring, is_measuring_due};
 use crate::steps::StepContext;
 use crate::steps::lines::MAX_STEP_ROWS;
 use control::catalog::counts::{CountDefinition, CountProgress, CountSource, changes_counts};
@@ -14,6 +15,7 @@ pub enum CountStep {
     End,
     SubtractLines(Arc<DeleteRequest>),
     AddLines,
+    MeasureFigures,
     JoinSlices(TimeRange),
 }
 
@@ -39,9 +41,12 @@ pub fn plan_step(context: &StepContext, wanted: Option<&CountDefinition>, pacing
         if let Some(request) = next_request(context, progress) {
             return Some(CountStep::SubtractLines(request.clone()));
         }
-        if are_lines_due(context, progress, pacing) {
+        if are_lines_due(context, progress, pacing) || is_awaited_by_measuring(context, pacing) {
             return Some(CountStep::AddLines);
         }
+    }
+    if is_measuring_due(context, pacing) {
+        return Some(CountStep::MeasureFigures);
     }
     let slices = list_slices(&context.catalog, &context.tenant, &context.name);
     BlockLayout::new(&context.limits.retention).find_join(&slices).map(CountStep::JoinSlices)

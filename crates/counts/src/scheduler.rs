@@ -103,6 +103,7 @@ impl CountKeeper {
             CountStep::End => Ok(end_count(context, progress()?)),
             CountStep::SubtractLines(request) => lines()?.subtract_lines(&request).await,
             CountStep::AddLines => lines()?.add_lines().await,
+            CountStep::MeasureFigures => self.measure_figures(context, progress()?).await,
             CountStep::JoinSlices(times) => {
                 Ok(StepResult::new(progress()?, SampleChange { joined: Some(times), ..SampleChange::default() }))
             }

@@ -13,7 +13,7 @@ mod prometheus;
 mod prometheus_json;
 mod query_result;
 mod read_consistency;
-mod request_metrics;
+pub mod request_metrics;
 mod request_params;
 mod response_data;
 mod tempo;

@@ -3,6 +3,10 @@
 
 mod conditions;
 mod conventions;
+pub mod count_blocks;
+mod downtime;
+pub mod hourly;
+mod increases;
 mod job_names;
 mod processes;
 mod reader;

@@ -4,6 +4,7 @@
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::{QueryError, in_object};
 use crate::metric_rows::closed_range::ClosedRange;
+use crate::metric_rows::count_partitions::CountPartitions;
 use crate::metric_rows::head_series::read_head_series;
 use crate::metric_rows::object_series::find_matched_objects;
 use crate::metric_rows::open_series::OpenSeries;
@@ -31,7 +32,7 @@ pub struct SeriesReader {
     closed: Option<Arc<ClosedRange>>,
     /// A limit for the series of each head in one selection, below that of the query.
     max_head_bytes: u64,
-    /// `None` if only stored series are wanted.
+    /// `None` if only stored series are wanted, in the order of their labels.
     spans: Option<SpanCounterReader>,
     slices: SlicePlanner,
 }
@@ -63,11 +64,23 @@ impl SeriesReader {
 
         let range = retention.clip(selection.range);
         let (snapshot, hints) = self.series_snapshot(selection.matchers, range, &selection.hints)?;
-        let objects = find_matched_objects(backends, tenant, &snapshot.objects, selection.matchers, budget)?;
+        let find_objects = || find_matched_objects(backends, tenant, &snapshot.objects, selection.matchers, budget);
+        let mut of_count = None;
+        if self.spans.is_some() {
+            of_count = CountPartitions::find(&self.rows, &snapshot.catalog, &snapshot.objects, selection.matchers)?;
+        }
+        let mut objects = if of_count.is_none() { find_objects()? } else { Vec::new() };
         let (heads, head_charge) = read_head_series(snapshot.heads, budget)?;
+        if of_count.is_some() && !heads.is_empty() {
+            // These series may lack the label that would tell their partition.
+            of_count = None;
+            objects = find_objects()?;
+        }
+
         let projection = series_projection(&hints);
         Ok(OpenSeries {
             objects,
+            of_count,
             heads,
             head_charge,
             hidden: snapshot.hidden,
@@ -76,6 +89,25 @@ impl SeriesReader {
             projection,
             splits: backends.splits,
         })
+    }
+
+    /// Like [`Self::open_series`], for some blocks alone.
+    pub fn open_blocks(
+        &self,
+        catalog: &Arc<control::catalog::Catalog>,
+        blocks: &[String],
+        selection: &SampleSelection<'_>,
+    ) -> Result<OpenSeries, QueryError> {
+        let TenantRows { backends, tenant, retention, budget, partial, .. } = &self.rows;
+        let range = retention.clip(selection.range);
+        let names = blocks.iter().filter_map(|name| partial.readable_name(name.clone())).collect();
+        let RowSnapshot { objects, heads, hidden, .. } = self.rows.stored_snapshot(catalog.clone(), names, range)?;
+
+        let objects = find_matched_objects(backends, tenant, &objects, selection.matchers, budget)?;
+        let (heads, head_charge) = read_head_series(heads, budget)?;
+        let projection = series_projection(&SelectHints::default());
+        let splits = backends.splits;
+        Ok(OpenSeries { objects, heads, head_charge, hidden, computed: None, range, projection, splits })
     }
 
     /// Lets other members evaluate `task` for as many of the selected series as they can, and opens the rest.

@@ -12,6 +12,8 @@ pub struct RequestConvention {
     /// Of these lists, the first label that a series has counts.
     status_labels: &'static [&'static str],
     pub route_labels: &'static [&'static str],
+    /// The counter of the bytes of responses.
+    pub size_metric: Option<&'static str>,
     /// Matchers that all selectors have, each with a comma.
     filter: &'static str,
 }
@@ -32,17 +34,35 @@ const SERVER: RequestConvention = RequestConvention {
     application_label: "job",
     status_labels: &["http_response_status_code", "http_status_code", "code", "status_code", "status"],
     route_labels: &["http_route", "http_target", "handler", "route", "path", "uri"],
+    size_metric: None,
     filter: "",
 };
 const PROXY: RequestConvention = RequestConvention { reporter: RequestReporter::Proxy, route_labels: &[], ..SERVER };
-const TRAEFIK: RequestConvention = RequestConvention { name: "traefik_service_request_duration_seconds", ..PROXY };
+const TRAEFIK: RequestConvention = RequestConvention {
+    name: "traefik_service_request_duration_seconds",
+    size_metric: Some("traefik_service_responses_bytes_total"),
+    ..PROXY
+};
 
 /// The first that an application has counts, unless it lacks the status.
 pub const REQUEST_CONVENTIONS: [RequestConvention; 13] = [
     // OpenTelemetry, current and old.
-    RequestConvention { name: "http_server_request_duration_seconds", ..SERVER },
-    RequestConvention { name: "http_server_duration_milliseconds", seconds_per_unit: Some(1e-3), ..SERVER },
-    RequestConvention { name: "http_request_duration_seconds", ..SERVER },
+    RequestConvention {
+        name: "http_server_request_duration_seconds",
+        size_metric: Some("http_server_response_body_size_bytes_sum"),
+        ..SERVER
+    },
+    RequestConvention {
+        name: "http_server_duration_milliseconds",
+        size_metric: Some("http_server_response_size_bytes_sum"),
+        seconds_per_unit: Some(1e-3),
+        ..SERVER
+    },
+    RequestConvention {
+        name: "http_request_duration_seconds",
+        size_metric: Some("http_response_size_bytes_sum"),
+        ..SERVER
+    },
     // Micrometer, as in Spring Boot. It also counts its scrapes.
     RequestConvention { name: "http_server_requests_seconds", filter: r#"uri!="/actuator/prometheus", "#, ..SERVER },
     RequestConvention { name: "flask_http_request_duration_seconds", ..SERVER },
@@ -60,18 +80,30 @@ pub const REQUEST_CONVENTIONS: [RequestConvention; 13] = [
     RequestConvention { application_label: "service", filter: r#"exported_service="", "#, ..TRAEFIK },
     RequestConvention {
         name: "nginx_ingress_controller_request_duration_seconds",
+        size_metric: Some("nginx_ingress_controller_response_size_sum"),
         application_label: "ingress",
         ..PROXY
     },
     RequestConvention {
         name: "haproxy_backend_http_responses_total",
+        size_metric: Some("haproxy_backend_bytes_out_total"),
         seconds_per_unit: None,
         application_label: "proxy",
         ..PROXY
     },
-    RequestConvention { name: "http_requests_total", seconds_per_unit: None, ..SERVER },
+    RequestConvention {
+        name: "http_requests_total",
+        size_metric: Some("http_response_size_bytes_sum"),
+        seconds_per_unit: None,
+        ..SERVER
+    },
     RequestConvention { name: "http_server_requests_total", seconds_per_unit: None, ..SERVER },
-    RequestConvention { name: "django_http_responses_total_by_status_total", seconds_per_unit: None, ..SERVER },
+    RequestConvention {
+        name: "django_http_responses_total_by_status_total",
+        size_metric: Some("django_http_responses_body_total_bytes_sum"),
+        seconds_per_unit: None,
+        ..SERVER
+    },
 ];
 
 const SPAN_ERROR: &str = "STATUS_CODE_ERROR";
@@ -89,6 +121,11 @@ impl RequestConvention {
     /// `matchers` can be empty.
     pub fn selector(&self, part: &str, matchers: &str) -> String {
         format!(r#"{}{{{}!="", {}{matchers}}}"#, self.metric(part), self.application_label, self.filter)
+    }
+
+    /// Selects any metric of the convention, with its name as a matcher.
+    pub fn selector_of_metric(&self, metric: &str) -> String {
+        format!(r#"{{{}!="", {}__name__="{metric}"}}"#, self.application_label, self.filter)
     }
 
     /// Matchers that leave out failed spans, and the statuses whose first digit is one of `classes`.

@@ -95,7 +95,8 @@ impl MinuteVerdicts {
             let expr = logql::parse(&format!("sum by (service_name) (count_over_time({lines} [1m]))"));
             let expr = expr.map_err(|error| QueryError::bad_input(error.to_string()))?;
             let [start, end, step] = [ends_ms.min, ends_ms.max, MINUTE_MS].map(|ms| ms.saturating_mul(1_000_000));
-            let answer = logql::evaluate_range(&context.logs, &expr, start, end, step, &context.logql_options())?;
+            let answer =
+                logql::evaluate_range(&context.logs.lines(), &expr, start, end, step, &context.logql_options())?;
             let QueryValue::Matrix(all) = answer else { continue };
             for series in all {
                 let labels = series.labels();

@@ -1,0 +1,130 @@
+//! What is asked of [`crate::CountKeeper::read_figures`], and what it returns.
+
+use super::availability::AvailabilityParts;
+use control::catalog::counts::IncompleteRange;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub const HOUR_MS: i64 = 3_600_000;
+pub const DAY_MS: i64 = 24 * HOUR_MS;
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct FigureQuery {
+    /// Unix milliseconds. The range is widened to whole hours, or to whole UTC days for [`FigureStep::Day`].
+    pub start_ms: i64,
+    /// May lie in the future.
+    pub end_ms: i64,
+    pub step: FigureStep,
+    /// `None` selects all that have figures. A named application is in the answer even if it has none.
+    pub applications: Option<Vec<String>>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FigureStep {
+    Hour,
+    Day,
+    /// One step for the whole range.
+    Whole,
+}
+
+/// All times are Unix milliseconds.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct TenantFigures {
+    pub start_ms: i64,
+    pub end_ms: i64,
+    /// Step `i` begins at `start_ms + i * step_ms`.
+    pub step_ms: i64,
+    /// By `service_name`.
+    pub applications: BTreeMap<String, ApplicationFigures>,
+    /// The parts of the range that could not be counted whole.
+    pub incomplete: Vec<IncompleteRange>,
+    /// The start of the tenant's first hour with figures, also outside the range. `None` if it has none.
+    pub first_counted_ms: Option<i64>,
+    /// All flushed rows before this time are in the figures. Rows can take 15 minutes to be flushed.
+    /// `None` if counting is turned off, or has not reached the tenant's rows yet.
+    pub counted_until_ms: Option<i64>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct ApplicationFigures {
+    pub total: PeriodFigures,
+    /// One for each step, with or without data.
+    pub steps: Vec<PeriodFigures>,
+}
+
+/// The figures of some time. [`PeriodFigures::add`] joins times or applications.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct PeriodFigures {
+    pub requests: u64,
+    pub failed_requests: u64,
+    /// `None` if no line or metric states the size of a response.
+    pub delivered_bytes: Option<u64>,
+    pub lines: u64,
+    pub line_bytes: u64,
+    /// The metric series of each hour, added up.
+    pub series_hours: u64,
+    /// From 0 to 1. `None` is unknown.
+    pub availability: Option<f64>,
+    /// The share of the elapsed time for which the availability is known, from 0 to 1.
+    pub coverage: f64,
+    #[serde(flatten)]
+    pub parts: AvailabilityParts,
+    /// Each hour has one source. Empty without requests.
+    pub request_sources: BTreeSet<RequestSource>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RequestSource {
+    Lines,
+    Metrics,
+    Spans,
+}
+
+impl FigureQuery {
+    /// Selects all applications.
+    pub fn new(start_ms: i64, end_ms: i64, step: FigureStep) -> FigureQuery {
+        FigureQuery { start_ms, end_ms, step, applications: None }
+    }
+}
+
+impl TenantFigures {
+    /// Adds up all applications.
+    pub fn total(&self) -> PeriodFigures {
+        let mut total = PeriodFigures::default();
+        for application in self.applications.values() {
+            total.add(&application.total);
+        }
+        total
+    }
+}
+
+impl PeriodFigures {
+    pub fn add(&mut self, other: &PeriodFigures) {
+        self.requests = self.requests.saturating_add(other.requests);
+        self.failed_requests = self.failed_requests.saturating_add(other.failed_requests);
+        if let Some(bytes) = other.delivered_bytes {
+            self.delivered_bytes = Some(self.delivered_bytes.unwrap_or(0).saturating_add(bytes));
+        }
+        self.lines = self.lines.saturating_add(other.lines);
+        self.line_bytes = self.line_bytes.saturating_add(other.line_bytes);
+        self.series_hours = self.series_hours.saturating_add(other.series_hours);
+        self.request_sources.extend(&other.request_sources);
+
+        self.parts.add(&other.parts);
+        self.availability = self.parts.availability();
+        self.coverage = self.parts.coverage();
+    }
+}
+
+impl RequestSource {
+    /// Completes "counted from …".
+    pub fn describe(self) -> &'static str {
+        match self {
+            RequestSource::Lines => "access logs",
+            RequestSource::Metrics => "request metrics",
+            RequestSource::Spans => "traces, which may be sampled",
+        }
+    }
+}

@@ -1,0 +1,32 @@
+//! The built-in counts.
+
+use super::answer::HOUR_MS;
+use super::hours::FigureMetric;
+use control::catalog::counts::{CountDefinition, CountDefinitions, CountOutput};
+use std::collections::BTreeMap;
+
+pub const LINE_COUNT: &str = "application lines";
+/// Has what metrics, spans and verdicts say, and the requests of the chosen source.
+pub const MEASURED_COUNT: &str = "application figures";
+
+/// Only the last reads a column. The others need just the stored classes and lengths of lines.
+/// A change of these texts makes every tenant count its stored lines again.
+const LINE_OUTPUTS: [(FigureMetric, &str, &str); 5] = [
+    (FigureMetric::Lines, "count_over_time", ""),
+    (FigureMetric::LineBytes, "bytes_over_time", ""),
+    (FigureMetric::LoggedRequests, "count_over_time", r#"| classify | line_kind="request""#),
+    (FigureMetric::LoggedFailures, "count_over_time", r#"| classify | line_kind="request" | request_status=~"5..""#),
+    (FigureMetric::LoggedBytes, "sum_over_time", "| drop request_bytes | classify | unwrap request_bytes"),
+];
+
+pub(crate) fn built_in_counts() -> CountDefinitions {
+    let mut outputs = Vec::new();
+    for (metric, function, stages) in LINE_OUTPUTS {
+        let expr = format!(r#"sum by (service_name) ({function}({{service_name=~".+"}} {stages} [1h]))"#);
+        outputs.push(CountOutput { record: metric.name().to_owned(), labels: BTreeMap::new(), expr });
+    }
+    CountDefinitions::from([
+        (LINE_COUNT.to_owned(), CountDefinition { interval_ms: HOUR_MS, outputs }),
+        (MEASURED_COUNT.to_owned(), CountDefinition { interval_ms: HOUR_MS, outputs: Vec::new() }),
+    ])
+}

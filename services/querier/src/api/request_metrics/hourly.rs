@@ -1,0 +1,182 @@
+//! What metrics, spans and stored verdicts say about each hour of each application. The crate `counts` keeps it.
+
+use super::RequestReader;
+use super::conventions::RequestConvention;
+use super::downtime::MinuteVerdicts;
+use super::increases::read_increases;
+use crate::api::loki::request::parse_selector;
+use crate::error::QueryError;
+use crate::execution::QueryOptions;
+use crate::execution::query_context::QueryContext;
+use crate::querier::Querier;
+use insights::SecondsInterval;
+use model::{CompactSort, TimeRange};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tenancy::{ReadAccess, TenantAccess};
+
+pub(super) const MINUTE_MS: i64 = 60_000;
+const HOUR_MS: i64 = 60 * MINUTE_MS;
+/// A counter that returns after a longer gap is seen as for the first time.
+pub const COUNTER_LOOKBACK_MS: i64 = 24 * HOUR_MS;
+
+/// By application, and by the end of the hour in Unix milliseconds.
+pub type MeasuredHours = BTreeMap<String, BTreeMap<i64, MeasuredHour>>;
+type CountedHours = BTreeMap<String, BTreeMap<i64, HourlyRequests>>;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct MeasuredHour {
+    /// `None` if no counter has a sample.
+    pub requests: Option<HourlyRequests>,
+    pub delivered_bytes: Option<f64>,
+    /// The time with a verdict that rests on data, or on its unusual absence.
+    pub judged_seconds: f64,
+    /// The part of it that was failing or silent, and had no request.
+    pub down_seconds: f64,
+    pub series: f64,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct HourlyRequests {
+    pub count: f64,
+    /// `None` if the counters have no status.
+    pub failed: Option<f64>,
+    /// The part of `count` that may belong to an earlier hour, where the sample before it lies.
+    pub carried: f64,
+    pub is_of_spans: bool,
+}
+
+pub(super) fn end_of_hour(time_ms: i64) -> i64 {
+    ((time_ms - 1).div_euclid(HOUR_MS) + 1) * HOUR_MS
+}
+
+impl Querier {
+    /// Measures the hours whose ends are in a range of Unix milliseconds, without their series. Also returns warnings
+    /// about rows that are lost.
+    pub async fn measure_hours(
+        &self,
+        admitted: &TenantAccess<ReadAccess>,
+        ends: TimeRange,
+    ) -> Result<(MeasuredHours, Vec<String>), QueryError> {
+        let work = move |context: &QueryContext| measure(context, TimeRange::new(ends.min - HOUR_MS + 1, ends.max));
+        let options = QueryOptions { needs_heads: true, ..QueryOptions::default() };
+        self.executor().run_query(vec![admitted.clone()], options, Arc::new(work)).await
+    }
+
+    /// Measures only the series of these hours. It reads all series of the tenant.
+    pub async fn count_hourly_series(
+        &self,
+        admitted: &TenantAccess<ReadAccess>,
+        ends: TimeRange,
+    ) -> Result<MeasuredHours, QueryError> {
+        let work = move |context: &QueryContext| count_series(context, ends);
+        let options = QueryOptions { needs_heads: true, ..QueryOptions::default() };
+        Ok(self.executor().run_query(vec![admitted.clone()], options, Arc::new(work)).await?.0)
+    }
+}
+
+fn count_series(context: &QueryContext, ends: TimeRange) -> Result<MeasuredHours, QueryError> {
+    let query =
+        r#"count by (service_name, job) (last_over_time({__name__=~".+", __name__!~"ouro_application_.+"}[1h]))"#;
+    let reader = RequestReader::new(context, ends.max / 1000)?;
+    let range = SecondsInterval { start: ends.min / 1000, end: ends.max / 1000 };
+
+    let mut hours = MeasuredHours::new();
+    for series in reader.metrics.read_range(query, range, HOUR_MS / 1000)? {
+        let labels = series.labels();
+        let name = labels.get("service_name").unwrap_or(reader.jobs.application(labels.value("job")));
+        context.budget.hold(name.len() + 2 * series.points.len() * size_of::<MeasuredHour>())?;
+        let own = hours.entry(name.to_owned()).or_default();
+        for (end_ms, count) in series.points {
+            own.entry(end_ms).or_default().series += count;
+        }
+    }
+    Ok(hours)
+}
+
+fn measure(context: &QueryContext, range: TimeRange) -> Result<MeasuredHours, QueryError> {
+    let reader = RequestReader::new(context, range.max.min(model::clock::unix_millis()) / 1000 + 1)?;
+    let mut verdicts = MinuteVerdicts::read(context, range)?;
+    let mut conventions = reader.find_conventions(range.min / 1000)?;
+    // Spans may be sampled.
+    conventions.compact_sort_by_key(|convention| convention.is_of_spans());
+
+    let mut hours = MeasuredHours::new();
+    for convention in conventions {
+        for (name, counted) in
+            reader.sum_by_hour(convention, &convention.metric("count"), range, Some(&mut verdicts))?
+        {
+            let own = hours.entry(name).or_default();
+            for (end_ms, found) in counted {
+                let known = &mut own.entry(end_ms).or_default().requests;
+                if known.is_none_or(|known| known.gives_way_to(&found)) {
+                    *known = Some(found);
+                }
+            }
+        }
+
+        let Some(size_metric) = convention.size_metric else { continue };
+        for (name, counted) in reader.sum_by_hour(convention, size_metric, range, None)? {
+            let own = hours.entry(name).or_default();
+            for (end_ms, found) in counted {
+                own.entry(end_ms).or_default().delivered_bytes.get_or_insert(found.count);
+            }
+        }
+    }
+
+    verdicts.add_logged_requests(context)?;
+    verdicts.add_to_hours(&mut hours);
+    Ok(hours)
+}
+
+impl HourlyRequests {
+    /// As on Home, figures without failures give way, but not to those of a sample.
+    fn gives_way_to(&self, later: &HourlyRequests) -> bool {
+        self.failed.is_none() && later.failed.is_some() && later.count >= self.count / 2.0
+    }
+}
+
+impl RequestReader<'_> {
+    fn sum_by_hour(
+        &self,
+        convention: &RequestConvention,
+        metric: &str,
+        range: TimeRange,
+        mut verdicts: Option<&mut MinuteVerdicts>,
+    ) -> Result<CountedHours, QueryError> {
+        let context = self.metrics.context;
+        let matchers = parse_selector(&convention.selector_of_metric(metric))?;
+        let is_of_spans = convention.is_of_spans();
+        let lookback_ms = if is_of_spans { HOUR_MS } else { COUNTER_LOOKBACK_MS };
+
+        let mut hours = CountedHours::new();
+        read_increases(context, &matchers, range, lookback_ms, |labels, increases| {
+            let name = convention.application(labels, &self.jobs);
+            let status = convention.status(labels);
+            let own = hours.entry(name.to_owned()).or_default();
+            let known_hours = own.len();
+
+            // The computed counters of spans have samples in idle hours, depending on the range that is read.
+            for increase in increases.iter().filter(|increase| !is_of_spans || increase.amount > 0.0) {
+                let end_ms = end_of_hour(increase.time_ms);
+                let hour = own.entry(end_ms).or_insert(HourlyRequests { is_of_spans, ..HourlyRequests::default() });
+                hour.count += increase.amount;
+                if increase.since_ms < end_ms - HOUR_MS {
+                    hour.carried += increase.amount;
+                }
+                if status == 0 {
+                    continue;
+                }
+
+                *hour.failed.get_or_insert(0.0) += if status >= 500 { increase.amount } else { 0.0 };
+                if increase.amount > 0.0
+                    && let Some(verdicts) = &mut verdicts
+                {
+                    verdicts.add_requests(name, increase.since_ms, increase.time_ms);
+                }
+            }
+            context.budget.hold(3 * (own.len() - known_hours) * size_of::<MeasuredHour>())
+        })?;
+        Ok(hours)
+    }
+}
