@@ -8,7 +8,7 @@ use crate::masking::WILDCARD;
 use crate::severity::LineSeverity;
 use model::Labels;
 
-/// All labels that a line can get.
+/// All labels that a line can get. LogQL adds `request_bytes` itself, because its parsers can read single columns.
 pub const CLASSIFIED_LABELS: [&str; 13] = [
     "line_level",
     "line_kind",
@@ -100,10 +100,6 @@ fn add_common_log_fields(line: &str, add: &mut impl FnMut(&'static str, &str)) -
     let (_, request) = rest.split_once("] \"")?;
     let (_, response) = split_quoted(request)?;
     add("request_client", origin.rsplit(' ').nth(2)?);
-    let bytes = response.split(' ').nth(2)?;
-    if bytes.bytes().all(|byte| byte.is_ascii_digit()) {
-        add("request_bytes", bytes);
-    }
     let (referrer, rest) = split_quoted(response.split_once('"')?.1)?;
     add("request_referrer", referrer);
     add("request_agent", split_quoted(rest.strip_prefix(" \"")?)?.0);
@@ -131,7 +127,7 @@ mod tests {
             (
                 r#"site:80 ::1 - ann [01/Mar/2026:10:00:00 +0000] "GET /a/b?c=d HTTP/1.1" 200 5 "-" "A \"b\" c""#,
                 format!(
-                    r#"request_path=/a/b request_client=::1 request_bytes=5 request_agent=A \"b\" c {request} request_site=site"#
+                    r#"request_path=/a/b request_client=::1 request_agent=A \"b\" c {request} request_site=site"#
                 ),
             ),
             (

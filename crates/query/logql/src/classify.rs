@@ -1,10 +1,14 @@
 //! The `classify` stage: adds the labels by which the home page counts levels, errors and requests.
 
+use crate::line_parsers::response_size::{SIZE_LABEL, SIZE_RULES, is_size};
 use crate::row::PipelineRow;
-use line_reading::{CLASSIFIED_LABELS, STORED_LABELS};
+use line_reading::{CLASSIFIED_LABELS, LineClassifier, STORED_LABELS};
 use model::Labels;
 use std::borrow::Cow;
 use std::mem::take;
+
+pub(crate) const KIND_LABEL: &str = "line_kind";
+pub(crate) const REQUEST_KIND: &str = "request";
 
 /// Returns whether the stage can add a label with this name.
 pub(crate) fn is_classified_label(name: &str) -> bool {
@@ -26,11 +30,35 @@ pub(crate) fn add_labels(row: &mut PipelineRow<'_>, is_wanted: impl Fn(&str) -> 
     let line = take(&mut row.line);
     let mut classifier = take(&mut row.classifier);
     let stream = row.stored_stream.map_or_else(|| Cow::Owned(Labels::empty()), Cow::Borrowed);
-    classifier.classify(&line, row.stored_metadata, &stream, |name, value| {
-        if is_wanted(name) {
-            row.set_classified(name, value.to_owned());
-        }
+    classify_line(&mut classifier, &line, row.stored_metadata, &stream, is_wanted, |name, value| {
+        row.set_classified(name, value.to_owned());
     });
     row.classifier = classifier;
     row.line = line;
+}
+
+/// Calls `add` with each wanted label of a line.
+pub(crate) fn classify_line(
+    classifier: &mut LineClassifier,
+    line: &str,
+    metadata: Option<&Labels>,
+    stream: &Labels,
+    is_wanted: impl Fn(&str) -> bool,
+    mut add: impl FnMut(&'static str, &str),
+) {
+    let mut is_request = false;
+    classifier.classify(line, metadata, stream, |name, value| {
+        is_request |= name == KIND_LABEL && value == REQUEST_KIND;
+        if is_wanted(name) {
+            add(name, value);
+        }
+    });
+
+    if is_request
+        && is_wanted(SIZE_LABEL)
+        && let Some(size) = SIZE_RULES.find(line)
+        && is_size(&size)
+    {
+        add(SIZE_LABEL, &size);
+    }
 }

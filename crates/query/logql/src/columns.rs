@@ -119,7 +119,7 @@ impl ColumnRunner {
                 PipelineStep::Parse(parser) => {
                     table.parse_lines(parser, pipeline, parsed, awaited.as_ref(), searches)?
                 }
-                PipelineStep::Classify => table.classify_lines(pipeline)?,
+                PipelineStep::Classify => table.classify_lines(pipeline, parsed)?,
                 PipelineStep::Label(filter) => table.filter_labels(filter, matchers)?,
                 PipelineStep::LabelFormat(formats) => table.format_labels(formats, pipeline.now())?,
                 PipelineStep::LineFormat(template) => table.format_lines(template, pipeline.now())?,

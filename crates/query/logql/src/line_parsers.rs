@@ -2,6 +2,7 @@
 
 pub(crate) mod json;
 pub(crate) mod logfmt;
+pub(crate) mod response_size;
 
 use crate::ast::LabelExtraction;
 use crate::capture_pattern::CapturePattern;
@@ -29,6 +30,8 @@ pub(crate) enum LineParser {
     Pattern(CapturePattern),
     /// Also gives the field [`NEW_LINE`].
     Unpack,
+    /// A part of `classify`, and no stage of its own.
+    ResponseSize,
 }
 
 impl LineParser {
@@ -37,7 +40,7 @@ impl LineParser {
         match self {
             LineParser::Json | LineParser::JsonPaths(..) | LineParser::Unpack => Some(JSON_ERROR),
             LineParser::Logfmt(mode, _) => mode.strict.then_some(LOGFMT_ERROR),
-            LineParser::Regexp(_) | LineParser::Pattern(_) => None,
+            LineParser::Regexp(_) | LineParser::Pattern(_) | LineParser::ResponseSize => None,
         }
     }
 
@@ -52,7 +55,11 @@ impl LineParser {
         match self {
             LineParser::JsonPaths(names, _) => names.iter().any(is_named),
             LineParser::Logfmt(_, keys) => keys.iter().any(|key| is_named(&key.name)),
-            LineParser::Json | LineParser::Regexp(_) | LineParser::Pattern(_) | LineParser::Unpack => false,
+            LineParser::Json
+            | LineParser::Regexp(_)
+            | LineParser::Pattern(_)
+            | LineParser::Unpack
+            | LineParser::ResponseSize => false,
         }
     }
 
@@ -102,6 +109,11 @@ impl LineParser {
             })?,
             LineParser::Regexp(regex) => regex.captures(line, |name, value| found_named(name, value.into())),
             LineParser::Pattern(pattern) => pattern.captures(line, |name, value| found_named(name, value.into())),
+            LineParser::ResponseSize => {
+                if let Some(size) = response_size::SIZE_RULES.find(line) {
+                    found_named(response_size::SIZE_LABEL, size);
+                }
+            }
         }
         Ok(())
     }

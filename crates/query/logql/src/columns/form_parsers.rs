@@ -8,6 +8,7 @@ use super::forms::{FormDecoder, FormSlot, TextForm};
 use crate::capture_regex::{Decided, Undecided};
 use crate::line_parsers::json::{self, JsonPathStep};
 use crate::line_parsers::logfmt::{self, LogfmtMode};
+use crate::line_parsers::response_size::{SIZE_LABEL, SIZE_RULES};
 use crate::line_parsers::{LineParser, span_in};
 use crate::row::{ERROR_DETAILS, sanitize_label_name};
 use log_columns::ByteSet;
@@ -43,10 +44,28 @@ pub(super) fn parse_form(parser: &LineParser, form: &TextForm, wanted: &WantedNa
         })?,
         LineParser::Pattern(pattern) => find_captures(form, pattern, wanted)?,
         LineParser::Regexp(regex) => find_groups(form, regex, wanted)?,
+        LineParser::ResponseSize => find_response_size(form)?,
     };
     // If the first value of a name can be absent, a later one may count.
     let is_repeated = |at: usize| fields[at + 1..].iter().any(|(name, _)| *name == fields[at].0);
     (0..fields.len()).all(|at| fields[at].1.is_plain() || !is_repeated(at)).then_some(fields).ok_or(ANYWAY)
+}
+
+/// Does for a form what [`crate::line_parsers::response_size::SizeRules::find`] does.
+fn find_response_size(form: &TextForm) -> Decided<FormFields> {
+    let wanted = WantedNames { all: Some(&SIZE_RULES.fields), contains: &|name| SIZE_RULES.rank(name).is_some() };
+    for parser in &SIZE_RULES.parsers {
+        let mut fields = parse_form(parser, form, &wanted)?;
+        fields.retain(|(name, _)| name != ERROR_DETAILS);
+        let Some((_, size)) = fields.into_iter().min_by_key(|(name, _)| SIZE_RULES.rank(name)) else { continue };
+
+        // Only the value tells whether another kind of field exists.
+        if !size.is_plain() {
+            return Err(ANYWAY);
+        }
+        return Ok(vec![(SIZE_LABEL.to_owned(), size)]);
+    }
+    Ok(Vec::new())
 }
 
 fn parse_literal(parser: &LineParser, text: &str, wanted: &WantedNames<'_>) -> FormFields {

@@ -9,6 +9,8 @@ use super::table::{
     BatchStop, CellColumn, GroupFields, LabelOrigin, NamedColumns, ParsedText, RowCell, RowTable, is_same_text,
 };
 use crate::capture_regex::{Decided, Undecided};
+use crate::classify::{KIND_LABEL, REQUEST_KIND};
+use crate::line_parsers::response_size::{SIZE_LABEL, is_size};
 use crate::line_parsers::{LineParser, NEW_LINE};
 use crate::pipeline::LogPipeline;
 use crate::row::{ERROR_DETAILS, EXTRACTED_SUFFIX, PRESERVE_ERROR, extracted_name, is_error};
@@ -284,14 +286,26 @@ impl RowTable<'_> {
         }
     }
 
-    pub(super) fn classify_lines(&mut self, pipeline: &LogPipeline) -> Result<(), BatchStop> {
+    pub(super) fn classify_lines(&mut self, pipeline: &LogPipeline, parsed: &mut ParsedForms) -> Result<(), BatchStop> {
         let names =
             CLASSIFIED_LABELS.into_iter().filter(|name| self.tracked.contains(name) && pipeline.wants_label(name));
-        let names: Vec<&str> = names.collect();
-        let columns = match self.stored_classes(&names)? {
+        let mut names: Vec<&str> = names.collect();
+        // Only requests have a size, so it needs the kinds of the lines.
+        let needs_size = names.contains(&SIZE_LABEL);
+        if needs_size {
+            names.retain(|name| *name != SIZE_LABEL);
+            names.insert(0, KIND_LABEL);
+        }
+
+        let mut columns = match self.stored_classes(&names)? {
             Some(columns) => columns,
             None => self.classify_texts(&names)?,
         };
+        if needs_size {
+            names.remove(0);
+            self.add_response_sizes(&columns.remove(0), pipeline, parsed)?;
+        }
+
         for (name, column) in names.into_iter().zip(columns) {
             let (mut cells, codes) = self.texts.add_column(column);
             cells.iter_mut().filter(|cell| self.texts.get(**cell).is_empty()).for_each(|cell| *cell = RowCell::ABSENT);
@@ -300,6 +314,34 @@ impl RowTable<'_> {
             });
             self.put_label(name, merged);
         }
+        Ok(())
+    }
+
+    /// `kinds` has a value for each selected row.
+    fn add_response_sizes(
+        &mut self,
+        kinds: &TextColumn,
+        pipeline: &LogPipeline,
+        parsed: &mut ParsedForms,
+    ) -> Result<(), BatchStop> {
+        let is_request = Vec::from_iter((0..kinds.ends.len() as u32).map(|code| kinds.get(code) == REQUEST_KIND));
+        let requests = self.rows.iter().zip(&kinds.codes).filter(|(_, code)| is_request[**code as usize]);
+        let requests: Vec<u32> = requests.map(|(row, _)| *row).collect();
+        if requests.is_empty() {
+            return Ok(());
+        }
+
+        let parser = LineParser::ResponseSize;
+        let wanted = WantedNames { all: None, contains: &|_| true };
+        let mut fields = NamedColumns::default();
+        let unparsed = self.parse_forms(&parser, &wanted, &requests, true, parsed, &mut fields)?;
+        self.parse_texts(&parser, pipeline, &wanted, &unparsed, &mut fields)?;
+
+        let mut sizes = std::mem::take(fields.column(SIZE_LABEL)?);
+        self.build_cells(&mut sizes, &requests, |_| true)?;
+        let is_valid = |cell: RowCell| !cell.is_absent() && cell.form().is_none() && is_size(self.texts.get(cell));
+        let sizes = sizes.map(|cell| if is_valid(cell) { cell } else { RowCell::ABSENT });
+        self.set_label(SIZE_LABEL, &sizes);
         Ok(())
     }
 
@@ -324,7 +366,7 @@ impl RowTable<'_> {
         let mut classifier = LineClassifier::default();
         for (at, row) in rows.into_iter().enumerate() {
             classifier.classify(self.value(&lines, row), Some(&metadata[at]), self.batch.labels(), |name, value| {
-                if let Some(column) = names.iter().position(|own| *own == name).map(|position| &mut columns[position]) {
+                for (_, column) in names.iter().zip(&mut columns).filter(|(own, _)| **own == name) {
                     column.codes[at] = column.add_text(value);
                 }
             });

@@ -2,7 +2,7 @@
 
 use super::combination::BooleanExpr;
 use crate::ast::ComparisonOp;
-use crate::classify::is_classified_label;
+use crate::classify::{classify_line, is_classified_label};
 use crate::ip::IpPattern;
 use crate::line_parsers::LineParser;
 use crate::line_parsers::logfmt::LogfmtMode;
@@ -167,12 +167,11 @@ impl FieldComparison {
         // A line's own number may have another unit than the classified one.
         let is_decided = result == Some(true) || result.is_some() && matches!(self.operand, Operand::Number(_));
         if !is_decided && is_classified_label(&self.label) {
-            LineClassifier::default().classify(line, metadata, stream, |name, value| {
-                if name == self.label {
-                    let is_timed = name == "request_seconds" && matches!(self.operand, Operand::Nanoseconds(_));
-                    let found = if is_timed { self.test_value(&format!("{value}s")) } else { self.test_value(value) };
-                    result = result.max(found);
-                }
+            let is_wanted = |name: &str| name == self.label;
+            classify_line(&mut LineClassifier::default(), line, metadata, stream, is_wanted, |name, value| {
+                let is_timed = name == "request_seconds" && matches!(self.operand, Operand::Nanoseconds(_));
+                let found = if is_timed { self.test_value(&format!("{value}s")) } else { self.test_value(value) };
+                result = result.max(found);
             });
         }
         result

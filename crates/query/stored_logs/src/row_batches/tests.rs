@@ -2,6 +2,7 @@
 
 mod offers;
 mod other_level_fields;
+mod response_sizes;
 
 use super::generator::{SECOND, TestDice};
 use super::*;
