@@ -49,6 +49,27 @@ export const PAGES: PageEntry[] = [
   },
   { name: "usage", title: "Use and cost", load: async () => (await import("../usage/UsagePage")).UsagePage },
   {
+    name: "reports",
+    title: "Monthly reports",
+    load: async () => (await import("../usage/ReportsPage")).ReportsPage,
+    isListed: () => false,
+    isTimeless: true,
+  },
+  {
+    name: "figures",
+    title: "Figures",
+    load: async () => (await import("../figures/FiguresPage")).FiguresPage,
+    needsOneTenant: () => true,
+    isTimeless: true,
+  },
+  {
+    name: "status",
+    title: "Status pages",
+    load: async () => (await import("../status/StatusPages")).StatusPages,
+    isListed: ({ tenants }) => tenants.some(({ can_manage }) => can_manage),
+    isTimeless: true,
+  },
+  {
     name: "people",
     title: "People",
     load: async () => (await import("../people/PeoplePage")).PeoplePage,

@@ -5,7 +5,20 @@ import { Store, useStore } from "./store";
 
 /** The last segment of the path. Home has none. */
 export type PageName =
-  "" | "changes" | "errors" | "logs" | "metrics" | "traces" | "dashboards" | "alerts" | "usage" | "operator" | "people";
+  | ""
+  | "changes"
+  | "errors"
+  | "logs"
+  | "metrics"
+  | "traces"
+  | "dashboards"
+  | "alerts"
+  | "usage"
+  | "reports"
+  | "figures"
+  | "operator"
+  | "people"
+  | "status";
 
 /** Parameters that links carry from page to page. */
 const COMMON_PARAMS = ["tenant", "from", "to"];

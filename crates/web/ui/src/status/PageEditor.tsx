@@ -1,0 +1,143 @@
+// Creates or changes a status page.
+
+import { useState } from "preact/hooks";
+import type { SavedStatusPage, StatusPagePanel, StatusPanelUnit } from "../api/types";
+import { ActionForm } from "../components/ActionForm";
+import { navigate, pageUrl } from "../shell/router";
+import { publicUrl, savePage } from "./api";
+import { ChosenList, SelectField, TextField } from "./fields";
+import { PreviewButton } from "./PreviewButton";
+import { type PageDraft, SourcePicker } from "./SourcePicker";
+
+const EMPTY_DRAFT: PageDraft = { title: "", description: "", hides_traffic: false, applications: [], panels: [] };
+const PERIODS = { 1: "Last day", 7: "Last week", 30: "Last month" };
+const LIMITS = { 5: "Top 5", 10: "Top 10", 20: "Top 20", 100: "Top 100" };
+const UNITS = { count: "Number", bytes: "Bytes" };
+
+export function PageEditor({ saved }: { saved?: SavedStatusPage }) {
+  const [draft, setDraft] = useState({ ...EMPTY_DRAFT, ...saved?.definition });
+  const [chosenAddress, setAddress] = useState(saved?.id);
+  const address = chosenAddress ?? suggestAddress(draft.title);
+  const change = (fields: Partial<PageDraft>) => setDraft((current) => ({ ...current, ...fields }));
+  const groups = new Set(draft.applications.map(({ group }) => group));
+
+  return (
+    <ActionForm
+      label="Publish"
+      action={() => savePage(address, draft, saved?.version)}
+      onDone={() => navigate(pageUrl("status"))}
+    >
+      <div class="row">
+        <h1 class="grow">{saved ? "Edit status page" : "New status page"}</h1>
+        <PreviewButton definition={draft} />
+        <a class="button" href={pageUrl("status")}>
+          Cancel
+        </a>
+      </div>
+
+      <section class="card stack">
+        <div class="status-fields">
+          <TextField label="Title" required value={draft.title} onChange={(title) => change({ title })} />
+          <TextField label="Address" required disabled={Boolean(saved)} value={address} onChange={setAddress} />
+        </div>
+        <label class="field">
+          Description
+          <textarea
+            rows={2}
+            maxLength={2000}
+            value={draft.description}
+            onInput={(event) => change({ description: event.currentTarget.value })}
+          />
+        </label>
+        <label>
+          <input
+            type="checkbox"
+            checked={!draft.hides_traffic}
+            onChange={() => change({ hides_traffic: !draft.hides_traffic })}
+          />{" "}
+          Show traffic: requests and bytes delivered
+        </label>
+      </section>
+
+      <SourcePicker draft={draft} onChange={change} />
+
+      <section class="card stack" hidden={draft.applications.length === 0}>
+        <h2>Applications</h2>
+        <ChosenList
+          items={draft.applications}
+          describe={({ tenant, application }) => `${application} of ${tenant}`}
+          onChange={(applications) => change({ applications })}
+        >
+          {(chosen, edit) => (
+            <>
+              <TextField label="Public name" required value={chosen.name} onChange={(name) => edit({ name })} />
+              <TextField
+                label="Group"
+                list="status-groups"
+                value={chosen.group ?? ""}
+                onChange={(group) => edit({ group })}
+              />
+            </>
+          )}
+        </ChosenList>
+        <datalist id="status-groups">
+          {[...groups].map((group) => (
+            <option key={group} value={group} />
+          ))}
+        </datalist>
+      </section>
+
+      <section class="card stack" hidden={draft.panels.length === 0}>
+        <h2>Panels</h2>
+        <ChosenList
+          items={draft.panels}
+          describe={({ tenant, metric, top }) => `${metric} of ${tenant}, by ${top?.label ?? "day"}`}
+          onChange={(panels) => change({ panels })}
+        >
+          {(panel, edit) => <PanelFields panel={panel} edit={edit} />}
+        </ChosenList>
+        <p class="muted">A ranking publishes the values of its label. Do not rank users, addresses or private paths.</p>
+      </section>
+
+      <p class="muted">
+        Anyone can open {publicUrl(address)} without signing in. It shows no lines, errors or names of tenants.
+      </p>
+    </ActionForm>
+  );
+}
+
+function PanelFields({ panel, edit }: { panel: StatusPagePanel; edit: (fields: Partial<StatusPagePanel>) => void }) {
+  const { top } = panel;
+  return (
+    <>
+      <TextField label="Heading" required value={panel.title} onChange={(title) => edit({ title })} />
+      {top && (
+        <>
+          <SelectField
+            label="Period"
+            options={PERIODS}
+            value={String(top.days)}
+            onChange={(days) => edit({ top: { ...top, days: Number(days) } })}
+          />
+          <SelectField
+            label="Rows"
+            options={LIMITS}
+            value={String(top.limit)}
+            onChange={(limit) => edit({ top: { ...top, limit: Number(limit) } })}
+          />
+        </>
+      )}
+      <SelectField
+        label="Unit"
+        options={UNITS}
+        value={panel.unit ?? "count"}
+        onChange={(unit) => edit({ unit: unit as StatusPanelUnit })}
+      />
+    </>
+  );
+}
+
+function suggestAddress(title: string): string {
+  const words = title.toLowerCase().match(/[a-z0-9]+/g) ?? [];
+  return words.join("-").slice(0, 64);
+}

@@ -1,0 +1,143 @@
+// The status pages that the visitor manages.
+
+import "./status.css";
+import type { StatusNotice, StatusPageSummary } from "../api/types";
+import { useData } from "../api/useData";
+import { ActionForm } from "../components/ActionForm";
+import { CopyButton } from "../components/CopyButton";
+import { Empty, Loaded, Warnings } from "../components/Status";
+import { DialogButton } from "../dashboards/DialogButton";
+import { formatDateTime } from "../format/time";
+import { pageUrl, useParams } from "../shell/router";
+import { deletePage, listPages, loadPage, publicUrl, saveNotice } from "./api";
+import { PageEditor } from "./PageEditor";
+
+interface PageProps {
+  page: StatusPageSummary;
+  onChanged: () => void;
+}
+
+export function StatusPages() {
+  const params = useParams();
+  const id = params.get("edit");
+  let content = <PageList />;
+  if (id) content = <SavedPageEditor key={id} id={id} />;
+  else if (params.has("new")) content = <PageEditor />;
+  return <div class="status-pages stack">{content}</div>;
+}
+
+function SavedPageEditor({ id }: { id: string }) {
+  const state = useData((signal) => loadPage(id, signal), [id]);
+  return <Loaded state={state}>{(saved) => <PageEditor saved={saved} />}</Loaded>;
+}
+
+function PageList() {
+  const state = useData(listPages, []);
+  return (
+    <>
+      <div class="row">
+        <h1 class="grow">Status pages</h1>
+        <a class="button primary" href={pageUrl("status", { new: "1" })}>
+          New status page
+        </a>
+      </div>
+      <Loaded state={state}>
+        {(pages) =>
+          pages.length > 0 ? (
+            pages.map((page) => <PageCard key={page.id} page={page} onChanged={state.reload} />)
+          ) : (
+            <Empty title="No status pages">
+              Show the public the state, availability and traffic of the applications that you choose.
+            </Empty>
+          )
+        }
+      </Loaded>
+    </>
+  );
+}
+
+function PageCard({ page, onChanged }: PageProps) {
+  const url = publicUrl(page.id);
+  return (
+    <section class="card stack" aria-label={page.title}>
+      <div class="row">
+        <h2>{page.title}</h2>
+        <span class="grow" />
+        <NoticeButton page={page} onChanged={onChanged} />
+        <a class="button" href={pageUrl("status", { edit: page.id })}>
+          Edit
+        </a>
+        <DialogButton label="Delete" title={`Delete “${page.title}”?`}>
+          {() => (
+            <ActionForm label="Delete" action={() => deletePage(page.id)} onDone={onChanged}>
+              <p>Its address and badges stop working. The figures of its applications stay.</p>
+            </ActionForm>
+          )}
+        </DialogButton>
+      </div>
+      {page.is_public ? (
+        <div class="row">
+          <a href={url} target="_blank" rel="noreferrer">
+            {url}
+          </a>
+          <span class="grow" />
+          <CopyButton class="small" label="Copy badge for a README" text={`[![Status](${url}/badge.svg)](${url})`} />
+          <CopyButton
+            class="small"
+            label="Copy HTML to embed"
+            text={`<iframe src="${url}/embed.html" title="Status" width="100%" height="480"></iframe>`}
+          />
+        </div>
+      ) : (
+        <p class="notice warning">
+          This page is not public: its publisher’s access has ended, its tenants were deleted, or public links are off.
+          Edit it to publish it again.
+        </p>
+      )}
+      {page.is_public && page.expires && (
+        <p class="notice warning">
+          This page ends with its publisher’s access, on {formatDateTime(page.expires)}. To keep it, have somebody with
+          lasting access publish it.
+        </p>
+      )}
+      {page.notice.text && <p class="notice">{page.notice.text}</p>}
+      <Warnings warnings={page.problems} />
+    </section>
+  );
+}
+
+function NoticeButton({ page, onChanged }: PageProps) {
+  async function save({ text, kind }: Record<string, string>) {
+    await saveNotice(page.id, { text: text.trim(), kind: kind as StatusNotice["kind"] });
+    onChanged();
+  }
+
+  return (
+    <DialogButton label={page.notice.text ? "Change the notice" : "Write a notice"} title="Notice">
+      {(close) => (
+        <ActionForm label="Save the notice" action={save} onDone={close}>
+          <label class="field">
+            Text
+            <textarea name="text" rows={5} maxLength={2000} defaultValue={page.notice.text} />
+          </label>
+          <div class="row" role="radiogroup" aria-label="Kind">
+            {["Information", "Maintenance", "Incident"].map((kind) => (
+              <label key={kind}>
+                <input
+                  type="radio"
+                  name="kind"
+                  value={kind.toLowerCase()}
+                  defaultChecked={kind.toLowerCase() === page.notice.kind}
+                />{" "}
+                {kind}
+              </label>
+            ))}
+          </div>
+          <p class="muted">
+            During an incident, the page never says that all is well. An empty text removes the notice.
+          </p>
+        </ActionForm>
+      )}
+    </DialogButton>
+  );
+}

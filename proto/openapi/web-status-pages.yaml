@@ -1,0 +1,336 @@
+tags:
+  - name: Status pages
+    description: >-
+      A status page shows chosen applications of several tenants to anyone. Reading its definition, changing it and
+      deleting it need `read` and `manage` for each of its tenants. With `web.public_links` off, no page is shown or saved.
+
+x-traits:
+  status-page:
+    parameters:
+      - name: id
+        in: path
+        required: true
+        description: The address of the page.
+        schema: {type: string, pattern: "^[a-z0-9-]{1,64}$"}
+        example: shop
+    responses:
+      "404":
+        description: There is no such page.
+        content:
+          text/plain: {schema: {type: string}}
+          text/html: {schema: {type: string}}
+  status-visit:
+    responses:
+      "304": {description: "`If-None-Match` has the current `ETag`."}
+      "503":
+        description: The querier could not load its pages yet.
+        content:
+          text/html: {schema: {type: string}}
+
+paths:
+  /api/v1/ouro/status-pages:
+    get:
+      operationId: listStatusPages
+      summary: List the status pages that the caller manages
+      tags: [Status pages]
+      x-traits: [authenticated, errors]
+      responses:
+        "200":
+          description: The pages, in the order of their addresses.
+          content:
+            application/json: {schema: {type: array, items: {$ref: "#/components/schemas/StatusPageSummary"}}}
+
+  /api/v1/ouro/status-pages/{id}:
+    put:
+      operationId: saveStatusPage
+      summary: Publish or replace a status page
+      tags: [Status pages]
+      x-traits: [authenticated, status-page, errors]
+      description: >-
+        It needs the rights for the old and the new tenants. The notice stays. There can be 50 pages. Only the
+        administrator can put a tenant on more than 3.
+      parameters:
+        - {name: If-Match, in: header, description: The `version` that is replaced., schema: {type: string}}
+        - {name: If-None-Match, in: header, description: "`*` refuses to replace a page.", schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StatusPageDefinition"}
+            example:
+              title: Shop
+              applications: [{tenant: shop, application: web, name: Website}]
+              panels:
+                - {tenant: shop, title: Orders, metric: orders}
+                - {tenant: shop, title: Best sellers, metric: orders, top: {label: product, days: 7, limit: 10}}
+      responses:
+        "204": {$ref: "#/components/responses/Done"}
+        "412":
+          description: The address is taken, or the page has changed.
+          content:
+            text/plain: {schema: {type: string}}
+    get:
+      operationId: getStatusPage
+      summary: Read the definition of a status page
+      tags: [Status pages]
+      x-traits: [authenticated, status-page, errors]
+      responses:
+        "200":
+          description: The page, without deleted tenants.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/SavedStatusPage"}}
+    delete:
+      operationId: deleteStatusPage
+      summary: Delete a status page, if it exists
+      tags: [Status pages]
+      x-traits: [authenticated, status-page, errors]
+      responses:
+        "204": {$ref: "#/components/responses/Done"}
+
+  /api/v1/ouro/status-pages/{id}/notice:
+    put:
+      operationId: saveStatusNotice
+      summary: Write or remove the notice of a status page
+      tags: [Status pages]
+      x-traits: [authenticated, status-page, errors]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StatusNotice"}
+            example: {text: Payments are delayed., kind: incident}
+      responses:
+        "204": {$ref: "#/components/responses/Done"}
+        "202": {description: "The notice is shown, and will be stored once the bucket answers."}
+
+  /api/v1/ouro/status-page/preview:
+    post:
+      operationId: previewStatusPage
+      summary: Render a status page without publishing it
+      tags: [Status pages]
+      x-traits: [authenticated, errors]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StatusPageDefinition"}
+            example: {title: Shop, applications: [{tenant: shop, application: web, name: Website}]}
+      responses:
+        "200":
+          description: The page with current data.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/StatusPagePreview"}}
+
+  /api/v1/ouro/status-page/choices:
+    get:
+      operationId: listStatusPageChoices
+      summary: List what a status page can show of a tenant
+      tags: [Status pages]
+      x-traits: [read, errors]
+      responses:
+        "200":
+          description: Its applications of the last 90 days, and the metrics of its exact rules.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/StatusPageChoices"}}
+
+  /status/{id}:
+    get:
+      operationId: visitStatusPage
+      summary: Show a status page
+      tags: [Status pages]
+      x-traits: [public, status-page, status-visit, errors]
+      responses:
+        "200":
+          description: The page.
+          content:
+            text/html: {schema: {type: string}}
+
+  /status/{id}/:
+    get:
+      operationId: redirectToStatusPage
+      summary: Redirect to a status page
+      tags: [Status pages]
+      x-traits: [public, status-page, status-visit, errors]
+      responses:
+        "307": {description: To the address without the last slash.}
+
+  /status/{id}/{file}:
+    get:
+      operationId: getStatusPageFile
+      summary: Read the JSON, a badge or the embedded form of a status page
+      tags: [Status pages]
+      x-traits: [public, status-page, status-visit, errors]
+      parameters:
+        - name: file
+          in: path
+          required: true
+          description: >-
+            `status.json`, `embed.html`, `badge.svg`, or with the `id` of an application `badge-ID.svg` or
+            `availability-ID.svg`.
+          schema: {type: string}
+          example: status.json
+      responses:
+        "200":
+          description: The file. Pages of any origin may read it.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/PublicStatus"}}
+            text/html: {schema: {type: string}}
+            image/svg+xml: {schema: {type: string}}
+
+components:
+  schemas:
+    StatusPageDefinition:
+      type: object
+      description: It needs an application or a panel.
+      required: [title]
+      properties:
+        title: {type: string, minLength: 1, maxLength: 100}
+        description: {type: string, maxLength: 2000}
+        hides_traffic: {type: boolean, description: Leaves out requests and bytes.}
+        applications: {type: array, items: {$ref: "#/components/schemas/StatusPageApplication"}, maxItems: 100}
+        panels: {type: array, items: {$ref: "#/components/schemas/StatusPagePanel"}, maxItems: 12}
+      additionalProperties: false
+    StatusPageApplication:
+      type: object
+      description: Only `name` and `group` are public.
+      required: [tenant, application, name]
+      properties:
+        tenant: {type: string}
+        application: {type: string, description: Its `service_name`., minLength: 1, maxLength: 256}
+        name: {type: string, minLength: 1, maxLength: 100}
+        group: {type: string, maxLength: 100}
+      additionalProperties: false
+    StatusPagePanel:
+      type: object
+      required: [tenant, title, metric]
+      properties:
+        tenant: {type: string}
+        title: {type: string, minLength: 1, maxLength: 100}
+        metric: {type: string, description: What an exact rule records., minLength: 1, maxLength: 256}
+        unit: {$ref: "#/components/schemas/StatusPanelUnit"}
+        top:
+          type: [object, "null"]
+          description: Ranks the values of a label, which become public. Without it, the panel shows daily totals.
+          required: [label, days, limit]
+          properties:
+            label: {type: string, minLength: 1, maxLength: 256}
+            days: {type: integer, minimum: 1, maximum: 31}
+            limit: {type: integer, minimum: 1, maximum: 100}
+          additionalProperties: false
+      additionalProperties: false
+    StatusPanelUnit: {type: string, enum: [count, bytes]}
+    StatusNotice:
+      type: object
+      required: [text]
+      properties:
+        text: {type: string, description: Empty for no notice. HTTPS addresses become links., maxLength: 2000}
+        kind:
+          type: string
+          description: With an incident, the state of the page is at best `degraded`.
+          enum: [information, maintenance, incident]
+        written_ms: {type: integer, description: Unix milliseconds. The server sets it.}
+      additionalProperties: false
+    StatusPageSummary:
+      type: object
+      required: [id, title, version, is_public, published_by, expires, notice, problems]
+      properties:
+        id: {type: string}
+        title: {type: string}
+        version: {type: string}
+        expires: {type: [integer, "null"], description: "When the token that published it expires, in Unix seconds."}
+        is_public: {type: boolean}
+        published_by: {type: [string, "null"], description: Null if `access.mode` was `open`.}
+        notice: {$ref: "#/components/schemas/StatusNotice"}
+        problems: {type: array, description: Why parts cannot be read., items: {type: string}}
+    SavedStatusPage:
+      allOf:
+        - $ref: "#/components/schemas/StatusPageSummary"
+        - type: object
+          required: [definition]
+          properties:
+            definition: {$ref: "#/components/schemas/StatusPageDefinition"}
+    StatusPagePreview:
+      type: object
+      required: [html, problems]
+      properties:
+        html: {type: string}
+        problems: {type: array, items: {type: string}}
+    StatusPageChoices:
+      type: object
+      required: [applications, counts]
+      properties:
+        applications: {type: array, items: {type: string}}
+        counts:
+          type: object
+          additionalProperties:
+            type: object
+            required: [labels, unit]
+            properties:
+              labels: {type: array, items: {type: string}}
+              unit: {$ref: "#/components/schemas/StatusPanelUnit"}
+    PublicState: {type: string, enum: [outage, degraded, unknown, idle, operational]}
+    PublicDays: {type: array, description: Null for a day without data., items: {type: [number, "null"]}}
+    PublicPeriod:
+      type: object
+      required: [availability, coverage, requests]
+      properties:
+        availability: {type: [number, "null"], description: From 0 to 1. Null is unknown.}
+        coverage: {type: number, description: The share of the time whose availability is known.}
+        requests: {type: [integer, "null"]}
+    PublicStatus:
+      type: object
+      description: Times are Unix seconds. Each list of days has 90 items, from `first_day` to today in UTC.
+      required: [title, state, notice, generated, is_stale, stale_since, first_day, applications, traffic, panels]
+      properties:
+        title: {type: string}
+        description: {type: string}
+        state: {$ref: "#/components/schemas/PublicState"}
+        notice: {anyOf: [{$ref: "#/components/schemas/StatusNotice"}, {type: "null"}]}
+        generated: {type: integer}
+        is_stale: {type: boolean, description: Whether a part cannot be read.}
+        stale_since: {type: [integer, "null"], description: When the oldest such part was last read.}
+        counted_until: {type: [integer, "null"]}
+        is_incomplete: {type: boolean, description: Whether some hours could not be counted whole.}
+        first_day: {type: string, format: date}
+        availability_method: {type: string}
+        applications:
+          type: array
+          items:
+            allOf:
+              - $ref: "#/components/schemas/PublicPeriod"
+              - type: object
+                required: [id, name, group, state, days]
+                properties:
+                  id: {type: string, description: Made of the group and the name.}
+                  name: {type: string}
+                  group: {type: string}
+                  state: {$ref: "#/components/schemas/PublicState"}
+                  days: {type: array, items: {$ref: "#/components/schemas/PublicPeriod"}}
+        traffic:
+          type: [object, "null"]
+          required: [requests, delivered_bytes]
+          properties:
+            requests: {$ref: "#/components/schemas/PublicDays"}
+            delivered_bytes: {$ref: "#/components/schemas/PublicDays"}
+        panels:
+          type: array
+          items:
+            type: object
+            required: [title, kind, unit, updated, is_incomplete]
+            properties:
+              title: {type: string}
+              kind: {type: string, enum: [top, daily]}
+              unit: {$ref: "#/components/schemas/StatusPanelUnit"}
+              updated: {type: [integer, "null"]}
+              is_incomplete: {type: boolean}
+              days: {$ref: "#/components/schemas/PublicDays"}
+              period_days: {type: integer}
+              period_end: {type: integer}
+              rows:
+                type: array
+                items:
+                  type: object
+                  required: [name, value]
+                  properties:
+                    name: {type: string}
+                    value: {type: number}
