@@ -240,6 +240,7 @@ components:
         name: {type: string}
         interval: {type: string, description: The time between evaluations. The default is `ruler.interval`.}
         type: &language {type: string, description: The query language if it is not that of the API.}
+        exact: {type: boolean, description: "Counts each line once, also stored and late ones. Needs `interval`."}
         query_offset: {type: string, description: Evaluates the rules this far in the past.}
         limit: {type: integer, description: The maximum number of series or alerts of each rule.}
         labels: {$ref: "#/components/schemas/Labels"}
@@ -291,6 +292,27 @@ components:
         duration: *seconds
         keepFiringFor: *seconds
         alerts: {type: array, items: {$ref: "#/components/schemas/RulerAlert"}}
+        exact: {$ref: "#/components/schemas/RulerExactState"}
+    RulerExactState:
+      description: How far an exact rule is counted. In the state `unknown`, the other fields are missing.
+      type: object
+      required: [state]
+      properties:
+        state: {enum: [current, behind, unknown]}
+        lag: {type: number, description: Seconds for which flushed lines of a finished interval have waited.}
+        uncountedLines: {type: integer, description: Flushed lines of the tenant that the rule has not read.}
+        series: {type: integer, description: The series in its newest blocks.}
+        incomplete:
+          description: Intervals that could not be counted whole.
+          type: array
+          items:
+            type: object
+            required: [start, end, cause, description]
+            properties:
+              start: {type: string, format: date-time}
+              end: {type: string, format: date-time}
+              cause: {enum: [expired, unreadable, pipeline_error, series_limit, not_subtracted, rule_changed]}
+              description: {type: string}
     RulerAlert:
       type: object
       required: [labels, annotations, state, activeAt, value]

@@ -1,6 +1,7 @@
 //! Reads Prometheus rule files: `FOLDER/TENANT/*.yaml`.
 
 mod check;
+mod exact;
 mod expression;
 mod format;
 pub mod yaml;
@@ -9,7 +10,7 @@ pub use check::{GroupOrigin, MAX_GROUP_REGEX_SIZE, MAX_LOADED_REGEX_SIZE, MAX_NA
 pub use format::{GroupText, NamespaceTexts};
 
 use crate::error::RulerError;
-use crate::group::{GroupSource, RuleGroup};
+use crate::group::{GroupSource, RuleGroup, find_name_conflicts};
 use model::{CompactSort, RuleLanguage, TenantId};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -114,11 +115,24 @@ pub fn parse_groups(
     Ok(origin.parse_file(text)?.groups.into_iter().map(|(group, _)| group).collect())
 }
 
-/// Returns the mistakes for which a ruler would leave out files of this folder.
+/// Returns the mistakes for which a ruler would leave out files or rules of this folder.
 pub fn check_folder(folder: &Path, interval: Duration) -> Vec<String> {
     let texts = read_folder(folder);
-    let mistakes = texts.files.iter().filter_map(|(name, text)| parse_groups(name, text, interval).err());
-    mistakes.flatten().map(|mistake| mistake.to_string()).collect()
+    let mut mistakes = Vec::new();
+    let mut by_tenant: BTreeMap<&TenantId, Vec<Arc<RuleGroup>>> = BTreeMap::new();
+    for (name, text) in &texts.files {
+        match parse_groups(name, text, interval) {
+            Ok(groups) => by_tenant.entry(&name.0).or_default().extend(groups),
+            Err(errors) => mistakes.extend(errors.iter().map(RulerError::to_string)),
+        }
+    }
+
+    for (tenant, groups) in by_tenant {
+        for why in find_name_conflicts(&groups).values() {
+            mistakes.push(format!("rule files of {tenant}: {why}"));
+        }
+    }
+    mistakes
 }
 
 /// A rule file that the configuration API would accept, apart from the limits of its tenant.

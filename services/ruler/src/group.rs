@@ -1,11 +1,16 @@
 //! Validated groups and rules.
 
 use crate::schedule::GroupSchedule;
+use control::catalog::counts::{CountDefinition, CountOutput};
 use control::ring::key_slot;
 use model::duration::saturating_millis;
+use model::quoting::quoted;
 use model::{RuleLanguage, TenantId};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
+
+pub const NAME_CONFLICT_ADVICE: &str = "give one of them another name or other labels";
 
 /// Identifies a group by its tenant, and by its file and name.
 pub type GroupKey = (TenantId, String);
@@ -22,6 +27,8 @@ pub struct RuleGroup {
     pub interval: Duration,
     /// Whether evaluations must fall on multiples of the interval.
     pub is_aligned: bool,
+    /// Whether queriers count the rules. No ruler evaluates such a group.
+    pub is_exact: bool,
     /// The maximum number of series of a recording rule or alerts of an alerting rule, or zero for no limit.
     pub limit: usize,
     /// How far the time of queries and samples lies before that of the evaluation.
@@ -107,6 +114,10 @@ impl RuleGroup {
         key_slot(format!("{tenant}/{name}").as_bytes(), control::rule_leases::SLOT_COUNT)
     }
 
+    pub fn exact_rules(&self) -> &[RuleSpec] {
+        if self.is_exact { &self.rules } else { &[] }
+    }
+
     pub fn schedule(&self, may_spread: bool) -> GroupSchedule {
         let (tenant, name) = self.key();
         // The seed keeps the offset independent of the slot, so that each ruler's groups are spread too.
@@ -115,7 +126,38 @@ impl RuleGroup {
     }
 }
 
+/// Returns a mistake for each name that several exact rules have. The groups are those of one tenant.
+pub fn find_name_conflicts<'g>(groups: impl IntoIterator<Item = &'g Arc<RuleGroup>>) -> BTreeMap<String, String> {
+    let mut owners = BTreeMap::new();
+    let mut conflicts = BTreeMap::new();
+    for group in groups {
+        for name in group.exact_rules().iter().map(RuleSpec::count_name) {
+            if let Some(other) = owners.insert(name.clone(), group) {
+                let places = format!("{}/{} and {}/{}", other.file, other.name, group.file, group.name);
+                let why = format!("exact rules in {places} both record {name}; {NAME_CONFLICT_ADVICE}");
+                conflicts.insert(name, why);
+            }
+        }
+    }
+    conflicts
+}
+
 impl RuleSpec {
+    /// Identifies an exact rule in the catalog, whatever its group: `downloads`, or `downloads{a="b"}`.
+    pub fn count_name(&self) -> String {
+        if self.labels.is_empty() {
+            return self.name.clone();
+        }
+        let pairs = Vec::from_iter(self.labels.iter().map(|(name, value)| format!("{name}={}", quoted(value))));
+        format!("{}{{{}}}", self.name, pairs.join(","))
+    }
+
+    pub fn count_definition(&self, interval: Duration) -> CountDefinition {
+        let output =
+            CountOutput { record: self.name.clone(), labels: self.labels.clone(), expr: self.printed_expr.clone() };
+        CountDefinition { interval_ms: saturating_millis(interval), outputs: vec![output] }
+    }
+
     /// The size of what the rule adds to the labels of each series.
     pub fn added_label_bytes(&self) -> usize {
         self.name.len() + self.labels.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>()

@@ -13,6 +13,7 @@
 //! - `dispatcher` sends the notifications of each tenant from one ruler. `notify` is the client for Alertmanagers.
 //! - `subscriptions` says who is told when an application breaks.
 //! - `health` has the applications of all tenants judged, stores the verdicts, and turns outages into alerts.
+//! - `exact_rules` reports the groups with `exact: true` to the queriers, which count them.
 //! - `api` has the routes of Prometheus, Mimir, Loki and Alertmanager.
 
 mod alert;
@@ -22,6 +23,7 @@ mod counters;
 mod dispatcher;
 mod error;
 mod evaluate;
+mod exact_rules;
 mod files;
 mod group;
 mod group_task;

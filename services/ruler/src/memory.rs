@@ -201,6 +201,7 @@ mod tests {
             name: "g".into(),
             interval,
             is_aligned: false,
+            is_exact: false,
             limit: 0,
             source: crate::group::GroupSource::File,
             source_tenants: Vec::new(),

@@ -4,6 +4,7 @@ use crate::backend::RulerBackend;
 use crate::dispatcher::{DISPATCH_CHECKPOINT, DispatchServices, TenantDispatchers};
 use crate::error::RulerError;
 use crate::evaluate::RuleEvaluator;
+use crate::exact_rules::reporter::report_exact_rules;
 use crate::group::{GroupKey, RuleGroup};
 use crate::group_task::scheduler::GroupScheduler;
 use crate::group_task::{GroupServices, GroupTask, GroupTaskCommand};
@@ -130,6 +131,7 @@ impl Ruler {
             lease_duration,
         };
         node.spawn_until_stop("ruler: subscriptions", maintain_subscriptions(ruler.clone()));
+        node.spawn_until_stop("ruler: exact rules", report_exact_rules(ruler.clone()));
         node.spawn("ruler", work.run(node.stop_signal()));
         if settings.health.enabled {
             node.spawn_until_stop("ruler: health", crate::health::judge_tenants(ruler.clone()));
@@ -280,8 +282,8 @@ impl RulerTask {
             let holds = held.get(&kept.lease.slot()).is_some_and(|lease| lease.is_same(&kept.lease));
             let order = match rules.groups.get(key) {
                 _ if !holds || !self.wanted_slots.contains(&kept.lease.slot()) => GroupTaskCommand::HandOver,
-                Some(group) => GroupTaskCommand::Evaluate(group.clone()),
-                None => GroupTaskCommand::EndSeries,
+                Some(group) if !group.is_exact => GroupTaskCommand::Evaluate(group.clone()),
+                _ => GroupTaskCommand::EndSeries,
             };
             kept.commands.send_if_modified(|now| {
                 let changed = *now != order;
@@ -294,7 +296,7 @@ impl RulerTask {
         let mut missing_by_slot = vec![Vec::new(); control::rule_leases::SLOT_COUNT as usize];
         for (key, group) in rules.groups.iter().filter(|(key, _)| !self.running.contains_key(*key)) {
             let slot = group.slot();
-            if held.contains_key(&slot) && self.wanted_slots.contains(&slot) {
+            if !group.is_exact && held.contains_key(&slot) && self.wanted_slots.contains(&slot) {
                 missing_by_slot[slot as usize].push((key, group));
             }
         }

@@ -74,6 +74,11 @@ impl RuleSources {
         self.combined.borrow().clone()
     }
 
+    /// Without saved and shipped rules.
+    pub fn current_files(&self) -> Arc<RuleSet> {
+        self.files.borrow().clone()
+    }
+
     /// Makes the latest state of all sources the active rules.
     pub fn combine(&self) {
         let shipped = lock(&self.shipped);

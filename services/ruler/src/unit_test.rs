@@ -18,6 +18,7 @@ use expectations::{check_alerts, check_query};
 use format::{RuleTestCase, RuleTestFile, TestTime};
 use futures::future::BoxFuture;
 use input::SeriesFeed;
+use model::duration::saturating_millis;
 use model::{RuleLanguage, lock};
 use promql::PromqlOptions;
 use std::path::Path;
@@ -68,7 +69,7 @@ async fn find_failures(case: &RuleTestCase, groups: &[Arc<RuleGroup>], step_ms: 
     Ok(failures)
 }
 
-/// As in promtool, all groups are evaluated every `step_ms`, whatever their own interval is.
+/// As in promtool, all groups but exact ones are evaluated every `step_ms`, whatever their own interval is.
 async fn run_case(
     case: &RuleTestCase,
     groups: &[Arc<RuleGroup>],
@@ -83,17 +84,16 @@ async fn run_case(
     let RuleStorage::Memory(rows) = &evaluator.storage else { unreachable!("tests keep their rows in memory") };
     let mut feed = SeriesFeed::new(case, step_ms)?;
     let mut memories: Vec<_> = groups.iter().map(|group| GroupMemory::restore(group, None)).collect();
+    for group in groups.iter().filter(|group| group.is_exact) {
+        record_exact_group(evaluator, group, case).await?;
+    }
+
     let mut failures = Vec::new();
     for elapsed in (0..=case.duration_ms()).step_by(step_ms as usize) {
         feed.advance(elapsed, &mut lock(rows))?;
         for (group, memory) in groups.iter().zip(&mut memories) {
-            GroupEvaluation { evaluator, group, lease: None, memory, saved_checkpoint: &mut None }
-                .evaluate(start_ms + elapsed)
-                .await
-                .map_err(|error| error.to_string())?;
-            let mut rules = group.rules.iter().zip(&memory.rules);
-            if let Some((rule, why)) = rules.find_map(|(rule, memory)| Some((rule, memory.view.error.as_ref()?))) {
-                return Err(format!("rule {} at {}: {why}", rule.name, TestTime(elapsed)));
+            if !group.is_exact {
+                evaluate_group(evaluator, group, memory, start_ms, elapsed).await?;
             }
         }
         let until_next = elapsed..elapsed + step_ms;
@@ -104,6 +104,41 @@ async fn run_case(
     let rows = &mut *lock(rows);
     failures.extend(case.queries().filter_map(|(language, expected)| check_query(expected, language, rows, start_ms)));
     Ok(failures)
+}
+
+async fn evaluate_group(
+    evaluator: &RuleEvaluator,
+    group: &RuleGroup,
+    memory: &mut GroupMemory,
+    start_ms: i64,
+    elapsed: i64,
+) -> Result<(), String> {
+    GroupEvaluation { evaluator, group, lease: None, memory, saved_checkpoint: &mut None }
+        .evaluate(start_ms + elapsed)
+        .await
+        .map_err(|error| error.to_string())?;
+    let mut rules = group.rules.iter().zip(&memory.rules);
+    if let Some((rule, why)) = rules.find_map(|(rule, memory)| Some((rule, memory.view.error.as_ref()?))) {
+        return Err(format!("rule {} at {}: {why}", rule.name, TestTime(elapsed)));
+    }
+    Ok(())
+}
+
+/// Records a sample at the end of each interval of the test.
+async fn record_exact_group(evaluator: &RuleEvaluator, group: &RuleGroup, case: &RuleTestCase) -> Result<(), String> {
+    let start_ms = case.start_timestamp.0;
+    let interval_ms = saturating_millis(group.interval);
+    if case.duration_ms() / interval_ms > MAX_EVALUATIONS {
+        return Err(format!("it needs more than {MAX_EVALUATIONS} evaluations of {}; lower eval_time", group.name));
+    }
+
+    let group = RuleGroup { query_offset: Duration::ZERO, limit: 0, ..group.clone() };
+    let first = (interval_ms - start_ms.rem_euclid(interval_ms)) % interval_ms;
+    for elapsed in (first..=case.duration_ms()).step_by(interval_ms as usize) {
+        // Without a memory of earlier series, there are no stale markers.
+        evaluate_group(evaluator, &group, &mut GroupMemory::restore(&group, None), start_ms, elapsed).await?;
+    }
+    Ok(())
 }
 
 fn new_evaluator(case: &RuleTestCase, step_ms: i64, lookback: Duration) -> Result<RuleEvaluator, String> {

@@ -42,6 +42,8 @@ const REPORTED_METRICS: &[&str] = &[
     "ouro_journal_bytes",
     "ouro_journal_capacity_bytes",
     "ouro_notification_configs_older_key",
+    "ouro_counts_failing",
+    "ouro_counts_lag_seconds",
     "ouro_notification_configs_unencrypted",
     "ouro_notification_configs_unreadable",
 ];

@@ -33,6 +33,8 @@ pub enum WebError {
     Tenancy(#[from] tenancy::TenancyError),
     #[error(transparent)]
     Query(#[from] querier::QueryError),
+    #[error(transparent)]
+    Count(#[from] counts::CountError),
 }
 
 impl IntoResponse for WebError {
@@ -47,6 +49,7 @@ impl IntoResponse for WebError {
                 Reason::Unavailable
             }
             WebError::Stopping | WebError::Busy => Reason::Unavailable,
+            WebError::Count(_) => Reason::Unavailable,
             WebError::Late => Reason::Timeout,
             WebError::Memory(error) => error.reason(),
             WebError::Access(error) => error.reason(),

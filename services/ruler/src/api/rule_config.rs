@@ -6,13 +6,14 @@ use super::request::{RulerRequest, RulerResponse, yaml_response};
 use crate::error::RulerError;
 use crate::files::yaml::{PathStep, read_groups};
 use crate::files::{GroupOrigin, GroupText, MAX_GROUP_REGEX_SIZE, MAX_NAME_BYTES, NamespaceTexts};
-use crate::group::RuleGroup;
+use crate::group::{RuleGroup, find_name_conflicts};
 use crate::sources::saved::{ParsedDocument, SavedAlerting, SavedGroup, namespace_origin};
 use crate::sources::tenant_copy::PreparedDocuments;
 use crate::storage::QueryTenants;
 use axum::Json;
 use axum::response::IntoResponse;
 use control::alerting_store::{DocumentChange, DocumentKey};
+use control::state::FeatureVersion;
 use http::StatusCode;
 use model::{ByteSize, CompactSort, RuleLanguage};
 use serde::de::DeserializeOwned;
@@ -211,6 +212,36 @@ fn validate(
     Ok(new)
 }
 
+/// An older ruler cannot read a group with the field `exact`, whatever its value.
+async fn check_members(request: &RulerRequest, groups: &[Arc<SavedGroup>]) -> Result<(), RulerError> {
+    if groups.iter().any(|group| group.written.exact.is_some())
+        && request.ruler.inner.encryption.fetch_feature_version().await? < FeatureVersion::EXACT_COUNTS
+    {
+        let why = "the field `exact` needs all members upgraded; `ouro ring` names the older ones";
+        return Err(RulerError::Unavailable(why.into()));
+    }
+    Ok(())
+}
+
+/// Refuses a new exact rule with the name of another one, whether that is new, kept, or in a file.
+fn check_count_names<'g>(
+    request: &RulerRequest,
+    new: &'g [Arc<SavedGroup>],
+    kept: impl Iterator<Item = &'g Arc<SavedGroup>>,
+) -> Result<(), RulerError> {
+    let files = request.ruler.inner.sources.current_files();
+    let mut all = Vec::from_iter(kept.chain(new).map(|saved| &saved.group));
+    all.extend(files.groups_of(&request.tenant).map(|(_, group)| group));
+
+    let conflicts = find_name_conflicts(all);
+    for rule in new.iter().flat_map(|saved| saved.group.exact_rules()) {
+        if let Some(why) = conflicts.get(&rule.count_name()) {
+            return Err(RulerError::invalid(why));
+        }
+    }
+    Ok(())
+}
+
 /// Stores the groups of `body`, and deletes other groups that `is_replaced`.
 async fn save(
     request: &RulerRequest,
@@ -223,6 +254,7 @@ async fn save(
     keys.compact_sort();
     let is_kept = |key: &DocumentKey| !is_replaced(key) && keys.binary_search(key).is_err();
     let NewGroups { groups, prepared } = validate(request, saved, body, sent, RuleTotals::of_saved(saved, is_kept))?;
+    check_members(request, &groups).await?;
     let stored = Vec::from_iter(prepared.iter().map(|(key, (text, _))| (key.clone(), Some(text.clone()))));
 
     let mut changes: Vec<DocumentChange> = Vec::new();
@@ -230,6 +262,9 @@ async fn save(
     let mut plan = |saved: &SavedAlerting| {
         let totals = groups.iter().fold(RuleTotals::of_saved(saved, is_kept), |sum, group| sum.with(group));
         RuleQuota::new(request, saved).check(totals)?;
+        let kept = saved.groups.iter().filter(|(key, _)| is_kept(key));
+        check_count_names(request, &groups, kept.map(|(_, group)| group))?;
+
         let deleted =
             saved.documents.texts.iter().filter(|(key, _)| is_replaced(key) && keys.binary_search(key).is_err());
         changes = deleted.map(|(key, _)| (key.clone(), None)).collect();

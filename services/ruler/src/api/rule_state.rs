@@ -5,6 +5,7 @@ mod params;
 use super::request::{RulerRequest, RulerResponse};
 use crate::backend::call_ruler;
 use crate::error::RulerError;
+use crate::exact_rules::status::{ExactRuleStatus, ExactStatuses};
 use crate::group::{RuleGroup, RuleSpec};
 use crate::runtime::TimeSlice;
 use crate::view::{AlertView, GroupView, GroupViews, RuleView};
@@ -46,7 +47,7 @@ struct ShownRule<'a> {
     #[serde(flatten)]
     alerts: Option<ShownAlerts<'a>>,
     #[serde(flatten, serialize_with = "write_rule")]
-    fields: (&'a RuleSpec, Option<&'a RuleView>),
+    fields: (&'a RuleSpec, Option<&'a RuleView>, Option<ExactRuleStatus<'a>>),
 }
 
 /// Alerts can be many, so each is converted only while it is written.
@@ -63,11 +64,15 @@ pub async fn list_own_groups(request: RulerRequest) -> RulerResponse {
 
 pub async fn list_rules(request: RulerRequest) -> RulerResponse {
     let params = RulesParams::parse(request.parts.uri.query().unwrap_or_default()).map_err(RulerError::Invalid)?;
-    let (views, mut warnings) = collect_views(&request).await?;
     let all = request.ruler.inner.sources.current();
     let tenant = &request.tenant;
+    let exact = ExactStatuses::fetch(&request.ruler.inner.backend, &all, tenant);
+    let (views, exact) = tokio::join!(collect_views(&request), exact);
+    let (views, mut warnings) = views?;
+    warnings.extend(exact.warning.clone());
     warnings.extend(all.groups_of(tenant).flat_map(|(_, group)| group.warnings.clone()));
     warnings.extend(all.file_faults.iter().filter(|(owner, _)| owner == tenant).map(|(_, why)| why.clone()));
+
     let mut shown = Vec::new();
     let mut slice = TimeSlice::begin();
     for ((_, name), group) in all.groups_of(tenant) {
@@ -79,7 +84,12 @@ pub async fn list_rules(request: RulerRequest) -> RulerResponse {
         for (n, rule) in group.rules.iter().enumerate() {
             slice.yield_if_over().await;
             if params.matches_rule(rule) {
-                rules.push(show_rule(rule, view.and_then(|view| view.rules.get(n)), params.with_alerts));
+                rules.push(show_rule(
+                    rule,
+                    view.and_then(|view| view.rules.get(n)),
+                    exact.find(group, rule),
+                    params.with_alerts,
+                ));
             }
         }
         // Groups without matching rules are omitted if there is a filter.
@@ -136,9 +146,14 @@ fn group_json(group: &RuleGroup, view: Option<&GroupView>) -> Value {
     shown
 }
 
-fn show_rule<'a>(rule: &'a RuleSpec, view: Option<&'a RuleView>, with_alerts: bool) -> ShownRule<'a> {
+fn show_rule<'a>(
+    rule: &'a RuleSpec,
+    view: Option<&'a RuleView>,
+    exact: Option<ExactRuleStatus<'a>>,
+    with_alerts: bool,
+) -> ShownRule<'a> {
     let alerts = view.filter(|_| with_alerts).into_iter().flat_map(|view| &view.alerts).collect();
-    ShownRule { alerts: rule.alerting.is_some().then_some(ShownAlerts { alerts }), fields: (rule, view) }
+    ShownRule { alerts: rule.alerting.is_some().then_some(ShownAlerts { alerts }), fields: (rule, view, exact) }
 }
 
 fn rule_json(rule: &RuleSpec, view: Option<&RuleView>) -> Value {
@@ -192,8 +207,15 @@ fn write_group<S: Serializer>(
     group_json(group, *view).serialize(serializer)
 }
 
-fn write_rule<S: Serializer>((rule, view): &(&RuleSpec, Option<&RuleView>), serializer: S) -> Result<S::Ok, S::Error> {
-    rule_json(rule, *view).serialize(serializer)
+fn write_rule<S: Serializer>(
+    (rule, view, exact): &(&RuleSpec, Option<&RuleView>, Option<ExactRuleStatus<'_>>),
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let mut shown = rule_json(rule, *view);
+    if let Some(exact) = exact {
+        exact.add_fields(&mut shown);
+    }
+    shown.serialize(serializer)
 }
 
 fn write_alerts<S: Serializer>(alerts: &[&AlertView], serializer: S) -> Result<S::Ok, S::Error> {

@@ -1,10 +1,11 @@
 //! Validates rule files by the rules of Prometheus 3 (`model/rulefmt`) and converts them to groups.
 
+use super::exact;
 use super::expression::{RuleExpression, is_ambiguous, parse_expression};
 use super::format::{DocumentText, GroupText, RuleText};
 use super::yaml::{self, PathStep, RULE_FILE_LIMITS, TextMap};
 use crate::error::RulerError;
-use crate::group::{AlertingSpec, GroupSource, RuleGroup, RuleSpec};
+use crate::group::{AlertingSpec, GroupSource, NAME_CONFLICT_ADVICE, RuleGroup, RuleSpec};
 use alerting::templates::{AlertTemplate, parse_duration};
 use model::{ByteSize, RegexBudget, RuleLanguage, TenantId};
 use settings::yaml::YamlNode;
@@ -90,6 +91,7 @@ impl GroupOrigin<'_> {
             max_regex_size,
             document: YamlNode::default(),
             names: BTreeSet::new(),
+            count_names: BTreeSet::new(),
             mistakes: Vec::new(),
         }
     }
@@ -101,6 +103,7 @@ struct FileChecker<'f> {
     max_regex_size: ByteSize,
     document: YamlNode,
     names: BTreeSet<String>,
+    count_names: BTreeSet<String>,
     mistakes: Vec<RulerError>,
 }
 
@@ -120,14 +123,26 @@ impl FileChecker<'_> {
             self.mistake(&[path, &field[..]].concat(), format!("group {name:.80}: {why}"));
             return None;
         }
-        let language =
-            group.r#type.or((source == GroupSource::Api(RuleLanguage::LogQl)).then_some(RuleLanguage::LogQl));
+        let reads_logs = group.is_exact() || source == GroupSource::Api(RuleLanguage::LogQl);
+        let language = group.r#type.or(reads_logs.then_some(RuleLanguage::LogQl));
+        let exact_interval = match check_exact_group(group) {
+            Ok(interval) => interval,
+            Err((field, why)) => {
+                self.mistake(&[path, &field[..]].concat(), format!("group {name}: {why}"));
+                return None;
+            }
+        };
+
         let mut rules = Vec::new();
         let mut warnings = Vec::new();
         let mut regexes = RegexBudget::new(self.max_regex_size, "one rule group");
         let written = group.rules.iter().flatten().enumerate();
         for (n, rule) in written.filter_map(|(n, rule)| Some((n, rule.as_ref()?))) {
-            match check_rule(rule, labels, language, source, &mut regexes) {
+            let checked = match exact_interval {
+                Some(interval) => self.check_exact_rule(rule, labels, language, interval, &mut regexes),
+                None => check_rule(rule, labels, language, source, &mut regexes),
+            };
+            match checked {
                 Ok(spec) => {
                     if rule.r#type.or(language).is_none() && is_ambiguous(&spec, &mut regexes) {
                         warnings.push(format!("{}: group {name}, rule {}: {AMBIGUOUS}", self.origin.place, spec.name));
@@ -147,6 +162,10 @@ impl FileChecker<'_> {
                 return None;
             }
         }
+        for why in exact::find_ignored_fields(group) {
+            warnings.push(format!("{}: group {name}: {why}", self.origin.place));
+        }
+
         match self.settings(group, &name) {
             Ok((interval, query_offset)) => {
                 let tenant = self.origin.tenant.clone();
@@ -160,6 +179,7 @@ impl FileChecker<'_> {
                     name,
                     interval,
                     is_aligned: group.align_evaluation_time_on_interval.unwrap_or(false),
+                    is_exact: group.is_exact(),
                     limit,
                     query_offset,
                     source_tenants,
@@ -174,6 +194,23 @@ impl FileChecker<'_> {
                 None
             }
         }
+    }
+
+    fn check_exact_rule(
+        &mut self,
+        rule: &RuleText,
+        shared: &TextMap,
+        language: Option<RuleLanguage>,
+        interval: Duration,
+        regexes: &mut RegexBudget,
+    ) -> Result<RuleSpec, RuleMistake> {
+        exact::check_rule(rule, language, interval, regexes).map_err(|(field, why)| (vec![key_step(field)], why))?;
+        let spec = check_rule(rule, shared, language, self.origin.source, regexes)?;
+        if !self.count_names.insert(spec.count_name()) {
+            let why = format!("another exact rule records {}; {NAME_CONFLICT_ADVICE}", spec.count_name());
+            return Err((vec![key_step("record")], why));
+        }
+        Ok(spec)
     }
 
     /// Validates everything but the rules. Returns interval and query offset.
@@ -198,6 +235,16 @@ impl FileChecker<'_> {
         let line = yaml::find_line(&self.document, path);
         self.mistakes.push(RulerError::Rule { place: self.origin.place.clone(), line, why });
     }
+}
+
+/// Returns the interval of an exact group, and `None` for another one.
+fn check_exact_group(group: &GroupText) -> Result<Option<Duration>, RuleMistake> {
+    if !group.is_exact() {
+        return Ok(None);
+    }
+    let interval = parse_field("interval", &group.interval)?.unwrap_or_default();
+    exact::check_group(group, interval).map_err(|(field, why)| (vec![key_step(field)], why))?;
+    Ok(Some(interval))
 }
 
 /// Bounds the parts of a tenant's group that are repeated for each rule or series, or are costly to compile.

@@ -36,6 +36,8 @@ pub struct DocumentText {
 pub struct GroupText {
     pub name: Option<String>,
     pub interval: Option<String>,
+    /// Queriers count each line once, however late it arrives.
+    pub exact: Option<bool>,
     pub r#type: Option<RuleLanguage>,
     pub query_offset: Option<String>,
     /// Mimir's older name of `query_offset`.
@@ -103,6 +105,10 @@ impl DocumentText {
 }
 
 impl GroupText {
+    pub fn is_exact(&self) -> bool {
+        self.exact == Some(true)
+    }
+
     /// Equal groups have equal texts.
     pub fn to_yaml(&self) -> String {
         settings::yaml::to_string(self)

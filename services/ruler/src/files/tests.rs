@@ -298,3 +298,36 @@ fn the_expression_or_the_type_chooses_the_language() {
         assert!(error.starts_with("f, line 4: group g") && error.contains(words), "{error}");
     }
 }
+
+#[test]
+fn exact_groups_say_what_to_write_instead() {
+    let rule = "{record: r, expr: 'sum(count_over_time({a=\"b\"}[1h]))'}";
+    let hourly = "interval: 1h";
+    for (fields, rules, words) in [
+        (hourly, rule.to_owned(), ""),
+        (hourly, format!("{rule}, {}", rule.replace("r,", "r, labels: {a: b},")), ""),
+        (hourly, format!("{rule}, {rule}"), "another name or other labels"),
+        (hourly, rule.replace("record", "alert"), "move the alert"),
+        (hourly, rule.replace("r,", "ouro_application_lines,"), "reserved"),
+        (hourly, rule.replace("1h", "5m"), "must equal the interval"),
+        (hourly, rule.replace("sum", "max"), "sum"),
+        (hourly, "{record: r, expr: sum(up)}".to_owned(), "adds up log lines"),
+        (hourly, "{record: r}".to_owned(), "adds up log lines"),
+        ("type: logs", rule.to_owned(), "add `interval: 1h`"),
+        ("interval: 0s", rule.to_owned(), "add `interval: 1h`"),
+        ("interval: 7h", rule.to_owned(), "divide a day"),
+        ("interval: 1w", rule.to_owned(), "divide a day"),
+        ("interval: 500ms", rule.to_owned(), "whole seconds"),
+        ("interval: 1h, type: metrics", rule.to_owned(), "remove `type: metrics`"),
+        ("interval: 1h, source_tenants: [a]", rule.to_owned(), "remove `source_tenants`"),
+        ("interval: 1h, query_offset: 5m", rule.to_owned(), "no effect"),
+        ("interval: 1h, limit: 5", rule.to_owned(), "max_exact_series"),
+    ] {
+        let text = format!("groups: [{{name: g, exact: true, {fields}, rules: [{rules}]}}]");
+        let found = match read_one(&text) {
+            Ok(groups) => groups[0].warnings.concat(),
+            Err(errors) => errors[0].to_string(),
+        };
+        assert!(found.contains(words) && found.is_empty() == words.is_empty(), "{text}: {found}");
+    }
+}

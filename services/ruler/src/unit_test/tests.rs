@@ -6,6 +6,8 @@ const RULES: &str = "
 groups:
   - {name: reads, rules: [{record: second, expr: first}]}
   - {name: writes, rules: [{record: first, expr: up}, {record: ahead, expr: up offset -1m}]}
+  - {name: exact, exact: true, interval: 5m, rules: [{record: kept, expr: 'sum(count_over_time({b=\"c\"}[5m]))'}]}
+  - {name: late, type: logs, query_offset: 2m, rules: [{record: late, expr: 'sum(count_over_time({b=\"c\"}[1m]))'}]}
   - name: alerts
     rules:
       - {alert: Failing, expr: up == 7, annotations: {event: '{{ $q := `{a=~\".+\"} |~ \"Error|500\"` }}{{ eventTitle $q }}|{{ eventText $q }}'}}
@@ -147,5 +149,13 @@ async fn an_alert_names_one_exception_with_the_frames_of_its_own_stream() {
         let alerts = format!("[{{exp_annotations: {{event: {event:?}}}}}]");
         let test = format!("{logs} alert_rule_test: [{{eval_time: 1m, alertname: Failing, exp_alerts: {alerts}}}]");
         check(&with_series("7 7", &test), "").await;
+    }
+}
+
+#[tokio::test]
+async fn exact_groups_and_offsets_decide_the_times_of_samples() {
+    let logs = "input_logs: [{stream: '{b=\"c\"}', lines: [{at: 10s, every: 10s, count: 100, line: a}]}]";
+    for (expr, value) in [("sum_over_time(kept[1h])", "60"), ("timestamp(kept)", "600"), ("timestamp(late)", "660")] {
+        check(&with_series("1", &format!("{logs}, {}", expect_value(expr, "13m", value))), "").await;
     }
 }

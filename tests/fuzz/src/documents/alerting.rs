@@ -4,6 +4,7 @@ use alerting::notifications::{ConfigSource, DispatchState, MatcherSet, Notificat
 
 pub const SEEDS: &[&[u8]] = &[
     b"groups: [{name: a, rules: [{alert: b, expr: up == 0, for: 1m}]}]",
+    b"groups: [{name: a, exact: true, interval: 1h, rules: [{record: b, expr: 'sum(count_over_time({a=`b`}[1h]))'}]}]",
     b"{route: {receiver: a}, receivers: [name: a]}\0[{\"labels\":{\"alertname\":\"b\"}}]",
 ];
 

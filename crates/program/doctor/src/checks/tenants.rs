@@ -81,9 +81,19 @@ const CONFIGS_OLDER_KEY: FindingKind = FindingKind {
     advice: "Keep the older keys, and restart all rulers with the same first key. Their log says what they wait for.",
     docs: "docs/guides/notifications.md#encryption",
 };
+const COUNTS_BEHIND: FindingKind = FindingKind {
+    name: "counts_behind",
+    severity: FindingSeverity::Warning,
+    message: "exact counts fail or are far behind, so their totals are too low",
+    advice: "`ouro rules list` shows a tenant's exact rules, and the querier's log has the errors. A new rule catches up \
+             by itself.",
+    docs: "docs/guides/rules.md#exact-rules",
+};
+const MAX_COUNT_LAG_SECONDS: f64 = 3600.0;
 
 pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
     check_configs(facts, findings);
+    check_counts(facts, findings);
     for name in facts.tenants.iter().flat_map(|tenants| &tenants.unknown) {
         findings.add(UNKNOWN_TENANT, &format!("tenants.{name}"), "");
     }
@@ -131,6 +141,15 @@ fn check_configs(facts: &InstallationFacts, findings: &mut FindingList) {
         for (name, count) in facts.metric(metric).filter(|(_, count)| *count > 0.0) {
             findings.add(kind, name, format!("{count} in all"));
         }
+    }
+}
+
+fn check_counts(facts: &InstallationFacts, findings: &mut FindingList) {
+    for (name, count) in facts.metric("ouro_counts_failing").filter(|(_, count)| *count > 0.0) {
+        findings.add(COUNTS_BEHIND, name, format!("{count} failing"));
+    }
+    for (name, lag) in facts.metric("ouro_counts_lag_seconds").filter(|(_, lag)| *lag > MAX_COUNT_LAG_SECONDS) {
+        findings.add(COUNTS_BEHIND, name, format!("{:.0} minutes behind", lag / 60.0));
     }
 }
 

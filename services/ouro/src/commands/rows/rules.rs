@@ -12,6 +12,7 @@ use serde_json::Value;
 use similar::TextDiff;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum RulesSubcommand {
@@ -231,9 +232,11 @@ async fn list_rules(show: &ShowArgs) -> anyhow::Result<()> {
     let Some(answer) = fetch_or_print::<Value>(show, "/prometheus/api/v1/rules").await? else { return Ok(()) };
     let text = |value: &Value, default: &str| value.as_str().unwrap_or(default).to_owned();
     let mut rows = Vec::new();
+    let mut incomplete = Vec::new();
     for group in array_items(&answer["data"]["groups"]) {
         for rule in array_items(&group["rules"]) {
-            let state = text(rule.get("lastError").unwrap_or(&rule["state"]), "recording");
+            let state = text(rule.get("lastError").unwrap_or(&rule["state"]), &describe_recording(rule));
+            incomplete.extend(array_items(&rule["exact"]["incomplete"]).map(|range| describe_incomplete(rule, range)));
             rows.push(vec![
                 text(&group["source"], "file"),
                 text(&group["file"], ""),
@@ -249,5 +252,23 @@ async fn list_rules(show: &ShowArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     print_lines(&format_table(&["SOURCE", "NAMESPACE", "GROUP", "RULE", "STATE"], &rows));
+    for line in incomplete {
+        println!("{line}");
+    }
     Ok(())
+}
+
+fn describe_recording(rule: &Value) -> String {
+    let Some(exact) = rule.get("exact") else { return "recording".into() };
+    let lag = Duration::from_secs(exact["lag"].as_f64().unwrap_or_default().ceil() as u64);
+    match exact["state"].as_str() {
+        Some("current") => format!("exact: up to date, {} series", exact["series"]),
+        Some("behind") => format!("exact: {} behind, {} series", model::duration::format(lag), exact["series"]),
+        _ => "exact: no state yet".into(),
+    }
+}
+
+fn describe_incomplete(rule: &Value, range: &Value) -> String {
+    let [start, end, why] = ["start", "end", "description"].map(|field| range[field].as_str().unwrap_or_default());
+    format!("{} is incomplete from {start} to {end}: {why}", rule["name"].as_str().unwrap_or_default())
 }

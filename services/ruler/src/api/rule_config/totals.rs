@@ -12,6 +12,7 @@ use tenancy::{RuleLimits, TenantLimits};
 #[derive(Clone, Copy, Default)]
 pub struct RuleTotals {
     pub rules: usize,
+    pub exact_rules: usize,
     pub size_bytes: usize,
     pub regex_bytes: usize,
 }
@@ -37,6 +38,7 @@ impl RuleTotals {
     pub fn with(self, group: &SavedGroup) -> RuleTotals {
         RuleTotals {
             rules: self.rules + count_rules(&group.written),
+            exact_rules: self.exact_rules + group.group.exact_rules().len(),
             size_bytes: self.size_bytes + group.size_bytes,
             regex_bytes: self.regex_bytes + group.group.regex_bytes,
         }
@@ -54,12 +56,18 @@ impl<'r> RuleQuota<'r> {
 
     pub fn check(&self, totals: RuleTotals) -> Result<(), RulerError> {
         let tenant = self.tenant;
-        let RuleLimits { max_rules, max_size, max_regex_size, .. } = &self.limits.rules;
+        let RuleLimits { max_rules, max_exact_rules, max_size, max_regex_size, .. } = &self.limits.rules;
         let rules = totals.rules;
         let size = ByteSize(totals.size_bytes as u64);
         if rules > self.current.rules.max(*max_rules) {
             return Err(RulerError::Invalid(format!(
                 "{tenant} would have {rules} rules; the limit is {max_rules} (limits.rules.max_rules)"
+            )));
+        }
+        if totals.exact_rules > self.current.exact_rules.max(*max_exact_rules) {
+            return Err(RulerError::Invalid(format!(
+                "{tenant} would have {} exact rules; the limit is {max_exact_rules} (limits.rules.max_exact_rules)",
+                totals.exact_rules
             )));
         }
         if totals.size_bytes > self.max_size_bytes() {

@@ -82,7 +82,7 @@ fn rules_have_the_format_of_prometheus() {
         value: "1e+00".into(),
     };
     let view = RuleView { took: 0.5, evaluated: 60_000, error: None, alerts: vec![one] };
-    let rule_json = |rule, view: Option<&RuleView>, with_alerts| json!(show_rule(rule, view, with_alerts));
+    let rule_json = |rule, view: Option<&RuleView>, with_alerts| json!(show_rule(rule, view, None, with_alerts));
     let shown = rule_json(&group.rules[1], Some(&view), true);
     assert_eq!(
         shown,

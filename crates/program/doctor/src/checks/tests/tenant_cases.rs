@@ -95,6 +95,9 @@ fn an_incomplete_search_does_not_pass() {
 fn notification_configurations_need_a_key() {
     check(&[
         (|facts| facts.set_metric("r", "ouro_notification_configs_unencrypted", 0.0), &[]),
+        (|facts| facts.set_metric("q", "ouro_counts_lag_seconds", 60.0), &[]),
+        (|facts| facts.set_metric("q", "ouro_counts_lag_seconds", 7200.0), &["Warning counts_behind: q"]),
+        (|facts| facts.set_metric("q", "ouro_counts_failing", 1.0), &["Warning counts_behind: q"]),
         (
             |facts| facts.set_metric("r", "ouro_notification_configs_unencrypted", 2.0),
             &["Warning configs_unencrypted: r (2 in all)"],

@@ -1,0 +1,61 @@
+//! The routes by which rulers report exact rules, and ask how far these are counted.
+
+use crate::api::error::WebError;
+use crate::api::request::{WebBackends, WebRequest};
+use axum::body::Bytes;
+use axum::{Json, Router};
+use control::catalog::counts::{CountDefinition, CountDefinitions, CountStatus};
+use http_server::{POST, RouteTable};
+use model::TenantId;
+use model::clock::unix_millis;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tenancy::TenantRight;
+
+/// These routes are not for clients.
+pub fn exact_rule_router(backends: WebBackends) -> Router {
+    RouteTable::new(Arc::new(backends))
+        .route("/counts/rules", POST, list_rules)
+        .route("/counts/define", POST, define_rules)
+        .route("/counts/status", POST, list_statuses)
+        .into_router()
+}
+
+/// Lists the rules of all tenants that have some.
+async fn list_rules(request: WebRequest) -> Result<Json<BTreeMap<TenantId, CountDefinitions>>, WebError> {
+    let catalog = request.backends.counts.catalog().await?;
+    let mut tenants = BTreeMap::new();
+    for (tenant, counts) in catalog.all_counts() {
+        if !counts.rules.is_empty() {
+            tenants.insert(tenant.clone(), counts.rules.clone());
+        }
+    }
+    Ok(Json(tenants))
+}
+
+async fn define_rules(request: WebRequest, body: Bytes) -> Result<(), WebError> {
+    let tenant = named_tenant(&request)?;
+    Ok(request.backends.counts.define_rules(&tenant, serde_json::from_slice(&body)?).await?)
+}
+
+/// Each status comes with its definition, because the ruler may already have a newer one.
+async fn list_statuses(
+    request: WebRequest,
+) -> Result<Json<BTreeMap<String, (CountDefinition, CountStatus)>>, WebError> {
+    let tenant = named_tenant(&request)?;
+    let catalog = request.backends.counts.catalog().await?;
+    let mut rules = BTreeMap::new();
+    for (name, status) in counts::count_statuses(&catalog, &tenant, unix_millis()) {
+        if let Some(definition) = catalog.tenant_counts(&tenant).and_then(|counts| counts.rules.get(&name)) {
+            rules.insert(name, (definition.clone(), status));
+        }
+    }
+    Ok(Json(rules))
+}
+
+fn named_tenant(request: &WebRequest) -> Result<TenantId, WebError> {
+    match &*request.caller.select_tenants(TenantRight::Manage)? {
+        [only] => Ok(only.clone()),
+        _ => Err(WebError::Invalid("exact rules belong to one tenant".into())),
+    }
+}
