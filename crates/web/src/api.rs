@@ -8,7 +8,9 @@
 //! - `health` judges a tenant for the rulers, and lists the verdicts of many tenants.
 //! - `figures` reports what applications served, and `objectives` keeps the availability that they should reach.
 //! - `public` shows the dashboard of a link to anyone who has its secret.
+//! - `status_pages` publishes applications of several tenants. `shared_documents` stores what spans tenants.
 //! - `usage` reports what tenants send and store, and what that costs.
+//! - `reports` closes months for sponsors.
 //! - `offboarding` lists and ends the credentials and links of a person who leaves.
 //! - `operator` lists all tenants with their limits.
 
@@ -25,10 +27,13 @@ mod objectives;
 mod offboarding;
 mod operator;
 mod public;
+mod reports;
 mod request;
 mod searches;
 mod session;
 mod settings;
+mod shared_documents;
+mod status_pages;
 mod usage;
 
 pub use dashboards::to_classic_dashboard;
@@ -36,25 +41,25 @@ pub use documents::WriteLocks;
 pub use exact_rules::exact_rule_router;
 pub use health::health_router;
 pub use operator::tenant_router;
+pub use reports::render_empty_report;
 pub use request::WebBackends;
 pub use settings::WebSettings;
-pub use usage::record_applications;
+pub use status_pages::{StatusPages, render_status_page};
 
 use self::dashboards::grafana;
-use axum::Router;
 use axum::http::header;
 use axum::response::IntoResponse;
+use axum::{Extension, Router};
 use http_server::{DELETE, GET, POST, PUT, RouteTable, wrap_routes};
 use std::sync::Arc;
 
 const API_HEADERS: [(header::HeaderName, &str); 2] =
     [(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
 
-/// Returns the interface and its API.
-pub fn router(backends: WebBackends) -> Router {
+/// Returns the interface and its API, and starts to refresh the status pages.
+pub fn router(backends: WebBackends, pages: StatusPages) -> Router {
     let backends = Arc::new(backends);
-    let meter = usage::ApplicationMeter::new(&backends.querier, &backends.gate);
-    let report_applications = move |request, params| usage::report_applications(request, meter, params);
+    pages.start(&backends);
     let insight_routes = querier::insight_router(backends.querier.clone(), &backends.settings.settings_url);
 
     let api = RouteTable::new(backends.clone())
@@ -88,12 +93,16 @@ pub fn router(backends: WebBackends) -> Router {
         .route("/api/v1/ouro/people/{id}/creations", GET, offboarding::list_creations)
         .route("/api/v1/ouro/people/{id}/creations", DELETE, offboarding::end_creations)
         .route("/api/v1/ouro/usage", GET, usage::report_usage)
-        .route("/api/v1/ouro/usage/applications", GET, report_applications)
+        .route("/api/v1/ouro/usage/applications", GET, usage::report_applications)
         .route("/api/v1/ouro/usage/links", POST, links::create_usage_link)
         .into_router()
+        .merge(status_pages::editor_router(backends.clone()))
+        .layer(Extension(pages.clone()))
         .merge(public::router(backends.clone()))
+        .merge(reports::router(backends.clone()))
         .merge(error_marks::with_marks(insight_routes, backends.clone()));
 
     wrap_routes(api, |request, next| async { (API_HEADERS, next.run(request).await).into_response() })
+        .merge(status_pages::visitor_router(pages))
         .merge(crate::router(&backends.settings.folder))
 }

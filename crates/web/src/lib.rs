@@ -3,6 +3,7 @@
 //! [`api`] has the routes that the interface needs besides queries.
 
 pub mod api;
+mod html;
 
 use axum::Router;
 use axum::body::Bytes;

@@ -21,7 +21,7 @@
 {{- $paths = append $paths (dict "service" "query" "type" "Exact" "path" .) -}}
 {{- end -}}
 {{- range list "/loki" "/prometheus" "/api" "/alertmanager" "/ui" "/auth" "/config/tenant"
-  "/tempo" "/tempopb.StreamingQuerier/" "/jaeger" -}}
+  "/tempo" "/tempopb.StreamingQuerier/" "/jaeger" "/reports" "/status" -}}
 {{- $paths = append $paths (dict "service" "query" "type" "Prefix" "path" .) -}}
 {{- end -}}
 {{- toJson $paths -}}

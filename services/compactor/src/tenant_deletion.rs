@@ -1,20 +1,20 @@
 //! Deletes all data of a tenant on request of an operator, and reports the progress.
 //!
 //! It creates a delete request without a selector for each signal. The rows are therefore hidden at once, the request
-//! can be cancelled for a while, and rows that the tenant writes later are kept. Public links end at once. Everything
-//! else goes after `compactor.delete_delay` ([`crate::tenant_removal`]).
+//! can be cancelled for a while, and rows that the tenant writes later are kept. Public links end at once, and the
+//! tenant leaves status pages. Everything else goes after `compactor.delete_delay` ([`crate::tenant_removal`]).
 
 use crate::api::json_response;
 use crate::compactor::Compactor;
 use crate::error::CompactorError;
 use crate::shard_heads::known_shards;
-use crate::tenant_removal::delete_documents;
+use crate::tenant_removal::{delete_documents, delete_folder};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use control::catalog::Catalog;
-use control::catalog::object_name::LINK_FOLDER;
+use control::catalog::object_name::{LINK_FOLDER, SHARED_PART_FOLDER, STATUS_PAGE_KIND, document_folder};
 use control::deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
 use model::{ShardCounts, Signal, TenantId};
 use serde::Serialize;
@@ -49,6 +49,8 @@ async fn request_deletion(compactor: &Compactor, tenant: &TenantId) -> Result<()
             other => return Err(CompactorError::Refused(format!("{other:?}"))),
         }
     }
+    let page_folder = format!("{}/{STATUS_PAGE_KIND}", document_folder(SHARED_PART_FOLDER, tenant));
+    delete_folder(&compactor.merger.store, &page_folder).await?;
     delete_documents(&compactor.merger.store, LINK_FOLDER, tenant).await
 }
 

@@ -6,7 +6,8 @@
 use crate::error::CompactorError;
 use crate::merger::BlockMerger;
 use control::catalog::object_name::{
-    DASHBOARD_FOLDER, DASHBOARD_VERSION_FOLDER, DISMISSAL_FOLDER, LINK_FOLDER, SEARCH_FOLDER, document_folder,
+    DASHBOARD_FOLDER, DASHBOARD_VERSION_FOLDER, DISMISSAL_FOLDER, LINK_FOLDER, SEARCH_FOLDER, SHARED_PART_FOLDER,
+    document_folder,
 };
 use futures::TryStreamExt;
 use model::TenantId;
@@ -51,6 +52,7 @@ impl TenantRemovals {
 async fn remove_tenant(merger: &BlockMerger, tenant: &TenantId) -> Result<(), CompactorError> {
     merger.control.remove_tenant(tenant).await?;
     delete_documents(&merger.store, LINK_FOLDER, tenant).await?;
+    delete_documents(&merger.store, SHARED_PART_FOLDER, tenant).await?;
     delete_documents(&merger.store, DISMISSAL_FOLDER, tenant).await?;
     delete_documents(&merger.store, SEARCH_FOLDER, tenant).await?;
     delete_documents(&merger.store, DASHBOARD_VERSION_FOLDER, tenant).await?;
@@ -59,7 +61,11 @@ async fn remove_tenant(merger: &BlockMerger, tenant: &TenantId) -> Result<(), Co
 
 /// Deletes a tenant's dashboards or public links.
 pub async fn delete_documents(store: &ObjectStorage, folder: &str, tenant: &TenantId) -> Result<(), CompactorError> {
-    let mut deleted = store.delete_all(store.list(&document_folder(folder, tenant)).await?);
+    delete_folder(store, &document_folder(folder, tenant)).await
+}
+
+pub async fn delete_folder(store: &ObjectStorage, folder: &str) -> Result<(), CompactorError> {
+    let mut deleted = store.delete_all(store.list(folder).await?);
     while deleted.try_next().await?.is_some() {}
     Ok(())
 }

@@ -87,7 +87,10 @@ impl BrowserGuard {
         // The user followed a link or bookmark. GET requests change nothing, and the page with the link cannot read the
         // response.
         let is_navigation = only_reads && text(request.headers(), "sec-fetch-mode") == Some("navigate");
-        if is_foreign && !is_navigation && !origin.is_some_and(|origin| is_listed(&self.allowed_origins, origin)) {
+        // Status pages are published, so any site may show their badges and read their JSON.
+        let is_published = only_reads && request.uri().path().starts_with("/status/");
+        let is_allowed = origin.is_some_and(|origin| is_listed(&self.allowed_origins, origin));
+        if is_foreign && !is_navigation && !is_published && !is_allowed {
             self.refused_origins.fetch_add(1, Ordering::Relaxed);
             return Err(BrowserRejection::Origin(origin.map(str::to_owned)));
         }

@@ -155,15 +155,16 @@ impl MemberServer {
         let store = BucketGuard::for_member(store, joining.mesh(), node).store();
         let gate = starter.start_gate(Arc::default())?;
         let querier = starter.start_querier(Some(joining.mesh().clone()), &store);
-        let for_rulers = gate.protect_internal(starter.query_routes_for_rulers(&querier, &store, &gate));
-        let mesh = joining.serve(querier.peer_services(), for_rulers, node);
+        let pages = web::api::StatusPages::new(Some(joining.mesh().clone()), &settings.data, node);
+        let for_members = starter.query_routes_for_rulers(&querier, &store, &gate).merge(pages.peer_router());
+        let mesh = joining.serve(querier.peer_services(), gate.protect_internal(for_members), node);
 
         let directory = &starter.directory;
         let for_operators = operator_routes::proxy_router(mesh.clone())
             .merge(ingester::recovery_router(mesh.clone(), directory.clone()))
             .merge(ingester::flush_router(directory.clone()));
         let routes = starter
-            .start_user_api(&querier, &store, &gate)
+            .start_user_api(&querier, &store, &gate, pages)
             .merge(ingester::drain_router(mesh.clone(), directory.clone()))
             .merge(operator_routes::refuse_tenants(for_operators, settings.access.mode))
             .merge(ruler::proxy_router(mesh.clone(), gate.clone()))

@@ -44,6 +44,7 @@ const PARTS: &[(&str, &str)] = embed! {
     "web-changes.yaml",
     "web-dashboards.yaml",
     "web-links.yaml",
+    "web-status-pages.yaml",
     "web-usage.yaml",
     "web-notifications.yaml",
     "web-subscriptions.yaml",

@@ -47,22 +47,28 @@ impl ServiceStarter<'_> {
     }
 
     /// Returns the routes for queries, accounts and the web interface, and starts their tasks.
-    pub fn start_user_api(&self, querier: &Querier, store: &ObjectStorage, gate: &Arc<AccessGate>) -> Router {
-        let ServiceStarter { settings, node, .. } = self;
+    pub fn start_user_api(
+        &self,
+        querier: &Querier,
+        store: &ObjectStorage,
+        gate: &Arc<AccessGate>,
+        pages: web::api::StatusPages,
+    ) -> Router {
+        let node = self.node;
         node.spawn_until_stop("access: invitations", access::accounts::watch_invitations(gate.clone()));
-        if settings.web.usage_by_application {
-            let recording = web::api::record_applications(querier.clone(), store.clone(), gate.clone());
-            node.spawn_until_stop("usage by application", recording);
-        }
 
         let backends = self.web_backends(querier, store, gate);
         node.spawn_until_stop("exact counts", backends.counts.clone().run());
-        querier::router(querier.clone()).merge(web::api::router(backends)).merge(access::accounts::router(gate.clone()))
+        querier::router(querier.clone())
+            .merge(web::api::router(backends, pages))
+            .merge(access::accounts::router(gate.clone()))
     }
 
     /// Returns the routes by which rulers query and have applications judged.
     pub fn query_routes_for_rulers(&self, querier: &Querier, store: &ObjectStorage, gate: &Arc<AccessGate>) -> Router {
-        querier::ruler_router(querier.clone()).merge(web::api::health_router(self.web_backends(querier, store, gate)))
+        querier::ruler_router(querier.clone())
+            .merge(web::api::health_router(self.web_backends(querier, store, gate)))
+            .merge(web::api::exact_rule_router(self.web_backends(querier, store, gate)))
     }
 
     pub fn count_keeper(&self, querier: &Querier, store: &ObjectStorage) -> CountKeeper {

@@ -182,9 +182,16 @@ impl TenantDocuments {
     }
 
     fn object_name(&self, id: &str) -> Result<String, WebError> {
-        let name = is_valid_id(id).then(|| format!("{}/{id}.json", self.folder_name()));
-        name.ok_or_else(|| WebError::Invalid(format!("an id has 1 to {MAX_ID_BYTES} letters, digits, - and _")))
+        check_id(id)?;
+        Ok(format!("{}/{id}.json", self.folder_name()))
     }
+}
+
+pub fn check_id(id: &str) -> Result<(), WebError> {
+    if !is_valid_id(id) {
+        return Err(WebError::Invalid(format!("an id has 1 to {MAX_ID_BYTES} letters, digits, - and _")));
+    }
+    Ok(())
 }
 
 pub fn id_of(object: &ListedObject) -> Option<&str> {

@@ -1,16 +1,17 @@
-//! Lists and ends all access that a person has or has made: credentials, and public links.
+//! Lists and ends all access that a person has or has made: credentials, public links and status pages.
 
 use crate::api::documents::{decode, id_of};
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
+use crate::api::status_pages::{self, StatusPages};
 use access::accounts::{
     CreationSummary, DEPARTURE_WARNING_HEADER, DepartureSearch, FoundCreations, ManagedLink, check_revocable,
     revoke_credential,
 };
 use access::gate::AccessError;
-use axum::Json;
 use axum::extract::{Path, Query};
 use axum::response::{AppendHeaders, IntoResponse, Response};
+use axum::{Extension, Json};
 use control::catalog::object_name::{LINK_FOLDER, document_folder};
 use control::credentials::{CreatorChain, CreatorId};
 use futures::{StreamExt, stream};
@@ -48,32 +49,34 @@ struct LinkTitle {
 
 pub async fn list_creations(
     request: WebRequest,
+    pages: Extension<StatusPages>,
     Path(person): Path<String>,
     Query(params): Query<OffboardingParams>,
 ) -> Result<Response, WebError> {
-    let found = find_creations(&request, &mut params.start_search(person)).await?;
+    let found = find_creations(&request, &pages, &mut params.start_search(person)).await?;
     Ok(respond(found.warnings.clone(), found.into_summaries()))
 }
 
 /// Succeeds only once a further search finds nothing.
 pub async fn end_creations(
     request: WebRequest,
+    pages: Extension<StatusPages>,
     Path(person): Path<String>,
     Query(params): Query<OffboardingParams>,
 ) -> Result<Response, WebError> {
     let mut search = params.start_search(person);
-    let mut found = find_creations(&request, &mut search).await?;
+    let mut found = find_creations(&request, &pages, &mut search).await?;
     let warnings = found.warnings.clone();
 
     let mut ended = Vec::new();
     let mut searches = 1;
     while !found.is_empty() {
-        end_found(&request, &found).await?;
+        end_found(&request, &pages, &found).await?;
         if searches == MAX_SEARCHES {
             return Err(WebError::Conflict("this person's credentials are still creating new ones; try again".into()));
         }
         ended.extend(found.into_summaries());
-        found = find_creations(&request, &mut search).await?;
+        found = find_creations(&request, &pages, &mut search).await?;
         searches += 1;
     }
     Ok(respond(warnings, ended))
@@ -90,7 +93,7 @@ fn respond(warnings: Vec<String>, creations: Vec<CreationSummary>) -> Response {
     (AppendHeaders(headers), Json(creations)).into_response()
 }
 
-async fn end_found(request: &WebRequest, found: &FoundCreations) -> Result<(), WebError> {
+async fn end_found(request: &WebRequest, pages: &StatusPages, found: &FoundCreations) -> Result<(), WebError> {
     let WebRequest { backends, caller, .. } = request;
     for record in &found.credentials {
         check_revocable(&backends.gate, record)?;
@@ -98,6 +101,10 @@ async fn end_found(request: &WebRequest, found: &FoundCreations) -> Result<(), W
 
     // Creators come last. Beside older members, a request that is repeated after a failure needs them for its search.
     for link in &found.links {
+        if link.summary.kind == status_pages::CREATION_KIND {
+            status_pages::unpublish_page(request, pages, &link.object_name).await?;
+            continue;
+        }
         backends.store.delete(&link.object_name).await?;
         telemetry::audit("public link revoked", caller.name(), format_args!("{}", link.object_name));
     }
@@ -107,11 +114,16 @@ async fn end_found(request: &WebRequest, found: &FoundCreations) -> Result<(), W
     Ok(())
 }
 
-async fn find_creations(request: &WebRequest, search: &mut DepartureSearch) -> Result<FoundCreations, WebError> {
+async fn find_creations(
+    request: &WebRequest,
+    pages: &StatusPages,
+    search: &mut DepartureSearch,
+) -> Result<FoundCreations, WebError> {
     let Some(caller) = request.caller.credential() else {
         return Err(AccessError::Forbidden("access.mode is open, so there are no people".into()).into());
     };
-    let links = read_managed_links(request, &caller.grants).await?;
+    let mut links = read_managed_links(request, &caller.grants).await?;
+    links.extend(status_pages::list_managed_pages(request, pages).await?);
     let table = request.backends.gate.store.current_table().await?;
     Ok(search.find_creations(&table, links, caller)?)
 }

@@ -1,0 +1,238 @@
+//! What the operator has chosen to show, and how it is stored.
+
+use crate::api::error::WebError;
+use crate::api::shared_documents::SharedDocument;
+use control::credentials::CreatorChain;
+use model::TenantId;
+use model::clock::unix_seconds;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+pub const DAY_SECONDS: i64 = 86_400;
+/// The last of them is today.
+pub const SHOWN_DAYS: i64 = 90;
+pub const MAX_NAME_CHARS: usize = 100;
+const MAX_APPLICATIONS: usize = 100;
+const MAX_PANELS: usize = 12;
+const MAX_TOP_ROWS: usize = 100;
+const MAX_TOP_DAYS: i64 = 31;
+const MAX_TEXT_CHARS: usize = 2000;
+/// For the names of applications, metrics and labels.
+const MAX_SOURCE_CHARS: usize = 256;
+const MAX_ADDRESS_BYTES: usize = 64;
+/// Backups leave out folders with these names.
+const RESERVED_ADDRESSES: [&str; 2] = ["backup-manifests", "backup-objects"];
+
+pub type StoredPage = SharedDocument<PageHeader, TenantSelection>;
+pub type TenantSelections = BTreeMap<TenantId, TenantSelection>;
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PageDefinition {
+    pub title: String,
+    #[serde(default)]
+    pub description: String,
+    #[serde(default)]
+    pub hides_traffic: bool,
+    #[serde(default)]
+    pub applications: Vec<ChosenApplication>,
+    #[serde(default)]
+    pub panels: Vec<ChosenPanel>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ChosenApplication {
+    pub tenant: TenantId,
+    /// Its `service_name`, which is not public.
+    pub application: String,
+    pub name: String,
+    #[serde(default)]
+    pub group: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ChosenPanel {
+    pub tenant: TenantId,
+    pub title: String,
+    /// What an exact rule records.
+    pub metric: String,
+    /// `None` shows the total of each day.
+    pub top: Option<TopValues>,
+    #[serde(default)]
+    pub unit: PanelUnit,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TopValues {
+    pub label: String,
+    pub days: i64,
+    pub limit: usize,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PanelUnit {
+    #[default]
+    Count,
+    Bytes,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PageNotice {
+    /// Empty if there is no notice.
+    pub text: String,
+    #[serde(default)]
+    pub kind: NoticeKind,
+    /// Unix milliseconds. The server sets it, and the later of two notices holds.
+    #[serde(default)]
+    pub written_ms: i64,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NoticeKind {
+    #[default]
+    Information,
+    Maintenance,
+    Incident,
+}
+
+/// What belongs to no tenant.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct PageHeader {
+    pub title: String,
+    pub description: String,
+    pub hides_traffic: bool,
+    pub notice: PageNotice,
+    /// `None` if `access.mode` was `open`. Anyone could have saved such a page, so it is shown only in that mode.
+    pub published_by: Option<String>,
+    pub creators: Option<CreatorChain>,
+    /// When the publisher's token expires, in Unix seconds. Nothing that a token creates outlasts it.
+    pub expires: Option<u64>,
+    /// Set when the publisher's access was ended. The next save publishes the page again.
+    pub is_withdrawn: bool,
+}
+
+/// What a page shows of one tenant, by its position on the page.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct TenantSelection {
+    pub applications: BTreeMap<usize, ChosenApplication>,
+    pub panels: BTreeMap<usize, ChosenPanel>,
+}
+
+impl PageDefinition {
+    pub fn from_stored(stored: &StoredPage) -> PageDefinition {
+        let mut all = TenantSelection::default();
+        for selection in stored.parts.values() {
+            all.applications.extend(selection.applications.clone());
+            all.panels.extend(selection.panels.clone());
+        }
+
+        let header = &stored.head.common;
+        PageDefinition {
+            title: header.title.clone(),
+            description: header.description.clone(),
+            hides_traffic: header.hides_traffic,
+            applications: all.applications.into_values().collect(),
+            panels: all.panels.into_values().collect(),
+        }
+    }
+
+    pub fn split_by_tenant(&self) -> TenantSelections {
+        let mut selections = TenantSelections::new();
+        for (position, chosen) in self.applications.iter().enumerate() {
+            selections.entry(chosen.tenant.clone()).or_default().applications.insert(position, chosen.clone());
+        }
+        for (position, chosen) in self.panels.iter().enumerate() {
+            selections.entry(chosen.tenant.clone()).or_default().panels.insert(position, chosen.clone());
+        }
+        selections
+    }
+
+    pub fn check(&self) -> Result<(), WebError> {
+        check_text("a title", &self.title, 1..=MAX_NAME_CHARS)?;
+        check_text("a description", &self.description, 0..=MAX_TEXT_CHARS)?;
+        if self.applications.is_empty() && self.panels.is_empty() {
+            return Err(WebError::Invalid("a page needs an application or a panel".into()));
+        }
+        if self.applications.len() > MAX_APPLICATIONS || self.panels.len() > MAX_PANELS {
+            return Err(WebError::Invalid(format!(
+                "a page can have {MAX_APPLICATIONS} applications and {MAX_PANELS} panels"
+            )));
+        }
+
+        let mut seen = BTreeSet::new();
+        for ChosenApplication { tenant, application, name, group } in &self.applications {
+            check_text("an application", application, 1..=MAX_SOURCE_CHARS)?;
+            check_text("a public name", name, 1..=MAX_NAME_CHARS)?;
+            check_text("a group", group, 0..=MAX_NAME_CHARS)?;
+            if !seen.insert((tenant, application)) {
+                return Err(WebError::Invalid(format!("{application} of {tenant} is on the page twice")));
+            }
+        }
+        self.panels.iter().try_for_each(ChosenPanel::check)
+    }
+}
+
+impl ChosenPanel {
+    fn check(&self) -> Result<(), WebError> {
+        check_text("the title of a panel", &self.title, 1..=MAX_NAME_CHARS)?;
+        check_text("a metric", &self.metric, 1..=MAX_SOURCE_CHARS)?;
+
+        let Some(TopValues { label, days, limit }) = &self.top else { return Ok(()) };
+        check_text("a label", label, 1..=MAX_SOURCE_CHARS)?;
+        if label.starts_with("__") {
+            return Err(WebError::Invalid("a panel cannot show a label that begins with __".into()));
+        }
+        if !(1..=MAX_TOP_DAYS).contains(days) || !(1..=MAX_TOP_ROWS).contains(limit) {
+            return Err(WebError::Invalid(format!(
+                "a panel ranks 1 to {MAX_TOP_ROWS} values over 1 to {MAX_TOP_DAYS} days"
+            )));
+        }
+        Ok(())
+    }
+}
+
+impl PageNotice {
+    pub fn check(&self) -> Result<(), WebError> {
+        check_text("a notice", &self.text, 0..=MAX_TEXT_CHARS)
+    }
+}
+
+impl StoredPage {
+    pub fn is_published(&self, is_access_open: bool) -> bool {
+        let header = &self.head.common;
+        let has_ended = header.is_withdrawn || header.expires.is_some_and(|end| end <= unix_seconds());
+        !self.parts.is_empty() && !has_ended && (is_access_open || header.published_by.is_some())
+    }
+}
+
+pub fn check_address(id: &str) -> Result<(), WebError> {
+    let has_valid_bytes = id.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+    if !has_valid_bytes || !(1..=MAX_ADDRESS_BYTES).contains(&id.len()) {
+        return Err(WebError::Invalid(format!(
+            "an address has 1 to {MAX_ADDRESS_BYTES} lowercase letters, digits and -"
+        )));
+    }
+    if RESERVED_ADDRESSES.contains(&id) {
+        return Err(WebError::Invalid(format!("the address {id} is reserved")));
+    }
+    Ok(())
+}
+
+fn check_text(what: &str, text: &str, length: RangeInclusive<usize>) -> Result<(), WebError> {
+    let (min, max) = length.into_inner();
+    if text.trim().len() < min || text.chars().count() > max {
+        return Err(WebError::Invalid(format!("{what} has {min} to {max} characters")));
+    }
+    // A badge is XML, which cannot hold them.
+    if text.chars().any(|one| one.is_control() && !"\t\r\n".contains(one)) {
+        return Err(WebError::Invalid(format!("{what} cannot have control characters")));
+    }
+    Ok(())
+}

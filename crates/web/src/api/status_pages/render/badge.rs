@@ -1,0 +1,65 @@
+//! Badges for a README.
+
+use super::availability::{FAIR_AVAILABILITY, GOOD_AVAILABILITY, state_label};
+use crate::api::status_pages::readings::PublicState;
+use crate::html::format::format_availability;
+use maud::html;
+
+const GREEN: &str = "#187a3c";
+const AMBER: &str = "#9a6700";
+const RED: &str = "#c4262e";
+const GREY: &str = "#6b7480";
+const PADDING: usize = 6;
+
+pub fn render_state_badge(label: &str, state: PublicState) -> String {
+    let colour = match state {
+        PublicState::Outage => RED,
+        PublicState::Degraded => AMBER,
+        PublicState::Unknown | PublicState::Idle => GREY,
+        PublicState::Operational => GREEN,
+    };
+    render_badge(label, &state_label(state).to_lowercase(), colour)
+}
+
+pub fn render_availability_badge(availability: Option<f64>, is_stale: bool) -> String {
+    let colour = match availability {
+        Some(_) if is_stale => GREY,
+        Some(GOOD_AVAILABILITY..) => GREEN,
+        Some(..FAIR_AVAILABILITY) => RED,
+        Some(_) => AMBER,
+        None => GREY,
+    };
+    render_badge("availability", &availability.map_or("unknown".into(), format_availability), colour)
+}
+
+fn render_badge(label: &str, message: &str, colour: &str) -> String {
+    let left = estimate_width(label) + 2 * PADDING;
+    let right = estimate_width(message) + 2 * PADDING;
+    let badge = html! {
+        svg xmlns="http://www.w3.org/2000/svg" width=(left + right) height="20" role="img" {
+            title { (label) ": " (message) }
+            rect width=(left + PADDING) height="20" rx="3" fill="#444b54" {}
+            rect x=(left) width=(right) height="20" rx="3" fill=(colour) {}
+            rect x=(left) width=(PADDING) height="20" fill=(colour) {}
+            g fill="#fff" font-family="Verdana,DejaVu Sans,sans-serif" font-size="11" {
+                text x=(PADDING) y="14" textLength=(left - 2 * PADDING) { (label) }
+                text x=(left + PADDING) y="14" textLength=(right - 2 * PADDING) { (message) }
+            }
+        }
+    };
+    badge.into_string()
+}
+
+/// In pixels. `textLength` makes up for the difference to the visitor's font.
+fn estimate_width(text: &str) -> usize {
+    let mut width = 0;
+    for character in text.chars() {
+        width += match character {
+            'i' | 'j' | 'l' => 3,
+            'f' | 'r' | 't' | 'I' | ' ' | '.' | ',' | '-' => 4,
+            'm' | 'w' | 'M' | 'W' | '%' | '\u{2e80}'.. => 11,
+            _ => 7,
+        };
+    }
+    width
+}

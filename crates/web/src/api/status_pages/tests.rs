@@ -1,0 +1,100 @@
+use super::definition::{DAY_SECONDS, PageDefinition, check_address};
+use super::panels::choose_period;
+use super::render_status_page;
+use serde_json::{Value, json};
+
+const TODAY: i64 = 20_000;
+const NOW: i64 = TODAY * DAY_SECONDS + 45_000;
+
+/// A definition, a notice and readings. All that must stay private has the word "secret".
+fn example() -> Value {
+    let top = json!({"label": "secret_label", "days": 7, "limit": 10});
+    let definition = json!({
+        "title": "Python", "description": "", "hides_traffic": false,
+        "applications": [
+            {"tenant": "secret-a", "application": "secret-web", "name": "Index", "group": "PyPI"},
+            {"tenant": "secret-b", "application": "secret-web", "name": "Docs", "group": ""},
+        ],
+        "panels": [{"tenant": "secret-a", "title": "Top", "metric": "secret_metric", "top": top}],
+    });
+    let parsed: PageDefinition = serde_json::from_value(definition.clone()).expect("a definition");
+
+    let day = |known: f64, lost: f64| json!({"requests": 4321, "parts": {"elapsed_seconds": 86_400.0, "known_seconds": known, "unavailable_seconds": lost}});
+    let days = json!({"19997": day(3600.0, 0.0), "19998": day(86_400.0, 43_200.0), "19999": day(86_400.0, 0.0)});
+    let own = json!({
+        "states": {"time": NOW, "value": {"secret-web": "operational", "secret-other": "outage"}},
+        "figures": {"time": NOW, "value": {"days": {"secret-web": days, "secret-other": days}}},
+        "panels": {parsed.panels[0].query(): {"time": NOW, "value": {"end": NOW, "top": [["<b>boto3", 5.0]]}}},
+    });
+    json!([definition, {"text": "", "kind": "incident"}, {"secret-a": own, "secret-b": own}])
+}
+
+/// Returns all files as one text.
+fn render_with(pointer: &str, value: Value) -> Option<String> {
+    let mut input = example();
+    *input.pointer_mut(pointer).expect(pointer) = value;
+    let files = render_status_page(input.to_string().as_bytes(), NOW)?;
+    Some(files.iter().map(|(name, bytes)| name.clone() + &String::from_utf8_lossy(bytes)).collect())
+}
+
+#[test]
+fn a_page_says_what_is_known_and_no_more() {
+    const ALL_WELL: &str = "All systems operational";
+    let state = "/2/secret-b/states/value/secret-web";
+    for (pointer, value, present, absent) in [
+        ("/0/title", json!("Python"), ALL_WELL, "out of date"),
+        ("/0/title", json!("Python"), "75.51% available (measured 2% of the time) · 12,963 requests", "NaN"),
+        ("/0/title", json!("Python"), r#"<rect class="partial" x="861""#, r#"<rect class="good" x="891""#),
+        ("/0/title", json!("Python"), r#"<rect class="good" x="881""#, "<span><b>"),
+        ("/0/title", json!("</title>"), "<title>&lt;/title&gt;", "<h1></title>"),
+        ("/0/hides_traffic", json!(true), r#""traffic":null"#, "4321"),
+        ("/0/hides_traffic", json!(true), "available", "4,321"),
+        ("/0/applications/1/name", json!("PyPI: index"), "badge-pypi-index-2.svg", "badge-docs"),
+        ("/1/text", json!("Uploads fail"), "An incident is in progress", ALL_WELL),
+        ("/1/text", json!("See https://a.example/\"b."), r#"href="https://a.example/&quot;b""#, "status: operational"),
+        ("/1/text", json!("javascript:a"), "javascript:a", "href=\"javascript"),
+        (state, json!("outage"), "Docs is disrupted", ALL_WELL),
+        (state, json!("idle"), "No known problems", ALL_WELL),
+        ("/2/secret-b/states/value", json!({}), "status: unknown", ALL_WELL),
+        ("/2/secret-b/states/time", json!(NOW - 600), "last read 10 minutes ago", ALL_WELL),
+        ("/2/secret-b/states/time", json!(NOW - 600), "Index: operational", "Docs: operational"),
+        ("/2", json!({}), "could not be read yet", "% available"),
+    ] {
+        let text = render_with(pointer, value.clone()).expect("valid");
+        assert!(text.contains(present), "{pointer} = {value} lacks {present}");
+        assert!(!text.contains(absent) && !text.contains("secret"), "{pointer} = {value} has {absent} or a secret");
+    }
+}
+
+#[test]
+fn invalid_input_is_refused() {
+    let many = (0..101).map(|number| json!({"tenant": "a", "application": number.to_string(), "name": "a"}));
+    for (pointer, value) in [
+        ("/0", json!({"title": "Empty"})),
+        ("/0/title", json!(" ")),
+        ("/0/title", json!("a".repeat(101))),
+        ("/0/applications", many.collect()),
+        ("/0/applications/0", json!({"tenant": "a", "application": "without a public name"})),
+        ("/0/applications/0/name", json!("a\u{0}")),
+        ("/0/applications/0/tenant", json!("a|b")),
+        ("/0/applications/0/tenant", json!("secret-b")),
+        ("/0/panels", json!(vec![&example()[0]["panels"][0]; 13])),
+        ("/0/panels/0/top/label", json!("__name__")),
+        ("/0/panels/0/top/days", json!(i64::MAX)),
+        ("/0/panels/0/top/limit", json!(101)),
+        ("/1/text", json!("a".repeat(2001))),
+    ] {
+        assert!(render_with(pointer, value.clone()).is_none(), "{pointer} = {value}");
+    }
+    for address in ["", "A", "a/b", "..", "backup-objects", &"a".repeat(65)] {
+        assert!(check_address(address).is_err(), "{address}");
+    }
+}
+
+#[test]
+fn a_ranking_covers_whole_intervals() {
+    let definition: PageDefinition = serde_json::from_value(example()[0].take()).expect("a definition");
+    for (interval, end) in [(3600, NOW + 1800), (DAY_SECONDS, TODAY * DAY_SECONDS)] {
+        assert_eq!(choose_period(&definition.panels[0], interval, NOW), (end - 7 * DAY_SECONDS, end));
+    }
+}

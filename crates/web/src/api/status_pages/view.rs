@@ -1,0 +1,233 @@
+//! All that a visitor can learn. It is the page's JSON, and the only input of its HTML and badges.
+//!
+//! Its only texts are those that the operator wrote, and the values of a label that the operator chose to rank.
+
+use super::definition::{
+    ChosenApplication, ChosenPanel, DAY_SECONDS, NoticeKind, PageDefinition, PageNotice, PanelUnit, SHOWN_DAYS,
+};
+use super::readings::{LastRead, PageReadings, PublicState, TenantReadings};
+use counts::figures::{AVAILABILITY_EXPLANATION, AvailabilityParts};
+use integrity::usage_reports::format_day;
+use serde::Serialize;
+
+/// An older state is unknown, even if no read has failed yet.
+const MAX_STATE_AGE_SECONDS: i64 = 120;
+/// Longer than the longest pause between two reads.
+const MAX_HISTORY_AGE_SECONDS: i64 = 7 * 3600;
+
+/// Times are Unix seconds. Each list of days has `SHOWN_DAYS` items, and ends with today.
+#[derive(Serialize)]
+pub struct PageView {
+    pub title: String,
+    pub description: String,
+    pub state: PublicState,
+    pub notice: Option<PageNotice>,
+    pub generated: i64,
+    /// Whether something could not be read.
+    pub is_stale: bool,
+    /// When the oldest of those parts was last read. `None` also if none ever was.
+    pub stale_since: Option<i64>,
+    pub counted_until: Option<i64>,
+    pub is_incomplete: bool,
+    pub first_day: String,
+    pub applications: Vec<ApplicationView>,
+    pub traffic: Option<TrafficView>,
+    pub panels: Vec<PanelView>,
+    pub availability_method: &'static str,
+}
+
+#[derive(Serialize)]
+pub struct ApplicationView {
+    /// Made of the group and the public name.
+    pub id: String,
+    pub name: String,
+    pub group: String,
+    pub state: PublicState,
+    #[serde(flatten)]
+    pub total: PeriodView,
+    pub days: Vec<PeriodView>,
+}
+
+#[derive(Default, Serialize)]
+pub struct PeriodView {
+    pub availability: Option<f64>,
+    /// The share of the elapsed time whose availability is known.
+    pub coverage: f64,
+    /// `None` without data, or if traffic is hidden.
+    pub requests: Option<u64>,
+}
+
+/// The sums of all applications, by day.
+#[derive(Serialize)]
+pub struct TrafficView {
+    pub requests: Vec<Option<f64>>,
+    pub delivered_bytes: Vec<Option<f64>>,
+}
+
+#[derive(Serialize)]
+pub struct PanelView {
+    pub title: String,
+    pub unit: PanelUnit,
+    /// `None` if it was never read.
+    pub updated: Option<i64>,
+    pub is_incomplete: bool,
+    #[serde(flatten)]
+    pub content: PanelContent,
+}
+
+#[derive(Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum PanelContent {
+    Top { period_days: i64, period_end: i64, rows: Vec<RankedValue> },
+    Daily { days: Vec<Option<f64>> },
+}
+
+#[derive(Serialize)]
+pub struct RankedValue {
+    pub name: String,
+    pub value: f64,
+}
+
+impl PageView {
+    pub fn build(definition: &PageDefinition, notice: &PageNotice, readings: &PageReadings, now: i64) -> PageView {
+        let mut view = PageView {
+            title: definition.title.clone(),
+            description: definition.description.clone(),
+            state: PublicState::Unknown,
+            notice: if notice.text.trim().is_empty() { None } else { Some(notice.clone()) },
+            generated: now,
+            is_stale: false,
+            stale_since: None,
+            counted_until: None,
+            is_incomplete: false,
+            first_day: format_day(now / DAY_SECONDS + 1 - SHOWN_DAYS),
+            applications: Vec::new(),
+            traffic: None,
+            panels: Vec::new(),
+            availability_method: AVAILABILITY_EXPLANATION,
+        };
+        if !definition.hides_traffic {
+            let no_days = vec![None; SHOWN_DAYS as usize];
+            view.traffic = Some(TrafficView { requests: no_days.clone(), delivered_bytes: no_days });
+        }
+
+        let unread = TenantReadings::default();
+        for chosen in &definition.applications {
+            view.add_application(chosen, readings.get(&chosen.tenant).unwrap_or(&unread));
+        }
+        for chosen in &definition.panels {
+            view.add_panel(chosen, readings.get(&chosen.tenant).unwrap_or(&unread));
+        }
+
+        view.state = view.applications.iter().map(|one| one.state).min().unwrap_or(PublicState::Unknown);
+        if view.notice.is_some() && notice.kind == NoticeKind::Incident {
+            view.state = view.state.min(PublicState::Degraded);
+        }
+        view
+    }
+
+    /// Counted from 1970.
+    pub fn days(&self) -> std::ops::Range<i64> {
+        let tomorrow = self.generated / DAY_SECONDS + 1;
+        tomorrow - SHOWN_DAYS..tomorrow
+    }
+
+    fn add_application(&mut self, chosen: &ChosenApplication, readings: &TenantReadings) {
+        let mut application = ApplicationView {
+            id: self.choose_id(chosen),
+            name: chosen.name.clone(),
+            group: chosen.group.trim().to_owned(),
+            state: PublicState::Unknown,
+            total: PeriodView::default(),
+            days: Vec::new(),
+        };
+        if self.check_fresh(&readings.states, MAX_STATE_AGE_SECONDS)
+            && let Some(state) = readings.states.value.get(&chosen.application)
+        {
+            application.state = *state;
+        }
+
+        self.check_fresh(&readings.figures, MAX_HISTORY_AGE_SECONDS);
+        let figures = &readings.figures.value;
+        self.is_incomplete |= figures.is_incomplete;
+        self.counted_until = earlier(self.counted_until, figures.counted_until);
+
+        let mut all_parts = AvailabilityParts::default();
+        let mut all_requests = None;
+        for (index, day) in self.days().enumerate() {
+            let found = figures.days.get(&chosen.application).and_then(|days| days.get(&day));
+            let mut parts = found.map(|found| found.parts).unwrap_or_default();
+            // The time since the last read is unknown too.
+            parts.elapsed_seconds = (self.generated - day * DAY_SECONDS).min(DAY_SECONDS) as f64;
+            all_parts.add(&parts);
+
+            let mut requests = None;
+            if let (Some(traffic), Some(found)) = (&mut self.traffic, found) {
+                requests = Some(found.requests);
+                all_requests = Some(found.requests.saturating_add(all_requests.unwrap_or(0)));
+                *traffic.requests[index].get_or_insert(0.0) += found.requests as f64;
+                if let Some(bytes) = found.delivered_bytes {
+                    *traffic.delivered_bytes[index].get_or_insert(0.0) += bytes as f64;
+                }
+            }
+            application.days.push(PeriodView::new(parts, requests));
+        }
+        application.total = PeriodView::new(all_parts, all_requests);
+        self.applications.push(application);
+    }
+
+    fn add_panel(&mut self, chosen: &ChosenPanel, readings: &TenantReadings) {
+        let read = readings.panels.get(&chosen.query()).cloned().unwrap_or_default();
+        self.check_fresh(&read, MAX_HISTORY_AGE_SECONDS);
+
+        let content = match &chosen.top {
+            Some(top) => {
+                let rows = read.value.top.into_iter().map(|(name, value)| RankedValue { name, value }).collect();
+                PanelContent::Top { period_days: top.days, period_end: read.value.end, rows }
+            }
+            None => PanelContent::Daily { days: self.days().map(|day| read.value.days.get(&day).copied()).collect() },
+        };
+        let is_incomplete = read.value.is_incomplete;
+        self.panels.push(PanelView {
+            title: chosen.title.clone(),
+            unit: chosen.unit,
+            updated: read.time,
+            is_incomplete,
+            content,
+        });
+    }
+
+    /// Marks the page as stale if the read is.
+    fn check_fresh<T>(&mut self, read: &LastRead<T>, max_age_seconds: i64) -> bool {
+        let is_fresh = read.error.is_none() && read.time.is_some_and(|time| time >= self.generated - max_age_seconds);
+        if !is_fresh {
+            self.is_stale = true;
+            self.stale_since = earlier(self.stale_since, read.time);
+        }
+        is_fresh
+    }
+
+    fn choose_id(&self, chosen: &ChosenApplication) -> String {
+        let text = format!("{} {}", chosen.group, chosen.name).to_lowercase();
+        let words = Vec::from_iter(text.split(|one: char| !one.is_alphanumeric()).filter(|word| !word.is_empty()));
+        let stem = if words.is_empty() { "service".into() } else { words.join("-") };
+
+        let mut id = stem.clone();
+        let mut number = 1;
+        while self.applications.iter().any(|other| other.id == id) {
+            number += 1;
+            id = format!("{stem}-{number}");
+        }
+        id
+    }
+}
+
+impl PeriodView {
+    fn new(parts: AvailabilityParts, requests: Option<u64>) -> PeriodView {
+        PeriodView { availability: parts.availability(), coverage: parts.coverage(), requests }
+    }
+}
+
+fn earlier(a: Option<i64>, b: Option<i64>) -> Option<i64> {
+    a.into_iter().chain(b).min()
+}
