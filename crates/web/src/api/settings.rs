@@ -20,7 +20,7 @@ pub struct WebSettings {
     pub public_links: bool,
     /// Prices for the usage report. A GB has 10⁹ bytes, and a month 30 days.
     pub prices: UsagePrices,
-    /// Whether queriers divide usage among applications. For that, one of them reads each hour's lines and series once.
+    /// Whether queriers keep the [figures of applications](figures.md), which also divide usage among them.
     pub usage_by_application: bool,
     /// Serves the interface from this folder and not from the program, to try changes to it.
     pub folder: PathBuf,

@@ -1,16 +1,11 @@
 //! What tenants sent and stored on each day, at the operator's prices.
 //!
-//! The catalog counts the totals of tenants. `meter` measures their applications, `recorder` keeps that as `shares`,
-//! and `applications` divides the totals by them.
+//! The catalog counts the totals of tenants. `applications` divides them by `shares`, which come from the figures.
 
 mod applications;
-mod meter;
-mod recorder;
 mod shares;
 
 pub use applications::report_applications;
-pub use meter::ApplicationMeter;
-pub use recorder::record_applications;
 
 use crate::api::error::WebError;
 use crate::api::request::{WebBackends, WebRequest};
@@ -49,11 +44,11 @@ struct UsageResponse<'a> {
 
 #[derive(Serialize)]
 pub struct UsageRow {
-    day: String,
-    tenant: TenantId,
+    pub day: String,
+    pub tenant: TenantId,
     #[serde(flatten)]
-    usage: TenantUsage,
-    cost: f64,
+    pub usage: TenantUsage,
+    pub cost: f64,
 }
 
 #[derive(Serialize)]
@@ -160,7 +155,7 @@ fn format_spans(usage: &TenantUsage) -> String {
 }
 
 /// Quotes a field if necessary, and keeps spreadsheets from taking it for a formula.
-fn csv_text(text: &str) -> String {
+pub fn csv_text(text: &str) -> String {
     let guard = if text.trim_start().starts_with(['=', '+', '-', '@']) { "'" } else { "" };
     match text.contains([',', ';', '"', '\t', '\r', '\n']) {
         true => format!("\"{guard}{}\"", text.replace('"', "\"\"")),

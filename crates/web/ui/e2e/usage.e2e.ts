@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import type { Page } from "playwright-core";
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test, vi } from "vitest";
 import { addDays, utcToday } from "../src/usage/totals";
 import {
   checkAccessibility,
@@ -21,6 +21,7 @@ const prices = { currency: "EUR", log_gb: 0.5, million_samples: 0.1, stored_gb_m
 const settings = {
   data: "data",
   observe: { enabled: false },
+  compactor: { segment_age: "2s" },
   limits: { deletion: true },
   tenants: { shop: { retention: { logs: "2d" } } },
 };
@@ -47,6 +48,11 @@ beforeAll(async () => {
     await pushMetrics(ouro, tenant, [{ name: "up", labels: { job: `prod/${app}` }, samples: [[now, 1]] }]);
   }
   await ouro.request("POST", "/flush?wait=true", "shop");
+  await vi.waitFor(async () => {
+    const answer = await ouro.request("GET", `/api/v1/ouro/usage/applications?from=${utcToday()}`, "shop");
+    const { rows } = await answer.json();
+    expect(rows).toMatchObject([{ application: "web" }, { application: "worker" }]);
+  }, 30_000);
 });
 
 test("applications add up to their tenant, also on days whose rows are gone", async () => {

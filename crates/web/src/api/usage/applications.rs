@@ -1,6 +1,5 @@
 //! `GET /usage/applications`: the usage of one tenant on each day, divided among its applications.
 
-use super::meter::ApplicationMeter;
 use super::shares::{DAY_SECONDS, DayShares, TenantShares};
 use super::{
     MAX_CONCURRENT_READS, UsageParams, UsageRow, csv_response, csv_text, daily_cost, format_counts, format_spans,
@@ -13,6 +12,7 @@ use axum::Json;
 use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
 use control::catalog::usage::TenantUsage;
+use counts::figures::{DAY_MS, FigureQuery, FigureStep};
 use futures::{StreamExt, TryStreamExt, stream};
 use integrity::usage_reports::parse_day;
 use model::TenantId;
@@ -43,15 +43,13 @@ struct ApplicationRow {
     cost: f64,
 }
 
-pub async fn report_applications(
-    request: WebRequest,
-    meter: ApplicationMeter,
-    Query(params): Query<UsageParams>,
-) -> Result<Response, WebError> {
+pub async fn report_applications(request: WebRequest, Query(params): Query<UsageParams>) -> Result<Response, WebError> {
     let backends = &request.backends;
     let prices = &backends.settings.prices;
-    let tenant = &request.readable_tenant("applications")?;
+    let admitted = request.admit_one_read("applications")?;
+    let tenant = admitted.tenant();
     let totals = read_rows(backends, params.days()?, |other| other == tenant).await?;
+
     let memory = &request.memory;
     let load_shares = |total: UsageRow| async move {
         let day = parse_day(&total.day).unwrap_or_default();
@@ -62,22 +60,23 @@ pub async fn report_applications(
     };
     // All reads end before the first query begins, which would stall them.
     let days: Vec<_> = stream::iter(totals).map(load_shares).buffered(MAX_CONCURRENT_READS).try_collect().await?;
+    let [first_day, last_day] = [days.first(), days.last()].map(|own| own.map_or(0, |(day, ..)| *day));
+    let query = FigureQuery::new(first_day * DAY_MS, (last_day + 1) * DAY_MS, FigureStep::Day);
+    let figures = backends.counts.read_figures_with_unnamed(&admitted, &query).await?;
+
     let now = unix_millis() / 1000 + 1;
     let mut rows = Vec::new();
-    let mut warnings = Vec::new();
-    for (day, total, mut shares) in days {
+    for (day, total, estimated) in days {
         let elapsed_seconds = (now - day * DAY_SECONDS).min(DAY_SECONDS);
-        // The recorder is up to an hour and a half behind, so the end of today and of yesterday can be missing.
-        if backends.settings.usage_by_application && day >= now / DAY_SECONDS - 1 {
-            shares.failures = 0;
-            let measured = meter.advance(&mut shares, tenant, backends.gate.store.limits(), day, elapsed_seconds).await;
-            warnings.extend(measured.err().map(|error| format!("{} is not fully attributed: {error}", total.day)));
-        }
+        let shares = TenantShares::from_figures(&figures, (day - first_day) as usize).completed_by(estimated);
+        memory.charge(shares.applications.len() as u64 * ROW_BYTES)?;
         rows.extend(shares.divide(&total.usage, elapsed_seconds).into_iter().map(|(application, usage)| {
             let cost = daily_cost(&usage, prices);
             ApplicationRow { day: total.day.clone(), tenant: tenant.clone(), application, usage, cost }
         }));
     }
+
+    let mut warnings = Vec::new();
     if !backends.settings.usage_by_application {
         warnings.push("applications are not measured (web.usage_by_application)".into());
     }

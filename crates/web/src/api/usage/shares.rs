@@ -1,12 +1,14 @@
-//! What the applications of each tenant were measured to send on one day, and how that divides the tenant's usage.
+//! What the applications of each tenant have sent on one day, and how that divides the tenant's usage.
 //!
-//! Measurements are only weights. The tenant's totals come from the catalog, so the parts always add up to them.
+//! The figures are only weights, since they count lines by their timestamps.
+//! The tenant's totals come from the catalog, so the parts always add up to them.
 
 use control::catalog::usage::TenantUsage;
+use counts::figures::TenantFigures;
 use integrity::usage_reports::format_day;
 use model::{CompactSort, TenantId};
 use objects::{ObjectStorage, ObjectStorageError};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use std::collections::BTreeMap;
 
 pub const DAY_SECONDS: i64 = 86_400;
@@ -15,28 +17,22 @@ const MAX_APPLICATIONS: usize = 100;
 /// The name of what belongs to no listed application.
 pub const UNNAMED: &str = "";
 
-/// The object `usage/applications/DAY.json`.
-#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+/// The object `usage/applications/DAY.json`, in which earlier releases have stored their estimates.
+#[derive(Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct DayShares {
-    /// Unix seconds until which a querier is measuring this day.
-    pub claimed_until: i64,
     pub tenants: BTreeMap<TenantId, TenantShares>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct TenantShares {
-    /// The seconds from the start of the day that were measured, or given up.
-    pub done_seconds: i64,
-    /// The part of `done_seconds` for which series were counted.
+    /// The part of the day for which series were counted.
     pub series_known_seconds: i64,
-    /// Failed attempts to measure the next interval.
-    pub failures: u32,
     pub applications: BTreeMap<String, ApplicationWeights>,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct ApplicationWeights {
     pub lines: u64,
@@ -50,14 +46,10 @@ fn object_name(day: i64) -> String {
 }
 
 impl DayShares {
-    /// A day without a readable object is empty, so it is measured again.
+    /// A day without a readable object is empty.
     pub async fn load(store: &ObjectStorage, day: i64) -> Result<DayShares, ObjectStorageError> {
         let json = store.get_if_exists(&object_name(day)).await?;
         Ok(json.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default())
-    }
-
-    pub async fn save(&self, store: &ObjectStorage, day: i64) -> Result<(), ObjectStorageError> {
-        store.put(&object_name(day), serde_json::to_vec(self).unwrap_or_default().into()).await
     }
 }
 
@@ -70,7 +62,45 @@ impl ApplicationWeights {
 }
 
 impl TenantShares {
-    pub fn add(&mut self, measured: BTreeMap<String, ApplicationWeights>) {
+    /// `step` is the position of a day in the figures.
+    pub fn from_figures(figures: &TenantFigures, step: usize) -> TenantShares {
+        let mut counted = BTreeMap::new();
+        for (name, application) in &figures.applications {
+            if let Some(day) = application.steps.get(step).filter(|day| day.lines > 0 || day.series_hours > 0) {
+                let series_seconds = day.series_hours.saturating_mul(3600);
+                counted.insert(
+                    name.clone(),
+                    ApplicationWeights { lines: day.lines, bytes: day.line_bytes, series_seconds },
+                );
+            }
+        }
+
+        let mut shares = TenantShares { series_known_seconds: DAY_SECONDS, ..TenantShares::default() };
+        shares.add(counted);
+        shares
+    }
+
+    /// Takes lines or series from an earlier release's estimate, if that has seen more of them.
+    pub fn completed_by(self, estimated: TenantShares) -> TenantShares {
+        let [own, other] = [self.total(), estimated.total()];
+        let of_lines = if other.lines > own.lines { &estimated } else { &self };
+        let of_series = if other.series_seconds > own.series_seconds { &estimated } else { &self };
+
+        let mut weights = BTreeMap::new();
+        for (name, own) in &of_lines.applications {
+            weights.insert(name.clone(), ApplicationWeights { series_seconds: 0, ..*own });
+        }
+        for (name, own) in &of_series.applications {
+            weights.entry(name.clone()).or_default().series_seconds = own.series_seconds;
+        }
+
+        let mut shares =
+            TenantShares { series_known_seconds: of_series.series_known_seconds, ..TenantShares::default() };
+        shares.add(weights);
+        shares
+    }
+
+    fn add(&mut self, measured: BTreeMap<String, ApplicationWeights>) {
         for (name, weights) in measured {
             self.applications.entry(name).or_default().add(weights);
         }
@@ -184,6 +214,18 @@ mod tests {
         check(&[("a", [25, 9, 9])], DAY_SECONDS / 2, "a:25/250/5 :75/750/5");
         check(&[("a", [100, 9, 1]), (UNNAMED, [0, 0, 4])], DAY_SECONDS, "a:100/1000/2 :0/0/8");
         check(&[("a", [u64::MAX; 3]), ("b", [u64::MAX; 3])], i64::MAX, "a:100/1000/10");
+    }
+
+    #[test]
+    fn a_released_estimate_has_what_had_expired_before_the_upgrade() {
+        let released = r#"{"done_seconds": 86400, "series_known_seconds": 600, "failures": 0,
+            "applications": {"a": {"lines": 5, "bytes": 50, "series_seconds": 7}}}"#;
+        for (counted, expected, known_seconds) in [([9, 90, 0], [9, 90, 7], 600), ([2, 20, 8], [5, 50, 8], DAY_SECONDS)]
+        {
+            let shares = shares_of([("a".into(), counted)], DAY_SECONDS);
+            let shares = shares.completed_by(serde_json::from_str(released).expect("shares"));
+            assert_eq!(shares, shares_of([("a".into(), expected)], known_seconds));
+        }
     }
 
     #[test]

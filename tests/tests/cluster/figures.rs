@@ -1,0 +1,134 @@
+//! The figures of applications count each request once, whichever of lines, metrics and spans report it.
+
+use crate::compaction::COMPACTOR_SETTINGS;
+use crate::new_home;
+use ouro_tests::client::{TestClient, wait_until};
+use ouro_tests::ledger::{LOKI_PUSH_PATH, REMOTE_WRITE_PATH, now_ms};
+use ouro_tests::remote_write::{WriteSeries, encode_v1};
+use serde_json::{Value, json};
+use std::ops::Range;
+
+const TENANT: &str = "team";
+const MINUTE_MS: i64 = 60_000;
+const DAY_MS: i64 = 1440 * MINUTE_MS;
+const SETTINGS: &str = "limits.deletion = true\nlimits.max_query_range = '5d'\n[web]\nusage_by_application = true\n";
+
+/// Sends rows in the minutes from 23:00 on, so that they cross an hour and a day.
+struct FigureSender {
+    client: TestClient,
+    start_ms: i64,
+}
+
+impl FigureSender {
+    fn time_of(&self, minute: i64) -> i64 {
+        self.start_ms + minute * MINUTE_MS + 20_000
+    }
+
+    async fn post(&self, path: &str, body: Value, status: u16) {
+        let headers = [("x-scope-orgid", TENANT), ("content-type", "application/json")];
+        let answer = self.client.send("POST", path, &headers, body.to_string()).await;
+        answer.expect("an answer").assert_status(path, status, &[]);
+    }
+
+    async fn push_lines(&self, name: &str, minutes: Range<i64>, status: u16) {
+        let line = json!({"method": "GET", "path": "/", "status": status, "bytes_sent": 1000}).to_string();
+        let values = Vec::from_iter(minutes.map(|minute| json!([format!("{}000000", self.time_of(minute)), line])));
+        self.post(LOKI_PUSH_PATH, json!({"streams": [{"stream": {"service_name": name}, "values": values}]}), 204)
+            .await;
+    }
+
+    /// Every tenth span fails.
+    async fn push_spans(&self, name: &str, minutes: Range<i64>) {
+        let mut spans = Vec::new();
+        for minute in minutes {
+            let id = format!("{:08x}{minute:08x}", name.len());
+            let tags = if minute % 10 == 0 { json!({"error": "true"}) } else { json!({}) };
+            spans.push(json!({
+                "traceId": id, "id": id, "name": "get", "kind": "SERVER", "timestamp": self.time_of(minute) * 1000,
+                "duration": 9000, "localEndpoint": {"serviceName": name}, "tags": tags,
+            }));
+        }
+        self.post("/api/v2/spans", spans.into(), 202).await;
+    }
+
+    async fn push_series(&self, name: &str, labels: &[(&str, &str)], minutes: Range<i64>, value: fn(i64) -> i64) {
+        let samples = Vec::from_iter(minutes.map(|minute| (self.time_of(minute), value(minute) as f64)));
+        let series = WriteSeries::new(&[&[("__name__", name)], labels].concat(), &samples);
+        let body = encoding::snappy::compress(&encode_v1(&[series]));
+        let answer = self.client.send("POST", REMOTE_WRITE_PATH, &[("x-scope-orgid", TENANT)], body).await;
+        answer.expect("an answer").assert_status(name, 204, &[]);
+    }
+
+    /// Waits until the figures and PromQL agree on requests, failures and bytes. Returns all figures.
+    async fn wait_for(&self, name: &str, source: &str, expected: [Option<u64>; 3]) -> Value {
+        let mut total = Value::Null;
+        wait_until(&format!("{name} has {expected:?} from {source}"), async || {
+            let answer = self.client.get_json(TENANT, "/api/v1/ouro/figures", &[("application", name)]).await;
+            total = answer["tenants"][0]["applications"][0]["total"].clone();
+
+            let mut is_equal = total["request_sources"] == json!([source]);
+            is_equal &= answer["tenants"][0]["counted_until"].as_i64() > Some((self.start_ms + DAY_MS) / 1000);
+            for (figure, expected) in ["requests", "failed_requests", "delivered_bytes"].into_iter().zip(expected) {
+                let query = format!(r#"sum_over_time(ouro_application_{figure}{{service_name="{name}"}}[4d])"#);
+                let answer = self.client.get_json(TENANT, "/prometheus/api/v1/query", &[("query", &query)]).await;
+                let stored = answer["data"]["result"][0]["value"][1].as_str().and_then(|text| text.parse().ok());
+                is_equal &= total[figure].as_u64() == expected && stored == expected;
+            }
+            is_equal
+        })
+        .await;
+        total
+    }
+}
+
+#[tokio::test]
+async fn requests_count_once_through_late_rows_and_deletes() {
+    let home = new_home(&format!("{SETTINGS}{COMPACTOR_SETTINGS}delete_delay = '1s'\n"));
+    let process = home.start();
+    let sender = FigureSender { client: process.client(), start_ms: (now_ms() / DAY_MS - 2) * DAY_MS - 60 * MINUTE_MS };
+    let counter = "http_requests_total";
+
+    sender.push_lines("shop", 0..120, 200).await;
+    sender.push_series(counter, &[("job", "prod/shop"), ("code", "200")], 0..120, |minute| 5000 + minute).await;
+    sender.push_spans("shop", 0..120).await;
+    sender.push_spans("worker", 30..90).await;
+
+    // An old counter that is reset, and one that is born with its first failures.
+    let successes = [("job", "api"), ("code", "200")];
+    sender
+        .push_series(counter, &successes, 0..100, |minute| if minute < 70 { 5000 + minute } else { minute - 69 })
+        .await;
+    sender.push_series(counter, &[("job", "api"), ("code", "500")], 50..100, |_| 3).await;
+    sender.push_series("http_response_size_bytes_sum", &[("job", "api")], 0..100, |minute| 10 * minute).await;
+
+    sender.push_lines("wiki", 0..30, 200).await;
+    for (health, minutes) in [("ok", 0..30), ("silent", 30..60), ("ok", 60..120)] {
+        let labels = [("service_name", "wiki"), ("health", health)];
+        sender.push_series("ouro_application_health", &labels, minutes, |_| 1).await;
+    }
+    sender.push_series("ouro_application_info", &[("service_name", "wiki"), ("badge", "quiet")], 60..120, |_| 1).await;
+    sender.client.flush().await;
+
+    let shop = sender.wait_for("shop", "lines", [Some(120), Some(0), Some(120_000)]).await;
+    assert_eq!((&shop["lines"], &shop["known_seconds"]), (&json!(120), &json!(7200.0)));
+    sender.wait_for("worker", "spans", [Some(60), Some(6), None]).await;
+    sender.wait_for("api", "metrics", [Some(102), Some(3), Some(990)]).await;
+    assert_eq!(sender.wait_for("wiki", "lines", [Some(30), Some(0), Some(30_000)]).await["availability"], 0.5);
+
+    // Late lines replace the spans, and show that a part of the silence was no outage.
+    sender.push_lines("shop", 55..65, 502).await;
+    sender.push_lines("worker", 29..91, 200).await;
+    sender.push_lines("wiki", 30..45, 200).await;
+    sender.client.flush().await;
+    sender.wait_for("shop", "lines", [Some(130), Some(10), Some(130_000)]).await;
+    sender.wait_for("worker", "lines", [Some(62), Some(0), Some(62_000)]).await;
+    assert_eq!(sender.wait_for("wiki", "lines", [Some(45), Some(0), Some(45_000)]).await["availability"], 0.75);
+
+    // The counter returns after a gap of hours.
+    sender.push_series(counter, &successes, 400..401, |_| 50).await;
+    sender.client.flush().await;
+    let query = model::percent::encode_query(r#"{service_name="shop"} |= "502""#);
+    sender.post(&format!("/loki/api/v1/delete?query={query}&start={}", sender.start_ms / 1000), json!({}), 204).await;
+    sender.wait_for("api", "metrics", [Some(122), Some(3), Some(990)]).await;
+    sender.wait_for("shop", "lines", [Some(120), Some(0), Some(120_000)]).await;
+}
