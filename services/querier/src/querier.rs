@@ -1,6 +1,7 @@
 //! Assembles a querier from its components.
 
 use crate::backends::QueryBackends;
+use crate::backends::shard_heads::{HeadQuery, decode_head_page};
 use crate::backends::split_thresholds::SplitThresholds;
 use crate::cache_sweeper::sweep_caches;
 use crate::error::QueryError;
@@ -10,11 +11,12 @@ use crate::object_cache::peer_queriers::PeerQueriers;
 use crate::object_cache::prefetch;
 use crate::object_cache::subrange_cache::SubrangeCache;
 use crate::peer_service::PeerTaskService;
+use crate::read_control::partial_response::PartialResponse;
 use crate::settings::QuerierSettings;
 use crate::tail::open_tails::OpenTails;
 use control::catalog::Catalog;
 use mesh::{Mesh, ShardDirectory};
-use model::TenantId;
+use model::{Signal, TenantId, TimeRange};
 use node::{ProcessNode, StopSignal};
 use objects::ObjectStorage;
 use std::collections::BTreeSet;
@@ -24,7 +26,9 @@ use telemetry::Exposition;
 use tenancy::LimitTable;
 use tonic::service::Routes;
 use transport::v1::ranges_server::RangesServer;
+use transport::v1::select_reply::Reply;
 use transport::v1::slices_server::SlicesServer;
+use transport::v1::{PartUse, SelectKind};
 
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -116,6 +120,41 @@ impl Querier {
     /// Whether the ring gives the background work of a tenant to this querier.
     pub fn is_assigned(&self, tenant: &TenantId) -> bool {
         self.backends().peers.ring_owner(tenant.as_str()).is_none()
+    }
+
+    /// Whether a head may have a row of the tenant within `range`. Fails if a shard leader cannot be asked.
+    pub async fn has_unflushed_rows(
+        &self,
+        tenant: &TenantId,
+        signal: Signal,
+        range: TimeRange,
+    ) -> Result<bool, QueryError> {
+        let heads = &self.backends().heads;
+        if heads.lacks_signal(signal) {
+            return Ok(false);
+        }
+        let rows = HeadQuery { range, ..HeadQuery::new(tenant, signal, SelectKind::Rows) };
+        let query = match signal {
+            Signal::Logs => HeadQuery { limit: Some(1), ..rows },
+            Signal::Metrics => HeadQuery { kind: SelectKind::OldestTime, ..rows },
+            _ => HeadQuery { parts: PartUse::Encode, ..rows },
+        };
+
+        for mut head in heads.query_all(&query, &PartialResponse::new(true)).await? {
+            let mut has_rows = head.parts.iter().any(|part| part.times.overlaps(range));
+            while !has_rows && let Some(reply) = head.next_reply().await? {
+                has_rows = match reply {
+                    Reply::Logs(message) => !decode_head_page(head.shard, message)?.is_empty(),
+                    Reply::OldestTime(oldest) => oldest.time.is_some_and(|time| time <= range.max),
+                    Reply::Encoded(_) => true,
+                    _ => false,
+                };
+            }
+            if has_rows {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Returns the tenants with rows, as far as shard leaders and the catalog can be reached.

@@ -3,9 +3,12 @@
 mod alerting;
 mod dashboard_v2;
 mod duration;
+mod monthly_report;
 mod notification_templates;
+mod status_page;
 mod yaml;
 
 use crate::target::{FuzzTarget, targets};
 
-pub const TARGETS: &[FuzzTarget] = targets![alerting, dashboard_v2, duration, notification_templates, yaml];
+pub const TARGETS: &[FuzzTarget] =
+    targets![alerting, dashboard_v2, duration, monthly_report, notification_templates, status_page, yaml];

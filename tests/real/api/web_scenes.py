@@ -69,6 +69,20 @@ def report_usage(api: CheckedClient) -> None:
     read_filled(api, "refused", "refused")
 
 
+def close_a_month(api: CheckedClient) -> None:
+    close = f"POST {OURO}/reports"
+    definition = api.example(close).body | {"title": "For the board"}
+    report = {"id": api.call(close, body=definition).json()["id"]}
+    api.call(close, 412, body=definition)
+    api.call(f"GET {OURO}/reports/{{id}}", path=report, query={"format": "csv"})
+
+    link = {"secret": api.call(f"PUT {OURO}/reports/{{id}}/link", path=report).json()["secret"]}
+    api.call("GET /reports/{secret}", path=link, headers={"Authorization": None})
+    read_filled(api, "reports", "reports")
+    api.call(f"DELETE {OURO}/reports/{{id}}/link", path=report)
+    api.call(f"DELETE {OURO}/reports/{{id}}", path=report)
+
+
 def edit_a_dashboard(api: CheckedClient) -> None:
     save = f"PUT {OURO}/dashboards/{{id}}"
     first_version = {"If-Match": api.call(save).headers["ETag"]}
@@ -85,6 +99,17 @@ def open_public_links(api: CheckedClient) -> None:
         visitor = {"Authorization": None, "X-Ouro-Link": link["secret"]}
         api.call(f"GET {OURO}/public/dashboard", headers=visitor)
         api.call(f"GET {OURO}/public/{page}", headers=visitor)
+
+
+def publish_a_status_page(api: CheckedClient) -> None:
+    page = f"{OURO}/status-pages/{{id}}"
+    api.call(f"PUT {page}")
+    api.call(f"PUT {page}", 412, headers={"If-None-Match": "*"})
+    api.call(f"PUT {page}/notice")
+    api.call(f"GET {page}")
+    read_filled(api, "status-pages")
+    for route in ["{id}", "{id}/", "{id}/{file}"]:
+        api.call(f"GET /status/{route}", headers={"Authorization": None})
 
 
 def test_a_receiver(api: CheckedClient) -> None:
@@ -144,8 +169,10 @@ def play(api: CheckedClient, provider: IdentityProvider, login_link: str) -> Non
     find_what_broke(api)
     find_repeated_statements(api)
     report_usage(api)
+    close_a_month(api)
     edit_a_dashboard(api)
     open_public_links(api)
+    publish_a_status_page(api)
     test_a_receiver(api)
     subscribe(api)
     invite_and_remove(api)

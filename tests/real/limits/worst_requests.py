@@ -283,7 +283,22 @@ def growing_pushes(size: int) -> Iterator[WorstRequest]:
     yield WorstRequest("invalid UTF-8", "POST", ["/v1/traces"], {}, pack(spans), PROTOBUF | GZIP, "max_push_inflated")
 
 
+def status_pages() -> Iterator[WorstRequest]:
+    name = '"' * 100
+    applications = [{"tenant": "hostile", "application": str(number), "name": name, "group": name} for number in range(100)]
+    panel = {"tenant": "hostile", "title": name, "metric": "up", "top": {"label": "job", "days": 31, "limit": 100}}
+    page = json.dumps({"title": name, "applications": applications, "panels": [panel] * 12}).encode()
+    yield WorstRequest("a large status page", "POST", ["/api/v1/ouro/status-page/preview"], {}, page, is_valid=True)
+    yield WorstRequest("a large status page", "PUT", ["/api/v1/ouro/status-pages/{id}"], {}, page)
+    notice = json.dumps({"text": "https://a " * 200}).encode()
+    yield WorstRequest("a long notice", "PUT", ["/api/v1/ouro/status-pages/{id}/notice"], {}, notice)
+    yield WorstRequest("a large status page", "GET", under("/status/", "{id} {id}/ {id}/{file}"), path={"file": "status.json"})
+    yield WorstRequest("all status pages", "GET", under("/api/v1/ouro/", "status-pages status-pages/{id} status-page/choices"))
+    yield WorstRequest("a large status page", "DELETE", ["/api/v1/ouro/status-pages/{id}"])
+
+
 def documents() -> Iterator[WorstRequest]:
+    yield from status_pages()
     dashboard = fill(b'{"title":"t","panels":[', b"{},", b"{}]}", 2 * MIB)
     yield WorstRequest("a large dashboard", "PUT", ["/api/v1/ouro/dashboards/{id}"], {}, dashboard, is_ordinary=True)
     query = {"language": "promql", "query": "{" + matchers(r"\w{30}", 200) + "}"}
@@ -295,10 +310,19 @@ def documents() -> Iterator[WorstRequest]:
     yield WorstRequest("the health of all tenants", "GET", under("/api/v1/ouro/", "health health/all"), is_ordinary=True)
     reports = under("/api/v1/ouro/", "usage usage/applications")
     yield WorstRequest("a long report", "GET", reports, {"from": time.strftime("%F", time.gmtime(time.time() - 3e7))})
+    hours = {"from": time.strftime("%F", time.gmtime(time.time() - 3e7)), "step": "hour", "application": "x" * 2048}
+    yield WorstRequest("a year by the hour", "GET", ["/api/v1/ouro/figures"], hours | {"format": "csv"})
     token = fill(b'{"name":"t","rights":["read"],"tenants":[', b'"hostile",', b'"hostile"]}', 256 << 10)
     yield WorstRequest("a long list of tenants", "POST", under("/api/v1/ouro/", "tokens people"), {}, token)
     usage = fill(b'{"title":"t","days":366,"expires":1,"tenants":[', b'"hostile",', b'"hostile"]}', 2 * MIB)
     yield WorstRequest("a long list of tenants", "POST", ["/api/v1/ouro/usage/links"], {}, usage)
+    monthly = under("/api/v1/ouro/", "reports/draft reports")
+    report = {"month": time.strftime("%Y-%m", time.gmtime()), "title": "<" * 200, "message": "<" * 1000}
+    for names, refusal in [(["hostile"], None), ([f"t{number}" for number in range(20_000)], "500 tenants")]:
+        definition = json.dumps({**report, "projects": [{"name": "<" * 80, "tenants": names}]}).encode()
+        yield WorstRequest(f"a report on {len(names)} tenants", "POST", monthly, {}, definition, refusal=refusal)
+    yield WorstRequest("a long id", "DELETE", under("/api/v1/ouro/reports/", "{id} {id}/link"), path={"id": "-" * 60_000})
+    yield WorstRequest("a guessed link", "GET", ["/reports/{secret}"], path={"secret": "a" * 60_000})
     tabs = fill(b'{"title":"t","elements":{},"layout":{"spec":{"tabs":[', b'{"spec":{"":0}},', b"{}]}}}", MIB // 2)
     yield WorstRequest("a large dashboard to convert", "PUT", ["/api/v1/ouro/dashboards/{id}"], {}, tabs)
     wrapped = fill(b'{"dashboard":{"title":"t","panels":[', b"{},", b"{}]}}", 2 * MIB)

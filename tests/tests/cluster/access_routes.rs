@@ -20,6 +20,9 @@ const VALID_CREDENTIALS: &str = "reader writer editor manager foreign monitor ad
 const ROUTES: &[(&str, &str, &str)] = &[
     (EVERYONE, "", "/ /graph /ready /.well-known/fastly/logging/challenge /auth /ui /ui/ /ui/{*path}"),
     (EVERYONE, "", "/openapi.json"),
+    (EVERYONE, "/status/", "{id} {id}/ {id}/{file}"),
+    (VALID_CREDENTIALS, "/api/v1/ouro/", "status-pages status-pages/{id} status-pages/{id}/notice status-page/preview"),
+    ("reader admin", "/api/v1/ouro/", "status-page/choices"),
     (EVERYONE, "/api/v1/ouro/public/", "dashboard query usage"),
     (EVERYONE, "/auth/", "page.js page.css link login callback handover logout"),
     (EVERYONE, "/auth/", "token invitation invitation/accept github github/callback"),
@@ -64,6 +67,8 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ),
     (EDITABLE, "", "/api/v2/alerts /api/v1/ouro/dismissals /api/v1/ouro/errors/marks /api/v1/ouro/dashboards/{id}"),
     ("reader admin", "", "/api/v1/ouro/searches"),
+    ("reader admin", "/api/v1/ouro/", "figures objectives/budgets"),
+    (EDITABLE, "", "/api/v1/ouro/objectives"),
     ("editor manager admin", "", "/api/v1/ouro/searches/{id}"),
     ("reader admin", "/api/v1/ouro/dashboards/{id}/", "versions versions/{number}"),
     (EDITABLE, "/api/", "dashboards/db dashboards/uid/{uid} search"),
@@ -74,15 +79,21 @@ const ROUTES: &[(&str, &str, &str)] = &[
     ("admin", "", "/config /flush /snapshot /catalog /catalog/adopt /ring /ring/drain/{member} /ring/recover"),
     ("reader admin", "/api/v1/ouro/", "usage/applications traces/operations"),
     ("manager admin", "", "/api/v1/ouro/usage/links"),
+    (VALID_CREDENTIALS, "/api/v1/ouro/", "reports reports/draft reports/{id} reports/{id}/link"),
+    (EVERYONE, "", "/reports/{secret}"),
     ("admin", "", "/doctor /api/v1/ouro/cluster /api/v1/ouro/tenants"),
     ("admin", "/compactor/", "status expired held confirm delete_tenant delete_tenant_status import import_done"),
     ("admin", "/compactor/", "backup_done"),
     ("admin", "/api/v1/ouro/", "sessions sessions/{id} groups groups/{name}"),
 ];
 /// Served only on the port for members.
-const MEMBER_ROUTES: [&str; 10] = [
+const MEMBER_ROUTES: [&str; 14] = [
     "/health/tenants",
     "/health/verdicts",
+    "/counts/rules",
+    "/counts/define",
+    "/counts/status",
+    "/status_pages/changed",
     "/ruler/groups",
     "/ruler/alerts",
     "/ruler/encryption-key",
@@ -94,7 +105,7 @@ const MEMBER_ROUTES: [&str; 10] = [
 ];
 /// The paths below which a proxy for tenants passes requests, as in docs/operating/http.md.
 const PROXIED_PREFIXES: &str =
-    "/graph /ready /openapi.json /loki /prometheus /tempo /jaeger /api /alertmanager /ui /auth /config/tenant";
+    "/graph /ready /openapi.json /loki /prometheus /tempo /jaeger /api /alertmanager /ui /auth /config/tenant /status /reports";
 
 fn routes() -> impl Iterator<Item = (String, &'static str)> {
     ROUTES

@@ -9,7 +9,7 @@
 mod body;
 pub mod grafana;
 mod history;
-mod lease;
+pub mod lease;
 #[cfg(test)]
 mod tests;
 mod v2;

@@ -65,6 +65,6 @@ async fn try_claim(store: &ObjectStorage, folder: &str, name: &str) -> Result<bo
 
 async fn withdraw(store: &ObjectStorage, claim: &str) {
     if let Err(error) = store.delete(claim).await {
-        tracing::warn!(%error, "cannot withdraw a claim on dashboards; saves wait until it expires");
+        tracing::warn!(%error, claim, "cannot withdraw a claim; saves wait until it expires");
     }
 }

@@ -1,0 +1,253 @@
+//! Reads the figures and the usage of a report's projects, and finds what prevents closing it.
+
+use super::archive::{ReportArchive, ReportId, StoredReport, owner_hash};
+use super::content::{ProjectContent, ReportContent, list_prices};
+use super::definition::{ReportDefinition, ReportProject};
+use super::month::CalendarMonth;
+use super::totals::{MonthTally, MonthTotals};
+use crate::api::error::WebError;
+use crate::api::request::WebBackends;
+use crate::api::settings::UsagePrices;
+use crate::api::shared_documents::was_deleted_since;
+use crate::api::usage::read_rows;
+use crate::html::format::format_time;
+use control::catalog::Catalog;
+use counts::figures::{DAY_MS, FigureQuery, FigureStep, TenantFigures};
+use futures::{StreamExt, TryStreamExt, stream};
+use integrity::usage_reports::parse_day;
+use model::{CompactSort, Signal, TenantId, TimeRange};
+use std::collections::HashMap;
+use tenancy::RequestCaller;
+
+const COUNTED_SIGNALS: [Signal; 3] = [Signal::Logs, Signal::Metrics, Signal::Traces];
+const MAX_CONCURRENT_TENANTS: usize = 4;
+const MAX_LISTED_OBSTACLES: usize = 5;
+
+struct ReportCollector<'a> {
+    backends: &'a WebBackends,
+    catalog: &'a Catalog,
+    now_ms: i64,
+    /// Sentences for the author. They name tenants, so they are no part of the report.
+    obstacles: Vec<String>,
+}
+
+/// A project in a closed report of the month before.
+pub struct ClosedBaseline {
+    pub totals: MonthTotals,
+    pub prices: UsagePrices,
+}
+
+/// Returns a draft, and the reasons why it cannot be closed. Fails if anything cannot be read.
+pub async fn collect_report(
+    backends: &WebBackends,
+    definition: ReportDefinition,
+    now_ms: i64,
+) -> Result<(ReportContent, Vec<String>), WebError> {
+    let month = definition.month;
+    let catalog = backends.querier.newest_catalog().await?;
+    let mut collector = ReportCollector { backends, catalog: &catalog, now_ms, obstacles: Vec::new() };
+    if now_ms <= month.end_ms() {
+        let end = format_time(month.end_ms() / 1000);
+        collector.obstacles.push(format!("{} is not over until {end}.", month.title()));
+    }
+    if !backends.settings.usage_by_application {
+        collector.obstacles.push("Requests are not counted, because web.usage_by_application is off.".into());
+    }
+
+    let mut baselines = collector.find_baselines(&definition).await?;
+    let mut without_baseline = definition.projects.clone();
+    without_baseline.retain(|project| !baselines.contains_key(&project.name));
+    let current = collector.tally_month(&definition.projects, month).await?;
+    let mut previous = collector.tally_month(&without_baseline, month.previous()).await?.into_iter();
+
+    let mut content = ReportContent::new(definition, backends.settings.prices.clone(), now_ms);
+    for (ReportProject { name, .. }, tally) in content.definition.projects.iter().zip(current) {
+        let mut project =
+            ProjectContent { name: name.clone(), current: tally.totals(), notes: tally.notes(), ..Default::default() };
+        if let Some(baseline) = baselines.remove(name) {
+            baseline.apply(&mut project, &content.prices);
+        } else if let Some(tally) = previous.next() {
+            project.previous = tally.totals();
+        }
+        explain_missing_change(&mut project, month.previous());
+
+        content.projects.push(project);
+        for (sum, requests) in content.daily_requests.iter_mut().zip(tally.daily_requests()) {
+            *sum = sum.saturating_add(requests);
+        }
+    }
+
+    collector.obstacles.truncate(MAX_LISTED_OBSTACLES);
+    Ok((content, collector.obstacles))
+}
+
+impl ClosedBaseline {
+    pub fn apply(self, project: &mut ProjectContent, prices: &UsagePrices) {
+        project.previous = self.totals;
+        project.is_previous_closed = true;
+        if self.prices.currency != prices.currency {
+            project.previous.cost = None;
+        }
+        if self.prices != *prices {
+            project.notes.push("The month before was closed at other prices.".into());
+        }
+    }
+}
+
+fn explain_missing_change(project: &mut ProjectContent, previous_month: CalendarMonth) {
+    let ProjectContent { current, previous, notes, .. } = project;
+    let name = previous_month.name();
+    if (current.is_traffic_whole && !previous.is_traffic_whole) || (current.is_usage_whole && !previous.is_usage_whole)
+    {
+        notes.push(format!("{name} was not fully counted, so changes are left out."));
+    } else if current.is_traffic_whole && current.request_sources != previous.request_sources {
+        notes.push(format!("Requests were counted in another way in {name}, so changes are left out."));
+    }
+}
+
+impl ReportCollector<'_> {
+    /// By the project's name. A project is the same if it has the same tenants. The same series of reports comes first.
+    async fn find_baselines(&self, definition: &ReportDefinition) -> Result<HashMap<String, ClosedBaseline>, WebError> {
+        let archive = ReportArchive::new(&self.backends.store);
+        let own = ReportId::new(definition);
+        let mut ids = archive.list().await?;
+        ids.retain(|id| id.month == definition.month.previous());
+        ids.compact_sort_by_key(|id| (id.subject != own.subject, id.owner != own.owner));
+
+        let operator = owner_hash(&TenantId::ouro());
+        let mut missing = Vec::new();
+        for project in &definition.projects {
+            let only_tenant = if project.tenants.len() == 1 { project.tenants.first() } else { None };
+            missing.push((project, only_tenant.map_or(operator, owner_hash)));
+        }
+
+        let mut baselines = HashMap::new();
+        for id in ids {
+            if !missing.iter().any(|(_, owner)| id.owner == *owner || id.owner == operator) {
+                continue;
+            }
+            let Some(StoredReport { report, has_owner: true }) = archive.read(&id).await? else { continue };
+            for (closed, totals) in report.definition.projects.iter().zip(report.totals) {
+                if closed.tenants.iter().any(|tenant| was_deleted_since(self.catalog, tenant, report.closed_ms)) {
+                    continue;
+                }
+                if let Some(index) = missing.iter().position(|(project, _)| project.tenants == closed.tenants) {
+                    let (project, _) = missing.swap_remove(index);
+                    baselines.insert(project.name.clone(), ClosedBaseline { totals, prices: report.prices.clone() });
+                }
+            }
+        }
+        Ok(baselines)
+    }
+
+    /// Returns a tally for each project.
+    async fn tally_month(
+        &mut self,
+        projects: &[ReportProject],
+        month: CalendarMonth,
+    ) -> Result<Vec<MonthTally>, WebError> {
+        let is_over = self.now_ms > month.end_ms();
+        let mut tallies = Vec::new();
+        let mut project_indexes = HashMap::new();
+        let mut reads = Vec::new();
+        for (index, project) in projects.iter().enumerate() {
+            tallies.push(MonthTally::new(month));
+            for tenant in &project.tenants {
+                project_indexes.insert(tenant.clone(), index);
+                reads.push(read_tenant(self.backends, tenant.clone(), month));
+            }
+        }
+        if projects.is_empty() || self.now_ms < month.start_ms() {
+            return Ok(tallies);
+        }
+
+        let mut reads = stream::iter(reads).buffered(MAX_CONCURRENT_TENANTS);
+        while let Some(read) = reads.try_next().await? {
+            let tally = &mut tallies[project_indexes[&read.tenant]];
+            tally.add_figures(&read.figures);
+            for request in self.catalog.deletes().tenant_requests(&read.tenant) {
+                if request.is_whole_tenant() {
+                    tally.mark_incomplete(TimeRange::new(0, request.created), "the records were deleted");
+                }
+            }
+
+            let obstacle = if is_over { read.find_obstacle(self.catalog, month) } else { None };
+            tally.is_provisional |= !is_over || obstacle.is_some();
+            if let Some(obstacle) = obstacle
+                && !self.obstacles.contains(&obstacle)
+            {
+                self.obstacles.push(obstacle);
+            }
+        }
+
+        let has_prices = !list_prices(&self.backends.settings.prices).is_empty();
+        let days = month.first_day()..=month.last_day().min(self.now_ms / DAY_MS);
+        for row in read_rows(self.backends, days, |tenant| project_indexes.contains_key(tenant)).await? {
+            let day = parse_day(&row.day).unwrap_or_default();
+            tallies[project_indexes[&row.tenant]].add_usage(day, &row.usage, has_prices.then_some(row.cost));
+        }
+        Ok(tallies)
+    }
+}
+
+pub struct TenantMonth {
+    pub tenant: TenantId,
+    pub figures: TenantFigures,
+    pub unflushed_signal: Option<Signal>,
+}
+
+/// The heads are asked first, so a row that is flushed meanwhile is seen as unflushed, as uncounted, or in the figures.
+async fn read_tenant(backends: &WebBackends, tenant: TenantId, month: CalendarMonth) -> Result<TenantMonth, WebError> {
+    let admitted = tenancy::admit_reads(backends.gate.store.limits(), &RequestCaller::trusted_for(tenant.as_str()))?;
+    let mut unflushed_signal = None;
+    for signal in COUNTED_SIGNALS {
+        if backends.querier.has_unflushed_rows(&tenant, signal, row_times(month, signal)).await? {
+            unflushed_signal = Some(signal);
+            break;
+        }
+    }
+
+    let query = FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Day);
+    let figures = backends.counts.read_figures(&admitted[0], &query).await?;
+    Ok(TenantMonth { tenant, figures, unflushed_signal })
+}
+
+impl TenantMonth {
+    pub fn find_obstacle(&self, catalog: &Catalog, month: CalendarMonth) -> Option<String> {
+        let TenantMonth { tenant, figures, .. } = self;
+        let title = month.title();
+        if catalog.is_counting_paused(tenant) {
+            return Some(format!("The tenant {tenant} is being deleted."));
+        }
+        if let Some(signal) = self.unflushed_signal {
+            return Some(format!(
+                "The tenant {tenant} has {signal} of {title} that are not flushed to storage yet. \
+                 By default that takes up to 15 minutes."
+            ));
+        }
+        for signal in COUNTED_SIGNALS {
+            if catalog.find_gap(tenant, signal, row_times(month, signal)).is_some() {
+                return Some(format!("The tenant {tenant} may lack {signal} of {title}: the catalog has a gap."));
+            }
+        }
+        for request in catalog.deletes().tenant_requests(tenant) {
+            if catalog.waits_for_counts(tenant, request) && request.range().overlaps(row_times(month, Signal::Logs)) {
+                return Some(format!(
+                    "The tenant {tenant} has a delete request for {title} that is not processed yet."
+                ));
+            }
+        }
+
+        match figures.counted_until_ms {
+            Some(until_ms) if until_ms >= month.end_ms() => None,
+            Some(_) => Some(format!("The tenant {tenant} is still being counted for {title}.")),
+            None => Some(format!("The tenant {tenant} has not been counted yet.")),
+        }
+    }
+}
+
+/// An hourly sample has the rows after the previous sample, up to its own time.
+fn row_times(month: CalendarMonth, signal: Signal) -> TimeRange {
+    let units = signal.units_per_milli();
+    TimeRange::new(month.start_ms() * units + 1, month.end_ms() * units)
+}

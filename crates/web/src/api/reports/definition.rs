@@ -1,0 +1,92 @@
+//! What the author of a report chooses.
+
+use super::month::CalendarMonth;
+use crate::api::documents::decode;
+use crate::api::error::WebError;
+use model::TenantId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// Each takes two reads of figures, and a few requests to its shard leaders.
+const MAX_TENANTS: usize = 500;
+const MAX_TITLE_CHARS: usize = 200;
+const MAX_MESSAGE_CHARS: usize = 1000;
+const MAX_NAME_CHARS: usize = 80;
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReportDefinition {
+    pub month: CalendarMonth,
+    pub title: String,
+    /// To the sponsor, as plain text.
+    #[serde(default)]
+    pub message: String,
+    pub projects: Vec<ReportProject>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReportProject {
+    /// Readers see it instead of the tenants' names.
+    pub name: String,
+    pub tenants: BTreeSet<TenantId>,
+}
+
+impl ReportDefinition {
+    /// Reads and checks the body of a request.
+    pub fn parse(json: &[u8]) -> Result<ReportDefinition, WebError> {
+        let definition: ReportDefinition = decode(json)?;
+        definition.check().map_err(WebError::Invalid)?;
+        Ok(definition)
+    }
+
+    pub fn tenants(&self) -> impl Iterator<Item = &TenantId> {
+        self.projects.iter().flat_map(|project| &project.tenants)
+    }
+
+    /// Returns the report's only tenant, or `ouro` if it has several. A tenant's managers must be able to withdraw
+    /// whatever anyone but the operator publishes about it.
+    pub fn owner(&self) -> TenantId {
+        match Vec::from_iter(self.tenants())[..] {
+            [only] => only.clone(),
+            _ => TenantId::ouro(),
+        }
+    }
+
+    fn check(&self) -> Result<(), String> {
+        check_line("a title", &self.title, MAX_TITLE_CHARS)?;
+        let has_controls = self.message.chars().any(|one| one.is_control() && !one.is_ascii_whitespace());
+        if has_controls || self.message.chars().count() > MAX_MESSAGE_CHARS {
+            return Err(format!("a message has up to {MAX_MESSAGE_CHARS} printable characters"));
+        }
+        if !(1..=MAX_TENANTS).contains(&self.tenants().count()) {
+            return Err(format!("a report has 1 to {MAX_TENANTS} tenants"));
+        }
+
+        let mut names = BTreeSet::new();
+        for ReportProject { name, tenants } in &self.projects {
+            check_line("the name of a project", name, MAX_NAME_CHARS)?;
+            if tenants.is_empty() {
+                return Err(format!("the project {name:?} has no tenant"));
+            }
+            if !names.insert(name.trim()) {
+                return Err(format!("two projects are named {name:?}; list their tenants in one"));
+            }
+        }
+
+        let mut seen = BTreeSet::new();
+        for tenant in self.tenants() {
+            if !seen.insert(tenant) {
+                return Err(format!("the tenant {tenant} is in two projects, so it would count twice"));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn check_line(what: &str, text: &str, max_chars: usize) -> Result<(), String> {
+    if text.trim().is_empty() || text.chars().count() > max_chars || text.chars().any(char::is_control) {
+        return Err(format!("{what} has 1 to {max_chars} printable characters"));
+    }
+    Ok(())
+}

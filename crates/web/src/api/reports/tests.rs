@@ -1,0 +1,242 @@
+use super::archive::{MAX_REPORTS_PER_MONTH, check_room};
+use super::collect::{ClosedBaseline, TenantMonth};
+use super::content::ReportMeasure::{Availability, Cost, Requests};
+use super::month::CalendarMonth;
+use super::totals::{MonthTally, MonthTotals};
+use super::*;
+use crate::api::settings::UsagePrices;
+use control::catalog::Catalog;
+use control::catalog::counts::{IncompleteCause, IncompleteRange};
+use control::catalog::usage::TenantUsage;
+use counts::figures::{ApplicationFigures, AvailabilityParts, HOUR_MS, PeriodFigures, RequestSource, TenantFigures};
+use model::{Signal, TenantId};
+use objects::{ObjectStorage, ObjectStorageSettings};
+use serde_json::{Value, json};
+
+fn month(text: &str) -> CalendarMonth {
+    CalendarMonth::parse(text).expect("a month")
+}
+
+fn define(key: &str, value: Value) -> Result<ReportDefinition, WebError> {
+    let mut body =
+        json!({"month": "2026-04", "title": "Thanks", "projects": [{"name": "Shop", "tenants": ["team-a"]}]});
+    body[key] = value;
+    ReportDefinition::parse(body.to_string().as_bytes())
+}
+
+fn content_of(projects: Vec<ProjectContent>) -> ReportContent {
+    let definition = define("message", "<b>Hello".into()).expect("a definition");
+    ReportContent { projects, ..ReportContent::new(definition, UsagePrices::default(), 0) }
+}
+
+/// All of April, with half of each day known.
+fn whole_figures(daily_requests: u64) -> TenantFigures {
+    let day = PeriodFigures {
+        requests: daily_requests,
+        request_sources: [RequestSource::Lines].into(),
+        parts: AvailabilityParts { elapsed_seconds: 86_400.0, known_seconds: 43_200.0, unavailable_seconds: 432.0 },
+        ..PeriodFigures::default()
+    };
+    let web = ApplicationFigures { steps: vec![day; 30], ..ApplicationFigures::default() };
+    TenantFigures { applications: [("web".into(), web)].into(), first_counted_ms: Some(0), ..TenantFigures::default() }
+}
+
+fn tally(figures: &TenantFigures) -> MonthTally {
+    let mut tally = MonthTally::new(month("2026-04"));
+    tally.add_figures(figures);
+    for day in 0..30 {
+        let usage = TenantUsage { log_bytes: 5, series: 30 - day, stored_log_bytes: 50 - day, ..Default::default() };
+        tally.add_usage(day as i64, &usage, Some(0.5));
+    }
+    tally
+}
+
+fn compare(current: MonthTotals, previous: MonthTotals) -> ProjectContent {
+    ProjectContent { name: "Shop".into(), current, previous, ..ProjectContent::default() }
+}
+
+#[test]
+fn months_follow_the_calendar() {
+    assert_eq!(month("2028-03").previous().day_count(), 29);
+    assert_eq!(month("2027-01").previous().title(), "December 2026");
+    assert_eq!([month("2026-12").end_ms(), month("2027-01").start_ms()], [1_798_761_600_000; 2]);
+    for text in
+        ["", "2026", "2026-3", "2026-13", "2026-00", "+2026-03", "2026-03-01", "1999-12", "9999-01", "２０２６-03"]
+    {
+        assert_eq!(CalendarMonth::parse(text), None, "{text}");
+    }
+}
+
+#[test]
+fn bad_definitions_are_refused_with_a_reason() {
+    let project = |name: &str, tenant: &str| json!({"name": name, "tenants": [tenant]});
+    let many = Vec::from_iter((0..501).map(|index| format!("t{index}")));
+    for (key, value, reason) in [
+        ("month", json!("April"), "2026-03"),
+        ("title", json!(" "), "a title"),
+        ("title", json!("é".repeat(201)), "1 to 200"),
+        ("message", json!("a".repeat(1001)), "up to 1000"),
+        ("message", json!("\0"), "printable"),
+        ("prices", json!({}), "unknown field"),
+        ("projects", json!([]), "1 to 500"),
+        ("projects", json!([{"name": "A", "tenants": many}]), "1 to 500"),
+        ("projects", json!([project("A", "a|b")]), "tenant"),
+        ("projects", json!([project("\t=1", "a")]), "printable"),
+        ("projects", json!([project("A", "a"), {"name": "B", "tenants": []}]), "no tenant"),
+        ("projects", json!([project("A", "a"), project("A ", "b")]), "two projects are named"),
+        ("projects", json!([project("A", "a"), project("B", "a")]), "count twice"),
+    ] {
+        let error = define(key, value).expect_err(reason).to_string();
+        assert!(error.contains(reason), "{error}");
+    }
+}
+
+#[test]
+fn the_tenants_of_a_project_add_up() {
+    let mut tally = tally(&whole_figures(10));
+    tally.add_figures(&whole_figures(1));
+    tally.add_usage(1, &TenantUsage { series: 7, ..TenantUsage::default() }, Some(1.0));
+
+    let totals = tally.totals();
+    assert_eq!((totals.requests, totals.delivered_bytes), (Some(330), None));
+    assert_eq!((totals.time.availability(), totals.time.coverage()), (Some(0.99), 0.5));
+    assert_eq!((totals.log_bytes, totals.series, totals.stored_bytes, totals.cost), (150, 36, 21, Some(16.0)));
+    assert!(tally.notes().is_empty());
+}
+
+#[test]
+fn a_partly_counted_month_is_stated_and_not_compared() {
+    let whole = tally(&whole_figures(10)).totals();
+    assert_eq!(Requests.change([&compare(tally(&whole_figures(15)).totals(), whole.clone())]), Some(50.0));
+
+    let start_ms = month("2026-04").start_ms();
+    let expired = |end_ms| vec![IncompleteRange { start_ms: 0, end_ms, cause: IncompleteCause::Expired }];
+    let mut with_silent_day = whole_figures(10);
+    with_silent_day.applications.get_mut("web").expect("figures").steps[3].requests = 0;
+    let mut with_late_sizes = whole_figures(10);
+    with_late_sizes.applications.get_mut("web").expect("figures").steps[29].delivered_bytes = Some(1);
+    for (figures, note) in [
+        (TenantFigures { first_counted_ms: Some(start_ms + HOUR_MS), ..whole_figures(10) }, "before 1 Apr 2026, 01:00"),
+        (
+            TenantFigures { incomplete: expired(start_ms + HOUR_MS), ..whole_figures(10) },
+            "from 1 Apr 2026, 00:00 UTC to",
+        ),
+        (with_late_sizes, "missing on 29"),
+        (with_silent_day, "29 of 30 days"),
+    ] {
+        let partial = tally(&figures);
+        let project = ProjectContent { notes: partial.notes(), ..compare(partial.totals(), whole.clone()) };
+        assert_eq!([Requests, Availability, Cost].map(|measure| measure.change([&project])), [None, None, Some(0.0)]);
+        assert_eq!(Requests.change([&compare(whole.clone(), partial.totals())]), None);
+
+        let ReportFiles { html, csv } = render_files(&content_of(vec![project]));
+        assert!(html.contains(note) && csv.contains(note), "{csv}");
+    }
+    assert!(tally(&TenantFigures { incomplete: expired(start_ms), ..whole_figures(10) }).totals().is_traffic_whole);
+
+    let from_spans = MonthTotals { request_sources: [RequestSource::Spans].into(), ..whole.clone() };
+    assert_eq!(Requests.change([&compare(whole, from_spans)]), None);
+}
+
+#[test]
+fn a_new_project_is_no_growth() {
+    let [small, large] = [10, 11].map(|requests| tally(&whole_figures(requests)).totals());
+    let content = content_of(vec![compare(large.clone(), small), compare(large, MonthTotals::default())]);
+    let html = render_files(&content).html;
+    assert!(html.contains("+10.0% from March, in 1 of 2 projects"));
+    assert!(html.contains(r#"660</td><td class="number change">–"#));
+}
+
+#[test]
+fn costs_in_two_currencies_are_not_compared() {
+    let totals = tally(&whole_figures(1)).totals();
+    for (currency, change) in [("USD", Some(0.0)), ("EUR", None)] {
+        let mut project = compare(totals.clone(), MonthTotals::default());
+        let prices = UsagePrices { currency: currency.into(), log_gb: 1.0, ..UsagePrices::default() };
+        ClosedBaseline { totals: totals.clone(), prices }.apply(&mut project, &UsagePrices::default());
+        assert_eq!((Cost.change([&project]), project.notes.len()), (change, 1));
+    }
+}
+
+#[test]
+fn unknown_stays_unknown_and_names_are_harmless() {
+    let current = MonthTally::new(month("2026-04")).totals();
+    let project = ProjectContent { name: "=A(\"<script>\")".into(), current, ..ProjectContent::default() };
+    let ReportFiles { html, csv } = render_files(&content_of(vec![project]));
+
+    assert!(csv.contains("\n2026-04,\"'=A(\"\"<script>\"\")\",,,,,0.000000,"), "{csv}");
+    assert_eq!(html.matches(">unknown<").count(), 6);
+    for hidden in ["<script", "<b>Hello", ">100%", "team-a"] {
+        assert!(!html.contains(hidden), "{hidden}");
+    }
+}
+
+#[test]
+fn amounts_and_changes_are_rounded_for_readers() {
+    assert_eq!([0.0, 0.001, 0.05, 1999.999].map(page::format_money), ["0.00", "<0.01", "0.05", "2,000.00"]);
+    assert_eq!([-0.01, -20.0, 100.0].map(|change| page::format_change(Cost, change)), ["0.0%", "−20.0%", "+100.0%"]);
+}
+
+#[test]
+fn closing_waits_for_flushes_and_counts() {
+    let end_ms = month("2026-04").end_ms();
+    for (unflushed_signal, counted_until_ms, reason) in [
+        (None, Some(end_ms), "none"),
+        (Some(Signal::Logs), Some(end_ms), "not flushed"),
+        (None, Some(end_ms - 1), "still being counted"),
+        (None, None, "not been counted"),
+    ] {
+        let figures = TenantFigures { counted_until_ms, ..TenantFigures::default() };
+        let read = TenantMonth { tenant: TenantId::anonymous(), figures, unflushed_signal };
+        let obstacle = read.find_obstacle(&Catalog::default(), month("2026-04"));
+        assert!(obstacle.as_deref().unwrap_or("none").contains(reason), "{obstacle:?}");
+    }
+}
+
+#[test]
+fn each_owner_has_its_own_quota() {
+    let id = ReportId::new(&content_of(Vec::new()).definition);
+    assert_eq!(ReportId::parse(&id.to_string()), Some(id));
+    assert_ne!(id.owner, owner_hash(&TenantId::ouro()));
+    for (other, count, has_room) in [
+        (ReportId { subject: 1, ..id }, MAX_REPORTS_PER_MONTH - 1, true),
+        (ReportId { subject: 1, ..id }, MAX_REPORTS_PER_MONTH, false),
+        (ReportId { month: month("2020-01"), ..id }, 2000, false),
+        (ReportId { owner: 1, ..id }, 2000, true),
+    ] {
+        assert_eq!(check_room(vec![other; count], id, &TenantId::ouro()).is_ok(), has_room, "{count} of {other}");
+    }
+}
+
+#[tokio::test]
+async fn one_of_two_closes_wins_and_its_link_gives_the_stored_bytes() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let store = ObjectStorage::open(&ObjectStorageSettings::default(), folder.path()).expect("opens");
+    let archive = ReportArchive::new(&store);
+    let content = content_of(Vec::new());
+    let close =
+        |html: &str| archive.add(ClosedReport::new(&content, ReportFiles { html: html.into(), csv: "".into() }));
+    let open = async |secret: &str| archive.open_link(secret, false).await.expect("read").map(|one| one.files.html);
+
+    let (id, html) = match tokio::join!(close("first"), close("second")) {
+        (Ok(id), Err(WebError::Conflict(_))) => (id, "first"),
+        (Err(WebError::Conflict(_)), Ok(id)) => (id, "second"),
+        other => panic!("{other:?}"),
+    };
+    let unauthenticated = archive.share(id, true).await.expect("shared");
+    assert_eq!(open(&unauthenticated).await, None);
+
+    let secret = archive.share(id, false).await.expect("shared");
+    assert_eq!(archive.share(id, false).await.expect("shared"), secret);
+    assert_eq!(open(&secret).await.as_deref(), Some(html));
+    for wrong in ["", "../reports", "aééééééééé", &secret[..16], &secret[..47], &unauthenticated, &id.to_string()]
+    {
+        assert_eq!(open(wrong).await, None, "{wrong}");
+    }
+
+    archive.withdraw(id).await.expect("withdrawn");
+    archive.share(id, false).await.expect("shared");
+    assert_eq!(open(&secret).await, None);
+    archive.delete(id).await.expect("deleted");
+    assert!(store.list("").await.expect("listed").is_empty());
+}

@@ -1,0 +1,231 @@
+//! Adds up a project's month, and notes what is missing from it.
+
+use super::month::CalendarMonth;
+use crate::html::format::format_time;
+use control::catalog::counts::IncompleteCause;
+use control::catalog::usage::TenantUsage;
+use counts::figures::{AvailabilityParts, PeriodFigures, RequestSource, TenantFigures};
+use model::{Signal, TimeRange};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Further intervals with the same cause are given as one span.
+const MAX_LISTED_INTERVALS: usize = 3;
+
+/// Closed reports store this, for the comparison in the next month.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MonthTotals {
+    /// `None` if nothing has recorded a request.
+    pub requests: Option<u64>,
+    pub failed_requests: Option<u64>,
+    pub delivered_bytes: Option<u64>,
+    pub request_sources: BTreeSet<RequestSource>,
+    pub time: AvailabilityParts,
+    /// Whether the fields above cover the whole month.
+    pub is_traffic_whole: bool,
+
+    pub log_lines: u64,
+    pub log_bytes: u64,
+    pub samples: u64,
+    pub span_bytes: u64,
+    /// On the day with the most.
+    pub series: u64,
+    /// On the last recorded day.
+    pub stored_bytes: u64,
+    /// `None` without prices.
+    pub cost: Option<f64>,
+    pub is_usage_whole: bool,
+}
+
+/// What is known of the month of a project's tenants.
+pub struct MonthTally {
+    month: CalendarMonth,
+    served: Vec<PeriodFigures>,
+    /// By day. Only the fields of usage are set.
+    used: BTreeMap<i64, MonthTotals>,
+    /// Of the tenant that began last.
+    first_counted_ms: i64,
+    /// Starts and ends in milliseconds, by their explanation.
+    incomplete: BTreeMap<&'static str, BTreeSet<(i64, i64)>>,
+    /// Whether rows are still to come or to be counted.
+    pub is_provisional: bool,
+}
+
+impl MonthTotals {
+    pub fn sum<'a>(all: impl IntoIterator<Item = &'a MonthTotals>) -> MonthTotals {
+        let mut sum = MonthTotals { is_traffic_whole: true, is_usage_whole: true, ..MonthTotals::default() };
+        for totals in all {
+            sum.add(totals);
+        }
+        sum
+    }
+
+    fn add(&mut self, other: &MonthTotals) {
+        for (own, more) in [
+            (&mut self.requests, other.requests),
+            (&mut self.failed_requests, other.failed_requests),
+            (&mut self.delivered_bytes, other.delivered_bytes),
+        ] {
+            if let Some(more) = more {
+                *own = Some(own.unwrap_or(0).saturating_add(more));
+            }
+        }
+        self.request_sources.extend(&other.request_sources);
+        self.time.add(&other.time);
+        self.is_traffic_whole &= other.is_traffic_whole;
+
+        for (own, more) in [
+            (&mut self.log_lines, other.log_lines),
+            (&mut self.log_bytes, other.log_bytes),
+            (&mut self.samples, other.samples),
+            (&mut self.span_bytes, other.span_bytes),
+            (&mut self.series, other.series),
+            (&mut self.stored_bytes, other.stored_bytes),
+        ] {
+            *own = own.saturating_add(more);
+        }
+        if let Some(cost) = other.cost {
+            *self.cost.get_or_insert(0.0) += cost;
+        }
+        self.is_usage_whole &= other.is_usage_whole;
+    }
+}
+
+impl MonthTally {
+    pub fn new(month: CalendarMonth) -> MonthTally {
+        MonthTally {
+            month,
+            served: vec![PeriodFigures::default(); month.day_count()],
+            used: BTreeMap::new(),
+            first_counted_ms: i64::MIN,
+            incomplete: BTreeMap::new(),
+            is_provisional: false,
+        }
+    }
+
+    /// `figures` are those of the month, by day.
+    pub fn add_figures(&mut self, figures: &TenantFigures) {
+        for application in figures.applications.values() {
+            for (day, step) in self.served.iter_mut().zip(&application.steps) {
+                day.add(step);
+            }
+        }
+        self.first_counted_ms = self.first_counted_ms.max(figures.first_counted_ms.unwrap_or(i64::MIN));
+        for range in &figures.incomplete {
+            self.mark_incomplete(TimeRange::new(range.start_ms, range.end_ms), explain_cause(range.cause));
+        }
+    }
+
+    pub fn mark_incomplete(&mut self, times_ms: TimeRange, explanation: &'static str) {
+        let start_ms = times_ms.min.max(self.month.start_ms());
+        let end_ms = times_ms.max.min(self.month.end_ms());
+        if start_ms < end_ms {
+            self.incomplete.entry(explanation).or_default().insert((start_ms, end_ms));
+        }
+    }
+
+    pub fn add_usage(&mut self, day: i64, usage: &TenantUsage, cost: Option<f64>) {
+        self.used.entry(day).or_default().add(&MonthTotals {
+            log_lines: usage.log_lines,
+            log_bytes: usage.log_bytes,
+            samples: usage.samples,
+            span_bytes: usage.get(Signal::Traces).raw_bytes,
+            series: usage.series,
+            stored_bytes: usage.stored_bytes(),
+            cost,
+            ..MonthTotals::default()
+        });
+    }
+
+    pub fn daily_requests(&self) -> impl Iterator<Item = u64> {
+        self.served.iter().map(|day| day.requests)
+    }
+
+    pub fn totals(&self) -> MonthTotals {
+        let mut served = PeriodFigures::default();
+        for day in &self.served {
+            served.add(day);
+        }
+        // A project without any application still lowers the share of known time in a sum.
+        if served.parts.elapsed_seconds == 0.0 {
+            served.parts.elapsed_seconds = (self.month.end_ms() - self.month.start_ms()) as f64 / 1000.0;
+        }
+
+        let has_requests = !served.request_sources.is_empty();
+        MonthTotals {
+            requests: has_requests.then_some(served.requests),
+            failed_requests: has_requests.then_some(served.failed_requests),
+            delivered_bytes: served.delivered_bytes,
+            request_sources: served.request_sources,
+            time: served.parts,
+            is_traffic_whole: !self.is_provisional && self.traffic_notes().is_empty(),
+            series: self.used.values().map(|day| day.series).max().unwrap_or(0),
+            stored_bytes: self.used.values().next_back().map_or(0, |day| day.stored_bytes),
+            is_usage_whole: !self.is_provisional && self.used.len() == self.month.day_count(),
+            ..MonthTotals::sum(self.used.values())
+        }
+    }
+
+    /// Sentences for the reader on all that is missing.
+    pub fn notes(&self) -> Vec<String> {
+        let mut notes = self.traffic_notes();
+        if self.used.len() < self.month.day_count() {
+            notes.push(format!("Use was recorded on {} of {} days.", self.used.len(), self.month.day_count()));
+        }
+        notes
+    }
+
+    fn traffic_notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        if self.first_counted_ms > self.month.start_ms() {
+            notes.push(format!("Not fully counted before {}.", format_time(self.first_counted_ms / 1000)));
+        }
+
+        // Verdicts do not count as data here: they go on while a broken agent sends nothing.
+        let has_data = |day: &&PeriodFigures| day.requests > 0 || day.lines > 0 || day.series_hours > 0;
+        let days_with_data = self.served.iter().filter(has_data).count();
+        if days_with_data < self.month.day_count() {
+            notes.push(format!("There is data for {days_with_data} of {} days.", self.month.day_count()));
+        }
+
+        let days_without_sizes =
+            self.served.iter().filter(|day| day.requests > 0 && day.delivered_bytes.is_none()).count();
+        if days_without_sizes > 0 && self.served.iter().any(|day| day.delivered_bytes.is_some()) {
+            notes.push(format!(
+                "Sizes of responses are missing on {days_without_sizes} of {} days.",
+                self.month.day_count()
+            ));
+        }
+
+        for (explanation, intervals) in &self.incomplete {
+            notes.push(format!("Incomplete {}: {explanation}.", describe_intervals(intervals)));
+        }
+        notes
+    }
+}
+
+fn describe_intervals(intervals: &BTreeSet<(i64, i64)>) -> String {
+    let describe =
+        |span: TimeRange| format!("from {} to {}", format_time(span.min / 1000), format_time(span.max / 1000));
+    let spans = intervals.iter().map(|(start_ms, end_ms)| TimeRange::new(*start_ms, *end_ms));
+    if intervals.len() > MAX_LISTED_INTERVALS {
+        return format!(
+            "in {} intervals {}",
+            intervals.len(),
+            describe(spans.fold(TimeRange::EMPTY, TimeRange::union))
+        );
+    }
+    Vec::from_iter(spans.map(describe)).join(" and ")
+}
+
+fn explain_cause(cause: IncompleteCause) -> &'static str {
+    match cause {
+        IncompleteCause::Expired => "records may have expired before they were counted",
+        IncompleteCause::Unreadable => "stored records were damaged or missing",
+        IncompleteCause::PipelineError => "some records could not be interpreted",
+        IncompleteCause::SeriesLimit => "there were too many applications to count all",
+        IncompleteCause::NotSubtracted => "deleted records may still be included",
+        IncompleteCause::RuleChanged => "counting was changed or turned off",
+    }
+}

@@ -1,0 +1,168 @@
+tags:
+  - name: Monthly reports
+    description: >-
+      What projects served, used and cost in a calendar month. A draft needs the right `read` for each tenant. All else
+      also needs `manage`, and for several tenants both rights for the tenant `ouro`.
+
+x-traits:
+  report-definition:
+    requestBody:
+      required: true
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/ReportDefinition"}
+          example: {month: 2020-03, title: What your support served, projects: [{name: Shop, tenants: [shop]}]}
+  report-id:
+    parameters:
+      - {name: id, in: path, required: true, schema: {type: string}, example: 2020-03-1-2-3}
+  report-file:
+    parameters:
+      - {name: format, in: query, schema: {type: string, enum: [html, csv], default: html}}
+    responses:
+      "200":
+        description: The file as it was when the report was closed.
+        content:
+          text/html: {schema: {type: string}}
+          text/csv: {schema: {type: string}}
+
+paths:
+  /api/v1/ouro/reports:
+    get:
+      operationId: listReports
+      summary: List the closed reports that the caller manages
+      tags: [Monthly reports]
+      x-traits: [authenticated, errors]
+      parameters:
+        - {name: before, in: query, description: The `next` of an earlier response., schema: {type: string}}
+      responses:
+        "200":
+          description: Up to 50 reports, the latest month first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [reports, next]
+                properties:
+                  reports: {type: array, items: {$ref: "#/components/schemas/ClosedReport"}}
+                  next: {type: [string, "null"]}
+    post:
+      operationId: closeReport
+      summary: Close a month
+      tags: [Monthly reports]
+      x-traits: [authenticated, report-definition, errors]
+      responses:
+        "200":
+          description: The report, which has no link yet.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/ClosedReport"}}
+        "412":
+          description: The draft has obstacles, or the month has a report with this title and these tenants.
+          content:
+            text/plain: {schema: {type: string}}
+
+  /api/v1/ouro/reports/draft:
+    post:
+      operationId: previewReport
+      summary: Render a report without storing it
+      tags: [Monthly reports]
+      x-traits: [authenticated, report-definition, errors]
+      responses:
+        "200":
+          description: The draft.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/ReportDraft"}}
+
+  /api/v1/ouro/reports/{id}:
+    get:
+      operationId: getReport
+      summary: Read a closed report
+      tags: [Monthly reports]
+      x-traits: [authenticated, report-id, report-file, errors]
+      responses:
+        "404": {$ref: "#/components/responses/UnknownReport"}
+    delete:
+      operationId: deleteReport
+      summary: Delete a report and its link
+      tags: [Monthly reports]
+      x-traits: [authenticated, report-id, errors]
+      responses:
+        "204": {description: The report is deleted.}
+        "404": {$ref: "#/components/responses/UnknownReport"}
+
+  /api/v1/ouro/reports/{id}/link:
+    put:
+      operationId: shareReport
+      summary: Give a report a link that does not expire, unless it has one
+      tags: [Monthly reports]
+      x-traits: [authenticated, report-id, errors]
+      responses:
+        "200":
+          description: The report with the secret of its link.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/ClosedReport"}}
+        "404": {$ref: "#/components/responses/UnknownReport"}
+    delete:
+      operationId: withdrawReportLink
+      summary: Withdraw the link of a report
+      tags: [Monthly reports]
+      x-traits: [authenticated, report-id, errors]
+      responses:
+        "204": {description: The link stops working within two seconds.}
+        "404": {$ref: "#/components/responses/UnknownReport"}
+
+  /reports/{secret}:
+    get:
+      operationId: getSharedReport
+      summary: Read a report through its link
+      tags: [Monthly reports]
+      x-traits: [public, report-file, errors]
+      parameters:
+        - {name: secret, in: path, required: true, schema: {type: string}, example: 5f0c9a1e7b3d2468}
+      responses:
+        "403":
+          description: "`web.public_links` is off."
+          content:
+            text/plain: {schema: {type: string}}
+        "404": {$ref: "#/components/responses/UnknownReport"}
+
+components:
+  responses:
+    UnknownReport:
+      description: There is no such report, or the caller may not see it.
+      content:
+        text/plain: {schema: {type: string}}
+  schemas:
+    ReportDefinition:
+      type: object
+      additionalProperties: false
+      required: [month, title, projects]
+      properties:
+        month: {type: string, pattern: "^2[01][0-9]{2}-(0[1-9]|1[0-2])$", description: In UTC.}
+        title: {type: string, minLength: 1, maxLength: 200}
+        message: {type: string, maxLength: 1000, description: "To the sponsor, as plain text."}
+        projects:
+          type: array
+          description: They have up to 500 tenants together, each in one project.
+          minItems: 1
+          items:
+            type: object
+            additionalProperties: false
+            required: [name, tenants]
+            properties:
+              name: {type: string, minLength: 1, maxLength: 80, description: Readers see only this name.}
+              tenants: {type: array, minItems: 1, items: {type: string}}
+    ReportDraft:
+      type: object
+      required: [html, csv, obstacles]
+      properties:
+        html: {type: string}
+        csv: {type: string}
+        obstacles: {type: array, items: {type: string}, description: Up to five reasons why it cannot be closed now.}
+    ClosedReport:
+      type: object
+      required: [id, definition, closed, secret]
+      properties:
+        id: {type: string}
+        definition: {$ref: "#/components/schemas/ReportDefinition"}
+        closed: {type: integer, description: Unix seconds.}
+        secret: {type: [string, "null"], description: "The link is `/reports/SECRET`. Null if there is none."}

@@ -1,0 +1,19 @@
+//! Renders arbitrary definitions of monthly reports. Their texts become neither markup nor formulas.
+
+use web::api::render_empty_report;
+
+pub const SEEDS: &[&[u8]] = &[
+    br#"{"month":"2028-02","title":"</title><script>","message":"a\n<script>","projects":[{"name":"=A(\"b\",1)",
+    "tenants":["a","b"]},{"name":" @<script>","tenants":["c"]}]}"#,
+    br#"{"month":"2000-01","title":"t","projects":[{"name":"-1","tenants":["a"]}]}"#,
+];
+
+pub fn run(data: &[u8]) {
+    let Some((html, csv)) = render_empty_report(data) else { return };
+    assert!(!html.contains("<script"));
+    for line in csv.lines() {
+        let (_month, rest) = line.split_once(',').expect("two fields");
+        let name = rest.strip_prefix('"').unwrap_or(rest);
+        assert!(!name.trim_start().starts_with(['=', '+', '-', '@']), "{line}");
+    }
+}
