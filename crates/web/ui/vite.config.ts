@@ -17,7 +17,7 @@ export default defineConfig(({ command }) => ({
   },
   server: {
     host: "127.0.0.1",
-    proxy: { "^/(alertmanager|api|auth|loki|prometheus)": { target: server, ws: true } },
+    proxy: { "^/(alertmanager|api|auth|loki|prometheus|reports)": { target: server, ws: true } },
   },
   test: {
     projects: [

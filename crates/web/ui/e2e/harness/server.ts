@@ -25,6 +25,8 @@ export interface OuroServer {
   run(args: string[], options?: { input?: string; token?: string }): string;
   /** Runs commands as a user would paste them, in the working folder. */
   shell(script: string): void;
+  /** Kills the server, and starts it with other settings. Its address changes. */
+  restart(settings: Settings): Promise<void>;
 }
 
 type Settings = Record<string, unknown> & { web?: object };
@@ -32,22 +34,27 @@ type Settings = Record<string, unknown> & { web?: object };
 /** Call it at the top of a test file; the server ends with the file. `files` are written to its working folder. */
 export async function startOuro(settings: Settings = {}, files: Record<string, string> = {}): Promise<OuroServer> {
   const cwd = mkdtempSync(join(tmpdir(), "ouro-web-"));
-  const config = JSON.stringify({ ...settings, listen: "127.0.0.1:0", web: { folder: WEB_FOLDER, ...settings.web } });
-  for (const [name, text] of Object.entries({ ...files, "ouro.yaml": config })) {
+  for (const [name, text] of Object.entries(files)) {
     mkdirSync(dirname(join(cwd, name)), { recursive: true });
     writeFileSync(join(cwd, name), text);
   }
 
-  const child = spawn(PROGRAM, ["--config", "ouro.yaml"], { cwd });
+  let child = spawnServer(cwd, settings);
   afterAll(async () => {
-    if (child.kill("SIGKILL")) await once(child, "exit");
+    await killServer(child);
     rmSync(cwd, { recursive: true });
   });
-  const [, url] = await waitForOutput(child, /(http:\/\/127\.0\.0\.1:\d+)\/loki/);
-  await vi.waitUntil(async () => (await fetch(`${url}/ready`)).ok, TIMEOUT_MS);
+  let url = await waitUntilReady(child);
 
   return {
-    url,
+    get url() {
+      return url;
+    },
+    async restart(changed) {
+      await killServer(child);
+      child = spawnServer(cwd, changed);
+      url = await waitUntilReady(child);
+    },
     pageUrl: (page, params = {}) => `${url}/ui/${page}?${withParams(params)}`,
     async request(method, path, tenant, body) {
       const headers = { "Content-Type": "application/json", "X-Scope-OrgID": tenant };
@@ -62,6 +69,23 @@ export async function startOuro(settings: Settings = {}, files: Record<string, s
     shell: (script) =>
       void execFileSync("sh", ["-ec", `ouro() { "$0" "$@"; }\n${script}`, PROGRAM], { cwd, stdio: "pipe" }),
   };
+}
+
+function spawnServer(cwd: string, settings: Settings): ChildProcess {
+  const config = { ...settings, listen: "127.0.0.1:0", web: { folder: WEB_FOLDER, ...settings.web } };
+  writeFileSync(join(cwd, "ouro.yaml"), JSON.stringify(config));
+  return spawn(PROGRAM, ["--config", "ouro.yaml"], { cwd });
+}
+
+async function killServer(child: ChildProcess): Promise<void> {
+  if (child.kill("SIGKILL")) await once(child, "exit");
+}
+
+/** Returns the server's address. */
+async function waitUntilReady(child: ChildProcess): Promise<string> {
+  const [, url] = await waitForOutput(child, /(http:\/\/127\.0\.0\.1:\d+)\/loki/);
+  await vi.waitUntil(async () => (await fetch(`${url}/ready`)).ok, TIMEOUT_MS);
+  return url;
 }
 
 /** Fails with the output if the process exits first. */

@@ -8,7 +8,7 @@ import { useData } from "../api/useData";
 import { Choice } from "../components/Choice";
 import { Empty, Loaded } from "../components/Status";
 import { formatDuration } from "../format/time";
-import { currentUrl, setParams, useParams } from "../shell/router";
+import { currentUrl, pageUrl, setParams, useParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { ApplicationUsage } from "./ApplicationUsage";
 import { MonthSummary } from "./MonthSummary";
@@ -46,6 +46,8 @@ export function UsagePage() {
     <>
       <div class="row">
         <h1>Use and cost</h1>
+        <a href={pageUrl("reports")}>Monthly reports</a>
+        <a href={pageUrl("figures", params.has("only") ? { tenant: params.get("only") } : {})}>What was served</a>
         <span class="grow" />
         <Choice
           label="Period"

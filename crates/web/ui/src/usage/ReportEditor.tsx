@@ -1,0 +1,164 @@
+// Chooses what a monthly report covers, shows its draft, and closes it.
+
+import { useState } from "preact/hooks";
+import { request, requestJson } from "../api/http";
+import { OURO_API } from "../api/ouro";
+import type { ReportDefinition, ReportDraft } from "../api/types";
+import { ActionForm } from "../components/ActionForm";
+import { PageFrame } from "../components/PageFrame";
+import { Warnings } from "../components/Status";
+import { DialogButton } from "../dashboards/DialogButton";
+import { useSession } from "../shell/session";
+import { addMonths, groupProjects, listProjectNames, monthTitle, type ProjectNames } from "./reportForm";
+import { utcToday } from "./totals";
+
+const LISTED_MONTHS = 60;
+
+type PreviewedReport = ReportDraft & { definition: ReportDefinition };
+
+export function ReportEditor({ earlier, onClosed }: { earlier?: ReportDefinition; onClosed: () => void }) {
+  const thisMonth = utcToday().slice(0, 7);
+  const [month, setMonth] = useState(earlier ? addMonths(earlier.month, 1) : addMonths(thisMonth, -1));
+  const [title, setTitle] = useState(earlier?.title ?? "What your support served");
+  const [message, setMessage] = useState(earlier?.message ?? "");
+  const [names, setNames] = useState(listProjectNames(earlier?.projects ?? []));
+  const [draft, setDraft] = useState<PreviewedReport>();
+
+  const months = new Set(Array.from({ length: LISTED_MONTHS }, (_, age) => addMonths(thisMonth, -age))).add(month);
+  const definition = { month, title: title.trim(), message, projects: groupProjects(names) };
+  const isDraftCurrent = JSON.stringify(draft?.definition) === JSON.stringify(definition);
+
+  async function preview() {
+    if (names.size === 0) throw new Error("Choose at least one tenant.");
+    const options = { method: "POST", body: definition, tenant: null } as const;
+    setDraft({ ...(await requestJson<ReportDraft>(`${OURO_API}/reports/draft`, options)), definition });
+  }
+
+  return (
+    <>
+      <ActionForm class="card stack" label="Preview" action={preview}>
+        <div class="row">
+          <label class="field">
+            Month (UTC)
+            <select value={month} onChange={(event) => setMonth(event.currentTarget.value)}>
+              {[...months].map((one) => (
+                <option value={one}>{monthTitle(one)}</option>
+              ))}
+            </select>
+          </label>
+          <label class="field report-name">
+            Title
+            <input required maxLength={200} value={title} onInput={(event) => setTitle(event.currentTarget.value)} />
+          </label>
+        </div>
+        <label class="field">
+          A word to the sponsor
+          <textarea
+            class="report-message"
+            rows={2}
+            maxLength={1000}
+            value={message}
+            onInput={(event) => setMessage(event.currentTarget.value)}
+          />
+        </label>
+        <ProjectChoice names={names} onChange={setNames} />
+      </ActionForm>
+      {draft && isDraftCurrent && <DraftView draft={draft} onClosed={onClosed} />}
+    </>
+  );
+}
+
+function ProjectChoice({ names, onChange }: { names: ProjectNames; onChange: (names: ProjectNames) => void }) {
+  const [search, setSearch] = useState("");
+  const tenants = new Set([...useSession().tenants.map(({ name }) => name), ...names.keys()]);
+  const matching = [...tenants].filter((name) => name.toLowerCase().includes(search.trim().toLowerCase()));
+  const chooseAll = () => onChange(new Map([...matching.map((tenant) => [tenant, tenant] as const), ...names]));
+
+  function toggle(tenant: string) {
+    const changed = new Map(names);
+    if (names.has(tenant)) changed.delete(tenant);
+    else changed.set(tenant, tenant);
+    onChange(changed);
+  }
+
+  return (
+    <>
+      <div class="row">
+        <span class="report-name muted">
+          Choose tenants, and give each a public name. Those with the same name are one project.
+        </span>
+        <span>
+          {names.size} of {tenants.size} chosen
+        </span>
+        <input
+          type="search"
+          aria-label="Find a tenant"
+          placeholder="Find a tenant"
+          onInput={(event) => setSearch(event.currentTarget.value)}
+        />
+        <button type="button" onClick={chooseAll}>
+          All
+        </button>
+        <button type="button" onClick={() => onChange(new Map())}>
+          None
+        </button>
+      </div>
+      <div class="report-tenants scroll" role="group" aria-label="Tenants of the report">
+        {matching.map((tenant) => (
+          <div key={tenant}>
+            <label class="truncate">
+              <input type="checkbox" checked={names.has(tenant)} onChange={() => toggle(tenant)} /> {tenant}
+            </label>
+            {names.has(tenant) && (
+              <input
+                required
+                maxLength={80}
+                aria-label={`Public name of ${tenant}`}
+                value={names.get(tenant)}
+                onInput={(event) => onChange(new Map(names).set(tenant, event.currentTarget.value))}
+              />
+            )}
+          </div>
+        ))}
+      </div>
+    </>
+  );
+}
+
+function DraftView({ draft, onClosed }: { draft: PreviewedReport; onClosed: () => void }) {
+  const { definition, obstacles, html, csv } = draft;
+  const managed = useSession().tenants.filter(({ can_manage }) => can_manage);
+  const reasons = managed.length > 0 ? obstacles : ["Closing needs the right to manage the tenants."];
+  const close = () => request(`${OURO_API}/reports`, { method: "POST", body: definition, tenant: null });
+
+  return (
+    <>
+      <div class="row">
+        <h2 class="grow">Draft</h2>
+        <a
+          class="button"
+          href={`data:text/csv;charset=utf-8,${encodeURIComponent(csv)}`}
+          download={`draft-${definition.month}.csv`}
+        >
+          Download CSV
+        </a>
+        {reasons.length === 0 && (
+          <DialogButton class="primary" label="Close the month" title={`Close ${monthTitle(definition.month)}?`}>
+            {() => (
+              <ActionForm label="Close for good" action={close} onDone={onClosed}>
+                <p>
+                  The report keeps the figures, prices and texts of this moment. Nothing changes it afterwards, not even
+                  lines that arrive late. It stays private until you create a link.
+                </p>
+              </ActionForm>
+            )}
+          </DialogButton>
+        )}
+      </div>
+      {reasons.length > 0 && <Warnings warnings={["This report cannot be closed yet.", ...reasons]} />}
+      <div class="report-draft">
+        <PageFrame title="Draft of the report" html={html} />
+      </div>
+    </>
+  );
+}
