@@ -60,6 +60,15 @@ struct Installation {
     events: &'static [IndexEvent],
 }
 
+/// How often the package with this rank is expected to be downloaded in a day.
+pub fn daily_downloads(rank: u64) -> f64 {
+    let found = (1.0 - LOCKED_SHARE) * (1.0 - MISSING_SHARE);
+    let downloads_per_package = LOCKED_SHARE + found * (1.0 - CACHED_FILE_SHARE);
+    let lines_per_package = 1.0 + found * (2.0 - CACHED_FILE_SHARE);
+    let share = MIRROR_SHARE / packages::PACKAGE_COUNT as f64 + (1.0 - MIRROR_SHARE) * packages::popular_share(rank);
+    f64::from(LINES_PER_SECOND) * 86_400.0 * downloads_per_package / lines_per_package * share
+}
+
 impl PypiTraffic {
     pub fn new(seed: u64) -> PypiTraffic {
         PypiTraffic {

@@ -8,7 +8,7 @@
 //! - `status` says how far the counts are.
 //! - [`figures`] defines and reads the counts that every application has.
 
-mod blocks;
+pub mod blocks;
 mod error;
 pub mod figures;
 mod keeper;

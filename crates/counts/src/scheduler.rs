@@ -28,8 +28,9 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 /// A tenant takes one step at a time, so a slow rule delays no other tenant.
 const MAX_RUNNING_STEPS: usize = 4;
 const MAX_OPEN_DELAY: Duration = Duration::from_mins(30);
-/// Rewriting a sample takes about a microsecond, so a count spends a hundredth of its time on that.
-const REST_PER_SAMPLE: Duration = Duration::from_micros(100);
+/// Rewriting a sample takes under a microsecond, so a count spends about a fiftieth of its time on that.
+const REST_PER_SAMPLE: Duration = Duration::from_micros(40);
+const MAX_REST: Duration = Duration::from_mins(10);
 const MAX_RETRY_PAUSE: Duration = Duration::from_mins(1);
 const MAX_HALVINGS: u32 = 8;
 /// A count tries steps of twice the size after this many good ones.
@@ -226,7 +227,7 @@ impl CountScheduler {
             Ok(samples) => {
                 history.failures = 0;
                 history.penalty = history.penalty.saturating_sub(1);
-                history.pause = REST_PER_SAMPLE.mul_f64(samples as f64);
+                history.pause = REST_PER_SAMPLE.mul_f64(samples as f64).min(MAX_REST);
                 self.waiting.push_back(tenant);
             }
             // A smaller step is less likely to be overtaken by a merge, and needs less memory and time.

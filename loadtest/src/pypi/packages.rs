@@ -7,6 +7,8 @@ use crate::seed::mix_bits;
 pub const PACKAGE_COUNT: u64 = 750_000;
 pub const PURE_WHEEL_TAG: &str = "py3-none-any";
 
+const LOMAX_SCALE: f64 = 60.0;
+const LOMAX_SHAPE: f64 = 0.6;
 const NEWEST_VERSION_SHARE: f64 = 0.45;
 const PATCHES_PER_MINOR: u64 = 3;
 const MAX_VERSIONS: u64 = 60;
@@ -24,6 +26,14 @@ pub const NAME_WORDS: [&str; 40] = [
 /// Without `q`, with which planted names begin.
 const CONSONANTS: &[u8] = b"bcdfghjklmnprstvwxz";
 
+pub struct IndexPackage {
+    pub name: String,
+    major: u64,
+    patch_count: u64,
+    is_compiled: bool,
+    listing_bytes: u64,
+}
+
 /// One file of one version of a package.
 #[derive(Debug, Default)]
 pub struct PackageFile {
@@ -40,31 +50,59 @@ pub struct PackageFile {
 /// Draws from a Lomax distribution. The first package gets 1 % of the requests, the first 100 get 44 %, and the first
 /// 15,000 get 96 %.
 pub fn draw_popular_rank(rng: &mut CorpusRng) -> u64 {
-    const SCALE: f64 = 60.0;
-    const SHAPE: f64 = 0.6;
-    let beyond_last = (1.0 + PACKAGE_COUNT as f64 / SCALE).powf(-SHAPE);
-    let survival = 1.0 - rng.next_fraction() * (1.0 - beyond_last);
-    ((SCALE * (survival.powf(-1.0 / SHAPE) - 1.0)) as u64).min(PACKAGE_COUNT - 1)
+    let survival = 1.0 - rng.next_fraction() * (1.0 - share_from(PACKAGE_COUNT));
+    ((LOMAX_SCALE * (survival.powf(-1.0 / LOMAX_SHAPE) - 1.0)) as u64).min(PACKAGE_COUNT - 1)
+}
+
+/// The chance that [`draw_popular_rank`] returns this rank.
+pub fn popular_share(rank: u64) -> f64 {
+    (share_from(rank) - share_from(rank + 1)) / (1.0 - share_from(PACKAGE_COUNT))
+}
+
+fn share_from(rank: u64) -> f64 {
+    (1.0 + rank as f64 / LOMAX_SCALE).powf(-LOMAX_SHAPE)
+}
+
+impl IndexPackage {
+    pub fn new(rank: u64) -> IndexPackage {
+        let mut rng = CorpusRng::new(rank);
+        let major = *rng.pick_item(&[0, 0, 1, 1, 2, 3, 25]);
+        let patch_count = (1 + rng.below(40)) * PATCHES_PER_MINOR;
+        let is_compiled = rng.next_fraction() < COMPILED_SHARE;
+        let listing_bytes = rng.log_normal(9.0, 1.3) as u64;
+        let name = match PACKAGES.get(rank as usize) {
+            Some(name) => (*name).to_owned(),
+            None => invent_name(&mut rng),
+        };
+        IndexPackage { name, major, patch_count, is_compiled, listing_bytes }
+    }
+
+    /// Returns the versions, newest first, each with the chance that [`PackageFile::draw`] chooses it.
+    pub fn version_shares(&self) -> impl Iterator<Item = (String, f64)> {
+        let count = self.version_count();
+        (0..count).map(move |age| {
+            let skewed = (1.0 + 1.0 / (age + 1) as f64).log((count + 1) as f64) * (1.0 - NEWEST_VERSION_SHARE);
+            (self.version(age), if age == 0 { NEWEST_VERSION_SHARE + skewed } else { skewed })
+        })
+    }
+
+    fn version_count(&self) -> usize {
+        self.patch_count.min(MAX_VERSIONS) as usize
+    }
+
+    fn version(&self, age: usize) -> String {
+        let patch = self.patch_count - 1 - age as u64;
+        format!("{}.{}.{}", self.major, patch / PATCHES_PER_MINOR, patch % PATCHES_PER_MINOR)
+    }
 }
 
 impl PackageFile {
     /// Chooses a file of the package with this rank. `native_wheel_tag` applies if the package is compiled.
     pub fn draw(rank: u64, native_wheel_tag: &str, rng: &mut CorpusRng) -> PackageFile {
-        let mut of_package = CorpusRng::new(rank);
-        let major = *of_package.pick_item(&[0, 0, 1, 1, 2, 3, 25]);
-        let patch_count = (1 + of_package.below(40)) * PATCHES_PER_MINOR;
-        let is_compiled = of_package.next_fraction() < COMPILED_SHARE;
-        let listing_bytes = of_package.log_normal(9.0, 1.3) as u64;
-        let name = match PACKAGES.get(rank as usize) {
-            Some(name) => (*name).to_owned(),
-            None => invent_name(&mut of_package),
-        };
-
-        let mut patch = patch_count - 1;
-        if rng.next_fraction() >= NEWEST_VERSION_SHARE {
-            patch -= rng.skewed_index(patch_count.min(MAX_VERSIONS) as usize) as u64;
-        }
-        let version = format!("{major}.{}.{}", patch / PATCHES_PER_MINOR, patch % PATCHES_PER_MINOR);
+        let package = IndexPackage::new(rank);
+        let is_newest = rng.next_fraction() < NEWEST_VERSION_SHARE;
+        let version = package.version(if is_newest { 0 } else { rng.skewed_index(package.version_count()) });
+        let IndexPackage { name, is_compiled, listing_bytes, .. } = package;
 
         let wheel_tag = if rng.next_fraction() < SOURCE_ARCHIVE_SHARE {
             None

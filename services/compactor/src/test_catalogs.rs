@@ -3,6 +3,7 @@
 use crate::due_deletes::DueDeletes;
 use crate::merge_planner::MergePlanner;
 use crate::settings::CompactorSettings;
+use control::catalog::counts::{CountChange, CountCommand, CountDefinition, CountOutput, CountProgress};
 use control::catalog::{
     BlockEntry, Catalog, CatalogCommand, CatalogReply, CompactionLease, MergeInputs, ObjectName, SegmentEntry,
     TenantEntry,
@@ -77,6 +78,24 @@ pub fn replace_by_block(mut catalog: Catalog, owner: &str, removed: &[&str]) -> 
         &mut catalog,
         &CatalogCommand::Replace { epoch: 1, removed, added: vec![added], without: Vec::new(), is_repair: false },
     );
+    catalog
+}
+
+/// Gives tenant `a` a count that has the lines of the first segments.
+pub fn count_segments(mut catalog: Catalog, counted: i64) -> Catalog {
+    let outputs = vec![CountOutput { record: "lines".into(), labels: Default::default(), expr: String::new() }];
+    let progress = CountProgress::new(CountDefinition { interval_ms: 1, outputs }, 0);
+    let change = CountChange {
+        name: "lines".into(),
+        revision: None,
+        progress: Some(CountProgress { cursor: counted + 1, ..progress }),
+        sources: Vec::new(),
+        removed: Vec::new(),
+        added: Vec::new(),
+        epoch: None,
+    };
+    let command = CountCommand::Commit(Box::new(change));
+    apply_command(&mut catalog, &CatalogCommand::Count { tenant: tenant_entry("a").tenant, command });
     catalog
 }
 

@@ -1,6 +1,7 @@
 //! Series of heads and objects, merged and divided into partitions.
 
 pub mod closed_range;
+mod count_partitions;
 mod head_series;
 mod identity_index;
 mod merged_series;

@@ -64,7 +64,7 @@ impl Default for RuleLimits {
             max_size: ByteSize::mib(1),
             max_regex_size: ByteSize::mib(32),
             max_exact_rules: 20,
-            max_exact_series: 10_000_000,
+            max_exact_series: 30_000_000,
             min_interval: Duration::from_secs(5),
             time_per_minute: Some(Duration::from_secs(10 * 60)),
             source_tenants: Vec::new(),

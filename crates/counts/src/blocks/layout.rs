@@ -62,8 +62,12 @@ pub struct PartitionRewrite {
 
 /// Returns the slices of a count, oldest first.
 pub fn list_slices(catalog: &Catalog, tenant: &TenantId, name: &str) -> Vec<TimeSlice> {
+    group_into_slices(catalog.tenant_blocks(tenant, Signal::Metrics).iter(), name)
+}
+
+pub fn group_into_slices<'b>(blocks: impl Iterator<Item = &'b Arc<BlockEntry>>, name: &str) -> Vec<TimeSlice> {
     let mut slices = BTreeMap::new();
-    for entry in catalog.tenant_blocks(tenant, Signal::Metrics) {
+    for entry in blocks {
         if let Some(cell) = entry.counts.as_deref()
             && cell.count == name
             && !is_loss_marker(&entry.name)
@@ -96,7 +100,7 @@ impl BlockLayout {
         BlockLayout {
             window_ms: (kept_ms / MIN_WINDOWS_PER_RETENTION).clamp(1, MAX_WINDOW_MS),
             open_slice_samples: 1 << 16,
-            joined_slice_samples: 1 << 25,
+            joined_slice_samples: 1 << 27,
             partition_series: 1 << 17,
         }
     }
@@ -168,6 +172,10 @@ impl BlockLayout {
         all
     }
 
+    pub fn count_partitions(&self, series: u64) -> u32 {
+        series.div_ceil(self.partition_series).min(MAX_PARTITIONS).next_power_of_two() as u32
+    }
+
     /// A slice keeps its label once it has several partitions, and their number only grows.
     fn choose_partitions(&self, SliceRewrite { slice, samples, .. }: &SliceRewrite) -> (String, u32) {
         let mut by_slice: BTreeMap<i64, u64> = BTreeMap::new();
@@ -177,8 +185,7 @@ impl BlockLayout {
         let stored_series = by_slice.into_values().max().unwrap_or(0);
         let intervals = samples.chunk_by(|a, b| a.time_ms == b.time_ms);
         let new_series = intervals.map(|interval| interval.len() as u64).max().unwrap_or(0);
-        let needed = stored_series.max(new_series).div_ceil(self.partition_series).min(MAX_PARTITIONS);
-        let needed = needed.next_power_of_two() as u32;
+        let needed = self.count_partitions(stored_series.max(new_series));
 
         match slice.blocks.iter().map(|block| &block.cell.partition).max_by_key(|partition| partition.count) {
             Some(own) if own.count > 1 || new_series < stored_series => (own.label.clone(), needed.max(own.count)),

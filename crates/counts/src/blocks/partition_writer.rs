@@ -140,7 +140,6 @@ fn apply_sample(series: &mut SeriesSamples, change: &CountSample) {
     }
 }
 
-/// Level 0 tells a rebuild of the catalog that the block is neither merged nor imported.
 fn build_block(identity: &BlockIdentity, cell: CountCell, part: TenantPart) -> (BlockEntry, Bytes) {
     let BlockIdentity { epoch, serial, .. } = *identity;
     let TenantPart { rows, raw_bytes, times, .. } = part;
@@ -149,7 +148,7 @@ fn build_block(identity: &BlockIdentity, cell: CountCell, part: TenantPart) -> (
     let RowPlace { order, after, shard } = place;
     let meta = BlockMeta {
         signal,
-        level: 0,
+        level: 1,
         epoch,
         created: times.max,
         order,
@@ -163,7 +162,7 @@ fn build_block(identity: &BlockIdentity, cell: CountCell, part: TenantPart) -> (
         name: ObjectName::block(&identity.tenant, signal, epoch, serial).to_string(),
         signal,
         tenant: identity.tenant.clone(),
-        level: 0,
+        level: 1,
         place,
         created: times.max,
         rows,

@@ -66,6 +66,7 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/compactor/", &[Querier]),
     // Rulers have queriers judge the applications of each tenant.
     ("/health/", &[Ruler]),
+    ("/counts/", &[Ruler]),
     // Rule queries and their results use the same API as users.
     ("/loki/api/v1/push", &[Ruler]),
     ("/api/v1/push", &[Ruler]),

@@ -2,6 +2,7 @@
 
 use crate::backends::split_thresholds::SplitThresholds;
 use crate::error::QueryError;
+use crate::metric_rows::count_partitions::CountPartitions;
 use crate::metric_rows::object_series::MatchedObjects;
 use crate::metric_rows::series_partitions::{partition_series, worthwhile_partitions};
 use crate::read_control::read_budget::MemoryCharge;
@@ -15,6 +16,8 @@ use std::sync::Arc;
 
 pub struct OpenSeries {
     pub(super) objects: MatchedObjects,
+    /// If set, it has all stored series, and `objects` and `heads` are empty.
+    pub(super) of_count: Option<CountPartitions>,
     pub(super) heads: Vec<IdentifiedSeries>,
     pub(super) head_charge: MemoryCharge,
     pub(super) hidden: Arc<HiddenRows>,
@@ -35,6 +38,7 @@ impl OpenSeries {
     ) -> OpenSeries {
         OpenSeries {
             objects,
+            of_count: None,
             heads: Vec::new(),
             head_charge: rows.budget.charge(),
             hidden: Arc::default(),
@@ -47,15 +51,22 @@ impl OpenSeries {
 
     /// Estimates the work of reading them, as the number of threads for which it is enough.
     pub fn worthwhile_threads(&self) -> f64 {
-        worthwhile_partitions(&self.objects, &self.heads, self.splits)
+        match &self.of_count {
+            Some(partitions) => partitions.count() as f64,
+            None => worthwhile_partitions(&self.objects, &self.heads, self.splits),
+        }
     }
 
     /// Returns between one and `ways` runs of about equal work.
     pub fn into_runs(self, ways: usize) -> Result<Vec<SeriesIter<'static>>, QueryError> {
-        let OpenSeries { objects, heads, head_charge, hidden, computed, range, projection, splits } = self;
+        let OpenSeries { objects, of_count, heads, head_charge, hidden, computed, range, projection, splits } = self;
         let head_charge = Arc::new(head_charge);
+        let partitions = match of_count {
+            Some(partitions) => partitions.into_runs(ways, range, &projection)?,
+            None => partition_series(objects, heads, range, ways, splits, &projection)?,
+        };
         let mut runs = Vec::new();
-        for partition in partition_series(objects, heads, range, ways, splits, &projection)? {
+        for partition in partitions {
             runs.push(remove_hidden(hidden.clone(), Box::new(head_charge.clone().hold_during(partition))));
         }
 

@@ -10,6 +10,7 @@
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::QueryError;
 use crate::metric_rows::closed_range::ClosedRange;
+use crate::metric_rows::count_partitions::find_finest_partition;
 use crate::metric_rows::object_series::{find_matched_objects, milliseconds};
 use crate::metric_rows::open_series::OpenSeries;
 use crate::metric_rows::series_partitions;
@@ -79,6 +80,9 @@ pub fn find_head_period(rows: &TenantRows, matchers: &[Matcher], range: TimeRang
     let catalog = rows.backends.catalog.last_fetched();
     let mut objects = catalog.objects(rows.signal, &rows.tenant, before, &[]).unwrap_or_default();
     objects.retain(|name| catalog.may_match(name, matchers));
+    if find_finest_partition(&catalog, &objects).is_some() {
+        return None;
+    }
 
     // The query reads these objects too, and reports their errors.
     let found = find_matched_objects(&rows.backends, &rows.tenant, &objects, matchers, &rows.budget);
@@ -110,6 +114,9 @@ pub fn share_with_peers(
     let Some(objects) = closed.objects(rows, &[matchers], range).filter(|_| !peers.is_empty() && !hides) else {
         return Ok(None);
     };
+    if find_finest_partition(&closed.catalog, &objects).is_some() {
+        return Ok(None);
+    }
     let mut rest = find_matched_objects(&rows.backends, &rows.tenant, &objects, matchers, &rows.budget)?;
     let splits = rows.backends.splits;
     let bounds = series_partitions::partition_bounds(&rest, 1 + peers.len(), splits)?;

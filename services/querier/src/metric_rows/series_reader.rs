@@ -65,10 +65,7 @@ impl SeriesReader {
         let range = retention.clip(selection.range);
         let (snapshot, hints) = self.series_snapshot(selection.matchers, range, &selection.hints)?;
         let find_objects = || find_matched_objects(backends, tenant, &snapshot.objects, selection.matchers, budget);
-        let mut of_count = None;
-        if self.spans.is_some() {
-            of_count = CountPartitions::find(&self.rows, &snapshot.catalog, &snapshot.objects, selection.matchers)?;
-        }
+        let mut of_count = CountPartitions::find(&self.rows, &snapshot, selection.matchers, self.spans.is_none())?;
         let mut objects = if of_count.is_none() { find_objects()? } else { Vec::new() };
         let (heads, head_charge) = read_head_series(snapshot.heads, budget)?;
         if of_count.is_some() && !heads.is_empty() {
@@ -107,7 +104,17 @@ impl SeriesReader {
         let (heads, head_charge) = read_head_series(heads, budget)?;
         let projection = series_projection(&SelectHints::default());
         let splits = backends.splits;
-        Ok(OpenSeries { objects, heads, head_charge, hidden, computed: None, range, projection, splits })
+        Ok(OpenSeries {
+            objects,
+            of_count: None,
+            heads,
+            head_charge,
+            hidden,
+            computed: None,
+            range,
+            projection,
+            splits,
+        })
     }
 
     /// Lets other members evaluate `task` for as many of the selected series as they can, and opens the rest.

@@ -68,7 +68,7 @@ pub fn find_slice_end(tenants: &[SlicedTenant<'_>], range: TimeRange) -> Result<
     // Ending before any of its objects does would only read the same objects again.
     let mut earliest_end = i64::MAX;
     for round in objects.chunks(MAX_PARALLEL_ITEMS) {
-        let sizes = map_in_parallel(round, needs_io, |object| estimate_held_bytes(object.tenant.rows, object.name))?;
+        let sizes = map_in_parallel(round, needs_io, |object| estimate_held_bytes(object.tenant, object.name))?;
         for (&SlicedObject { tenant, name, start }, bytes) in round.iter().zip(sizes) {
             slice_bytes += bytes;
             let is_long = start.saturating_sub(first.start) >= LONG_SLICE_MS;
@@ -122,8 +122,14 @@ fn list_objects<'t>(tenant: &'t SlicedTenant<'t>, range: TimeRange) -> Vec<Slice
 }
 
 /// Estimates what a query holds of an object if all its series match.
-fn estimate_held_bytes(rows: &TenantRows, name: &str) -> Result<u64, QueryError> {
+fn estimate_held_bytes(tenant: &SlicedTenant<'_>, name: &str) -> Result<u64, QueryError> {
+    let SlicedTenant { rows, catalog, .. } = tenant;
     rows.budget.check()?;
+    // Partitions are read one after the other. Slices would only add a state for each of their series.
+    if catalog.block(name).and_then(|block| block.counts.as_ref()).is_some_and(|cell| cell.partition.count > 1) {
+        return Ok(0);
+    }
+
     let reader = match rows.backends.object_readers.metrics(name, &rows.tenant, &rows.budget) {
         Ok(Some(reader)) => reader,
         Err(error) if error.unreadable_object().is_none() => return Err(error),

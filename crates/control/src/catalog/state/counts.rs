@@ -140,7 +140,10 @@ impl Catalog {
     pub(super) fn remove_counts(&mut self, tenant: &TenantId) {
         self.counts.remove(tenant);
         let blocks = self.tenant_blocks(tenant, Signal::Metrics).iter().filter(|block| block.counts.is_some());
-        self.remove(&Vec::from_iter(blocks.map(|block| block.name.clone())));
+        let names = Vec::from_iter(blocks.map(|block| block.name.clone()));
+        // A lease on a missing object could not be ended.
+        self.merges.held.retain(|lease| !lease.inputs.iter().any(|input| names.contains(input)));
+        self.remove(&names);
     }
 
     pub(super) fn counts_json_bytes(&self) -> u64 {
@@ -267,3 +270,6 @@ fn block_source(block: &BlockEntry) -> CountSource<'_> {
         times: TimeRange::new(block.min, block.max),
     }
 }
+
+#[cfg(test)]
+mod tests;

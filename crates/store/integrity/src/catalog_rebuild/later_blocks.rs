@@ -7,7 +7,7 @@
 use crate::error::IntegrityError;
 use crate::stored_directory::read_directories;
 use block::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry};
-use control::catalog::{Catalog, CatalogCommand, CatalogGap, GapKind, ObjectName};
+use control::catalog::{Catalog, CatalogCommand, CatalogGap, GapKind, ObjectName, RowPlace};
 use model::{ShardId, Signal, TimeRange};
 use objects::{ListedObject, ObjectStorage};
 use std::collections::{BTreeMap, HashSet};
@@ -84,8 +84,9 @@ fn block_contents(mut directory: ContainerDirectory) -> Option<(BlockMeta, PartE
 /// its number of rows.
 fn are_inputs_present(meta: &BlockMeta, part: &PartEntry, catalog: &Catalog, present: &HashSet<&str>) -> bool {
     let PartEntry { tenant, times, .. } = part;
-    // Only counts write blocks of level 0. They go on from the blocks of the copy, and count later lines again.
-    if meta.level == 0 {
+    // Counts go on from the blocks of the copy, and count later lines again.
+    let place = RowPlace { order: meta.order, after: meta.after, shard: ShardId::new(meta.signal, meta.shard) };
+    if place == RowPlace::of_counts() && meta.flushed.is_empty() {
         let mut earlier = catalog.tenant_blocks(tenant, meta.signal).iter().filter(|block| block.counts.is_some());
         let has_lines = catalog.find_gap(tenant, Signal::Logs, TimeRange::ALL).is_none();
         return has_lines && earlier.all(|block| present.contains(block.name.as_str()));

@@ -51,6 +51,19 @@ impl FoundSeries {
         Ok(FoundSeries { reader: self.reader.clone(), numbers: self.numbers.drain(..count).collect() })
     }
 
+    /// Keeps the series whose value of a label is accepted. A missing label is the empty text.
+    pub fn retain_by_label(&mut self, name: &str, accepts: &dyn Fn(&str) -> bool) -> Result<(), MetricStoreError> {
+        let Some(column) = self.reader.column_named(name)? else {
+            if !accepts("") {
+                self.numbers.clear();
+            }
+            return Ok(());
+        };
+        let keep = Vec::from_iter((0..=column.value_count() as u32).map(|number| accepts(column.value(number))));
+        self.numbers = column.filter(Some(std::mem::take(&mut self.numbers)), self.reader.directory.series, &keep);
+        Ok(())
+    }
+
     /// Reads the series that have samples within `range` (milliseconds).
     pub fn read(self, range: TimeRange, projection: SeriesProjection) -> PartSeriesIter {
         PartSeriesIter::new(self.reader, self.numbers, range, projection)

@@ -1,0 +1,187 @@
+//! Steps of a count that race with merges, deletes, expiry and each other.
+
+use super::*;
+use crate::catalog::counts::{CountCell, CountDefinition, CountOutput, IncompleteRange, SeriesPartition};
+use crate::catalog::{CatalogCommand, CompactionLease, MergeInputs, RowPlace};
+use crate::deletes::DeleteCommand;
+use crate::state::{ControlPart, FeatureVersion};
+use model::{Role, ShardId};
+
+const MILLI: i64 = 1_000_000;
+
+fn tenant() -> TenantId {
+    TenantId::anonymous()
+}
+
+/// Has the segments "1" to "4", with a line at that many milliseconds. The second is of another tenant, and only the
+/// first is counted.
+fn new_catalog() -> Catalog {
+    let mut catalog = Catalog::default();
+    catalog.apply(&CatalogCommand::Lease(CompactionLease { holder: "janitor".into(), ..Default::default() }).encode());
+    for number in 1..=4u64 {
+        let tenant = if number == 2 { TenantId::new("other").expect("a name") } else { tenant() };
+        let time = number as i64 * MILLI;
+        catalog.add(SegmentEntry {
+            name: number.to_string(),
+            shard: ShardId::new(Signal::Logs, 0),
+            level: 0,
+            after: number - 1,
+            through: number,
+            term: 1,
+            created: 0,
+            order: 0,
+            rows: 1,
+            raw_bytes: 1,
+            bytes: 1,
+            tenants: vec![TenantEntry { tenant, rows: 1, min: time, max: time, size: Default::default() }],
+        });
+    }
+    let first = step(&catalog, 1);
+    assert!(commit(&mut catalog, first));
+    catalog
+}
+
+fn step(catalog: &Catalog, segment: i64) -> CountChange {
+    let outputs = vec![CountOutput { record: "lines".into(), labels: Default::default(), expr: String::new() }];
+    let progress = CountProgress::new(CountDefinition { interval_ms: 1, outputs }, 0);
+    CountChange {
+        name: "lines".into(),
+        revision: catalog.count_progress(&tenant(), "lines").map(|progress| progress.revision),
+        progress: Some(CountProgress { cursor: segment + 1, ..progress }),
+        sources: vec![segment.to_string()],
+        removed: Vec::new(),
+        added: Vec::new(),
+        epoch: None,
+    }
+}
+
+fn encode(command: CountCommand) -> Vec<u8> {
+    CatalogCommand::Count { tenant: tenant(), command }.encode()
+}
+
+fn commit(catalog: &mut Catalog, change: CountChange) -> bool {
+    matches!(catalog.apply(&encode(CountCommand::Commit(Box::new(change)))), CatalogReply::Done { .. })
+}
+
+fn merged_block(catalog: &Catalog, names: &[String]) -> BlockEntry {
+    let inputs = MergeInputs::from_names(catalog, names).expect("listed");
+    let place = inputs.place().expect("a place");
+    BlockEntry {
+        name: format!("({})", names.concat()),
+        signal: place.shard.signal,
+        tenant: tenant(),
+        level: inputs.level(),
+        place,
+        created: 0,
+        rows: 1,
+        raw_bytes: 1,
+        bytes: 1,
+        min: 0,
+        max: inputs.newest_time(&tenant()),
+        flushed: inputs.flushed(),
+        without: Vec::new(),
+        shortened: Vec::new(),
+        imports: Vec::new(),
+        arrival: None,
+        counts: None,
+    }
+}
+
+fn merge(catalog: &mut Catalog, names: &[&str], without: Option<u64>) -> bool {
+    let removed = Vec::from_iter(names.iter().map(ToString::to_string));
+    let added = vec![merged_block(catalog, &removed)];
+    let without = Vec::from_iter(without.map(|request| (tenant(), request)));
+    let replace = CatalogCommand::Replace { epoch: 1, removed, added, without, is_repair: false };
+    matches!(catalog.apply(&replace.encode()), CatalogReply::Done { .. })
+}
+
+fn incomplete(catalog: &Catalog) -> Vec<IncompleteRange> {
+    catalog.count_progress(&tenant(), "lines").expect("started").incomplete.clone()
+}
+
+#[test]
+fn merges_keep_counted_and_uncounted_lines_apart() {
+    let mut catalog = new_catalog();
+    assert!(!merge(&mut catalog, &["1", "2", "3"], None));
+    assert!(merge(&mut catalog, &["1", "2"], None));
+    assert_eq!(catalog.oldest_uncounted_line(&tenant()), Some(3 * MILLI), "the other tenant's segment is newer");
+
+    let overtaken = step(&catalog, 3);
+    assert!(merge(&mut catalog, &["3", "4"], None));
+    assert!(!commit(&mut catalog, overtaken));
+    assert!(!merge(&mut catalog, &["(12)", "(34)"], None));
+}
+
+#[test]
+fn a_step_is_committed_once_and_only_under_the_newest_epoch() {
+    let mut catalog = new_catalog();
+    let partition = SeriesPartition { label: String::new(), count: 1, index: 0 };
+    let cell = CountCell {
+        count: "lines".into(),
+        interval_ms: 1,
+        first_ms: 0,
+        last_ms: 3,
+        partition,
+        metrics: Vec::new(),
+        series: 1,
+    };
+    let counts = Some(Box::new(cell));
+    let block = BlockEntry {
+        signal: Signal::Metrics,
+        place: RowPlace::of_counts(),
+        counts,
+        ..merged_block(&catalog, &["3".into()])
+    };
+    for epoch in [2, 3] {
+        assert_eq!(catalog.apply(&encode(CountCommand::BeginWrite)), CatalogReply::Writing { epoch });
+    }
+    assert!(catalog.has_lease_ended(2) && !catalog.has_lease_ended(3));
+
+    let change = CountChange { added: vec![block.clone()], epoch: Some(3), ..step(&catalog, 3) };
+    assert!(!commit(&mut catalog, CountChange { epoch: Some(2), ..change.clone() }));
+    assert!(commit(&mut catalog, change.clone()) && catalog.has_lease_ended(3));
+    assert!(!commit(&mut catalog, CountChange { added: Vec::new(), ..change }));
+
+    assert!(merge(&mut catalog, &["(3)"], None));
+    assert_eq!(catalog.block("((3))").expect("rewritten").counts, block.counts);
+    let lease = CompactionLease { holder: "merge".into(), inputs: vec!["((3))".into()], ..Default::default() };
+    catalog.apply(&CatalogCommand::Lease(lease).encode());
+    catalog.remove_tenant(&tenant());
+    assert!(catalog.merge_leases().is_empty());
+    assert_eq!((catalog.blocks().count(), catalog.all_counts().count()), (0, 0));
+}
+
+#[test]
+fn deleted_lines_stay_until_they_are_subtracted_or_overdue() {
+    let mut catalog = new_catalog();
+    let query = r#"{a="b"}"#.into();
+    let command =
+        DeleteCommand::Request { tenant: tenant(), signal: Signal::Logs, query, start: 0, end: MILLI, created: 0 };
+    catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode());
+    let request = catalog.version();
+    for is_overdue in [false, true] {
+        assert!(!merge(&mut catalog, &["1"], Some(request)) && incomplete(&catalog).is_empty());
+        catalog.apply(&encode(CountCommand::BeginDelete { request, is_overdue }));
+    }
+    assert!(merge(&mut catalog, &["1"], Some(request)));
+    assert_eq!(
+        incomplete(&catalog),
+        [IncompleteRange { start_ms: 0, end_ms: 1, cause: IncompleteCause::NotSubtracted }]
+    );
+}
+
+#[test]
+fn lines_that_expire_uncounted_are_reported() {
+    let mut catalog = new_catalog();
+    catalog.apply(&CatalogCommand::Remove { names: ["1", "2", "3", "4"].map(Into::into).into(), epoch: None }.encode());
+    assert_eq!(incomplete(&catalog), [IncompleteRange { start_ms: 2, end_ms: 4, cause: IncompleteCause::Expired }]);
+}
+
+#[test]
+fn only_upgraded_clusters_count_and_queriers_change_nothing_else() {
+    let reply = Catalog::default().apply_at(&encode(CountCommand::BeginWrite), FeatureVersion::IMPORTS);
+    assert!(matches!(reply, CatalogReply::Refused { .. }));
+    assert!(Catalog::may_commit(Role::Querier, &encode(CountCommand::BeginWrite)));
+    assert!(!Catalog::may_commit(Role::Querier, &encode(CountCommand::BeginDelete { request: 1, is_overdue: true })));
+    assert!(!Catalog::may_commit(Role::Querier, &CatalogCommand::Remove { names: Vec::new(), epoch: None }.encode()));
+}

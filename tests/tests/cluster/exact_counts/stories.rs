@@ -1,0 +1,160 @@
+//! Exact rules that change, fail, grow large, or lose their querier, disk or tenant.
+
+use super::hasty_settings;
+use super::plain_count::{DOWNLOADS, DownloadLine, HOUR_NS, PlainCount, push_lines, send, text};
+use crate::compaction::object_files;
+use crate::object_tools::run_client;
+use crate::{PROGRAM, new_home};
+use model::Role;
+use ouro_tests::client::{TestClient, wait_until};
+use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
+use serde_json::json;
+use std::ops::Range;
+
+const TOTAL: &str = "sum(sum_over_time(downloads[5d]))";
+
+/// Pushes a line of size 10 for each project.
+async fn push_projects(count: &mut PlainCount, client: &TestClient, hours_ago: i64, projects: Range<u64>) {
+    let start_ns = (count.start_ns / HOUR_NS - hours_ago) * HOUR_NS + 1;
+    let lines =
+        projects.map(|project| DownloadLine { time_ns: start_ns + project as i64, edge: "a", project, size: 10 });
+    let lines = Vec::from_iter(lines);
+    for some in lines.chunks(20_000) {
+        push_lines(client, count.tenant, some).await;
+    }
+    count.stored.extend(lines);
+}
+
+async fn wait_for_value(count: &PlainCount, client: &TestClient, query: &str, want: u64) {
+    wait_until(&format!("{query} is {want}"), async || {
+        count.query(client, query).await.first().map_or("0".into(), |own| text(&own["value"][1])) == want.to_string()
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_changed_rule_counts_again_only_what_has_not_expired() {
+    let mut home = new_home(&hasty_settings(100));
+    let process = home.start();
+    let client = process.client();
+    let mut count = PlainCount::new("index");
+    for hours_ago in [30, 3, 2] {
+        push_projects(&mut count, &client, hours_ago, 0..2).await;
+    }
+    client.flush().await;
+    let sizes = r#"sum(sum_over_time({job="cdn"} | json | unwrap size [1h]))"#;
+    count.save_rule(&client, "downloads", "1h", sizes).await;
+    wait_for_value(&count, &client, TOTAL, 60).await;
+    count.save_rule(&client, "downloads", "1h", DOWNLOADS).await;
+    wait_for_value(&count, &client, TOTAL, 6).await;
+
+    process.kill();
+    home.write_test_settings(&hasty_settings(20));
+    let process = home.start();
+    let client = process.client();
+    count.save_rule(&client, "downloads", "1h", sizes).await;
+    wait_for_value(&count, &client, TOTAL, 42).await;
+
+    let path = "/prometheus/api/v1/admin/tsdb/delete_series?match[]=downloads%7Bproject=%22p0%22%7D";
+    send(&client, count.tenant, "POST", path, String::new()).await;
+    push_projects(&mut count, &client, 2, 0..3).await;
+    client.flush().await;
+    wait_for_value(&count, &client, TOTAL, 51).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn intervals_that_are_not_whole_are_reported() {
+    let home = new_home("limits.rules.max_exact_series = 3");
+    let process = home.start();
+    let client = process.client();
+    let mut count = PlainCount::new("index");
+    push_projects(&mut count, &client, 9, 0..5).await;
+    push_projects(&mut count, &client, 2, 0..2).await;
+    let values = [[((count.start_ns / HOUR_NS - 2) * HOUR_NS + 1).to_string(), "no JSON".into()]];
+    let body = json!({"streams": [{"stream": {"job": "cdn"}, "values": values}]});
+    send(&client, count.tenant, "POST", "/loki/api/v1/push", body.to_string()).await;
+    client.flush().await;
+
+    count.save_rule(&client, "downloads", "1h", DOWNLOADS).await;
+    wait_for_value(&count, &client, TOTAL, 5).await;
+    assert_eq!(count.incomplete_causes(&client).await, ["series_limit", "pipeline_error"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn queries_join_partitions_with_smaller_intervals() {
+    const PROJECTS: u64 = 132_000;
+    let home = new_home("limits.max_series = 10");
+    let process = home.start();
+    let client = process.client();
+    let mut count = PlainCount::new("index");
+    push_projects(&mut count, &client, 3, 0..PROJECTS).await;
+    push_projects(&mut count, &client, 2, 0..50).await;
+    client.flush().await;
+    count.save_rule(&client, "downloads", "1h", DOWNLOADS).await;
+
+    wait_for_value(&count, &client, r#"sum_over_time(downloads{project="p7"}[5d])"#, 2).await;
+    assert_eq!(object_files(&home.data().join("objects/blocks/index/metrics")).len(), 3);
+    wait_for_value(&count, &client, TOTAL, PROJECTS + 50).await;
+    wait_for_value(&count, &client, "count(sum_over_time(downloads[5d]) == 2)", 50).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn counting_goes_on_after_a_restore_and_a_lost_disk_and_ends_with_the_tenant() {
+    let old = new_home("");
+    let process = old.start();
+    let client = process.client();
+    let mut count = PlainCount::new("index");
+    count.save_rules(&client).await;
+    push_projects(&mut count, &client, 30, 0..3).await;
+    client.flush().await;
+    count.wait_for_samples(&client).await;
+
+    push_projects(&mut count, &client, 30, 2..5).await;
+    let mut new = new_home("");
+    let paths = [&old.sibling_path("backups"), old.data(), new.data()].map(|path| path.display().to_string());
+    let [repository, old_data, new_data] = &paths;
+    run_client(&["backup", repository, "--data", old_data, "--address", &process.url]).expect("a backup");
+    run_client(&["restore", repository, "--data", new_data]).expect("restored");
+    let process = new.start();
+    push_projects(&mut count, &process.client(), 30, 4..7).await;
+    process.client().flush().await;
+    count.wait_for_samples(&process.client()).await;
+
+    // The newest blocks of the counts are in no copy of the catalog.
+    process.kill();
+    let objects = new.data().join("objects");
+    std::fs::rename(&objects, new.sibling_path("bucket")).expect("moved");
+    std::fs::remove_dir_all(new.data()).and_then(|()| std::fs::create_dir(new.data())).expect("emptied");
+    std::fs::rename(new.sibling_path("bucket"), &objects).expect("moved");
+    new.write_test_settings(&hasty_settings(100));
+    let process = new.start();
+    let client = process.client();
+    let recent = DownloadLine { time_ns: count.start_ns, edge: "a", project: 1, size: 1 };
+    count.stored.insert(recent.clone());
+    push_lines(&client, count.tenant, &[recent]).await;
+    client.flush().await;
+    count.wait_for_samples(&client).await;
+
+    send(&client, count.tenant, "POST", "/compactor/delete_tenant", String::new()).await;
+    wait_until("no block is left", async || object_files(&objects.join("blocks")).is_empty()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_querier_goes_on_counting() {
+    let roles = &[(Role::Ingester, 3), (Role::Distributor, 1), (Role::Querier, 2), (Role::Ruler, 1)];
+    let cluster = ProcessCluster::new(PROGRAM, ClusterSpec { roles, ..ClusterSpec::default() });
+    let mut running = cluster.start_all().await;
+    let client = cluster.client("querier-0");
+    let mut counts = ["a", "b", "c", "d", "e", "f"].map(PlainCount::new);
+    for projects in [0..4, 2..6] {
+        for count in &mut counts {
+            push_projects(count, &cluster.distributor_client(), 30, projects.clone()).await;
+            count.save_rules(&client).await;
+        }
+        cluster.client("ingester-0").flush().await;
+        for count in &counts {
+            count.wait_for_samples(&client).await;
+        }
+        running.remove("querier-1").map(|querier| querier.kill());
+    }
+}
