@@ -4,6 +4,7 @@ import "./dashboards.css";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { ApiError, nullIfMissing } from "../api/http";
 import { getOuro } from "../api/ouro";
+import type { QueryResponse } from "../api/query";
 import type { PublicQuery } from "../api/types";
 import { useData } from "../api/useData";
 import { Empty, Loaded } from "../components/Status";
@@ -15,16 +16,22 @@ import { normalizeDashboard } from "./model/normalize";
 import { PanelGrid } from "./panels/PanelGrid";
 import { PanelHostContext, type PanelHost } from "./panels/props";
 import { findQuery, thawDashboard } from "./sharing/freeze";
+import { nameApplication, withoutAdvice, withoutEmptyPanels } from "./sharing/visitors";
 
 const REFRESH_SECONDS = 60;
 
 const credentials = () => ({ tenant: null, headers: { "X-Ouro-Link": location.hash.slice(1) } });
 
 function publicHost(queries: PublicQuery[], end: number): PanelHost {
+  // The search for empty panels has run most queries before their panels do.
+  const responses = new Map<number, QueryResponse>();
   return {
     isPublic: true,
     async run({ language, query, step }, signal) {
       const params = { index: findQuery(queries, { language, query, step }) };
+      const known = responses.get(params.index);
+      if (known) return known;
+
       const response = await getOuro("public/query", {
         ...credentials(),
         params,
@@ -36,6 +43,7 @@ function publicHost(queries: PublicQuery[], end: number): PanelHost {
           sample[0] = end + Math.round((sample[0] - end) / step) * step;
         }
       }
+      responses.set(params.index, response);
       return response;
     },
   };
@@ -60,17 +68,18 @@ export function PublicPage() {
   }
   return (
     <Loaded state={state}>
-      {({ title, usage, queries, sections, range }) =>
+      {({ title, usage, host, sections, range }) =>
         usage ? (
           <PublicUsage title={title} report={usage} />
         ) : (
-          <PanelHostContext.Provider value={publicHost(queries, range.end)}>
+          <PanelHostContext.Provider value={host}>
             <div class="row">
               <h1 class="dash-heading">{title}</h1>
               <p class="muted">
                 Last {formatDuration(range.end - range.start)}, until {formatTime(range.end)} ({timeZoneName()})
               </p>
             </div>
+            {sections.length === 0 && <Empty title="There is no data for this time" />}
             <PanelGrid
               sections={sections}
               range={range}
@@ -89,11 +98,16 @@ export function PublicPage() {
 async function loadLink(signal: AbortSignal) {
   const options = { ...credentials(), signal };
   const link = await getOuro("public/dashboard", options);
-  const { title, dashboard, queries, range_seconds } = link;
+  const { dashboard, queries, range_seconds } = link;
+  const title = nameApplication(link.title, queries);
   // During an upgrade, the second request can reach a querier without the route. The link's dashboard says so.
   const usage = link.shows_usage ? await getOuro("public/usage", options).catch(nullIfMissing) : null;
   const end = Math.ceil(Date.now() / 1000);
   document.title = title;
-  const sections = layOut(normalizeDashboard(thawDashboard(dashboard, queries)).sections, new Map());
-  return { title, usage, queries, sections, range: { start: end - range_seconds, end } };
+
+  const range = { start: end - range_seconds, end };
+  const host = publicHost(queries, end);
+  const placed = layOut(normalizeDashboard(thawDashboard(dashboard, queries)).sections, new Map());
+  const sections = await withoutEmptyPanels(withoutAdvice(placed), range, host.run, signal);
+  return { title, usage, host, sections, range };
 }

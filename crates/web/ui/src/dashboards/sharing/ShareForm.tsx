@@ -10,11 +10,19 @@ import { plural } from "../../format/number";
 import { formatDuration } from "../../format/time";
 import type { ResolvedDashboard } from "../useResolvedDashboard";
 import { textOf } from "../variables/interpolate";
+import type { ResolvedVariable } from "../variables/resolve";
 import { isVisible } from "../variables/VariableBar";
 import { CreatedLink, expiryAfter, LifetimeField } from "./CreatedLink";
 import { freezeDashboard, MAX_LINK_QUERIES } from "./freeze";
 
 const LINES_WARNING = "Log lines will be public, future ones too. They can contain personal data and secrets.";
+
+/** Visitors see no variables, so the title names the application or host that was chosen. */
+const isSubject = (variable: ResolvedVariable) =>
+  isVisible(variable) &&
+  variable.json.type !== "datasource" &&
+  variable.value.options.length === 1 &&
+  textOf(variable.value);
 
 export function ShareForm({
   title,
@@ -28,6 +36,10 @@ export function ShareForm({
   const frozen = useMemo(() => freezeDashboard(sections, range, withLines), [sections, withLines]);
   const { dashboard, queries, omitted, linePanels } = frozen;
   const seconds = Math.ceil(range.end - range.start);
+  const subject = variables
+    .filter(isSubject)
+    .map(({ value }) => textOf(value))
+    .join(", ");
 
   async function create(values: Record<string, string>) {
     if (!dashboard.panels?.length) throw new Error("The link would show no panels.");
@@ -65,7 +77,7 @@ export function ShareForm({
           value={queries.map(({ query }) => query).join("\n\n")}
         />
       </details>
-      <TitleField initial={title} />
+      <TitleField initial={subject ? `${title}: ${subject}`.slice(0, 200) : title} />
       <LifetimeField />
       {linePanels.length > 0 && (
         <label>

@@ -33,6 +33,8 @@ interface PanelSpec extends FieldConfig {
 /** OpenTelemetry and many scrapers send a sample a minute. */
 export const MIN_STEP = "1m";
 
+export const GUIDE_START = "**What this shows.**";
+
 const MIXED_DATASOURCE = { type: "datasource", uid: "-- Mixed --" };
 
 export function dashboard(
@@ -58,7 +60,7 @@ export function dashboard(
 export const row = (title: string): PanelJson => ({ type: "row", title, gridPos: { w: GRID_COLUMNS, h: 1 } });
 
 export function guide(shows: string, action: string): PanelJson {
-  const content = `**What this shows.** ${shows}\n\n**What to do.** ${action}`;
+  const content = `${GUIDE_START} ${shows}\n\n**What to do.** ${action}`;
   return { type: "text", options: { mode: "markdown", content }, gridPos: { w: GRID_COLUMNS, h: 2 } };
 }
 
