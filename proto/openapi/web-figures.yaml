@@ -158,7 +158,6 @@ components:
     Objective:
       type: object
       required: [percent, days]
-      additionalProperties: false
       properties:
         percent: {type: number, minimum: 90, maximum: 99.999, description: The availability to reach.}
         days: {type: integer, minimum: 1, maximum: 90, description: "The last UTC days, including today."}

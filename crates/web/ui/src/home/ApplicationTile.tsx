@@ -96,6 +96,7 @@ export function ApplicationTile(props: TileProps) {
         {application.errors > 0 && <a href={pageUrl("errors", { query })}>Errors</a>}
         {hasSpans && <a href={tracesUrl}>Traces</a>}
         <a href={hasOnlySpans ? serviceDashboardUrl(name) : pageUrl("dashboards", host ?? dashboard)}>Dashboard</a>
+        <a href={pageUrl("figures", { application: name })}>Figures</a>
         {settings_url && <ExternalLink href={settings_url}>Settings</ExternalLink>}
         <ApplicationAlertButton name={name} selector={query} finding={finding?.kind} class="tile-action" />
       </footer>

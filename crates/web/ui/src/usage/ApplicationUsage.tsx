@@ -7,7 +7,7 @@ import { useData } from "../api/useData";
 import { ActionForm } from "../components/ActionForm";
 import { Loaded, Warnings } from "../components/Status";
 import { saveFile } from "../logs/saveFile";
-import { setParams } from "../shell/router";
+import { pageUrl, setParams } from "../shell/router";
 import { groupRows, type Measure, rankParts } from "./totals";
 import { UsageChart } from "./UsageChart";
 import { UsageTable } from "./UsageTable";
@@ -28,6 +28,8 @@ export function ApplicationUsage({ tenant, days, prices, measure, hasChart }: Ap
     (signal) => getOuro("usage/applications", { params, tenant, signal }),
     [tenant, params.from, params.to],
   );
+
+  const figuresLink = (application: string) => <a href={pageUrl("figures", { tenant, application })}>{application}</a>;
 
   // A plain link cannot name the tenant, which takes a header.
   async function download() {
@@ -50,7 +52,7 @@ export function ApplicationUsage({ tenant, days, prices, measure, hasChart }: Ap
               <h2 class="grow">Applications of {tenant}</h2>
             </ActionForm>
             <Warnings warnings={warnings} />
-            <UsageTable {...view} by="application" />
+            <UsageTable {...view} by="application" renderName={figuresLink} />
             <p class="muted small">
               Each day's total is divided: logs by the lines and text of each <code>service_name</code>, metrics by the
               series of each <code>service_name</code> or <code>job</code>, and stored bytes like what was sent that

@@ -1,0 +1,120 @@
+// What the applications of a tenant served, and how available they were.
+
+import "./figures.css";
+import { request } from "../api/http";
+import { getOuro, OURO_API } from "../api/ouro";
+import type { ErrorBudget, TenantFigures } from "../api/types";
+import { useData } from "../api/useData";
+import { ActionForm } from "../components/ActionForm";
+import { Choice } from "../components/Choice";
+import { Empty, ErrorNotice, Loaded, Warnings } from "../components/Status";
+import { formatAgo, formatInterval } from "../format/time";
+import { saveFile } from "../logs/saveFile";
+import { currentUrl, setParams, useParams } from "../shell/router";
+import { addDays, utcToday } from "../usage/totals";
+import { ApplicationDays } from "./ApplicationDays";
+import { FigureTable } from "./FigureTable";
+import { BudgetBadge, ObjectiveCard } from "./ObjectiveCard";
+
+const PERIOD_TITLES = { 30: "30 days", 90: "90 days", 365: "A year" };
+const INCOMPLETE_CAUSES: Record<string, string> = {
+  expired: "lines may have expired before they were counted",
+  unreadable: "some stored data could not be read",
+  series_limit: "there were too many applications",
+  not_subtracted: "deleted lines still count",
+};
+
+export function FiguresPage() {
+  const params = useParams();
+  const application = params.get("application") || null;
+  const days = Object.keys(PERIOD_TITLES).find((own) => own === params.get("days")) ?? "30";
+  const to = utcToday();
+  const selection = { from: addDays(to, 1 - Number(days)), to, application };
+
+  async function download() {
+    const response = await request(`${OURO_API}/figures`, { params: { ...selection, step: "day", format: "csv" } });
+    saveFile(`figures-${selection.from}-${to}.csv`, [await response.blob()]);
+  }
+
+  return (
+    <>
+      <ActionForm class="row figures-heading" label="Download CSV" action={download}>
+        <h1>
+          {application ? <a href={currentUrl({ application: null })}>Figures</a> : "Figures"}
+          {application && ` / ${application}`}
+        </h1>
+        <Choice<string>
+          label="Period"
+          options={PERIOD_TITLES}
+          value={days}
+          onChange={(own) => setParams({ days: own })}
+        />
+      </ActionForm>
+      <SelectedFigures key={application} {...selection} />
+    </>
+  );
+}
+
+function SelectedFigures({ from, to, application }: { from: string; to: string; application: string | null }) {
+  const params = { from, to, application, step: application ? "day" : "whole" };
+  const report = useData((signal) => getOuro("figures", { params, signal }), [from, to]);
+  const budgets = useData(async (signal) => (await getOuro("objectives/budgets", { signal })).budgets, []);
+  const budget = budgets.data?.find((own) => own.application === application);
+
+  return (
+    <Loaded state={report}>
+      {({ availability_explanation, tenants: [figures] }) => (
+        <>
+          <Warnings warnings={listWarnings(figures)} />
+          {budgets.error && <ErrorNotice error={budgets.error} onRetry={budgets.reload} />}
+          {application ? (
+            <ApplicationDays figures={figures} objective={budget?.objective} explanation={availability_explanation}>
+              {budgets.data && <ObjectiveCard application={application} budget={budget} onChange={budgets.reload} />}
+            </ApplicationDays>
+          ) : (
+            <ApplicationTable figures={figures} budgets={budgets.data ?? []} />
+          )}
+          <p class="muted small">
+            {!application && availability_explanation} Days are in UTC.{" "}
+            {figures.counted_until !== null && `Counted until ${formatAgo(figures.counted_until)}.`} New lines take up
+            to 15 minutes to count.
+          </p>
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function listWarnings({ incomplete }: TenantFigures): string[] {
+  return incomplete.map(
+    (time) => `${formatInterval(time)} is incomplete: ${INCOMPLETE_CAUSES[time.cause] ?? "some lines are left out"}.`,
+  );
+}
+
+function ApplicationTable({ figures, budgets }: { figures: TenantFigures; budgets: ErrorBudget[] }) {
+  const busiestFirst = figures.applications.toSorted((a, b) => b.total.requests - a.total.requests);
+  const totals = new Map(busiestFirst.map(({ name, total }) => [name, total]));
+  // The objective of a retired application must stay within reach.
+  const names = new Set([...totals.keys(), ...budgets.map(({ application }) => application)]);
+  if (names.size === 0) {
+    return (
+      <Empty title="No figures for these days">
+        Ouro counts for each <code>service_name</code>, unless <code>web.usage_by_application</code> is off.
+      </Empty>
+    );
+  }
+
+  const rows = [...names].map((name) => {
+    const budget = budgets.find(({ application }) => application === name);
+    return {
+      heading: <a href={currentUrl({ application: name })}>{name}</a>,
+      figures: totals.get(name),
+      note: budget && (
+        <>
+          {budget.objective.percent}% <BudgetBadge {...budget} />
+        </>
+      ),
+    };
+  });
+  return <FigureTable by="Application" noteTitle="Objective" rows={rows} />;
+}
