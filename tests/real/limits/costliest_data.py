@@ -169,6 +169,8 @@ def store_documents(divisor: int) -> Iterator[WorstRequest]:
         yield store("POST", OURO + "dismissals", {"application": str(number).ljust(2048, ESCAPED), "is_dismissed": True})
     for number in share(200, divisor):
         yield store("POST", OURO + "errors/marks", {"application": "a", "title": "<_> " * 490 + str(number), "status": "ignored"})
+        objective = {"application": str(number).ljust(256, ESCAPED), "objective": {"percent": 99.9, "days": 90}}
+        yield store("POST", OURO + "objectives", objective)
 
     for number in share(90, divisor):
         for route in under(OURO, "tokens people"):
@@ -179,6 +181,12 @@ def read_documents() -> Iterator[WorstRequest]:
     routes = under(OURO, "searches dashboards links dismissals errors/marks dashboards/{id}/versions dashboards/{id}/versions/{number}")
     for route in [*routes, "/api/search", "/api/dashboards/uid/{uid}"]:
         yield replace(read("all documents", [route], {}, id="large0", uid="large0", number="2"), is_listing=True)
+    yield read("all objectives", under(OURO, "objectives/budgets objectives"), {})
+    yield read("all figures", [OURO + "figures"], {"step": "hour"})
+    yield read("all applications", under(OURO, "status-page/choices status-pages"), {})
+    report = {"month": time.strftime("%Y-%m", time.gmtime()), "title": "t", "projects": [{"name": "a", "tenants": ["hostile"]}]}
+    yield replace(read("all figures of a month", [OURO + "reports/draft"], {}), method="POST", body=json.dumps(report).encode())
+    yield read("all reports", [OURO + "reports"], {})
     yield read("all credentials", under(OURO, "people/{id}/creations tokens people whoami session refused"), {}, id="hostile")
 
 

@@ -2,6 +2,8 @@
 
 use crate::compaction::{COMPACTOR_SETTINGS, object_files};
 use crate::object_tools::{run_client, start_client, wait_client};
+use crate::objectives::{OBJECTIVES_PATH, SHOP_OBJECTIVE};
+use crate::status_pages::{PAGE_API, page_of};
 use crate::store_outage::s3_settings;
 use crate::{PROGRAM, new_home};
 use model::Role;
@@ -71,6 +73,11 @@ async fn a_cluster_comes_back_with_rows_tokens_and_dashboards() {
     revoke_token(&operator, &revoked).await;
     put(&operator, &format!("{GROUPS_PATH}/on-call"), r#"{"admin": true}"#).await;
     put(&old.querier_client().with_token(&token), DASHBOARD_PATH, r#"{"title": "Shop", "panels": []}"#).await;
+    let saved = old.querier_client().with_token(&token).send("POST", OBJECTIVES_PATH, &[], SHOP_OBJECTIVE).await;
+    saved.expect("an answer").assert_status("an objective", 204, &[]);
+    let saved =
+        old.querier_client().with_token(&token).send("PUT", PAGE_API, &[], page_of(&["team"]).to_string()).await;
+    saved.expect("an answer").assert_status("a status page", 204, &[]);
     let generator = PushGenerator::new("team");
     let mut ledger = RowLedger::default();
     for _ in 0..6 {
@@ -112,6 +119,8 @@ async fn a_cluster_comes_back_with_rows_tokens_and_dashboards() {
     new.client("ingester-0").with_token(&admin).flush().await;
     ledger.check_rows(&querier.with_token(&token), "after the restore").await;
     assert!(querier.with_token(&token).get_text(DASHBOARD_PATH).await.contains("Shop"));
+    assert!(querier.with_token(&token).get_text(OBJECTIVES_PATH).await.contains("99.9"));
+    assert!(querier.with_token(&token).get_text(PAGE_API).await.contains(r#""is_public":true"#));
     wait_until("the group is back", async || {
         querier.with_token(&admin).get_text(GROUPS_PATH).await.contains("on-call")
     })

@@ -16,18 +16,24 @@ const ALERTS_PATH: &str = "/alertmanager/api/v2/alerts";
 const SETTINGS: &str = "ruler.health.enabled = false\nruler.notifications.allowed_networks = [\"127.0.0.1/32\"]\n";
 const KEY_SETTING: &str = "ruler.notifications.encryption_key = \"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\"\n";
 
-/// Notes the path and the application of each message about an outage.
+/// Notes the path and a description of each message.
 #[derive(Clone)]
-struct TestWebhook {
-    url: String,
+pub struct TestWebhook {
+    pub url: String,
+    describe: fn(&Value) -> Option<String>,
     messages: Arc<Mutex<Vec<String>>>,
 }
 
 impl TestWebhook {
+    /// Notes the application of each outage.
     async fn start() -> TestWebhook {
+        TestWebhook::start_with(|body| body["commonLabels"]["service_name"].as_str().map(str::to_owned)).await
+    }
+
+    pub async fn start_with(describe: fn(&Value) -> Option<String>) -> TestWebhook {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let url = format!("http://{}", listener.local_addr().expect("an address"));
-        let webhook = TestWebhook { url, messages: Arc::default() };
+        let webhook = TestWebhook { url, describe, messages: Arc::default() };
         let served = webhook.clone();
         let service = hyper::service::service_fn(move |request| served.clone().receive(request));
         tokio::spawn(async move {
@@ -42,8 +48,8 @@ impl TestWebhook {
     async fn receive(self, request: http::Request<Incoming>) -> hyper::Result<http::Response<String>> {
         let (head, body) = request.into_parts();
         let body: Value = serde_json::from_slice(&body.collect().await?.to_bytes()).expect("JSON");
-        if let Some(application) = body["commonLabels"]["service_name"].as_str() {
-            lock(&self.messages).push(format!("{} {application}", head.uri.path()));
+        if let Some(description) = (self.describe)(&body) {
+            lock(&self.messages).push(format!("{} {description}", head.uri.path()));
         }
         Ok(http::Response::default())
     }
@@ -52,7 +58,7 @@ impl TestWebhook {
         subscription("webhook", &format!("{}{path}", self.url))
     }
 
-    async fn expect_messages(&self, sorted: &[&str]) {
+    pub async fn expect_messages(&self, sorted: &[&str]) {
         wait_until("the messages arrive", async || lock(&self.messages).len() >= sorted.len()).await;
         let mut messages = std::mem::take(&mut *lock(&self.messages));
         messages.sort();
@@ -60,7 +66,7 @@ impl TestWebhook {
     }
 }
 
-fn subscription(kind: &str, target: &str) -> Value {
+pub fn subscription(kind: &str, target: &str) -> Value {
     json!({"destination": {"kind": kind, "target": target}})
 }
 
@@ -69,7 +75,7 @@ async fn call(client: &TestClient, method: &str, path: &str, body: &Value) -> Cl
 }
 
 /// Waits for members that are still starting.
-async fn post(client: &TestClient, path: &str, body: Value) {
+pub async fn post(client: &TestClient, path: &str, body: Value) {
     wait_until(path, async || {
         let answer = call(client, "POST", path, &body).await;
         assert!(answer.status < 300 || answer.status == 503, "{path}: {}", answer.text);

@@ -1,5 +1,6 @@
 //! A deleted tenant can neither stop its deletion nor leave anything to the next tenant of its name.
 
+use crate::objectives::{OBJECTIVES_PATH, SHOP_OBJECTIVE};
 use crate::web_insights::push_lines;
 use crate::{new_cluster, new_home};
 use ouro_tests::access::{TOKEN_SETTINGS, admin_token, create_token};
@@ -36,6 +37,7 @@ async fn the_next_tenant_of_a_name_inherits_nothing() {
     create_token(&admin, "other", ALL_RIGHTS, None).await;
     send(&old, "POST", RULES_PATH, RULE_GROUP).await.assert_status("a rule group", 202, &[]);
     send(&old, "PUT", DASHBOARD_PATH, r#"{"title": "Shop"}"#).await.assert_status("a dashboard", 204, &[]);
+    send(&old, "POST", OBJECTIVES_PATH, SHOP_OBJECTIVE).await.assert_status("an objective", 204, &[]);
     let secret = "/loki/api/v1/delete?start=1700000000&query=%7Bapp%3D%22secret%22%7D";
     send(&old, "POST", secret, "").await.assert_status("a delete request", 204, &[]);
     send(&old, "POST", "/loki/api/v1/push", "no push").await.assert_status("a refused push", 400, &[]);
@@ -51,6 +53,7 @@ async fn the_next_tenant_of_a_name_inherits_nothing() {
     for path in [RULES_PATH, DASHBOARD_PATH] {
         send(&admin, "GET", path, "").await.assert_status(path, 404, &[]);
     }
+    assert_eq!(send(&admin, "GET", OBJECTIVES_PATH, "").await.text, r#"{"objectives":{}}"#);
     let requests = send(&admin, "GET", "/loki/api/v1/delete", "").await.text;
     assert!(!requests.contains("secret"), "{requests}");
     let tokens = send(&admin, "GET", "/api/v1/ouro/tokens", "").await.text;
