@@ -64,6 +64,8 @@ const ALLOWED_ROLES: &[(&str, &[Role])] = &[
     ("/snapshot", &[Querier]),
     ("/catalog", &[Querier]),
     ("/compactor/", &[Querier]),
+    // Queriers tell each other of changed status pages.
+    ("/status_pages/", &[Querier]),
     // Rulers have queriers judge the applications of each tenant.
     ("/health/", &[Ruler]),
     ("/counts/", &[Ruler]),
