@@ -188,7 +188,7 @@ components:
         description: {type: string, maxLength: 2000}
         hides_traffic: {type: boolean, description: Leaves out requests and bytes.}
         applications: {type: array, items: {$ref: "#/components/schemas/StatusPageApplication"}, maxItems: 100}
-        panels: {type: array, items: {$ref: "#/components/schemas/StatusPagePanel"}, maxItems: 12}
+        panels: {type: array, items: {$ref: "#/components/schemas/StatusPagePanel"}, description: At most 12.}
       additionalProperties: false
     StatusPageApplication:
       type: object

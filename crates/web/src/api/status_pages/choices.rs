@@ -41,7 +41,12 @@ pub async fn list_choices(request: WebRequest, pages: Extension<StatusPages>) ->
     }
     choices.applications.extend(statuses.into_iter().map(|status| status.name));
     let query = FigureQuery::new(now_ms - SHOWN_DAYS * DAY_MS, now_ms, FigureStep::Whole);
-    choices.applications.extend(counts.read_figures(&admitted, &query).await?.applications.into_keys());
+    match counts.read_figures(&admitted, &query).await {
+        Ok(figures) => choices.applications.extend(figures.applications.into_keys()),
+        Err(error) if choices.applications.is_empty() => return Err(error.into()),
+        // The running applications can still be chosen, and the preview shows this error.
+        Err(_) => {}
+    }
 
     let tenant = admitted.tenant();
     let routes = &pages.sources(&request.backends).query_routes;

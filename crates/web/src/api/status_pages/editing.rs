@@ -105,9 +105,12 @@ pub async fn save_page(
     }
 
     let header = new_header(&request, definition)?;
+    // Saves take turns, so that concurrent ones cannot all pass the quota.
+    let turn = request.backends.write_locks.for_folder(CREATION_KIND.into()).lock_owned().await;
     // In a task of its own, so that a client cannot skip the checks after the write by disconnecting.
     let task = node::spawn_task(async move {
         store_page(&request, &pages, &id, previous, header, &selections).await?;
+        drop(turn);
         if let Some(page) = pages.find(&id) {
             let _ = timeout(FIRST_READ_TIMEOUT, page.wait_for_first_reads()).await;
             page.render().await;
@@ -168,14 +171,14 @@ async fn store_page(
 ) -> Result<(), WebError> {
     let WebRequest { backends, caller, .. } = request;
     let documents = &pages.sources(backends).documents;
-    // Saves take turns, so that concurrent ones cannot all pass the quota.
-    let _turn = backends.write_locks.for_folder(CREATION_KIND.into()).lock_owned().await;
     pages.sync().await;
     check_quota(request, pages, id, previous.as_ref(), selections)?;
     confirm_publisher(request, selections).await?;
 
-    if let Some(previous) = &previous {
-        header.notice = previous.head.common.notice.clone();
+    match &previous {
+        Some(previous) => header.notice = previous.head.common.notice.clone(),
+        // A querier may still have the notice of a deleted page with this address.
+        None => header.notice.written_ms = unix_millis(),
     }
     let version = previous.map(|previous| previous.head.version);
     documents.write(id, version.as_deref(), header, selections).await?;

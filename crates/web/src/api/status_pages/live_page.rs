@@ -195,15 +195,18 @@ impl LivePage {
     /// A querier that starts while data cannot be read shows these snapshots.
     async fn keep_snapshots(&self, sources: &PageSources) {
         self.wait_for_first_reads().await;
+        // The counts of a new page may still be catching up.
+        let mut pause = STATE_INTERVAL;
         loop {
             for tenant in self.tenants() {
                 let Some(json) = self.encode_snapshot(&tenant) else { continue };
                 if let Err(error) = self.snapshot(sources, &tenant).write(&sources.backends.store, json.into()).await {
-                    tracing::warn!(page = self.id, %error, "cannot save the figures of a status page, retrying in an hour");
+                    tracing::warn!(page = self.id, %error, "cannot save the figures of a status page, retrying later");
                     break;
                 }
             }
-            sleep(SNAPSHOT_INTERVAL).await;
+            sleep(pause).await;
+            pause = SNAPSHOT_INTERVAL.min(4 * pause);
         }
     }
 

@@ -61,6 +61,12 @@ pub async fn read_panel(
         None => format!("query_range?start={}&end={end}&step={DAY_SECONDS}&query={query}", start + DAY_SECONDS),
     };
     let answer = query_metrics(routes, &panel.tenant, &path).await?;
+    // An answer that has only warnings must not replace the last good one.
+    if let Some(warning) = answer["warnings"][0].as_str()
+        && items(&answer["data"]["result"]).is_empty()
+    {
+        return Err(WebError::Invalid(warning.into()));
+    }
 
     let mut reading =
         PanelReading { end, is_incomplete: !items(&answer["warnings"]).is_empty(), ..PanelReading::default() };

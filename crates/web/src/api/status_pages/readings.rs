@@ -33,7 +33,7 @@ pub enum PublicState {
     Outage,
     Degraded,
     Unknown,
-    /// No recent data, which is usual for this application.
+    /// No known problem. An application is quiet as usual, or a page cannot read its history.
     Idle,
     Operational,
 }

@@ -79,7 +79,7 @@ fn render_summary(view: &PageView) -> Markup {
 fn choose_headline(view: &PageView) -> String {
     let affected = Vec::from_iter(view.applications.iter().filter(|one| one.state == view.state));
     let subject = match affected[..] {
-        [] => return "An incident is in progress".into(),
+        [] if view.state == PublicState::Degraded => return "An incident is in progress".into(),
         [only] if only.group.is_empty() => format!("{} is", only.name),
         [only] => format!("{} ({}) is", only.name, only.group),
         _ => format!("{} services are", affected.len()),

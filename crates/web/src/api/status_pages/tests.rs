@@ -58,6 +58,7 @@ fn a_page_says_what_is_known_and_no_more() {
         ("/2/secret-b/states/value", json!({}), "status: unknown", ALL_WELL),
         ("/2/secret-b/states/time", json!(NOW - 600), "last read 10 minutes ago", ALL_WELL),
         ("/2/secret-b/states/time", json!(NOW - 600), "Index: operational", "Docs: operational"),
+        ("/2/secret-b/figures/time", json!(NOW - DAY_SECONDS), "last read 24 hours ago", ALL_WELL),
         ("/2", json!({}), "could not be read yet", "% available"),
     ] {
         let text = render_with(pointer, value.clone()).expect("valid");

@@ -120,6 +120,9 @@ impl PageView {
         }
 
         view.state = view.applications.iter().map(|one| one.state).min().unwrap_or(PublicState::Unknown);
+        if view.is_stale {
+            view.state = view.state.min(PublicState::Idle);
+        }
         if view.notice.is_some() && notice.kind == NoticeKind::Incident {
             view.state = view.state.min(PublicState::Degraded);
         }

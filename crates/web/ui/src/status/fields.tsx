@@ -11,12 +11,15 @@ interface FieldProps {
 export function TextField({
   label,
   onChange,
+  list,
   ...input
 }: FieldProps & { required?: boolean; disabled?: boolean; list?: string }) {
+  const onInput = (event: { currentTarget: HTMLInputElement }) => onChange(event.currentTarget.value);
+  const attributes = { ...input, maxLength: 100, autocomplete: "off", onInput };
   return (
     <label class="field">
       {label}
-      <input {...input} maxLength={100} autocomplete="off" onInput={(event) => onChange(event.currentTarget.value)} />
+      {list ? <input {...attributes} list={list} /> : <input {...attributes} />}
     </label>
   );
 }
