@@ -112,7 +112,7 @@ pub enum OuroCommand {
     Labels(LabelsArgs),
     /// List metrics with their type and description.
     Metrics(MetricsArgs),
-    /// Export lines or samples to a Parquet file, or spans as OTLP.
+    /// Export lines, samples or aggregates as Parquet or CSV, or spans as OTLP.
     Export(ExportArgs),
     /// Import the history of Prometheus, Mimir, Thanos or Loki.
     Import(Box<ImportArgs>),

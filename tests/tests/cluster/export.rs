@@ -80,8 +80,13 @@ async fn all_rows_of_a_range_are_exported() {
     assert!(read_parquet_rows(Path::new(&path("lines"))).is_empty());
     for (query, more, why) in [
         ("{app=\"web\"", &[][..], "cannot parse"),
-        ("rate(up[1m])", &[], "cannot export"),
-        ("rate({app=\"web\"}[1m])", &[], "is a metric query"),
+        ("rate(up[1m])", &[], "needs a step"),
+        ("rate(up[1m]", &[], "cannot parse"),
+        ("up", &["--step", "0s"], "whole seconds"),
+        ("up @ end()", &["--step", "1m"], "in parts"),
+        ("took", &["--step", "1s", "--tenant", "t"], "native histograms"),
+        ("{app=\"web\"}", &["--step", "1m"], "selects lines"),
+        ("rate({app=\"web\"}[1m])", &[], "needs a step"),
         ("{app=\"web\"}", &["--tenant", "a/b"], "400"),
     ] {
         let refused = export(query, "none", more).expect_err(query);
@@ -99,4 +104,34 @@ async fn all_rows_of_a_range_are_exported() {
     let ended = wait_client(child).expect_err("interrupted");
     assert!(ended.contains("none is not written: it was interrupted"), "{ended}");
     assert_eq!(files(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn aggregates_have_each_step_once() {
+    let home = new_home("");
+    let process = home.start();
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("table.csv");
+    let export = |query: &str, more: &[&str]| {
+        let file = path.to_str().expect("a name");
+        let words = ["export", query, "--tenant", "t", "--address", &process.url, "--force", "--csv", file];
+        run_client(&[&words[..], more].concat()).expect(query);
+        std::fs::read_to_string(&path).expect("a file")
+    };
+    let values =
+        |csv: &str| Vec::from_iter(csv.lines().skip(1).filter_map(|row| row.rsplit(',').next()?.parse::<i64>().ok()));
+
+    assert_eq!(export("1 + 1", &["--to", "2026-01-01"]), "time,value\n2026-01-01T00:00:00Z,2\n");
+    // More steps than one query may have.
+    let seconds = export("time()", &["--from", "1970-01-01", "--to", "1970-01-01T07:00", "--step", "1s"]);
+    assert_eq!(values(&seconds), Vec::from_iter(1..=7 * 3600));
+
+    let newest = now_ms() - 120_000;
+    let lines = Vec::from_iter((0..100).map(|n| json!([format!("{}000000", newest - n * 20_000), "a"])));
+    push_lines(&process.client(), &lines).await;
+    for (range, more) in [("1h", &[][..]), ("1m", &["--since", "1h", "--step", "1m"])] {
+        let csv = export(&format!("sum by (pod) (count_over_time({{app=\"web\"}}[{range}]))"), more);
+        assert!(csv.starts_with("pod,time,value\n"), "{csv}");
+        assert_eq!(values(&csv).iter().sum::<i64>(), 200);
+    }
 }

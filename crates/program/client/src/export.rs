@@ -1,7 +1,9 @@
-//! `ouro export`: writes the lines or samples of a time range to a Parquet file, or its spans as OTLP. Uses only
-//! public APIs.
+//! `ouro export`: writes the lines or samples of a time range to a Parquet file, or its spans as OTLP. Samples and
+//! aggregates can be CSV too. Uses only public APIs.
 
+mod aggregates;
 mod args;
+mod label_table;
 pub(crate) mod logs;
 mod metrics;
 mod parquet_table;
@@ -16,7 +18,9 @@ pub use args::ExportArgs;
 use crate::http::ApiClient;
 use crate::interrupts::InterruptSignals;
 use crate::language::{QueryLanguage, choose_language, is_traceql};
-use anyhow::{Context, anyhow, bail};
+use aggregates::AggregateQuery;
+use anyhow::{Context, anyhow, bail, ensure};
+use label_table::{LabelTable, TableFormat};
 use logql::ast::LogExpr;
 use model::clock::unix_nanos;
 use model::{ByteSize, Matcher};
@@ -33,6 +37,7 @@ const INTERRUPTED: &str = "it was interrupted; run it again, with a shorter rang
 enum ExportSelection {
     Lines(LogExpr),
     Samples(Vec<Matcher>),
+    Aggregate(AggregateQuery),
     /// TraceQL, which the server checks.
     Spans(String),
 }
@@ -46,14 +51,17 @@ struct ExportSummary {
 
 pub async fn export_rows(args: ExportArgs) -> anyhow::Result<()> {
     let rows = parse_selection(&args)?;
-    let range = range::parse_range(&args, unix_nanos())?;
+    let range = match &rows {
+        ExportSelection::Aggregate(query) if query.is_instant() => range::parse_instant(&args, unix_nanos())?,
+        _ => range::parse_range(&args, unix_nanos())?,
+    };
     let client = ApiClient::new(&args.server)?;
     // From here on, signals end the export in an orderly way, so that the temporary file is removed.
     let mut signals = InterruptSignals::listen().context("cannot install signal handlers")?;
     let target = ExportTarget::new(args.output_path(), args.force)?;
     let started = Instant::now();
     let done = tokio::select! {
-        done = write_rows(&client, rows, range.clone(), target, file_metadata(&args, &range)) => done,
+        done = write_rows(&client, rows, range, target, &args) => done,
         () = signals.wait() => Err(anyhow!(INTERRUPTED)),
     };
     let done = done.with_context(|| match is_stdout(args.output_path()) {
@@ -72,10 +80,29 @@ fn parse_selection(args: &ExportArgs) -> anyhow::Result<ExportSelection> {
     if !args.logs && !args.metrics && is_traceql(query) {
         bail!("{query} selects spans; export them with --otlp FILE instead of --parquet");
     }
-    Ok(match choose_language(query, args.logs, args.metrics) {
-        QueryLanguage::Metrics => ExportSelection::Samples(metrics::parse_selector(query)?),
-        QueryLanguage::Logs | QueryLanguage::LogMetrics => ExportSelection::Lines(logs::parse_log_query(query)?),
-    })
+
+    let language = choose_language(query, args.logs, args.metrics);
+    if language == QueryLanguage::Logs {
+        let lines = logs::parse_log_query(query)?;
+        ensure!(
+            args.csv.is_none() && args.step.is_none(),
+            "{query} selects lines; export them with --parquet and no --step, or count them with count_over_time"
+        );
+        return Ok(ExportSelection::Lines(lines));
+    }
+    if language == QueryLanguage::Metrics {
+        if args.step.is_none()
+            && let Ok(matchers) = promql::parse_selector(query)
+        {
+            return Ok(ExportSelection::Samples(matchers));
+        }
+        let expr = promql::parse(query).with_context(|| format!("cannot parse {query}"))?;
+        ensure!(
+            args.step.is_none() || aggregates::has_independent_steps(&expr),
+            "a range is exported in parts, so the query cannot use start(), end(), range() or info()"
+        );
+    }
+    Ok(ExportSelection::Aggregate(AggregateQuery::new(query, language, args.step.as_deref())?))
 }
 
 /// Returns the metadata that is stored in the file.
@@ -95,8 +122,9 @@ async fn write_rows(
     rows: ExportSelection,
     range: Range<i64>,
     target: ExportTarget,
-    notes: Vec<(String, String)>,
+    args: &ExportArgs,
 ) -> anyhow::Result<ExportSummary> {
+    let notes = file_metadata(args, &range);
     match rows {
         ExportSelection::Lines(query) => {
             let mut table = ParquetTable::new(target, notes);
@@ -108,10 +136,21 @@ async fn write_rows(
             // Rounds up to whole milliseconds.
             let millis = |nanos: i64| nanos.div_euclid(1_000_000) + i64::from(nanos.rem_euclid(1_000_000) > 0);
             let range = millis(range.start)..millis(range.end);
-            let mut table = ParquetTable::new(target, notes);
             let mut progress = ExportProgress::new(&range, metrics::ExportedSample::NAME);
+            if args.csv.is_some() {
+                let mut table = LabelTable::new(target, TableFormat::Csv)?;
+                metrics::export_samples(client, &matchers, &range, &mut table, &mut progress).await?;
+                return finish_label_table(table, metrics::ExportedSample::NAME).await;
+            }
+            let mut table = ParquetTable::<metrics::ExportedSample>::new(target, notes);
             metrics::export_samples(client, &matchers, &range, &mut table, &mut progress).await?;
             finish_table(table).await
+        }
+        ExportSelection::Aggregate(query) => {
+            let format = if args.csv.is_some() { TableFormat::Csv } else { TableFormat::Parquet(notes) };
+            let mut table = LabelTable::new(target, format)?;
+            query.export(client, &range, &mut table).await?;
+            finish_label_table(table, aggregates::ROW_NAME).await
         }
         ExportSelection::Spans(query) => {
             let mut target = target;
@@ -126,6 +165,12 @@ async fn finish_table<R: TableRow>(table: ParquetTable<R>) -> anyhow::Result<Exp
     let rows = table.count();
     let bytes = table.finish().await?.persist()?;
     Ok(ExportSummary { rows, name: R::NAME, bytes })
+}
+
+async fn finish_label_table(table: LabelTable, name: &'static str) -> anyhow::Result<ExportSummary> {
+    let rows = table.count();
+    let bytes = table.finish().await?.persist()?;
+    Ok(ExportSummary { rows, name, bytes })
 }
 
 fn format_summary(done: &ExportSummary, args: &ExportArgs, seconds: f64) -> String {

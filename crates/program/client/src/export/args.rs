@@ -19,13 +19,18 @@ Samples, series by series within parts of the range:
   labels               MAP        labels['job']
   histogram            STRUCT     count, sum, and buckets with lower, upper, count
 
+Aggregates, and samples in CSV:
+  each label           VARCHAR    empty or null if the series lacks it
+  time                 TIMESTAMP  milliseconds, UTC
+  value                DOUBLE
+
 Spans are written with --otlp. Each line is one OTLP/JSON request, which /otlp/v1/traces accepts.";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXPORT_COLUMNS)]
 pub struct ExportArgs {
-    /// Lines, `{app="web"} |= "error"`, samples, `{__name__=~"node_.*"}`, or spans, `{status=error}` [default for
-    /// spans: all].
+    /// Lines, `{app="web"} |= "error"`, samples, `{__name__=~"node_.*"}`, an aggregate, `sum by (job) (up)`, or spans,
+    /// `{status=error}` [default for spans: all].
     #[arg(required_unless_present = "otlp")]
     pub query: Option<String>,
     /// Start of the range, relative to its end: 24h, 7d.
@@ -34,14 +39,20 @@ pub struct ExportArgs {
     /// Start of the range: 2026-11-30 or 2026-11-30T12:00, in UTC unless it has an offset.
     #[arg(long, value_name = "TIME")]
     pub from: Option<String>,
-    /// End of the range, exclusive [default: now].
+    /// End of the range, exclusive except for aggregates [default: now].
     #[arg(long, value_name = "TIME")]
     pub to: Option<String>,
-    /// Output file for lines or samples; - for standard output.
-    #[arg(long, value_name = "FILE", required_unless_present = "otlp")]
+    /// Evaluate an aggregate at each multiple of this after the start: 1h, 1d [default: once, at the end].
+    #[arg(long)]
+    pub step: Option<String>,
+    /// Output file for lines, samples or aggregates; - for standard output.
+    #[arg(long, value_name = "FILE", required_unless_present_any = ["otlp", "csv"])]
     pub parquet: Option<PathBuf>,
+    /// Output file for samples or aggregates; - for standard output.
+    #[arg(long, value_name = "FILE", conflicts_with = "parquet")]
+    pub csv: Option<PathBuf>,
     /// Output file for spans; - for standard output.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["parquet", "logs", "metrics"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["parquet", "csv", "step", "logs", "metrics"])]
     pub otlp: Option<PathBuf>,
     /// Replace an existing file.
     #[arg(long)]
@@ -62,6 +73,6 @@ impl ExportArgs {
     }
 
     pub(super) fn output_path(&self) -> &Path {
-        self.otlp.as_deref().or(self.parquet.as_deref()).unwrap_or(Path::new("-"))
+        self.otlp.as_deref().or(self.parquet.as_deref()).or(self.csv.as_deref()).unwrap_or(Path::new("-"))
     }
 }

@@ -161,7 +161,7 @@ pub fn parse_log_query(text: &str) -> anyhow::Result<LogExpr> {
     match logql::parse(text).with_context(|| format!("cannot parse {text}"))? {
         LogqlExpr::Log(log) => Ok(log),
         LogqlExpr::Metric(_) => {
-            bail!("{text} is a metric query; only log queries and PromQL selectors can be exported")
+            bail!("{text} is a metric query; use a query that returns lines")
         }
     }
 }

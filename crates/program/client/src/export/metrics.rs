@@ -1,20 +1,18 @@
 //! Exports samples as they are stored, with Prometheus' remote read API.
 
 mod sample;
+mod sample_table;
 mod written_samples;
 
 pub use sample::ExportedSample;
 
-use super::parquet_table::ParquetTable;
 use super::progress::ExportProgress;
 use super::windows::QueryWindows;
 use crate::http::{ApiClient, RequestError};
 use crate::remote_read::{ReadResponse, decode_failure};
-use anyhow::Context;
 use model::{Labels, Matcher};
-use sample::SampleSeries;
+use sample_table::SampleTable;
 use std::ops::Range;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 use wire::prometheus::chunk::{self, ChunkSamples};
@@ -32,7 +30,7 @@ pub async fn export_samples(
     client: &ApiClient,
     matchers: &[Matcher],
     range: &Range<i64>,
-    table: &mut ParquetTable<ExportedSample>,
+    table: &mut impl SampleTable,
     progress: &mut ExportProgress,
 ) -> anyhow::Result<()> {
     let mut windows = QueryWindows::new(range, WINDOW_WIDTHS_MS.0, WINDOW_WIDTHS_MS.1);
@@ -61,16 +59,16 @@ pub async fn export_samples(
 }
 
 /// Reads the response for one window.
-struct WindowReader<'a> {
+struct WindowReader<'a, T> {
     window: &'a Range<i64>,
     written: &'a WrittenSamples,
     /// The last sample that was read, whether it was written now or before.
     last: Option<(Labels, i64)>,
-    table: &'a mut ParquetTable<ExportedSample>,
+    table: &'a mut T,
     progress: &'a mut ExportProgress,
 }
 
-impl WindowReader<'_> {
+impl<T: SampleTable> WindowReader<'_, T> {
     async fn read(&mut self, client: &ApiClient, matchers: &[Matcher]) -> Result<(), RequestError> {
         let mut response = ReadResponse::request(client, READ_PATH, matchers, self.window).await?;
         while let Some(message) = response.next_frame().await? {
@@ -83,36 +81,30 @@ impl WindowReader<'_> {
     }
 
     async fn add_series(&mut self, found: chunked_read::ChunkedSeries<'_>) -> Result<(), RequestError> {
-        let series = Arc::new(SampleSeries::new(&found.labels));
         let written = self.written.written_until(&found.labels);
         let is_new = |time: i64| {
             self.window.contains(&time) && !written.iter().any(|(before, upto)| time < *before && time <= *upto)
         };
-        let mut rows = Vec::new();
+        let mut chunks = Vec::new();
         let mut last = None;
         for chunk in found.chunks {
-            match chunk::decode_chunk(chunk).map_err(decode_failure)? {
+            let mut chunk = chunk::decode_chunk(chunk).map_err(decode_failure)?;
+            match &mut chunk {
                 ChunkSamples::Floats(samples) => {
                     last = samples.last().map(|(time, _)| *time).or(last);
-                    let new = samples.iter().filter(|(time, _)| is_new(*time));
-                    rows.extend(new.map(|(time, value)| ExportedSample::float(&series, *time, *value)));
+                    samples.retain(|(time, _)| is_new(*time));
                 }
                 ChunkSamples::Histograms(samples) => {
                     last = samples.last().map(|(time, _)| *time).or(last);
-                    let new = samples.iter().filter(|(time, _)| is_new(*time));
-                    rows.extend(new.map(|(time, value)| ExportedSample::histogram(&series, *time, value)));
+                    samples.retain(|(time, _)| is_new(*time));
                 }
             }
+            chunks.push(chunk);
         }
-        self.table.add_rows(rows).await.map_err(RequestError::permanent)?;
+        self.table.add_chunks(&found.labels, chunks).await.map_err(RequestError::permanent)?;
         self.last = last.map(|time| (found.labels, time)).or(self.last.take());
         Ok(())
     }
-}
-
-/// Parses a selector.
-pub fn parse_selector(text: &str) -> anyhow::Result<Vec<Matcher>> {
-    promql::parse_selector(text).with_context(|| format!("cannot export {text}; only selectors can be exported"))
 }
 
 #[cfg(test)]

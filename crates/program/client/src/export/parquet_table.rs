@@ -13,9 +13,9 @@ use parquet::schema::parser::parse_message_type;
 use std::sync::Arc;
 
 /// Maximum number of rows in a row group. Readers distribute row groups over their threads.
-const MAX_GROUP_ROWS: usize = 1 << 17;
+pub const MAX_GROUP_ROWS: usize = 1 << 17;
 /// Approximate maximum size of a row group in memory, in bytes.
-const MAX_GROUP_BYTES: usize = 64 << 20;
+pub const MAX_GROUP_BYTES: usize = 64 << 20;
 /// Rows that are passed to the encoder at once.
 const BATCH_ROWS: usize = 1024;
 
@@ -78,7 +78,7 @@ impl<T> ColumnCells<T> {
     }
 }
 
-type ParquetWriter = SerializedFileWriter<ExportTarget>;
+pub type ParquetWriter = SerializedFileWriter<ExportTarget>;
 
 /// A Parquet file that is being written.
 pub struct ParquetTable<R> {
@@ -135,7 +135,7 @@ impl<R: TableRow> ParquetTable<R> {
     }
 }
 
-fn writer_properties(notes: Vec<(String, String)>) -> WriterProperties {
+pub fn writer_properties(notes: Vec<(String, String)>) -> WriterProperties {
     let notes = notes.into_iter().map(|(name, value)| KeyValue::new(name, value)).collect();
     let mut properties = WriterProperties::builder()
         .set_created_by(concat!("ouro ", env!("CARGO_PKG_VERSION")).into())
@@ -148,7 +148,7 @@ fn writer_properties(notes: Vec<(String, String)>) -> WriterProperties {
         properties = properties.set_column_dictionary_enabled(column.into(), false);
     }
     // Readers use minimum and maximum values to skip pages.
-    for column in ["timestamp", "name", "value"] {
+    for column in ["timestamp", "time", "name", "value"] {
         properties = properties.set_column_statistics_enabled(column.into(), EnabledStatistics::Page);
     }
     properties.build()
@@ -169,10 +169,10 @@ fn encode_group<R: TableRow>(mut file: ParquetWriter, rows: &[R]) -> Result<Parq
     Ok(file)
 }
 
-fn write_column<T: DataType, R>(
+pub fn write_column<T: DataType, R>(
     column: &mut SerializedColumnWriter<'_>,
     rows: &[R],
-    fill: fn(&R, &mut ColumnCells<T::T>),
+    fill: impl Fn(&R, &mut ColumnCells<T::T>),
 ) -> Result<(), ParquetError> {
     let mut cells = ColumnCells::new();
     for rows in rows.chunks(BATCH_ROWS) {

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 /// Returns the range in Unix nanoseconds.
 pub fn parse_range(args: &ExportArgs, now: i64) -> anyhow::Result<Range<i64>> {
-    let end = args.to.as_deref().map(parse_time).transpose().context("--to")?.unwrap_or(now);
+    let end = parse_end(args, now)?;
     let start = match (&args.from, &args.since) {
         (Some(from), _) => parse_time(from).context("--from")?,
         (None, Some(since)) => {
@@ -20,6 +20,19 @@ pub fn parse_range(args: &ExportArgs, now: i64) -> anyhow::Result<Range<i64>> {
         bail!("the range starts at {} but ends before that, at {}", format_time(start), format_time(end));
     }
     Ok(start..end)
+}
+
+/// Returns an empty range at the time of an instant query.
+pub fn parse_instant(args: &ExportArgs, now: i64) -> anyhow::Result<Range<i64>> {
+    if args.from.is_some() || args.since.is_some() {
+        bail!("an aggregate over a range needs a step, such as --step 1h; for a single time, use only --to");
+    }
+    let end = parse_end(args, now)?;
+    Ok(end..end)
+}
+
+fn parse_end(args: &ExportArgs, now: i64) -> anyhow::Result<i64> {
+    Ok(args.to.as_deref().map(parse_time).transpose().context("--to")?.unwrap_or(now))
 }
 
 /// Parses a date or a date with a time, with an optional offset. The default is UTC, like the exported times.

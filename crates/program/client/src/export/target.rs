@@ -1,7 +1,7 @@
 //! The output of an export: standard output, or a file that gets its name when it is complete.
 
 use anyhow::{Context, bail};
-use std::fs::Permissions;
+use std::fs::{File, Permissions};
 use std::io::{self, IsTerminal, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -57,6 +57,14 @@ impl ExportTarget {
             destination: TargetDestination::File { file, path: path.to_owned(), force },
             bytes_written: 0,
         })
+    }
+
+    /// Creates a file without a name. It is beside the output, because the temporary folder may be in memory.
+    pub fn create_scratch_file(&self) -> io::Result<File> {
+        match &self.destination {
+            TargetDestination::File { file, .. } => tempfile::tempfile_in(file.path().with_file_name(".")),
+            TargetDestination::Stdout(_) => tempfile::tempfile(),
+        }
     }
 
     /// Renames the file to its final name. Returns its size in bytes.

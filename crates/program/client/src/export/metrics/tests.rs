@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::connection::ConnectionArgs;
+use crate::export::parquet_table::ParquetTable;
 use crate::export::parquet_table::tests::read_rows;
 use crate::export::target::ExportTarget;
 use axum::Router;
@@ -12,11 +13,12 @@ use axum::routing::post;
 use encoding::protobuf::{ProtobufFields, put_bytes, put_uint};
 use encoding::varint::put_varint;
 use http::StatusCode;
+use promql::parse_selector;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::path::Path;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use wire::prometheus::write::put_labels;
 
 const MINUTE: i64 = 60_000;
@@ -148,12 +150,4 @@ async fn repeated_interruptions_without_progress_are_an_error() {
     let store = FakeMetricStore { series, ends: Mutex::new([2; 1000].into()) };
     let error = run_export(store, &folder.path().join("a"), Duration::from_millis(100)).await.expect_err("broken off");
     assert!(format!("{error:#}").contains("no progress for 100ms"), "{error:#}");
-}
-
-#[test]
-fn only_selectors_are_accepted() {
-    assert_eq!(parse_selector("{__name__=~\"node_.*\"}").expect("a selector").len(), 1);
-    for text in ["rate(up[1m])", "up offset 1h", "{", "1"] {
-        assert!(format!("{:#}", parse_selector(text).expect_err("refused")).contains("cannot export"), "{text}");
-    }
 }
