@@ -158,10 +158,11 @@ async fn main() -> anyhow::Result<()> {
     let outputs = vec![CountOutput { record: RECORD.into(), labels: BTreeMap::new(), expr }];
     let definition = CountDefinition { interval_ms: DAY_MS, outputs };
     apply(&mut catalog, CountCommand::Define([(RECORD.into(), definition.clone())].into()));
-    let progress = Some(CountProgress::new(definition, unix_millis()));
+    let progress = CountProgress::new(definition, unix_millis());
     let change = CountChange {
         name: RECORD.into(),
         revision: None,
+        is_last: false,
         progress,
         sources: Vec::new(),
         removed: Vec::new(),

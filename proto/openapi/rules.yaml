@@ -311,7 +311,7 @@ components:
             properties:
               start: {type: string, format: date-time}
               end: {type: string, format: date-time}
-              cause: {enum: [expired, unreadable, pipeline_error, series_limit, not_subtracted, rule_changed]}
+              cause: {enum: [expired, unreadable, pipeline_error, series_limit, not_subtracted, delete_cancelled, too_costly, rule_changed]}
               description: {type: string}
     RulerAlert:
       type: object

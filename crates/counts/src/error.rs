@@ -34,6 +34,15 @@ pub enum CountError {
 }
 
 impl CountError {
+    pub(crate) fn is_too_costly(&self) -> bool {
+        matches!(self, CountError::Query(error) if matches!(error.reason, Reason::Unprocessable | Reason::Timeout))
+    }
+
+    /// Whether a block of samples is damaged or missing. A failed request shows neither.
+    pub(crate) fn is_lost_block(&self) -> bool {
+        matches!(self, CountError::Block(_) | CountError::Samples(_)) || self.reason() == Reason::NotFound
+    }
+
     pub fn reason(&self) -> Reason {
         match self {
             CountError::Query(error) => error.reason,

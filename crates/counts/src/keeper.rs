@@ -7,19 +7,22 @@ use crate::error::CountError;
 use crate::steps::{StepContext, StepResult};
 use control::catalog::counts::{CountChange, CountCommand, CountDefinitions, IncompleteCause};
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply};
+use control::retention::AppliedRetention;
 use integrity::LoadedObject;
 use mesh::ShardDirectory;
-use mesh::control_client::ControlGroupClient;
+use mesh::control_client::{ControlGroupClient, PartCopy, WatchOptions};
 use model::{Signal, TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::ObjectStorage;
 use querier::Querier;
 use std::collections::BTreeSet;
+use std::ops::RangeFrom;
 use std::sync::Arc;
 use std::time::Duration;
-use tenancy::LimitTable;
+use tenancy::{LimitTable, TenantLimits};
+use tonic::Status;
 
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
+const CONTROL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Keeps the counts of a querier. Cheap to clone.
 #[derive(Clone)]
@@ -59,39 +62,88 @@ impl CountKeeper {
     /// leaves only unlisted objects, which the janitor deletes.
     pub(crate) async fn commit(&self, context: &StepContext, result: StepResult) -> Result<u64, CountError> {
         let StepContext { tenant, name, catalog, limits, .. } = context;
-        let StepResult { mut progress, sources, change, is_last } = result;
-        let layout = BlockLayout::new(&limits.retention);
+        let StepResult { progress, sources, change: samples, is_last } = result;
+        let mut layout = BlockLayout::new(&limits.retention);
         let slices = list_slices(catalog, tenant, name);
-
-        let mut partitions = Vec::new();
-        for mut slice in self.run_on_pool(move || layout.assign_to_slices(slices, change)).await {
-            for time_ms in self.limit_series(context, &mut slice).await? {
-                progress.mark_incomplete(TimeRange::new(time_ms, time_ms), IncompleteCause::SeriesLimit);
-            }
-            partitions.extend(self.run_on_pool(move || layout.assign_to_partitions(slice)).await);
-        }
-        let inputs = partitions.iter().flat_map(|partition| &partition.inputs);
-        let removed = Vec::from_iter(BTreeSet::from_iter(inputs.map(|block| block.entry.name.clone())));
-
-        let mut added = Vec::new();
-        let epoch = if partitions.is_empty() { None } else { Some(self.begin_write(tenant).await?) };
-        if let Some(epoch) = epoch {
-            let interval_ms = progress.definition.interval_ms;
-            for (serial, partition) in (0..).zip(partitions) {
-                let identity =
-                    BlockIdentity { tenant: tenant.clone(), count: name.clone(), interval_ms, epoch, serial };
-                added.extend(self.upload_block(catalog, identity, partition).await?);
-            }
+        let skips_lost_blocks = context.accepts_losses() && !samples.samples.is_empty();
+        if skips_lost_blocks {
+            // New intervals must not share the fate of a lost block.
+            layout.open_slice_samples = 0;
         }
 
-        let written = added.iter().map(|block| block.rows).sum();
         let revision = context.progress().map(|before| before.revision);
-        let progress = if is_last { None } else { Some(progress) };
-        let change = CountChange { name: name.clone(), revision, progress, sources, removed, added, epoch };
+        let name = name.clone();
+        let mut change = CountChange {
+            name,
+            revision,
+            progress,
+            is_last,
+            sources,
+            removed: Vec::new(),
+            added: Vec::new(),
+            epoch: None,
+        };
+        let mut serials = 0..;
+        for slice in self.run_on_pool(move || layout.assign_to_slices(slices, samples)).await {
+            let times = slice.slice.times;
+            match self.write_slice(context, layout, slice, &mut serials, &mut change).await {
+                Err(error) if skips_lost_blocks && error.is_lost_block() => {
+                    change.progress.mark_incomplete(times, IncompleteCause::Unreadable);
+                }
+                written => written?,
+            }
+        }
+
+        let written = change.added.iter().map(|block| block.rows).sum();
         fail::fail_point!("counts::before_commit");
         self.propose(tenant, CountCommand::Commit(Box::new(change))).await?;
         fail::fail_point!("counts::after_commit");
         Ok(written)
+    }
+
+    /// Adds all blocks of a slice to `change`, or none.
+    async fn write_slice(
+        &self,
+        context: &StepContext,
+        layout: BlockLayout,
+        mut slice: SliceRewrite,
+        serials: &mut RangeFrom<u32>,
+        change: &mut CountChange,
+    ) -> Result<(), CountError> {
+        let StepContext { tenant, name, catalog, .. } = context;
+        for time_ms in self.limit_series(context, &mut slice).await? {
+            change.progress.mark_incomplete(TimeRange::new(time_ms, time_ms), IncompleteCause::SeriesLimit);
+        }
+        let epoch = match change.epoch {
+            Some(epoch) => epoch,
+            None => *change.epoch.insert(self.begin_write(tenant).await?),
+        };
+
+        let mut removed = BTreeSet::new();
+        let mut added = Vec::new();
+        let interval_ms = change.progress.definition.interval_ms;
+        let partitions = self.run_on_pool(move || layout.assign_to_partitions(slice)).await;
+        for (partition, serial) in partitions.into_iter().zip(serials) {
+            removed.extend(partition.inputs.iter().map(|block| block.entry.name.clone()));
+            let identity = BlockIdentity { tenant: tenant.clone(), count: name.clone(), interval_ms, epoch, serial };
+            added.extend(self.upload_block(catalog, identity, partition).await?);
+        }
+        change.removed.extend(removed);
+        change.added.extend(added);
+        Ok(())
+    }
+
+    /// Lines that a new, shorter retention only hides still count, because it can be taken back.
+    pub(crate) async fn with_applied_retention(&self, context: &StepContext) -> Result<StepContext, CountError> {
+        if context.progress().is_some_and(|progress| !progress.definition.counts_lines()) {
+            return Ok(context.clone());
+        }
+        let control = ControlGroupClient::new(self.directory.control_link());
+        let applied =
+            with_timeout(control.update(&PartCopy::<AppliedRetention>::default(), WatchOptions::default())).await?;
+        let retention = applied.part.extend(&context.tenant, &context.limits.retention);
+        let limits = Arc::new(TenantLimits { retention, ..TenantLimits::clone(&context.limits) });
+        Ok(StepContext { limits, ..context.clone() })
     }
 
     pub(crate) async fn run_on_pool<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
@@ -157,14 +209,17 @@ impl CountKeeper {
     async fn propose(&self, tenant: &TenantId, command: CountCommand) -> Result<CatalogReply, CountError> {
         let control = ControlGroupClient::new(self.directory.control_link());
         let command = CatalogCommand::Count { tenant: tenant.clone(), command }.encode();
-        let reply = tokio::time::timeout(COMMIT_TIMEOUT, control.commit::<Catalog>(command)).await;
-        let reply = reply.map_err(|_| tonic::Status::deadline_exceeded("no answer in time"))??;
+        let reply = with_timeout(control.commit::<Catalog>(command)).await?;
         match CatalogReply::decode(&reply) {
             CatalogReply::Gone { .. } | CatalogReply::Fenced { .. } => Err(CountError::Outdated),
             CatalogReply::Refused { why } => Err(CountError::Refused(why)),
             reply => Ok(reply),
         }
     }
+}
+
+async fn with_timeout<T>(request: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+    tokio::time::timeout(CONTROL_TIMEOUT, request).await.map_err(|_| Status::deadline_exceeded("no answer in time"))?
 }
 
 /// Returns the open requests of which a new block has no samples. A compactor would otherwise have to search the block

@@ -27,10 +27,12 @@ use tokio::time::Instant;
 const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 /// A tenant takes one step at a time, so a slow rule delays no other tenant.
 const MAX_RUNNING_STEPS: usize = 4;
+const MAX_RUNNING_RETRIES: usize = 2;
 const MAX_OPEN_DELAY: Duration = Duration::from_mins(30);
 /// Rewriting a sample takes under a microsecond, so a count spends about a fiftieth of its time on that.
 const REST_PER_SAMPLE: Duration = Duration::from_micros(40);
 const MAX_REST: Duration = Duration::from_mins(10);
+const RETRY_PAUSE_STEP: Duration = Duration::from_secs(1);
 const MAX_RETRY_PAUSE: Duration = Duration::from_mins(1);
 const MAX_HALVINGS: u32 = 8;
 /// A count tries steps of twice the size after this many good ones.
@@ -58,7 +60,8 @@ struct CountScheduler {
     histories: HashMap<TenantId, BTreeMap<String, StepHistory>>,
     /// The tenants that this round has still to look at.
     waiting: VecDeque<TenantId>,
-    busy: BTreeSet<TenantId>,
+    /// For each tenant with a running step, whether that has failed before.
+    busy: BTreeMap<TenantId, bool>,
     running: FuturesUnordered<BoxFuture<'static, FinishedStep>>,
 }
 
@@ -71,14 +74,17 @@ impl CountKeeper {
             built_in,
             histories: HashMap::new(),
             waiting: VecDeque::new(),
-            busy: BTreeSet::new(),
+            busy: BTreeMap::new(),
             running: FuturesUnordered::new(),
         };
         Box::pin(scheduler.run())
     }
 
     async fn take_step(self, context: StepContext, step: CountStep) -> FinishedStep {
-        let work = async { self.commit(&context, self.compute_step(&context, step).await?).await };
+        let work = async {
+            let context = self.with_applied_retention(&context).await?;
+            self.commit(&context, self.compute_step(&context, step).await?).await
+        };
         let outcome = querier::run_in_background(work).await;
         match &outcome {
             Ok(_) | Err(CountError::Outdated) => {}
@@ -129,6 +135,8 @@ impl CountKeeper {
 /// Returns the progress without its error and without finished requests.
 fn current_progress(context: &StepContext) -> Option<CountProgress> {
     let mut progress = CountProgress { error: None, ..context.progress()?.clone() };
+    // It may have started under a clock that was ahead.
+    progress.started_ms = progress.started_ms.min(context.now_ms);
     let requests = context.catalog.deletes().tenant_requests(&context.tenant);
     progress.subtracted.retain(|(version, _)| requests.iter().any(|own| own.version == *version && own.is_open()));
     Some(progress)
@@ -161,7 +169,7 @@ impl CountScheduler {
         tenants.retain(|tenant| self.keeper.querier.is_assigned(tenant));
         self.histories.retain(|tenant, _| tenants.contains(tenant));
 
-        for known in self.waiting.iter().chain(&self.busy) {
+        for known in self.waiting.iter().chain(self.busy.keys()) {
             tenants.remove(known);
         }
         self.waiting.extend(tenants.into_iter().cloned());
@@ -172,7 +180,7 @@ impl CountScheduler {
             && let Some(tenant) = self.waiting.pop_front()
         {
             if let Some((context, step)) = self.plan_tenant(&tenant) {
-                self.busy.insert(tenant);
+                self.busy.insert(tenant, context.failures > 0);
                 self.running.push(Box::pin(self.keeper.clone().take_step(context, step)));
             }
         }
@@ -191,11 +199,12 @@ impl CountScheduler {
         histories.retain(|name, _| names.contains(name));
         let history_of = |name: &String| histories.get(name).copied().unwrap_or_default();
 
+        let retries = self.busy.values().filter(|is_retry| **is_retry).count();
         let max_delay = MAX_OPEN_DELAY.min(options.segment_age / 2);
         for (_, name) in BTreeSet::from_iter(names.into_iter().map(|name| (history_of(name).ended, name))) {
             let StepHistory { ended, pause, failures, penalty } = history_of(name);
             let elapsed = ended.map_or(Duration::MAX, |ended| ended.elapsed());
-            if failures > 0 && elapsed < pause {
+            if failures > 0 && (elapsed < pause || retries >= MAX_RUNNING_RETRIES) {
                 continue;
             }
 
@@ -234,7 +243,7 @@ impl CountScheduler {
             Err(error) => {
                 history.failures += u32::from(!matches!(error, CountError::Outdated));
                 history.penalty = (history.penalty + STEPS_PER_DOUBLING).min(MAX_HALVINGS * STEPS_PER_DOUBLING);
-                history.pause = MAX_RETRY_PAUSE.min(Duration::from_secs(2u64.saturating_pow(history.failures) - 1));
+                history.pause = MAX_RETRY_PAUSE.min(RETRY_PAUSE_STEP * history.failures);
             }
         }
     }

@@ -41,9 +41,8 @@ fn describe_count(
             status.uncounted_lines += source.rows;
             status.oldest_uncounted_ms = Some(status.oldest_uncounted_ms.unwrap_or(i64::MAX).min(first_ms));
         }
-        if let Some(gap) = catalog.find_gap(tenant, Signal::Logs, TimeRange::ALL) {
-            let lines = TimeRange::new(gap.min.max(1), gap.max.min(now_ms.saturating_mul(NANOS_PER_MILLI)));
-            own.mark_lines_incomplete(lines, IncompleteCause::Unreadable);
+        for gap in catalog.gaps() {
+            own.mark_lines_incomplete(catalog.lines_in_gap(tenant, gap), IncompleteCause::Unreadable);
         }
     }
 

@@ -14,8 +14,11 @@ use std::sync::Arc;
 use tenancy::{ReadAccess, RequestCaller, TenantAccess, TenantLimits};
 
 pub const NANOS_PER_MILLI: i64 = 1_000_000;
+/// A store can lack an object for a moment, so what cannot be read is given up only after this many failures.
+const ATTEMPTS_BEFORE_LOSS: u32 = 5;
 
 /// What a step is planned and computed from.
+#[derive(Clone)]
 pub struct StepContext {
     pub tenant: TenantId,
     /// Of the count.
@@ -47,6 +50,11 @@ impl StepResult {
 impl StepContext {
     pub fn progress(&self) -> Option<&CountProgress> {
         self.catalog.count_progress(&self.tenant, &self.name)
+    }
+
+    /// Whether the step reports what it cannot read, and goes on, instead of failing again.
+    pub fn accepts_losses(&self) -> bool {
+        self.failures >= ATTEMPTS_BEFORE_LOSS
     }
 
     /// The tenant's objects with lines.

@@ -88,7 +88,8 @@ pub fn count_segments(mut catalog: Catalog, counted: i64) -> Catalog {
     let change = CountChange {
         name: "lines".into(),
         revision: None,
-        progress: Some(CountProgress { cursor: counted + 1, ..progress }),
+        progress: CountProgress { cursor: counted + 1, ..progress },
+        is_last: false,
         sources: Vec::new(),
         removed: Vec::new(),
         added: Vec::new(),

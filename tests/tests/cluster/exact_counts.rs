@@ -6,8 +6,10 @@ mod stories;
 use crate::object_tools::run_client;
 use loadtest::seed::SeededRng;
 use ouro_tests::client::{TestClient, wait_until};
+use ouro_tests::ledger::now_ms;
 use ouro_tests::process::{ProgramHome, TestProcess};
 use plain_count::{DownloadLine, HOUR_NS, PlainCount, push_lines};
+use serde_json::json;
 
 const HISTORY_HOURS: u64 = 40;
 const FAIL_POINTS: [&str; 4] =
@@ -23,6 +25,17 @@ fn hasty_settings(retention_hours: u64) -> String {
     )
 }
 
+/// Until then, lines that a new retention hides are still kept, and can be counted or subtracted.
+async fn wait_for_retention(client: &TestClient, hours: u64) {
+    wait_until("the compactor applies the retention", async || {
+        let values = [[(now_ms() * 1_000_000 - hours as i64 * HOUR_NS - HOUR_NS / 2).to_string(), "expired".into()]];
+        let body = json!({"streams": [{"stream": {"job": "probe"}, "values": values}]}).to_string();
+        let answer = client.send("POST", "/loki/api/v1/push", &[("content-type", "application/json")], body).await;
+        answer.is_ok_and(|answer| answer.status == 400)
+    })
+    .await;
+}
+
 #[derive(Debug, Clone, Copy)]
 enum StoryEvent {
     Deliver,
@@ -35,8 +48,8 @@ enum StoryEvent {
 
 struct RandomStory {
     rng: SeededRng,
-    home: ProgramHome,
     process: Option<TestProcess>,
+    home: ProgramHome,
     /// Two tenants, which share segments.
     counts: [PlainCount; 2],
     retention_hours: u64,
@@ -143,6 +156,7 @@ impl RandomStory {
         self.retention_hours = self.retention_hours.min(HISTORY_HOURS) - 1 - self.rng.below(9);
         self.home.write_test_settings(&hasty_settings(self.retention_hours));
         self.restart("");
+        wait_for_retention(&self.client(), self.retention_hours).await;
         for count in &mut self.counts {
             let oldest_ns = count.start_ns - self.retention_hours as i64 * HOUR_NS;
             count.expire(|line| line.time_ns < oldest_ns + if line.edge == "short" { 2 * HOUR_NS } else { 0 });

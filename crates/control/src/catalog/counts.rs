@@ -27,6 +27,8 @@ pub struct TenantCounts {
     pub rules: CountDefinitions,
     /// Of these rules and of built-in counts, by name.
     pub progress: BTreeMap<String, CountProgress>,
+    /// The last progress of some counts that have ended. One that starts again continues their samples.
+    pub ended: BTreeMap<String, CountProgress>,
     /// The epoch in the names of the blocks that are being written.
     pub write_epoch: Option<u64>,
 }
@@ -56,8 +58,12 @@ pub struct CountProgress {
     pub revision: u64,
     /// When counting began, in Unix milliseconds.
     pub started_ms: i64,
+    /// The catalog version of that moment.
+    pub started_version: u64,
     /// Only later lines count. Earlier ones had expired, or are in the samples of a former definition.
     pub since_ms: i64,
+    /// Lines before this time may have expired, under any retention that the count has seen.
+    pub first_kept_line: i64,
     /// Objects with a lower arrival are counted.
     pub cursor: i64,
     /// For open delete requests: the time of the first line that is not subtracted yet, or `i64::MAX`.
@@ -105,6 +111,10 @@ pub enum IncompleteCause {
     SeriesLimit,
     /// A delete request could not wait until its lines were subtracted.
     NotSubtracted,
+    /// A delete request was cancelled by force after its lines were subtracted.
+    DeleteCancelled,
+    /// Some objects needed more memory or time than a query may take.
+    TooCostly,
     /// The rule was changed or absent, and these lines could not be counted again.
     RuleChanged,
 }
@@ -156,8 +166,9 @@ pub struct CountChange {
     pub name: String,
     /// The revision of the progress before this step, if there was any.
     pub revision: Option<u64>,
-    /// `None` ends the count. Its samples stay.
-    pub progress: Option<CountProgress>,
+    pub progress: CountProgress,
+    /// Ends the count. Its samples stay.
+    pub is_last: bool,
     /// The objects that the cursor passes.
     pub sources: Vec<String>,
     pub removed: Vec<String>,
@@ -209,7 +220,9 @@ impl CountProgress {
             definition,
             revision: 0,
             started_ms: now_ms,
+            started_version: 0,
             since_ms: i64::MIN,
+            first_kept_line: i64::MIN,
             cursor: i64::MIN,
             subtracted: Vec::new(),
             incomplete: Vec::new(),

@@ -266,6 +266,7 @@ impl Catalog {
                 if let crate::deletes::DeleteCommand::Finish { done } = &command {
                     done.iter().for_each(|(tenant, _)| self.merge_records.forget_tenant(tenant));
                 }
+                let is_cancel = matches!(command, crate::deletes::DeleteCommand::Cancel { .. });
                 let earlier = self.deletes.clone();
                 let before = earlier.changed_version();
                 let deletes = Arc::make_mut(&mut self.deletes);
@@ -275,6 +276,9 @@ impl Catalog {
                 };
                 if features >= FeatureVersion::UNLISTED_DELETES {
                     deletes.record_unlisted(&earlier);
+                }
+                if is_cancel {
+                    self.report_cancelled_deletes(&earlier);
                 }
                 self.version = if self.deletes.changed_version() == before { self.version } else { self.version + 1 };
                 CatalogReply::Delete { reply, version: self.version }

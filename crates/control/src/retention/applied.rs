@@ -37,7 +37,7 @@ impl ControlPart for AppliedRetention {
     const TAG: u8 = 10;
     const NAME: &str = "applied_retention";
     const MIN_VERSION: FeatureVersion = FeatureVersion::APPLIED_RETENTION;
-    const READERS: &[Role] = &[Role::Distributor, Role::Compactor];
+    const READERS: &[Role] = &[Role::Distributor, Role::Querier, Role::Compactor];
     /// A compactor publishes it again when it starts.
     const IS_BACKED_UP: bool = false;
 

@@ -9,6 +9,7 @@ use control::catalog::counts::CountCell;
 use control::catalog::{BlockEntry, ObjectName, RowPlace};
 use integrity::LoadedObject;
 use metrics::{MetricEncoder, MetricPartReader, MetricStoreError, MetricStoreSettings, SeriesMerge, compare_labels};
+use model::clock::unix_millis;
 use model::{CompactSort, SeriesSamples, Signal, TenantId, TimeRange};
 use std::cmp::Ordering;
 
@@ -144,18 +145,11 @@ fn build_block(identity: &BlockIdentity, cell: CountCell, part: TenantPart) -> (
     let BlockIdentity { epoch, serial, .. } = *identity;
     let TenantPart { rows, raw_bytes, times, .. } = part;
     let signal = Signal::Metrics;
+    // Backups tell objects of one name and size apart by this time.
+    let created = unix_millis();
     let place = RowPlace::of_counts();
     let RowPlace { order, after, shard } = place;
-    let meta = BlockMeta {
-        signal,
-        level: 1,
-        epoch,
-        created: times.max,
-        order,
-        after,
-        shard: shard.index,
-        flushed: Vec::new(),
-    };
+    let meta = BlockMeta { signal, level: 1, epoch, created, order, after, shard: shard.index, flushed: Vec::new() };
     let data = Bytes::from(block::write_block_pieces(meta, part).concat());
 
     let entry = BlockEntry {
@@ -164,7 +158,7 @@ fn build_block(identity: &BlockIdentity, cell: CountCell, part: TenantPart) -> (
         tenant: identity.tenant.clone(),
         level: 1,
         place,
-        created: times.max,
+        created,
         rows,
         raw_bytes,
         bytes: data.len() as u64,

@@ -29,8 +29,6 @@ const MAX_STEP_WINDOWS: usize = 8;
 const MAX_STEP_SAMPLES: usize = 1 << 22;
 /// A tenant with more new samples in a step has its series counted once an hour.
 const MAX_RECOUNTED_SAMPLES: u64 = 1 << 20;
-/// After these, hours that cannot be measured are reported, so that they do not stop later ones.
-const ATTEMPTS_BEFORE_LOSS: u32 = 5;
 
 /// The ends of the hours that are computed together. They lie within a day.
 #[derive(Clone, Copy)]
@@ -186,7 +184,7 @@ impl MeasuringStep<'_> {
             Err(error) => (MeasuredHours::new(), error),
         };
 
-        if error.is_transient() || self.context.failures < ATTEMPTS_BEFORE_LOSS {
+        if error.is_transient() || !self.context.accepts_losses() {
             return Err(error.into());
         }
         self.progress.mark_incomplete(ends, IncompleteCause::Unreadable);

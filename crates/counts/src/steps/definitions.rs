@@ -10,16 +10,22 @@ use model::TimeRange;
 
 pub fn start_count(context: &StepContext, definition: CountDefinition) -> Result<StepResult, CountError> {
     let mut progress = CountProgress::new(definition, context.now_ms);
+    progress.started_version = context.catalog.version();
     if !progress.definition.counts_lines() {
         return Ok(StepResult::new(progress, SampleChange::default()));
     }
 
-    let unexpired = context.first_unexpired_line(&progress.definition, context.now_ms)?;
+    let before =
+        context.progress().or_else(|| context.catalog.tenant_counts(&context.tenant)?.ended.get(&context.name));
+    let kept_before = before.map_or(i64::MIN, |own| own.first_kept_line.min(context.now_ms * NANOS_PER_MILLI));
+    let unexpired = context.first_unexpired_line(&progress.definition, context.now_ms)?.max(kept_before);
+    progress.first_kept_line = unexpired;
     let oldest_line = context.sources().map(|source| source.times.min).min();
     let former = list_slices(&context.catalog, &context.tenant, &context.name);
     if !former.is_empty() {
-        return Ok(take_over(context, progress, &former, unexpired, oldest_line));
+        return Ok(take_over(context, progress, before, &former, oldest_line));
     }
+    progress.since_ms = end_of_relabelled(context, &progress.definition);
 
     // Whole objects of the oldest interval may have expired.
     let expired = unexpired.saturating_sub(1);
@@ -34,10 +40,11 @@ pub fn start_count(context: &StepContext, definition: CountDefinition) -> Result
 fn take_over(
     context: &StepContext,
     mut progress: CountProgress,
+    before: Option<&CountProgress>,
     former: &[TimeSlice],
-    unexpired: i64,
     oldest_line: Option<i64>,
 ) -> StepResult {
+    let unexpired = progress.first_kept_line;
     let stored = former.iter().fold(TimeRange::EMPTY, |all, slice| all.union(slice.stored_times()));
     let intervals = former.iter().flat_map(|slice| &slice.blocks).map(|block| block.cell.interval_ms);
     let interval_ms = intervals.fold(progress.definition.interval_ms, common_interval);
@@ -52,9 +59,11 @@ fn take_over(
     if !is_all_stored {
         progress.since_ms = end_ms;
         let mut whole_until_ms = stored.max.min(context.now_ms);
-        if let Some(before) = context.progress() {
+        if let Some(before) = before {
             let kept = before.incomplete.iter().filter(|range| range.start_ms < end_ms);
             progress.incomplete = kept.map(|own| IncompleteRange { end_ms: own.end_ms.min(end_ms), ..*own }).collect();
+        }
+        if let Some(before) = context.progress() {
             let uncounted = context.sources().filter(|source| !before.has_counted(source));
             whole_until_ms = uncounted.map(|own| own.times.min / NANOS_PER_MILLI - 1).fold(context.now_ms, i64::min);
         }
@@ -64,13 +73,38 @@ fn take_over(
         }
     }
 
+    progress.since_ms = progress.since_ms.max(end_of_relabelled(context, &progress.definition));
     let cleared = Some(TimeRange::new(progress.since_ms + 1, i64::MAX));
     StepResult::new(progress, SampleChange { cleared, ..SampleChange::default() })
 }
 
+/// Returns the last finished interval of former rules that differ only in their static labels. A sum over the metric
+/// would otherwise have their lines twice.
+fn end_of_relabelled(context: &StepContext, definition: &CountDefinition) -> i64 {
+    let StepContext { catalog, tenant, now_ms, .. } = context;
+    let Some(counts) = catalog.tenant_counts(tenant) else { return i64::MIN };
+    let mut last_ms = i64::MIN;
+    for (name, other) in counts.progress.iter().chain(&counts.ended) {
+        let mut pairs = other.definition.outputs.iter().zip(&definition.outputs);
+        let is_same = pairs.any(|(a, b)| a.record == b.record && a.expr == b.expr && a.labels != b.labels);
+        if is_same && !counts.rules.contains_key(name) {
+            last_ms =
+                list_slices(catalog, tenant, name).iter().map(|own| own.stored_times().max).fold(last_ms, i64::max);
+        }
+    }
+    last_ms.min(now_ms - now_ms.rem_euclid(definition.interval_ms.max(1)))
+}
+
 /// Removes the sample of the open interval, which would stay too low.
-pub fn end_count(context: &StepContext, progress: CountProgress) -> StepResult {
-    let change = SampleChange { cleared: Some(TimeRange::new(context.now_ms, i64::MAX)), ..SampleChange::default() };
+pub fn end_count(context: &StepContext, mut progress: CountProgress) -> StepResult {
+    // A slow clock must not take finished intervals for open ones.
+    let now_ms = context.sources().map(|source| source.created_ms).fold(context.now_ms, i64::max);
+    for source in context.sources() {
+        if progress.definition.counts_lines() && !progress.has_counted(&source) {
+            progress.mark_lines_incomplete(source.times, IncompleteCause::RuleChanged);
+        }
+    }
+    let change = SampleChange { cleared: Some(TimeRange::new(now_ms, i64::MAX)), ..SampleChange::default() };
     StepResult { is_last: true, ..StepResult::new(progress, change) }
 }
 

@@ -8,12 +8,13 @@ use control::catalog::counts::{
 };
 use control::deletes::DeleteRequest;
 use delete_filter::{HiddenRows, expired_requests};
+use logql::ast::LogExpr;
 use logql::{AdditiveQuery, LogqlExpr};
 use model::duration::saturating_millis;
 use model::labels::METRIC_NAME;
 use model::{CompactSort, Labels, Signal, TimeRange};
 use querier::{LineSumRequest, LineSums, Querier};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use tenancy::{ReadAccess, TenantAccess};
 
@@ -24,8 +25,6 @@ const MAX_EVALUATED_INTERVALS: i64 = 32;
 /// A line can wait this long for its flush. If it had expired even before, it was never visible, and its earlier copy
 /// may be counted and gone.
 const MAX_FLUSH_DELAY_MS: i64 = 3_600_000;
-/// A store can lack an object for a moment, so lost rows are accepted only after some attempts.
-const ATTEMPTS_BEFORE_LOSS: u32 = 5;
 
 pub struct LineStep<'a> {
     pub context: &'a StepContext,
@@ -57,17 +56,24 @@ impl LineStep<'_> {
         let choice =
             LineChoice { objects: names_within(&batch, times), counted: names_within(&counted, times), ..visible };
 
+        // Until then, an operator can raise the limits.
+        let is_overdue = first_flush_ms.max(self.progress.started_ms) < self.overdue_ms();
         let mut change = SampleChange::default();
         let definition = self.progress.definition.clone();
         for output in &definition.outputs {
-            let sums = self.sum_lines(parse_query(&definition, output)?, choice.clone()).await?;
-            node::run_blocking(|| change.samples.extend(list_samples(output, sums)));
+            match self.sum_lines(parse_query(&definition, output)?, choice.clone()).await {
+                Ok(sums) => node::run_blocking(|| change.samples.extend(list_samples(output, sums))),
+                Err(error) if error.is_too_costly() && is_overdue && context.accepts_losses() => {
+                    self.progress.mark_lines_incomplete(times, IncompleteCause::TooCostly);
+                }
+                Err(error) => return Err(error),
+            }
         }
 
-        for source in &batch {
-            self.report_expired(source)?;
-            self.progress.cursor = source.arrival + 1;
-        }
+        self.report_expired(&batch).await?;
+        let unexpired = context.first_unexpired_line(&definition, context.now_ms)?;
+        self.progress.first_kept_line = self.progress.first_kept_line.max(unexpired);
+        self.progress.cursor = batch.last().map_or(self.progress.cursor, |last| last.arrival + 1);
         Ok(StepResult { sources: names_within(&batch, TimeRange::ALL), ..StepResult::new(self.progress, change) })
     }
 
@@ -88,23 +94,16 @@ impl LineStep<'_> {
         let mut after = before.clone();
         after.hidden.push(request.clone());
 
-        let mut change = SampleChange::default();
-        let definition = self.progress.definition.clone();
-        for output in &definition.outputs {
-            let mut query = parse_query(&definition, output)?;
-            if let Ok(LogqlExpr::Log(deleted)) = logql::parse(&request.query) {
-                query = query.narrowed_to(&deleted);
-            }
-            let effect = SampleEffect::Subtract { can_be_negative: query.can_be_negative() };
-            let before = self.sum_lines(query.clone(), before.clone()).await?;
-            if !before.series.is_empty() {
-                let after = self.sum_lines(query, after.clone()).await?;
-                change.samples.extend(node::run_blocking(|| list_differences(output, before, after, effect)));
-            }
-        }
-
+        let deleted = if let Ok(LogqlExpr::Log(lines)) = logql::parse(&request.query) { Some(lines) } else { None };
+        let samples = self.find_differences(before, after, deleted.as_ref()).await?;
+        let change = SampleChange { samples, ..SampleChange::default() };
         self.progress.set_subtracted(request.version, if range.max < rest.max { range.max + 1 } else { i64::MAX });
         Ok(StepResult::new(self.progress, change))
+    }
+
+    /// Compactors no longer wait for what was due before this time.
+    fn overdue_ms(&self) -> i64 {
+        self.context.now_ms - saturating_millis(MAX_COMPACTOR_WAIT)
     }
 
     /// Returns the first objects by some key, and whether there are more. Objects with the same key stay together.
@@ -146,13 +145,60 @@ impl LineStep<'_> {
     }
 
     /// Compactors keep the lines of an object, and their earlier copies, only from its flush on and for a limited time.
-    fn report_expired(&mut self, source: &CountSource<'_>) -> Result<(), CountError> {
-        let overdue_ms = self.context.now_ms - saturating_millis(MAX_COMPACTOR_WAIT);
-        let kept_since_ms = source.created_ms.max(self.progress.started_ms).max(overdue_ms);
-        let unexpired = self.context.first_unexpired_line(&self.progress.definition, kept_since_ms)?;
-        let expired = TimeRange::new(i64::MIN, unexpired.saturating_sub(1));
-        self.progress.mark_lines_incomplete(source.times.intersect(expired), IncompleteCause::Expired);
+    async fn report_expired(&mut self, batch: &[CountSource<'_>]) -> Result<(), CountError> {
+        let context = self.context;
+        let kept_since_ms = self.progress.started_ms.max(self.overdue_ms());
+        for source in batch {
+            let time_ms = source.created_ms.max(kept_since_ms);
+            let unexpired = context.first_unexpired_line(&self.progress.definition, time_ms)?;
+            let expired = source.times.intersect(TimeRange::new(i64::MIN, unexpired.saturating_sub(1)));
+            if expired.is_empty() {
+                continue;
+            }
+            let is_history = source.arrival <= self.progress.started_version.cast_signed();
+            // The time of an import is that of its lines.
+            let is_imported = context.catalog.block(source.name).is_some_and(|block| block.flushed.is_empty());
+            if is_history || (source.created_ms < self.overdue_ms() && !is_imported) {
+                self.progress.mark_lines_incomplete(expired, IncompleteCause::Expired);
+                continue;
+            }
+
+            // Late lines are common beside a shorter retention that concerns none of them.
+            let [all, unexpired] = [0, time_ms].map(|time_ms| {
+                let visible = self.lines_visible_at(time_ms);
+                let range = visible.range.intersect(expired);
+                LineChoice { objects: names_within(&[*source], range), range, ..visible }
+            });
+            let differences = self.find_differences(all, unexpired, None).await?;
+            for time_ms in BTreeSet::from_iter(differences.iter().map(|sample| sample.time_ms)) {
+                self.progress.mark_incomplete(TimeRange::new(time_ms, time_ms), IncompleteCause::Expired);
+            }
+        }
         Ok(())
+    }
+
+    /// Returns what to subtract if only a part of some lines stays. The others must all match `removed`.
+    async fn find_differences(
+        &mut self,
+        all: LineChoice,
+        staying: LineChoice,
+        removed: Option<&LogExpr>,
+    ) -> Result<Vec<CountSample>, CountError> {
+        let mut differences = Vec::new();
+        let definition = self.progress.definition.clone();
+        for output in &definition.outputs {
+            let mut query = parse_query(&definition, output)?;
+            if let Some(removed) = removed {
+                query = query.narrowed_to(removed);
+            }
+            let effect = SampleEffect::Subtract { can_be_negative: query.can_be_negative() };
+            let before = self.sum_lines(query.clone(), all.clone()).await?;
+            if !before.series.is_empty() {
+                let after = self.sum_lines(query, staying.clone()).await?;
+                differences.extend(node::run_blocking(|| list_differences(output, before, after, effect)));
+            }
+        }
+        Ok(differences)
     }
 
     async fn sum_lines(&mut self, query: AdditiveQuery, choice: LineChoice) -> Result<LineSums, CountError> {
@@ -171,7 +217,7 @@ impl LineStep<'_> {
             hidden: Arc::new(HiddenRows::from_requests(&hidden)?),
         };
         let sums = self.querier.sum_lines(&self.admitted, request).await?;
-        if !sums.unreadable.is_empty() && self.context.failures < ATTEMPTS_BEFORE_LOSS {
+        if !sums.unreadable.is_empty() && !self.context.accepts_losses() {
             return Err(CountError::UnreadableLines);
         }
 

@@ -7,6 +7,7 @@ use alerting::notifications::format_time;
 use control::catalog::counts::{CountDefinition, CountStatus, IncompleteCause, IncompleteRange};
 use control::state::FeatureVersion;
 use model::TenantId;
+use model::clock::unix_millis;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,7 +28,7 @@ pub struct ExactStatuses {
 #[derive(Clone, Copy)]
 pub struct ExactRuleStatus<'s> {
     /// `None` until the catalog has the rule as it is now.
-    count: Option<&'s CountStatus>,
+    count: Option<&'s (CountDefinition, CountStatus)>,
     conflict: Option<&'s String>,
 }
 
@@ -58,7 +59,7 @@ impl ExactStatuses {
         }
         let name = rule.count_name();
         let count = self.counts.get(&name).filter(|(counted, _)| *counted == rule.count_definition(group.interval));
-        Some(ExactRuleStatus { count: count.map(|(_, status)| status), conflict: self.conflicts.get(&name) })
+        Some(ExactRuleStatus { count, conflict: self.conflicts.get(&name) })
     }
 }
 
@@ -66,21 +67,27 @@ impl ExactRuleStatus<'_> {
     /// Completes the JSON of a rule that was never evaluated.
     pub fn add_fields(self, rule: &mut Value) {
         rule["exact"] = json!({ "state": "unknown" });
-        if let Some(count) = self.count {
+        if let Some((definition, count)) = self.count {
             rule["health"] = json!("ok");
             rule["exact"] = json!({
-                "state": if count.lag_ms > 0 { "behind" } else { "current" },
+                "state": if is_behind(definition, count) { "behind" } else { "current" },
                 "lag": count.lag_ms as f64 / 1000.0,
                 "uncountedLines": count.uncounted_lines,
                 "series": count.series,
                 "incomplete": Vec::from_iter(count.incomplete.iter().map(incomplete_json)),
             });
         }
-        if let Some(error) = self.conflict.or(self.count.and_then(|count| count.error.as_ref())) {
+        if let Some(error) = self.conflict.or(self.count.and_then(|(_, count)| count.error.as_ref())) {
             rule["health"] = json!("err");
             rule["lastError"] = json!(error);
         }
     }
+}
+
+/// Whether a finished interval lacks flushed lines. A rule that has just begun has no lag yet.
+fn is_behind(definition: &CountDefinition, count: &CountStatus) -> bool {
+    let Some(oldest_ms) = count.oldest_uncounted_ms else { return false };
+    definition.sample_time(oldest_ms.saturating_mul(1_000_000)) <= unix_millis()
 }
 
 fn incomplete_json(range: &IncompleteRange) -> Value {
@@ -97,6 +104,8 @@ fn describe_cause(cause: IncompleteCause) -> &'static str {
         IncompleteCause::PipelineError => "the query failed on some lines, which are left out",
         IncompleteCause::SeriesLimit => "some series are left out (limits.rules.max_exact_series)",
         IncompleteCause::NotSubtracted => "some deleted lines still count",
+        IncompleteCause::DeleteCancelled => "the lines of a cancelled deletion may no longer count",
+        IncompleteCause::TooCostly => "some lines exceeded limits.query_memory or limits.query_timeout",
         IncompleteCause::RuleChanged => "the rule was changed or absent, and the lines could not be counted again",
     }
 }

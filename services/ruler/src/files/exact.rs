@@ -7,6 +7,8 @@ use std::time::Duration;
 const DAY_SECONDS: u64 = 86_400;
 /// Ouro's own counts have these names.
 const RESERVED_PREFIX: &str = "ouro_application_";
+/// They are part of millions of series, and of the catalog.
+const MAX_NAME_BYTES: usize = 256;
 const LOGQL_ADVICE: &str =
     "an exact rule adds up log lines, as in sum by (project) (count_over_time({job=\"cdn\"} | json [1h]))";
 
@@ -46,6 +48,14 @@ pub fn check_rule(
     }
     if rule.record.as_ref().is_some_and(|name| name.starts_with(RESERVED_PREFIX)) {
         return Err(("record", format!("names that begin with {RESERVED_PREFIX} are reserved; choose another")));
+    }
+    let label_bytes: usize =
+        rule.labels.iter().flat_map(|all| &all.0).map(|(name, value)| name.len() + value.len()).sum();
+    if label_bytes + rule.record.as_ref().map_or(0, String::len) > MAX_NAME_BYTES {
+        return Err((
+            "record",
+            format!("the name and the labels of an exact rule can have {MAX_NAME_BYTES} bytes together"),
+        ));
     }
 
     let expr = logql::parse_with_budget(rule.expr.as_deref().unwrap_or_default(), regexes)

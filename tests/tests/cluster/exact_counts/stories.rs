@@ -1,7 +1,7 @@
 //! Exact rules that change, fail, grow large, or lose their querier, disk or tenant.
 
-use super::hasty_settings;
 use super::plain_count::{DOWNLOADS, DownloadLine, HOUR_NS, PlainCount, push_lines, send, text};
+use super::{hasty_settings, wait_for_retention};
 use crate::compaction::object_files;
 use crate::object_tools::run_client;
 use crate::{PROGRAM, new_home};
@@ -52,6 +52,7 @@ async fn a_changed_rule_counts_again_only_what_has_not_expired() {
     home.write_test_settings(&hasty_settings(20));
     let process = home.start();
     let client = process.client();
+    wait_for_retention(&client, 20).await;
     count.save_rule(&client, "downloads", "1h", sizes).await;
     wait_for_value(&count, &client, TOTAL, 42).await;
 
@@ -60,6 +61,62 @@ async fn a_changed_rule_counts_again_only_what_has_not_expired() {
     push_projects(&mut count, &client, 2, 0..3).await;
     client.flush().await;
     wait_for_value(&count, &client, TOTAL, 51).await;
+
+    // A longer retention does not bring back the lines between the oldest one and the others.
+    process.kill();
+    home.write_test_settings(&hasty_settings(100));
+    let process = home.start();
+    let client = process.client();
+    push_projects(&mut count, &client, 40, 0..1).await;
+    client.flush().await;
+    count.save_rule(&client, "downloads", "1h", &DOWNLOADS.replace("project", "edge")).await;
+    wait_for_value(&count, &client, r#"sum_over_time(downloads{edge="a"}[5d])"#, 5).await;
+    wait_for_value(&count, &client, TOTAL, 6).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_static_label_counts_no_line_again() {
+    let home = new_home("");
+    let process = home.start();
+    let client = process.client();
+    let mut count = PlainCount::new("index");
+    for (hours_ago, team, total) in [(3, "old", 2), (2, "new", 4)] {
+        let rules = [json!({"record": "downloads", "expr": DOWNLOADS, "labels": {"team": team}})];
+        let group = json!({"name": "downloads", "interval": "1h", "exact": true, "rules": rules});
+        send(&client, count.tenant, "POST", "/loki/api/v1/rules/counts", group.to_string()).await;
+        wait_until("the rule is known to queriers", async || {
+            let answer = client.get_json(count.tenant, "/prometheus/api/v1/rules", &[]).await;
+            let rule = &answer["data"]["groups"][0]["rules"][0];
+            rule["labels"]["team"] == team && rule["exact"]["state"] != "unknown"
+        })
+        .await;
+        push_projects(&mut count, &client, hours_ago, 0..2).await;
+        client.flush().await;
+        wait_for_value(&count, &client, &format!("sum(sum_over_time(downloads{{team={team:?}}}[5d]))"), 2).await;
+        wait_for_value(&count, &client, TOTAL, total).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lost_block_costs_only_its_own_intervals() {
+    let home = new_home("");
+    let process = home.start();
+    let client = process.client();
+    let mut count = PlainCount::new("index");
+    push_projects(&mut count, &client, 30, 0..2).await;
+    client.flush().await;
+    count.save_rule(&client, "downloads", "1h", DOWNLOADS).await;
+    wait_for_value(&count, &client, TOTAL, 2).await;
+
+    for block in object_files(&home.data().join("objects/blocks")) {
+        std::fs::remove_file(block).expect("removed");
+    }
+    for hours_ago in [30, 2] {
+        push_projects(&mut count, &client, hours_ago, 2..5).await;
+    }
+    client.flush().await;
+    wait_for_value(&count, &client, "sum(sum_over_time(downloads[2d]))", 3).await;
+    wait_until("the loss is reported", async || count.incomplete_causes(&client).await == ["unreadable"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -6,7 +6,8 @@ use crate::catalog::counts::{
     CountChange, CountCommand, CountProgress, CountSource, IncompleteCause, TenantCounts, arrival, changes_counts,
 };
 use crate::catalog::entry::{BlockEntry, SegmentEntry, TenantEntry};
-use crate::deletes::DeleteRequest;
+use crate::catalog::gap::CatalogGap;
+use crate::deletes::{DeleteRequest, DeleteRequests};
 use crate::state::collections::set_in_map;
 use model::{Signal, TenantId, TimeRange};
 use std::collections::HashMap;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 
 /// The JSON of a typical definition with its progress.
 const COUNT_JSON_BYTES: usize = 1000;
+const MAX_ENDED_COUNTS: usize = 20;
 
 impl Catalog {
     pub fn all_counts(&self) -> impl Iterator<Item = (&TenantId, &Arc<TenantCounts>)> {
@@ -115,6 +117,37 @@ impl Catalog {
         }
     }
 
+    /// Reports the requests of `earlier` that were cancelled after they had begun.
+    pub(super) fn report_cancelled_deletes(&mut self, earlier: &DeleteRequests) {
+        for (tenant, request) in earlier.open_requests() {
+            if changes_counts(request)
+                && request.has_removed_rows()
+                && self.find_request(tenant, request.version).is_none()
+            {
+                let lines = request.range().intersect(self.stored_line_times(tenant));
+                self.change_line_counts(tenant, |own| {
+                    own.mark_lines_incomplete(lines, IncompleteCause::DeleteCancelled)
+                });
+            }
+        }
+    }
+
+    /// Returns the times of a tenant's lines that a gap may have.
+    pub fn lines_in_gap(&self, tenant: &TenantId, gap: &CatalogGap) -> TimeRange {
+        if !gap.may_have_rows(tenant, Signal::Logs, TimeRange::ALL) {
+            return TimeRange::EMPTY;
+        }
+        TimeRange::new(gap.min.max(1), if gap.max == i64::MAX { self.stored_line_times(tenant).max } else { gap.max })
+    }
+
+    /// Samples outlast the gap that they lack lines of.
+    pub(super) fn report_closed_gap(&mut self, gap: &CatalogGap) {
+        for tenant in Vec::from_iter(self.counts.keys().cloned()) {
+            let lines = self.lines_in_gap(&tenant, gap);
+            self.change_line_counts(&tenant, |own| own.mark_lines_incomplete(lines, IncompleteCause::Unreadable));
+        }
+    }
+
     pub(super) fn apply_count_command(&mut self, tenant: &TenantId, command: CountCommand) -> CatalogReply {
         match command {
             CountCommand::Define(rules) => {
@@ -167,7 +200,7 @@ impl Catalog {
             return CatalogReply::Refused { why: format!("a block does not belong to the count {}", change.name) };
         }
 
-        let CountChange { name, progress, removed, added, epoch, .. } = change;
+        let CountChange { name, progress, is_last, removed, added, epoch, .. } = change;
         self.remove(&removed);
         for block in added {
             self.blocks.insert(Arc::new(block));
@@ -175,10 +208,14 @@ impl Catalog {
         let revision = self.version + 1;
         self.change_counts(tenant, |counts| {
             counts.write_epoch.take_if(|own| Some(*own) == epoch);
-            match progress {
-                Some(progress) => counts.progress.insert(name, CountProgress { revision, ..progress }),
-                None => counts.progress.remove(&name),
-            };
+            counts.progress.remove(&name);
+            counts.ended.remove(&name);
+            let list = if is_last { &mut counts.ended } else { &mut counts.progress };
+            list.insert(name, CountProgress { revision, ..progress });
+            if counts.ended.len() > MAX_ENDED_COUNTS {
+                let oldest = counts.ended.values().map(|own| own.revision).min();
+                counts.ended.retain(|_, own| Some(own.revision) != oldest);
+            }
         });
         self.increment_version()
     }
@@ -192,8 +229,7 @@ impl Catalog {
 
     fn begin_delete(&mut self, tenant: &TenantId, version: u64, is_overdue: bool) -> CatalogReply {
         let Some(request) = self.find_request(tenant, version) else { return CatalogReply::Withdrawn };
-        let stored = self.count_sources(tenant, Signal::Logs).fold(TimeRange::EMPTY, |all, own| all.union(own.times));
-        let lines = request.range().intersect(stored);
+        let lines = request.range().intersect(self.stored_line_times(tenant));
 
         Arc::make_mut(&mut self.deletes).mark_begun(&[(tenant.clone(), version)], self.version + 1);
         self.change_line_counts(tenant, |progress| {
@@ -203,6 +239,10 @@ impl Catalog {
             }
         });
         self.increment_version()
+    }
+
+    fn stored_line_times(&self, tenant: &TenantId) -> TimeRange {
+        self.count_sources(tenant, Signal::Logs).fold(TimeRange::EMPTY, |all, own| all.union(own.times))
     }
 
     fn find_request(&self, tenant: &TenantId, version: u64) -> Option<&Arc<DeleteRequest>> {

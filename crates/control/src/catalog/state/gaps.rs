@@ -95,7 +95,9 @@ impl Catalog {
 
     pub(super) fn close_gaps(&mut self, names: &[String]) -> CatalogReply {
         for name in names {
-            self.gaps.remove(name);
+            if let Some(gap) = self.gaps.remove(name) {
+                self.report_closed_gap(&gap);
+            }
         }
         self.announce_change()
     }

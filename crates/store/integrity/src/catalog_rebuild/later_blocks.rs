@@ -89,7 +89,8 @@ fn are_inputs_present(meta: &BlockMeta, part: &PartEntry, catalog: &Catalog, pre
     if place == RowPlace::of_counts() && meta.flushed.is_empty() {
         let mut earlier = catalog.tenant_blocks(tenant, meta.signal).iter().filter(|block| block.counts.is_some());
         let has_lines = catalog.find_gap(tenant, Signal::Logs, TimeRange::ALL).is_none();
-        return has_lines && earlier.all(|block| present.contains(block.name.as_str()));
+        let can_go_on = has_lines || catalog.tenant_counts(tenant).is_some();
+        return can_go_on && earlier.all(|block| present.contains(block.name.as_str()));
     }
 
     let is_imported = meta.level == 1 && meta.flushed.is_empty();

@@ -226,6 +226,7 @@ fn explain_cause(cause: IncompleteCause) -> &'static str {
         IncompleteCause::PipelineError => "some records could not be interpreted",
         IncompleteCause::SeriesLimit => "there were too many applications to count all",
         IncompleteCause::NotSubtracted => "deleted records may still be included",
+        IncompleteCause::DeleteCancelled | IncompleteCause::TooCostly => "some records could not be counted",
         IncompleteCause::RuleChanged => "counting was changed or turned off",
     }
 }

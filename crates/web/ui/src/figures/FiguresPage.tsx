@@ -21,6 +21,8 @@ const INCOMPLETE_CAUSES: Record<string, string> = {
   expired: "lines may have expired before they were counted",
   unreadable: "some stored data could not be read",
   series_limit: "there were too many applications",
+  delete_cancelled: "a deletion was cancelled after it had begun",
+  too_costly: "counting exceeded a limit",
   not_subtracted: "deleted lines still count",
 };
 

@@ -47,7 +47,8 @@ fn step(catalog: &Catalog, segment: i64) -> CountChange {
     CountChange {
         name: "lines".into(),
         revision: catalog.count_progress(&tenant(), "lines").map(|progress| progress.revision),
-        progress: Some(CountProgress { cursor: segment + 1, ..progress }),
+        progress: CountProgress { cursor: segment + 1, ..progress },
+        is_last: false,
         sources: vec![segment.to_string()],
         removed: Vec::new(),
         added: Vec::new(),
@@ -168,6 +169,10 @@ fn deleted_lines_stay_until_they_are_subtracted_or_overdue() {
         incomplete(&catalog),
         [IncompleteRange { start_ms: 0, end_ms: 1, cause: IncompleteCause::NotSubtracted }]
     );
+
+    let command = DeleteCommand::Cancel { tenant: tenant(), signal: Signal::Logs, request, force: true };
+    catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode());
+    assert!(incomplete(&catalog).iter().any(|range| range.cause == IncompleteCause::DeleteCancelled));
 }
 
 #[test]
