@@ -44,7 +44,7 @@ pub use operator::tenant_router;
 pub use reports::render_empty_report;
 pub use request::WebBackends;
 pub use settings::WebSettings;
-pub use status_pages::{StatusPages, render_status_page};
+pub use status_pages::{PublishedPages, render_status_page};
 
 use self::dashboards::grafana;
 use axum::http::header;
@@ -57,7 +57,7 @@ const API_HEADERS: [(header::HeaderName, &str); 2] =
     [(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
 
 /// Returns the interface and its API, and starts to refresh the status pages.
-pub fn router(backends: WebBackends, pages: StatusPages) -> Router {
+pub fn router(backends: WebBackends, pages: PublishedPages) -> Router {
     let backends = Arc::new(backends);
     pages.start(&backends);
     let insight_routes = querier::insight_router(backends.querier.clone(), &backends.settings.settings_url);

@@ -288,7 +288,7 @@ def status_pages() -> Iterator[WorstRequest]:
     applications = [{"tenant": "hostile", "application": str(number), "name": name, "group": name} for number in range(100)]
     panel = {"tenant": "hostile", "title": name, "metric": "up", "top": {"label": "job", "days": 31, "limit": 100}}
     page = json.dumps({"title": name, "applications": applications, "panels": [panel] * 12}).encode()
-    yield WorstRequest("a large status page", "POST", ["/api/v1/ouro/status-page/preview"], {}, page, is_valid=True)
+    yield WorstRequest("a large status page", "POST", ["/api/v1/ouro/status-page/preview"], {}, page, is_ordinary=True)
     yield WorstRequest("a large status page", "PUT", ["/api/v1/ouro/status-pages/{id}"], {}, page)
     notice = json.dumps({"text": "https://a " * 200}).encode()
     yield WorstRequest("a long notice", "PUT", ["/api/v1/ouro/status-pages/{id}/notice"], {}, notice)

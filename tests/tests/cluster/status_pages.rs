@@ -102,6 +102,10 @@ async fn a_page_shows_what_was_chosen_until_its_tenants_are_deleted() {
     wait_shown(&client, "/state", json!("outage")).await;
     check_no_secret(&client).await;
 
+    // Each preview runs queries from within a request, so several must not wait for each other's threads.
+    let previews = (0..8).map(|_| check(&client, "POST", "/api/v1/ouro/status-page/preview", &page, 200));
+    assert!(futures::future::join_all(previews).await.iter().all(|answer| answer.text.contains("boto3")));
+
     // After a restart, one tenant cannot be read.
     let parts = home.data().join("objects/shared-parts");
     let is_stored = |text: &str| {

@@ -155,7 +155,7 @@ impl MemberServer {
         let store = BucketGuard::for_member(store, joining.mesh(), node).store();
         let gate = starter.start_gate(Arc::default())?;
         let querier = starter.start_querier(Some(joining.mesh().clone()), &store);
-        let pages = web::api::StatusPages::new(Some(joining.mesh().clone()), &settings.data, node);
+        let pages = web::api::PublishedPages::new(Some(joining.mesh().clone()), &settings.data, node);
         let for_members = starter.query_routes_for_rulers(&querier, &store, &gate).merge(pages.peer_router());
         let mesh = joining.serve(querier.peer_services(), gate.protect_internal(for_members), node);
 

@@ -52,7 +52,7 @@ impl ServiceStarter<'_> {
         querier: &Querier,
         store: &ObjectStorage,
         gate: &Arc<AccessGate>,
-        pages: web::api::StatusPages,
+        pages: web::api::PublishedPages,
     ) -> Router {
         let node = self.node;
         node.spawn_until_stop("access: invitations", access::accounts::watch_invitations(gate.clone()));

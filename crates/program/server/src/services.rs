@@ -55,7 +55,7 @@ impl ServiceRoles {
             .merge(starter.query_routes_for_rulers(&querier, &store, &gate));
         let ruler = starter.start_ruler(RulerBackend::InProcess(gate.protect_internal(for_ruler)), &gate)?;
 
-        let pages = web::api::StatusPages::new(None, &settings.data, node);
+        let pages = web::api::PublishedPages::new(None, &settings.data, node);
         let routes = distributor::router(distributor.clone())
             .merge(starter.start_user_api(&querier, &store, &gate, pages))
             .merge(ruler::router(ruler.clone()))

@@ -3,7 +3,7 @@
 use crate::api::documents::{decode, id_of};
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
-use crate::api::status_pages::{self, StatusPages};
+use crate::api::status_pages::{self, PublishedPages};
 use access::accounts::{
     CreationSummary, DEPARTURE_WARNING_HEADER, DepartureSearch, FoundCreations, ManagedLink, check_revocable,
     revoke_credential,
@@ -49,7 +49,7 @@ struct LinkTitle {
 
 pub async fn list_creations(
     request: WebRequest,
-    pages: Extension<StatusPages>,
+    pages: Extension<PublishedPages>,
     Path(person): Path<String>,
     Query(params): Query<OffboardingParams>,
 ) -> Result<Response, WebError> {
@@ -60,7 +60,7 @@ pub async fn list_creations(
 /// Succeeds only once a further search finds nothing.
 pub async fn end_creations(
     request: WebRequest,
-    pages: Extension<StatusPages>,
+    pages: Extension<PublishedPages>,
     Path(person): Path<String>,
     Query(params): Query<OffboardingParams>,
 ) -> Result<Response, WebError> {
@@ -93,7 +93,7 @@ fn respond(warnings: Vec<String>, creations: Vec<CreationSummary>) -> Response {
     (AppendHeaders(headers), Json(creations)).into_response()
 }
 
-async fn end_found(request: &WebRequest, pages: &StatusPages, found: &FoundCreations) -> Result<(), WebError> {
+async fn end_found(request: &WebRequest, pages: &PublishedPages, found: &FoundCreations) -> Result<(), WebError> {
     let WebRequest { backends, caller, .. } = request;
     for record in &found.credentials {
         check_revocable(&backends.gate, record)?;
@@ -116,7 +116,7 @@ async fn end_found(request: &WebRequest, pages: &StatusPages, found: &FoundCreat
 
 async fn find_creations(
     request: &WebRequest,
-    pages: &StatusPages,
+    pages: &PublishedPages,
     search: &mut DepartureSearch,
 ) -> Result<FoundCreations, WebError> {
     let Some(caller) = request.caller.credential() else {

@@ -21,7 +21,7 @@ mod visitors;
 
 pub use editing::{CREATION_KIND, list_managed_pages, unpublish_page};
 pub use files::render_status_page;
-pub use publisher::StatusPages;
+pub use publisher::PublishedPages;
 pub use visitors::visitor_router;
 
 use crate::api::request::WebBackends;
@@ -29,7 +29,7 @@ use axum::Router;
 use http_server::{DELETE, GET, POST, PUT, RouteTable};
 use std::sync::Arc;
 
-/// The handlers take [`StatusPages`] from an extension of the request.
+/// The handlers take [`PublishedPages`] from an extension of the request.
 pub fn editor_router(backends: Arc<WebBackends>) -> Router {
     RouteTable::new(backends)
         .route("/api/v1/ouro/status-pages", GET, editing::list_pages)

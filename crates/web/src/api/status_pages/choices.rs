@@ -2,7 +2,7 @@
 
 use super::definition::{PanelUnit, SHOWN_DAYS};
 use super::panels::{items, query_metrics};
-use super::publisher::StatusPages;
+use super::publisher::PublishedPages;
 use crate::api::error::WebError;
 use crate::api::request::{WebBackends, WebRequest};
 use axum::{Extension, Json, Router};
@@ -29,7 +29,10 @@ struct CountChoice {
     unit: PanelUnit,
 }
 
-pub async fn list_choices(request: WebRequest, pages: Extension<StatusPages>) -> Result<Json<TenantChoices>, WebError> {
+pub async fn list_choices(
+    request: WebRequest,
+    pages: Extension<PublishedPages>,
+) -> Result<Json<TenantChoices>, WebError> {
     let admitted = request.admit_one_read("applications")?;
     let WebBackends { querier, counts, .. } = &*request.backends;
     let now_ms = unix_millis();

@@ -24,8 +24,8 @@ const MAX_ADDRESS_BYTES: usize = 64;
 /// Backups leave out folders with these names.
 const RESERVED_ADDRESSES: [&str; 2] = ["backup-manifests", "backup-objects"];
 
-pub type StoredPage = SharedDocument<PageHeader, TenantSelection>;
-pub type TenantSelections = BTreeMap<TenantId, TenantSelection>;
+pub type StoredPage = SharedDocument<PageHeader, PageSelection>;
+pub type PageSelections = BTreeMap<TenantId, PageSelection>;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -87,7 +87,7 @@ pub struct PageNotice {
     /// Empty if there is no notice.
     pub text: String,
     #[serde(default)]
-    pub kind: NoticeKind,
+    pub kind: PageNoticeKind,
     /// Unix milliseconds. The server sets it, and the later of two notices holds.
     #[serde(default)]
     pub written_ms: i64,
@@ -95,7 +95,7 @@ pub struct PageNotice {
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum NoticeKind {
+pub enum PageNoticeKind {
     #[default]
     Information,
     Maintenance,
@@ -120,14 +120,14 @@ pub struct PageHeader {
 
 /// What a page shows of one tenant, by its position on the page.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct TenantSelection {
+pub struct PageSelection {
     pub applications: BTreeMap<usize, ChosenApplication>,
     pub panels: BTreeMap<usize, ChosenPanel>,
 }
 
 impl PageDefinition {
     pub fn from_stored(stored: &StoredPage) -> PageDefinition {
-        let mut all = TenantSelection::default();
+        let mut all = PageSelection::default();
         for selection in stored.parts.values() {
             all.applications.extend(selection.applications.clone());
             all.panels.extend(selection.panels.clone());
@@ -143,8 +143,8 @@ impl PageDefinition {
         }
     }
 
-    pub fn split_by_tenant(&self) -> TenantSelections {
-        let mut selections = TenantSelections::new();
+    pub fn split_by_tenant(&self) -> PageSelections {
+        let mut selections = PageSelections::new();
         for (position, chosen) in self.applications.iter().enumerate() {
             selections.entry(chosen.tenant.clone()).or_default().applications.insert(position, chosen.clone());
         }

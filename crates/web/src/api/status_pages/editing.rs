@@ -1,8 +1,8 @@
 //! The routes of a page's managers. Each needs the rights for all tenants that the page shows.
 
-use super::definition::{PageDefinition, PageHeader, PageNotice, StoredPage, TenantSelections, check_address};
+use super::definition::{PageDefinition, PageHeader, PageNotice, PageSelections, StoredPage, check_address};
 use super::live_page::LivePage;
-use super::publisher::StatusPages;
+use super::publisher::PublishedPages;
 use super::readings::list_problems;
 use super::render::render_page;
 use super::view::PageView;
@@ -35,7 +35,7 @@ const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(5);
 const PREVIEW_BYTES: u64 = 6 << 20;
 const UNKNOWN_PAGE: WebError = WebError::NotFound("there is no such status page");
 
-pub async fn list_pages(request: WebRequest, pages: Extension<StatusPages>) -> Result<Json<Value>, WebError> {
+pub async fn list_pages(request: WebRequest, pages: Extension<PublishedPages>) -> Result<Json<Value>, WebError> {
     pages.sync().await;
     let mut descriptions = Vec::new();
     for page in pages.list() {
@@ -51,7 +51,7 @@ pub async fn list_pages(request: WebRequest, pages: Extension<StatusPages>) -> R
 
 pub async fn read_page(
     request: WebRequest,
-    pages: Extension<StatusPages>,
+    pages: Extension<PublishedPages>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, WebError> {
     pages.sync().await;
@@ -61,7 +61,7 @@ pub async fn read_page(
     Ok(Json(description))
 }
 
-fn find_managed(request: &WebRequest, pages: &StatusPages, id: &str) -> Result<Arc<LivePage>, WebError> {
+fn find_managed(request: &WebRequest, pages: &PublishedPages, id: &str) -> Result<Arc<LivePage>, WebError> {
     let page = pages.find(id).ok_or(if pages.has_loaded() { UNKNOWN_PAGE } else { WebError::Late })?;
     check_manages_all(request, &page.tenants())?;
     Ok(page)
@@ -88,7 +88,7 @@ fn definition_version(stored: &StoredPage) -> String {
 
 pub async fn save_page(
     request: WebRequest,
-    pages: Extension<StatusPages>,
+    pages: Extension<PublishedPages>,
     Path(id): Path<String>,
     headers: HeaderMap,
     json: Bytes,
@@ -120,7 +120,7 @@ pub async fn save_page(
     task.await.unwrap_or(Err(WebError::Stopping))
 }
 
-fn decode_definition(request: &WebRequest, json: &[u8]) -> Result<(PageDefinition, TenantSelections), WebError> {
+fn decode_definition(request: &WebRequest, json: &[u8]) -> Result<(PageDefinition, PageSelections), WebError> {
     let definition: PageDefinition = decode(json)?;
     definition.check()?;
     let selections = definition.split_by_tenant();
@@ -128,7 +128,7 @@ fn decode_definition(request: &WebRequest, json: &[u8]) -> Result<(PageDefinitio
     Ok((definition, selections))
 }
 
-async fn read_stored(request: &WebRequest, pages: &StatusPages, id: &str) -> Result<Option<StoredPage>, WebError> {
+async fn read_stored(request: &WebRequest, pages: &PublishedPages, id: &str) -> Result<Option<StoredPage>, WebError> {
     let sources = pages.sources(&request.backends);
     let mut stored: Option<StoredPage> = sources.documents.read(id).await?;
     if let Some(stored) = &mut stored {
@@ -163,11 +163,11 @@ fn new_header(request: &WebRequest, definition: PageDefinition) -> Result<PageHe
 
 async fn store_page(
     request: &WebRequest,
-    pages: &StatusPages,
+    pages: &PublishedPages,
     id: &str,
     previous: Option<StoredPage>,
     mut header: PageHeader,
-    selections: &TenantSelections,
+    selections: &PageSelections,
 ) -> Result<(), WebError> {
     let WebRequest { backends, caller, .. } = request;
     let documents = &pages.sources(backends).documents;
@@ -193,7 +193,7 @@ async fn store_page(
     Ok(())
 }
 
-async fn confirm_publisher(request: &WebRequest, selections: &TenantSelections) -> Result<(), WebError> {
+async fn confirm_publisher(request: &WebRequest, selections: &PageSelections) -> Result<(), WebError> {
     if !request.backends.gate.is_open() {
         request.backends.gate.store.current_table().await?;
     }
@@ -205,10 +205,10 @@ async fn confirm_publisher(request: &WebRequest, selections: &TenantSelections) 
 
 fn check_quota(
     request: &WebRequest,
-    pages: &StatusPages,
+    pages: &PublishedPages,
     id: &str,
     previous: Option<&StoredPage>,
-    selections: &TenantSelections,
+    selections: &PageSelections,
 ) -> Result<(), WebError> {
     let others = Vec::from_iter(pages.list().iter().filter(|page| page.id != id).map(|page| page.tenants()));
     if previous.is_none() && others.len() >= MAX_PAGES {
@@ -230,7 +230,7 @@ fn check_quota(
 
 pub async fn delete_page(
     request: WebRequest,
-    pages: Extension<StatusPages>,
+    pages: Extension<PublishedPages>,
     Path(id): Path<String>,
 ) -> Result<StatusCode, WebError> {
     let Some(stored) = read_stored(&request, &pages, &id).await? else { return Ok(StatusCode::NO_CONTENT) };
@@ -245,7 +245,7 @@ pub async fn delete_page(
 /// A notice matters most in an outage, so this needs neither the control group nor the bucket.
 pub async fn save_notice(
     request: WebRequest,
-    pages: Extension<StatusPages>,
+    pages: Extension<PublishedPages>,
     Path(id): Path<String>,
     json: Bytes,
 ) -> Result<StatusCode, WebError> {
@@ -265,7 +265,7 @@ pub async fn save_notice(
 
 pub async fn preview_page(
     request: WebRequest,
-    pages: Extension<StatusPages>,
+    pages: Extension<PublishedPages>,
     json: Bytes,
 ) -> Result<Json<Value>, WebError> {
     let (definition, selections) = decode_definition(&request, &json)?;
@@ -284,7 +284,7 @@ pub async fn preview_page(
 }
 
 /// Returns the published pages that the caller manages, for offboarding.
-pub async fn list_managed_pages(request: &WebRequest, pages: &StatusPages) -> Result<Vec<ManagedLink>, WebError> {
+pub async fn list_managed_pages(request: &WebRequest, pages: &PublishedPages) -> Result<Vec<ManagedLink>, WebError> {
     let mut links = Vec::new();
     for id in pages.sources(&request.backends).documents.list().await?.into_keys() {
         let stored = match read_stored(request, pages, &id).await {
@@ -310,7 +310,7 @@ pub async fn list_managed_pages(request: &WebRequest, pages: &StatusPages) -> Re
 }
 
 /// The page keeps its address and definition, so that another manager can publish it again.
-pub async fn unpublish_page(request: &WebRequest, pages: &StatusPages, id: &str) -> Result<(), WebError> {
+pub async fn unpublish_page(request: &WebRequest, pages: &PublishedPages, id: &str) -> Result<(), WebError> {
     let Some(mut stored) = read_stored(request, pages, id).await? else { return Ok(()) };
     stored.head.common.is_withdrawn = true;
     pages.sources(&request.backends).documents.write_head(id, stored.head).await?;

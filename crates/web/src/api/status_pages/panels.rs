@@ -109,9 +109,15 @@ pub fn choose_period(panel: &ChosenPanel, interval_seconds: i64, now: i64) -> (i
 pub async fn query_metrics(routes: &Router, tenant: &TenantId, path: &str) -> Result<Value, WebError> {
     let request = Request::get(format!("/prometheus/api/v1/{path}")).header(TENANT_HEADER, tenant.as_str());
     let request = request.body(Body::empty()).map_err(|error| WebError::Invalid(error.to_string()))?;
-    let Ok(response) = routes.clone().oneshot(request).await;
 
-    let body = to_bytes(response.into_body(), MAX_ANSWER_BYTES).await;
+    // In a task of its own. Inside of a handler, it could be given the thread that this handler needs to poll it.
+    let call = routes.clone().oneshot(request);
+    let task = node::spawn_task(async move {
+        let Ok(response) = call.await;
+        to_bytes(response.into_body(), MAX_ANSWER_BYTES).await
+    });
+    let body = task.await.map_err(|_| WebError::Stopping)?;
+
     let answer: Value = serde_json::from_slice(&body.map_err(|error| WebError::Invalid(error.to_string()))?)?;
     if answer["status"] != "success" {
         return Err(WebError::Invalid(answer["error"].as_str().unwrap_or("the query failed").into()));

@@ -33,9 +33,9 @@ const SYNC_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The status pages of one querier. Cheap to clone.
 #[derive(Clone)]
-pub struct StatusPages(Arc<SharedState>);
+pub struct PublishedPages(Arc<PageRegistry>);
 
-struct SharedState {
+struct PageRegistry {
     node: ProcessNode,
     mesh: Option<Mesh>,
     /// A copy of all pages, for a start while the bucket is away.
@@ -50,16 +50,16 @@ struct SharedState {
 }
 
 struct PagePublisher {
-    pages: StatusPages,
+    pages: PublishedPages,
     sources: Arc<PageSources>,
     /// Pages from the local file that were not read from the bucket since.
     unconfirmed: BTreeSet<String>,
 }
 
-impl StatusPages {
+impl PublishedPages {
     /// `mesh` is `None` in a single process.
-    pub fn new(mesh: Option<Mesh>, data_folder: &Path, node: &ProcessNode) -> StatusPages {
-        StatusPages(Arc::new(SharedState {
+    pub fn new(mesh: Option<Mesh>, data_folder: &Path, node: &ProcessNode) -> PublishedPages {
+        PublishedPages(Arc::new(PageRegistry {
             node: node.clone(),
             mesh,
             local_file: data_folder.join("status-pages.json"),
@@ -124,7 +124,7 @@ impl StatusPages {
     }
 }
 
-async fn receive_change(State(pages): State<StatusPages>, Json(change): Json<PageChange>) {
+async fn receive_change(State(pages): State<PublishedPages>, Json(change): Json<PageChange>) {
     if let Some((id, notice)) = change.notice
         && let Some(page) = pages.find(&id)
     {
@@ -305,7 +305,7 @@ fn differs_only_in_notice(page: &LivePage, new: &StoredPage) -> bool {
         && old.parts == new.parts
 }
 
-fn write_local_file(pages: &StatusPages) -> std::io::Result<()> {
+fn write_local_file(pages: &PublishedPages) -> std::io::Result<()> {
     let path = &pages.0.local_file;
     let copies = Vec::from_iter(pages.list().iter().map(|page| (page.id.clone(), page.copy())));
     if copies.is_empty() {

@@ -1,6 +1,6 @@
 //! What was last read of each tenant. It is not public.
 
-use super::definition::{ChosenPanel, DAY_SECONDS, SHOWN_DAYS, TenantSelection};
+use super::definition::{ChosenPanel, DAY_SECONDS, PageSelection, SHOWN_DAYS};
 use super::panels::{PanelReading, read_panel};
 use crate::api::error::WebError;
 use crate::api::request::WebBackends;
@@ -130,7 +130,7 @@ impl TenantReadings {
     }
 }
 
-impl TenantSelection {
+impl PageSelection {
     pub fn list_reads(&self) -> Vec<PageRead> {
         let names = Vec::from_iter(self.applications.values().map(|chosen| chosen.application.clone()));
         let mut reads = Vec::new();

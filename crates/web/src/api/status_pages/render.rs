@@ -4,7 +4,7 @@ mod availability;
 pub mod badge;
 mod charts;
 
-use super::definition::{DAY_SECONDS, NoticeKind, PageNotice};
+use super::definition::{DAY_SECONDS, PageNotice, PageNoticeKind};
 use super::readings::PublicState;
 use super::view::PageView;
 use crate::html::format::format_time;
@@ -96,9 +96,9 @@ fn choose_headline(view: &PageView) -> String {
 
 fn render_notice(notice: &PageNotice) -> Markup {
     let (class, heading) = match notice.kind {
-        NoticeKind::Information => ("information", "Notice"),
-        NoticeKind::Maintenance => ("information", "Maintenance"),
-        NoticeKind::Incident => ("incident", "Incident"),
+        PageNoticeKind::Information => ("information", "Notice"),
+        PageNoticeKind::Maintenance => ("information", "Maintenance"),
+        PageNoticeKind::Incident => ("incident", "Incident"),
     };
     html! {
         section.card.notice.(class) {

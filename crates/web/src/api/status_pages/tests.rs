@@ -1,3 +1,5 @@
+//! Renders pages from made-up readings.
+
 use super::definition::{DAY_SECONDS, PageDefinition, check_address};
 use super::panels::choose_period;
 use super::render_status_page;

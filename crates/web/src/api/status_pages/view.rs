@@ -3,7 +3,7 @@
 //! Its only texts are those that the operator wrote, and the values of a label that the operator chose to rank.
 
 use super::definition::{
-    ChosenApplication, ChosenPanel, DAY_SECONDS, NoticeKind, PageDefinition, PageNotice, PanelUnit, SHOWN_DAYS,
+    ChosenApplication, ChosenPanel, DAY_SECONDS, PageDefinition, PageNotice, PageNoticeKind, PanelUnit, SHOWN_DAYS,
 };
 use super::readings::{LastRead, PageReadings, PublicState, TenantReadings};
 use counts::figures::{AVAILABILITY_EXPLANATION, AvailabilityParts};
@@ -123,7 +123,7 @@ impl PageView {
         if view.is_stale {
             view.state = view.state.min(PublicState::Idle);
         }
-        if view.notice.is_some() && notice.kind == NoticeKind::Incident {
+        if view.notice.is_some() && notice.kind == PageNoticeKind::Incident {
             view.state = view.state.min(PublicState::Degraded);
         }
         view

@@ -1,7 +1,7 @@
 //! Serves the pages from memory. No request here leads to a query or to the bucket.
 
 use super::files::public_headers;
-use super::publisher::StatusPages;
+use super::publisher::PublishedPages;
 use super::render::render_message;
 use crate::html;
 use axum::Router;
@@ -10,7 +10,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use http_server::{GET, RouteTable};
 
-pub fn visitor_router(pages: StatusPages) -> Router {
+pub fn visitor_router(pages: PublishedPages) -> Router {
     RouteTable::new(pages)
         .route("/status/{id}", GET, show_page)
         .route("/status/{id}/", GET, redirect_to_page)
@@ -18,11 +18,11 @@ pub fn visitor_router(pages: StatusPages) -> Router {
         .into_router()
 }
 
-async fn show_page(pages: State<StatusPages>, Path(id): Path<String>, headers: HeaderMap) -> Response {
+async fn show_page(pages: State<PublishedPages>, Path(id): Path<String>, headers: HeaderMap) -> Response {
     show_file(pages, Path((id, String::new())), headers).await
 }
 
-async fn redirect_to_page(State(pages): State<StatusPages>, Path(id): Path<String>) -> Response {
+async fn redirect_to_page(State(pages): State<PublishedPages>, Path(id): Path<String>) -> Response {
     match pages.find(&id) {
         Some(page) if page.is_public => Redirect::temporary(&format!("../{id}")).into_response(),
         _ => respond_without_page(pages.has_loaded()),
@@ -30,7 +30,7 @@ async fn redirect_to_page(State(pages): State<StatusPages>, Path(id): Path<Strin
 }
 
 async fn show_file(
-    State(pages): State<StatusPages>,
+    State(pages): State<PublishedPages>,
     Path((id, name)): Path<(String, String)>,
     headers: HeaderMap,
 ) -> Response {
