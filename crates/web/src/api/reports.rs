@@ -68,7 +68,7 @@ struct ReportListing {
 }
 
 #[derive(Deserialize)]
-struct ListingParams {
+struct ReportListingParams {
     before: Option<String>,
 }
 
@@ -132,7 +132,7 @@ async fn close_report(request: WebRequest, json: Bytes) -> Result<Json<ReportSum
 
 async fn list_reports(
     request: WebRequest,
-    Query(params): Query<ListingParams>,
+    Query(params): Query<ReportListingParams>,
 ) -> Result<Json<ReportListing>, WebError> {
     let grants = request.grants()?;
     let mut ids = ReportArchive::new(&request.backends.store).list().await?;

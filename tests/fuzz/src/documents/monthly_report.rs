@@ -5,7 +5,7 @@ use web::api::render_empty_report;
 pub const SEEDS: &[&[u8]] = &[
     br#"{"month":"2028-02","title":"</title><script>","message":"a\n<script>","projects":[{"name":"=A(\"b\",1)",
     "tenants":["a","b"]},{"name":" @<script>","tenants":["c"]}]}"#,
-    br#"{"month":"2000-01","title":"t","projects":[{"name":"-1","tenants":["a"]}]}"#,
+    br#"{"month":"2000-01","title":"t","projects":[{"name":"-1+A1","tenants":["a"]}]}"#,
 ];
 
 pub fn run(data: &[u8]) {
@@ -14,6 +14,7 @@ pub fn run(data: &[u8]) {
     for line in csv.lines() {
         let (_month, rest) = line.split_once(',').expect("two fields");
         let name = rest.strip_prefix('"').unwrap_or(rest);
-        assert!(!name.trim_start().starts_with(['=', '+', '-', '@']), "{line}");
+        let is_number = rest.split(',').next().is_some_and(|field| field.parse::<f64>().is_ok());
+        assert!(is_number || !name.trim_start().starts_with(['=', '+', '-', '@']), "{line}");
     }
 }

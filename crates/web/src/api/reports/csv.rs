@@ -2,7 +2,7 @@
 
 use super::content::{ProjectContent, ReportContent, ReportMeasure};
 use super::totals::MonthTotals;
-use crate::api::usage::csv_text;
+use encoding::csv::csv_text;
 
 const CHANGE_COLUMNS: [(&str, ReportMeasure); 5] = [
     ("requests_change_percent", ReportMeasure::Requests),

@@ -15,7 +15,7 @@ const STYLES: &str = include_str!("page.css");
 const MAX_SPACIOUS_PROJECTS: usize = 18;
 const NO_VALUE: &str = "–";
 
-enum TableColumn {
+enum ReportColumn {
     Figure(&'static str, fn(&MonthTotals) -> String),
     /// With a further column for its change.
     Compared(String, ReportMeasure),
@@ -129,33 +129,33 @@ fn render_chart(content: &ReportContent) -> Markup {
     }
 }
 
-fn served_columns() -> [TableColumn; 4] {
+fn served_columns() -> [ReportColumn; 4] {
     [
-        TableColumn::Compared("Requests".into(), Requests),
-        TableColumn::Compared("Delivered".into(), DeliveredBytes),
-        TableColumn::Compared("Availability".into(), Availability),
-        TableColumn::Figure("Time known", format_coverage),
+        ReportColumn::Compared("Requests".into(), Requests),
+        ReportColumn::Compared("Delivered".into(), DeliveredBytes),
+        ReportColumn::Compared("Availability".into(), Availability),
+        ReportColumn::Figure("Time known", format_coverage),
     ]
 }
 
 /// Leaves out what no project has.
-fn used_columns(content: &ReportContent, total: &MonthTotals) -> Vec<TableColumn> {
-    let mut columns = vec![TableColumn::Compared("Logs".into(), LogBytes)];
+fn used_columns(content: &ReportContent, total: &MonthTotals) -> Vec<ReportColumn> {
+    let mut columns = vec![ReportColumn::Compared("Logs".into(), LogBytes)];
     if total.samples > 0 {
-        columns.push(TableColumn::Figure("Samples", |totals| format_count(totals.samples as f64)));
-        columns.push(TableColumn::Figure("Series", |totals| format_count(totals.series as f64)));
+        columns.push(ReportColumn::Figure("Samples", |totals| format_count(totals.samples as f64)));
+        columns.push(ReportColumn::Figure("Series", |totals| format_count(totals.series as f64)));
     }
     if total.span_bytes > 0 {
-        columns.push(TableColumn::Figure("Traces", |totals| format_bytes(totals.span_bytes as f64)));
+        columns.push(ReportColumn::Figure("Traces", |totals| format_bytes(totals.span_bytes as f64)));
     }
-    columns.push(TableColumn::Figure("Stored", |totals| format_bytes(totals.stored_bytes as f64)));
+    columns.push(ReportColumn::Figure("Stored", |totals| format_bytes(totals.stored_bytes as f64)));
     if total.cost.is_some() {
-        columns.push(TableColumn::Compared(format!("Cost, {}", content.prices.currency), Cost));
+        columns.push(ReportColumn::Compared(format!("Cost, {}", content.prices.currency), Cost));
     }
     columns
 }
 
-fn render_table(title: &str, columns: &[TableColumn], projects: &[&ProjectContent], total: &MonthTotals) -> Markup {
+fn render_table(title: &str, columns: &[ReportColumn], projects: &[&ProjectContent], total: &MonthTotals) -> Markup {
     html! {
         h2 { (title) }
         p.scroll-hint.muted aria-hidden="true" { "Scroll for more columns →" }
@@ -165,8 +165,8 @@ fn render_table(title: &str, columns: &[TableColumn], projects: &[&ProjectConten
                     th scope="col" { "Project" }
                     @for column in columns {
                         @match column {
-                            TableColumn::Figure(name, _) => th.number scope="col" { (name) },
-                            TableColumn::Compared(name, _) => {
+                            ReportColumn::Figure(name, _) => th.number scope="col" { (name) },
+                            ReportColumn::Compared(name, _) => {
                                 th.number scope="col" { (name) }
                                 th.number.change scope="col" { "Change" }
                             }
@@ -190,12 +190,12 @@ fn render_table(title: &str, columns: &[TableColumn], projects: &[&ProjectConten
 }
 
 /// `totals` is the sum of `projects`.
-fn render_cells(columns: &[TableColumn], totals: &MonthTotals, projects: &[&ProjectContent]) -> Markup {
+fn render_cells(columns: &[ReportColumn], totals: &MonthTotals, projects: &[&ProjectContent]) -> Markup {
     html! {
         @for column in columns {
             @match column {
-                TableColumn::Figure(_, format) => td.number { (format(totals)) },
-                TableColumn::Compared(_, measure) => {
+                ReportColumn::Figure(_, format) => td.number { (format(totals)) },
+                ReportColumn::Compared(_, measure) => {
                     td.number { (format_measure(*measure, totals)) }
                     td.number.change { (format_row_change(*measure, projects)) }
                 }

@@ -1,3 +1,5 @@
+//! What a report says about whole and partial months, and how it is kept.
+
 use super::archive::{MAX_REPORTS_PER_MONTH, check_room};
 use super::collect::{ClosedBaseline, TenantMonth};
 use super::content::ReportMeasure::{Availability, Cost, Requests};
