@@ -15,7 +15,7 @@ use encoding::varint::put_varint;
 use eval::source::select_series;
 use futures::{FutureExt, StreamExt, stream};
 use model::labels::METRIC_NAME;
-use model::{Labels, Reason};
+use model::{Labels, MatchOp, Matcher, Reason};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,12 +29,14 @@ use wire::prometheus::write::put_labels;
 
 /// The maximum size of a frame, as in Prometheus.
 const MAX_FRAME_BYTES: usize = 1 << 20;
-/// The number of frames that wait for the client.
-const MAX_PENDING_FRAMES: usize = 4;
+/// Small frames are sent together, because each send wakes a thread and writes to the socket.
+const MIN_BATCH_BYTES: usize = 64 << 10;
+/// The number of batches that wait for the client.
+const MAX_PENDING_BATCHES: usize = 4;
 /// How often a blocked send checks whether the query was cancelled.
 const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Returns a body whose frames are computed while the client reads. An error before the first frame is returned; a
+/// Returns a body whose frames are computed while the client reads. An error before the first batch is returned; a
 /// later one aborts the stream. Dropping the body ends the query.
 pub async fn stream_body(
     querier: Querier,
@@ -42,12 +44,22 @@ pub async fn stream_body(
     options: QueryOptions,
     queries: Vec<RemoteReadQuery>,
 ) -> Result<Body, QueryError> {
-    let (sender, frames) = mpsc::channel(MAX_PENDING_FRAMES);
+    let (sender, frames) = mpsc::channel(MAX_PENDING_BATCHES);
     let frame_sender = sender.clone();
     let runtime = Handle::current();
     let work: QueryWork<()> = Arc::new(move |context| {
-        let mut send = |frame: Vec<u8>| send_frame(&frame_sender, frame.into(), context, &runtime);
-        (0..).zip(&queries).try_for_each(|(number, query)| answer_query(context, query, number, &mut send))
+        let mut batch = Vec::new();
+        let mut send = |frame: Vec<u8>| {
+            batch.extend_from_slice(&frame);
+            if batch.len() < MIN_BATCH_BYTES {
+                return Ok(());
+            }
+            send_frames(&frame_sender, std::mem::take(&mut batch).into(), context, &runtime)
+        };
+        for (number, query) in (0..).zip(&queries) {
+            answer_query(context, query, number, &mut send)?;
+        }
+        send_frames(&frame_sender, batch.into(), context, &runtime)
     });
     let query = async move {
         if let Err(error) = querier.executor().run_query(admitted, options, work).await {
@@ -61,8 +73,8 @@ pub async fn stream_body(
     Ok(Body::from_stream(stream::iter(first.map(Ok)).chain(frames)))
 }
 
-/// Waits until the client accepts a frame, or the query is cancelled.
-fn send_frame(
+/// Waits until the client accepts some frames, or the query is cancelled.
+fn send_frames(
     sender: &mpsc::Sender<Result<Bytes, QueryError>>,
     frame: Bytes,
     context: &QueryContext,
@@ -124,12 +136,21 @@ impl SeriesOrder {
         if context.tenants.len() > 1 {
             return Ok(SeriesOrder::Unknown);
         }
-        let found = context.metrics.without_span_series().series(&query.matchers, query.range)?;
-        if found.iter().any(|labels| labels.iter().next().is_some_and(|(name, _)| name < METRIC_NAME)) {
+
+        // An exact rule has millions of series, so their labels must not be collected.
+        let stored = context.metrics.without_span_series();
+        let mut selectors = [query.matchers.clone()];
+        let names = stored.label_values("", &selectors, query.range)?;
+        if names.iter().any(|name| &**name < METRIC_NAME) {
             return Ok(SeriesOrder::Unknown);
         }
-        let bounded = found.iter().filter(|labels| labels.get(metrics::BUCKET_LABEL).is_some());
-        Ok(SeriesOrder::Metrics(bounded.map(|labels| labels.metric_name().to_owned()).collect()))
+        if !names.iter().any(|name| &**name == metrics::BUCKET_LABEL) {
+            return Ok(SeriesOrder::Metrics(HashSet::new()));
+        }
+
+        selectors[0].push(Matcher::new(metrics::BUCKET_LABEL, MatchOp::NotEqual, "").expect("it is no regex"));
+        let bounded = stored.label_values(METRIC_NAME, &selectors, query.range)?;
+        Ok(SeriesOrder::Metrics(bounded.into_iter().map(String::from).collect()))
     }
 
     fn must_buffer(&self, metric: &str) -> bool {
