@@ -95,9 +95,6 @@ fn an_incomplete_search_does_not_pass() {
 fn notification_configurations_need_a_key() {
     check(&[
         (|facts| facts.set_metric("r", "ouro_notification_configs_unencrypted", 0.0), &[]),
-        (|facts| facts.set_metric("q", "ouro_counts_lag_seconds", 60.0), &[]),
-        (|facts| facts.set_metric("q", "ouro_counts_lag_seconds", 7200.0), &["Warning counts_behind: q"]),
-        (|facts| facts.set_metric("q", "ouro_counts_failing", 1.0), &["Warning counts_behind: q"]),
         (
             |facts| facts.set_metric("r", "ouro_notification_configs_unencrypted", 2.0),
             &["Warning configs_unencrypted: r (2 in all)"],
@@ -106,5 +103,17 @@ fn notification_configurations_need_a_key() {
             |facts| facts.set_metric("r", "ouro_notification_configs_unreadable", 1.0),
             &["Problem configs_unreadable: r (1 in all)"],
         ),
+    ]);
+}
+
+#[test]
+fn exact_counts_must_keep_up() {
+    check(&[
+        (|facts| facts.set_metric("q", "ouro_counts_lag_seconds", 60.0), &[]),
+        (
+            |facts| facts.set_metric("q", "ouro_counts_lag_seconds", 7200.0),
+            &["Warning counts_behind: q (120 minutes behind)"],
+        ),
+        (|facts| facts.set_metric("q", "ouro_counts_failing", 1.0), &["Warning counts_behind: q (1 failing)"]),
     ]);
 }
