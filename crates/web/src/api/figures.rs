@@ -2,13 +2,13 @@
 
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
-use crate::api::usage::csv_text;
 use axum::Json;
 use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use control::catalog::counts::IncompleteCause;
 use counts::figures::{AVAILABILITY_EXPLANATION, DAY_MS, FigureQuery, FigureStep, PeriodFigures, TenantFigures};
+use encoding::csv::csv_text;
 use integrity::usage_reports::{format_day, parse_day};
 use model::TenantId;
 use model::clock::unix_millis;

@@ -15,6 +15,7 @@ use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use control::catalog::usage::{SignalUsage, TenantUsage};
+use encoding::csv::csv_text;
 use futures::{StreamExt, stream};
 use integrity::usage_reports::{format_day, load_report, parse_day, today};
 use model::{Signal, TenantId};
@@ -152,15 +153,6 @@ fn format_counts(usage: &TenantUsage) -> String {
 fn format_spans(usage: &TenantUsage) -> String {
     let SignalUsage { rows, raw_bytes, stored_bytes, .. } = usage.get(Signal::Traces);
     format!("{rows},{raw_bytes},{stored_bytes}")
-}
-
-/// Quotes a field if necessary, and keeps spreadsheets from taking it for a formula.
-pub fn csv_text(text: &str) -> String {
-    let guard = if text.trim_start().starts_with(['=', '+', '-', '@']) { "'" } else { "" };
-    match text.contains([',', ';', '"', '\t', '\r', '\n']) {
-        true => format!("\"{guard}{}\"", text.replace('"', "\"\"")),
-        false => format!("{guard}{text}"),
-    }
 }
 
 fn csv_response(first_line: &str, lines: impl Iterator<Item = String>) -> Response {
