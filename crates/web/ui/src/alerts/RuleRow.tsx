@@ -1,5 +1,7 @@
 // A rule and its alerts, with all their labels in sight.
 
+import { ExactStatus } from "../counts/ExactStatus";
+import { TotalLinks } from "../counts/TotalLinks";
 import { plural } from "../format/number";
 import { formatDuration } from "../format/time";
 import { pageUrl, setParams, useParams } from "../shell/router";
@@ -29,6 +31,7 @@ export function RuleRow({ rule, delivery }: { rule: ListedRule; delivery: Delive
       </button>
       <div class="rule-detail">
         {rule.lastError && <p class="notice error">{rule.lastError}</p>}
+        {rule.exact && <ExactStatus {...rule.exact} />}
         {alerts.map((alert) => (
           <AlertRow key={JSON.stringify(alert.labels)} rule={rule} alert={alert} delivery={delivery} isOpen={isOpen} />
         ))}
@@ -40,7 +43,8 @@ export function RuleRow({ rule, delivery }: { rule: ListedRule; delivery: Delive
           </p>
         )}
         {isOpen && <RuleDefinition rule={rule} />}
-        {isOpen && <RuleGraph rule={rule} />}
+        {isOpen && rule.exact && <TotalLinks name={rule.name} labels={rule.labels} interval={rule.group.interval} />}
+        {isOpen && !rule.exact && <RuleGraph rule={rule} />}
       </div>
     </li>
   );
@@ -54,7 +58,8 @@ function RuleDefinition({ rule }: { rule: ListedRule }) {
       <pre class="code-block">{query}</pre>
       <div class="row">
         <p class="muted small alert-labels">
-          From {origins[group.source ?? "file"]} {group.file}; evaluated every {formatDuration(group.interval)}
+          From {origins[group.source ?? "file"]} {group.file}; {rule.exact ? "one sample" : "evaluated"} every{" "}
+          {formatDuration(group.interval)}
           {duration ? `; fires after ${formatDuration(duration)}` : ""}.{" "}
           <a href={pageUrl(signal, { query })}>Open in {signal === "logs" ? "Logs" : "Metrics"}</a>
         </p>

@@ -16,8 +16,8 @@ type LabelValues = GetResponses["loki/api/v1/label/{name}/values" | "prometheus/
 function queryClient(prefix: "prometheus/api/v1" | "loki/api/v1", selectorParam: string) {
   const select = ({ start, end }: Interval, selector?: string) => ({ start, end, [selectorParam]: selector });
   return {
-    query: (query: string, time: number, signal?: AbortSignal) =>
-      getJson(`${prefix}/query`, { params: { query, time }, signal }),
+    query: (query: string, time: number, signal?: AbortSignal, extra?: Params) =>
+      getJson(`${prefix}/query`, { params: { query, time, ...extra }, signal }),
     queryRange: (query: string, { start, end, step }: StepGrid, signal?: AbortSignal, extra?: Params) =>
       getJson(`${prefix}/query_range`, { params: { query, start, end, step, ...extra }, signal }),
     labels: async (range: Interval, selector?: string, signal?: AbortSignal) =>

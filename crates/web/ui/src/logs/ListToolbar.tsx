@@ -3,11 +3,14 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Choice } from "../components/Choice";
+import { KeepCountsDialog } from "../counts/KeepCountsDialog";
 import { ParamToggle } from "../editor/buttons";
 import { formatCount } from "../format/number";
 import { setParams } from "../shell/router";
+import { useSession } from "../shell/session";
 import { useTimeRange } from "../shell/timeRange";
 import { ExportDialog } from "./ExportDialog";
+import type { FieldSummary } from "./fields";
 import type { LogQuery } from "./query";
 import { LIMITS, type LogsView, NOT_AROUND } from "./view";
 
@@ -15,14 +18,18 @@ const VIEWS = { lines: "Lines", patterns: "Patterns" };
 
 export function ListToolbar({
   query,
+  fields,
   view,
   children,
 }: {
   query: LogQuery;
+  fields: FieldSummary[];
   view: LogsView;
   children: ComponentChildren;
 }) {
   const [isExporting, setExporting] = useState(false);
+  const [isKeeping, setKeeping] = useState(false);
+  const { canEdit } = useSession();
   const untilNow = useTimeRange().to === "now" ? {} : { from: null, to: null };
   const isAround = view.aroundNs !== null;
   const limits = new Set(
@@ -57,6 +64,12 @@ export function ListToolbar({
       <button type="button" class="small" onClick={() => setExporting(true)}>
         Export
       </button>
+      {canEdit && !isAround && (
+        <button type="button" class="small" aria-haspopup="dialog" onClick={() => setKeeping(true)}>
+          Keep these counts
+        </button>
+      )}
+      {isKeeping && <KeepCountsDialog query={query} fields={fields} onClose={() => setKeeping(false)} />}
       {isExporting && <ExportDialog query={query} view={view} onClose={() => setExporting(false)} />}
     </div>
   );

@@ -62,7 +62,7 @@ export function LogResults({ text, query, view }: { text: string; query: LogQuer
         {charted && !unfinished && <FieldChart key={charted.name} query={query} field={charted} />}
         {(params.has("explain") || isEmpty) && !isStopped && <LogExplanation query={query} />}
         <section class="card log-card" aria-label="Lines" aria-busy={stored.isLoading}>
-          <ListToolbar query={query} view={view}>
+          <ListToolbar query={query} fields={fields} view={view}>
             {isLive && <LiveStatus tail={tail} held={held} />}
             {aroundNs !== null && <ContextStatus aroundNs={aroundNs} />}
             {listsRange && lines && !unfinished && <RangeStatus query={query} shown={lines.length} view={view} />}

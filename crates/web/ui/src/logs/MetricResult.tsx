@@ -28,7 +28,7 @@ export function MetricResult({ text }: { text: string }) {
         {lines && <a href={currentUrl({ query: joinQuery(lines), view: null })}>Show the lines</a>}
       </div>
       {view === "table" ? (
-        <SeriesTable query={text} evaluate={loki.query} whenEmpty={whenEmpty} />
+        <SeriesTable query={text} api={loki} whenEmpty={whenEmpty} />
       ) : (
         <SeriesGraph api={loki} queries={[text]} changesQuery={text} />
       )}

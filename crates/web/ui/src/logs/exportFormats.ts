@@ -15,7 +15,7 @@ function csvCell(text: string): string {
   return /[",;\t\r\n]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
 }
 
-const csvRow = (cells: string[]) => cells.map(csvCell).join(",");
+export const csvRow = (cells: string[]) => cells.map(csvCell).join(",");
 
 /** By file extension. */
 export const EXPORT_FORMATS: Record<string, ExportFormat> = {

@@ -151,13 +151,17 @@ export const windowOf = (seconds: number) =>
 export const withAnyOf = (query: LogQuery, name: string, values: string[]) =>
   withStage(query, `| ${name}=~${quote(values.map(escapeRegex).join("|"))}`);
 
-/** Counts lines in windows of `seconds`. Lines that a parser rejects count too, because the list shows them. */
-export function countQuery(query: LogQuery, seconds: number, by = ""): string {
+/** Lines that a parser rejects count too, because the list shows them. */
+export function countedLines(query: LogQuery): string {
   const canFail = query.stages.some((stage) =>
     /^\|(?![=~>]|\s*(?:classify$|(?:search(?:\s+words)?|where)\s*["`-]))/.test(stage),
   );
-  const lines = joinQuery(query) + (canFail ? " | drop __error__, __error_details__" : "");
-  return `sum${by && ` by (${by}) `}(count_over_time(${lines} ${windowOf(seconds)}))`;
+  return joinQuery(query) + (canFail ? " | drop __error__, __error_details__" : "");
+}
+
+/** Counts lines in windows of `seconds`. */
+export function countQuery(query: LogQuery, seconds: number, by = ""): string {
+  return `sum${by && ` by (${by}) `}(count_over_time(${countedLines(query)} ${windowOf(seconds)}))`;
 }
 
 /** The literal texts that line filters look for. Other patterns are left out: they could backtrack for ever here. */

@@ -15,7 +15,7 @@ export function MetricsPage() {
   const texts = params.has("query") ? params.getAll("query") : [""];
   const queries = texts.filter(Boolean);
   const run = (index: number, typed: string) =>
-    typed === texts[index] ? refresh() : setParams({ query: texts.with(index, typed) });
+    typed === texts[index] ? refresh() : setParams({ query: texts.with(index, typed), step: null });
 
   return (
     <>
@@ -34,7 +34,7 @@ export function MetricsPage() {
         </QueryEditor>
       ))}
       <div class="explore metric-frame">
-        <MetricExplorer onQuery={(query, metric) => setParams({ query: texts.with(-1, query), metric })} />
+        <MetricExplorer onQuery={(query, metric) => setParams({ query: texts.with(-1, query), metric, step: null })} />
         <section class="card stack" aria-label="Result">
           {queries.length > 0 ? (
             <MetricResults queries={queries} />

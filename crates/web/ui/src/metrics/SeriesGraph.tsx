@@ -3,15 +3,18 @@
 import type { ComponentChildren } from "preact";
 import { gridTimes, gridValues, stepGrid } from "../api/grid";
 import type { prometheus, QueryResponse } from "../api/query";
-import type { Interval, PrometheusPoint, RangeSeries } from "../api/types";
+import type { PrometheusPoint, RangeSeries, StepGrid } from "../api/types";
 import { useData } from "../api/useData";
 import type { ChartProps } from "../components/chart/model";
 import { Empty, Loaded, Warnings } from "../components/Status";
 import { TimeChart } from "../components/TimeChart";
 import { guessSharedUnit } from "../dashboards/display/guessUnit";
 import { unitAxis } from "../dashboards/display/units";
-import { formatDuration } from "../format/time";
+import { formatDuration, parseDuration } from "../format/time";
+import { useParams } from "../shell/router";
 import { useTimeRange } from "../shell/timeRange";
+import { resultTable } from "../tables/resultTable";
+import { COMPLETE_RESULT, SaveTable } from "../tables/SaveTable";
 import { shortNames } from "./series";
 
 interface SeriesGraphProps extends Pick<ChartProps, "stacked" | "points" | "changesQuery" | "markers"> {
@@ -42,8 +45,7 @@ function notesOf(response: QueryResponse): string[] {
   return notes;
 }
 
-async function loadGraph(api: typeof prometheus, queries: string[], range: Interval, signal: AbortSignal) {
-  const grid = stepGrid(range, MAX_POINTS);
+async function loadGraph(api: typeof prometheus, queries: string[], grid: StepGrid, signal: AbortSignal) {
   const responses = await Promise.all(
     queries.map((query) => api.queryRange(query, grid, signal, { limit: MAX_DRAWN_SERIES + 1 })),
   );
@@ -64,7 +66,12 @@ async function loadGraph(api: typeof prometheus, queries: string[], range: Inter
 
 export function SeriesGraph({ api, queries, explain, ...chart }: SeriesGraphProps) {
   const range = useTimeRange();
-  const state = useData((signal) => loadGraph(api, queries, range, signal), [queries.join("\n"), range]);
+  // Links to totals set it. A shorter step would repeat each total, and the rows of a file would not add up.
+  const minStep = parseDuration(useParams().get("step") ?? "") ?? 1;
+  const state = useData(
+    (signal) => loadGraph(api, queries, stepGrid(range, MAX_POINTS, minStep), signal),
+    [queries.join("\n"), range, minStep],
+  );
   return (
     <Loaded state={state}>
       {({ grid, times, series, emptyQueries, notes, unit }) => (
@@ -85,6 +92,12 @@ export function SeriesGraph({ api, queries, explain, ...chart }: SeriesGraphProp
               <p class="muted small" role="status">
                 {state.isLoading ? "Loading…" : `${series.length} series, a point every ${formatDuration(grid.step)}`}
               </p>
+              {queries.map((query, index) => (
+                <SaveTable
+                  label={queries.length > 1 ? `Save query ${index + 1} as` : undefined}
+                  load={async () => resultTable(await api.queryRange(query, grid, undefined, COMPLETE_RESULT))}
+                />
+              ))}
             </>
           ) : (
             <Empty title="No series">Check the query, or choose a longer time range.</Empty>

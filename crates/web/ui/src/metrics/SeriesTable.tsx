@@ -2,6 +2,7 @@
 
 import "./metrics.css";
 import type { ComponentChildren } from "preact";
+import { prometheus } from "../api/query";
 import { useData } from "../api/useData";
 import { Loaded, Warnings } from "../components/Status";
 import { formatLabels } from "../format/labels";
@@ -9,6 +10,8 @@ import { formatCount } from "../format/number";
 import { shortText } from "../logs/spans";
 import { setParams, useParams } from "../shell/router";
 import { useTimeRange } from "../shell/timeRange";
+import { resultTable } from "../tables/resultTable";
+import { COMPLETE_RESULT, SaveTable } from "../tables/SaveTable";
 import { fetchInstant } from "./api";
 import { sharedLabels, sortRows, type TableRow, tableRows } from "./series";
 
@@ -16,17 +19,20 @@ interface SeriesTableProps {
   query: string;
   whenEmpty: ComponentChildren;
   /** By default the query is PromQL. */
-  evaluate?: typeof fetchInstant;
+  api?: typeof prometheus;
 }
 
-export function SeriesTable({ query, whenEmpty, evaluate = fetchInstant }: SeriesTableProps) {
+export function SeriesTable({ query, whenEmpty, api = prometheus }: SeriesTableProps) {
   const range = useTimeRange();
+  const evaluate = api === prometheus ? fetchInstant : api.query;
+  const loadAll = async () => resultTable(await api.query(query, range.end, undefined, COMPLETE_RESULT));
   const state = useData((signal) => evaluate(query, range.end, signal), [query, range]);
   return (
     <Loaded state={state}>
       {({ data, warnings = [], infos = [] }) => (
         <>
           <Warnings warnings={[...warnings, ...infos]} />
+          {data.result.length > 0 && <SaveTable load={loadAll} />}
           {data.result.length > 0 ? <Rows query={query} rows={tableRows(data)} /> : whenEmpty}
         </>
       )}

@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { formatCount } from "../../format/number";
+import { SaveTable } from "../../tables/SaveTable";
 import { rowIndexes, sortRows, type Cell } from "../data/frames";
 import type { StyledField } from "../display/overrides";
 import { displayValue, largestValue } from "../display/value";
@@ -56,6 +57,7 @@ export function TablePanel({ panel, frames }: PanelProps) {
         </tbody>
       </table>
       {rows.length > MAX_ROWS && <p class="muted">{`The first ${MAX_ROWS} of ${formatCount(rows.length)} rows.`}</p>}
+      {rows.length > 0 && <SaveTable load={() => fields.map((field) => ({ ...field, name: field.title }))} />}
     </div>
   );
 }
