@@ -88,6 +88,19 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="OuroBackupOverdue", alertstate="firing", job="late", severity="warning"}', value: 1}
 
+  - name: a count falls behind
+    interval: 1m
+    input_series:
+      - {series: 'ouro_counts_lag_seconds{job="ouro", instance="q-0"}', values: '0+60x90'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="OuroCountsBehind", alertstate="firing"}
+        eval_time: 70m
+        exp_samples: []
+      - expr: ALERTS{alertname="OuroCountsBehind", alertstate="firing"}
+        eval_time: 80m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="OuroCountsBehind", alertstate="firing", job="ouro", severity="warning"}', value: 1}
+
   - name: one in ten pushes fails
     interval: 1m
     input_series:

@@ -250,6 +250,17 @@ groups:
             Queries read many small objects and get slower. `ouro compactor status` shows the remaining work.
           runbook: docs/runbook.md#ourocompactorlags
 
+      - alert: OuroCountsBehind
+        expr: max by (namespace, job) (ouro_counts_lag_seconds) > 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'lines have waited {{ $value | humanizeDuration }} to be counted'
+          description: >-
+            An exact rule or the figures of applications are too low meanwhile. Lines that are still not counted six hours
+            after their expiry are missing for good.
+          runbook: docs/runbook.md#ourocountsbehind
+
       - alert: OuroBackupOverdue
         expr: min by (namespace, job) (ouro_backup_age_seconds) > max by (namespace, job) (ouro_backup_age_limit_seconds > 0)
         for: 1h

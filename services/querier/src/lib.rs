@@ -4,6 +4,7 @@
 //!
 //! - `api` parses requests and writes responses in the formats of Loki, Prometheus, Tempo and Jaeger.
 //! - `simulation` reads rows in simulated clusters.
+//! - `line_sums` adds up the lines of chosen objects, for exact counts.
 //! - `querier` assembles the components.
 //! - `peer_service` runs tasks for other queriers.
 //! - `tail` follows new lines.

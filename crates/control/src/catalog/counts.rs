@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// The signal whose rows are counted once. Compactors wait for counts only in this one.
+pub const COUNTED_SIGNAL: Signal = Signal::Logs;
 /// How long expired and deleted lines are kept at most, hidden, for a count that still needs them.
 pub const MAX_COMPACTOR_WAIT: Duration = Duration::from_hours(6);
 /// Beyond this, the two closest ranges of a count become one.

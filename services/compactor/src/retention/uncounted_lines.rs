@@ -1,7 +1,7 @@
 //! Keeps expired lines for an exact count that lags. It needs those that it has not counted, and their earlier copies.
 
 use control::catalog::Catalog;
-use control::catalog::counts::MAX_COMPACTOR_WAIT;
+use control::catalog::counts::{COUNTED_SIGNAL, MAX_COMPACTOR_WAIT};
 use model::duration::saturating_millis;
 use model::{Signal, TenantId};
 
@@ -18,7 +18,7 @@ impl UncountedLines {
     pub fn oldest_kept(&self, signal: Signal, unexpired: i64) -> i64 {
         let max_wait = saturating_millis(MAX_COMPACTOR_WAIT) * signal.units_per_milli();
         match self.oldest {
-            Some(oldest) if signal == Signal::Logs => oldest.clamp(unexpired.saturating_sub(max_wait), unexpired),
+            Some(oldest) if signal == COUNTED_SIGNAL => oldest.clamp(unexpired.saturating_sub(max_wait), unexpired),
             _ => unexpired,
         }
     }

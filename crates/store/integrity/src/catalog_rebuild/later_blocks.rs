@@ -7,6 +7,7 @@
 use crate::error::IntegrityError;
 use crate::stored_directory::read_directories;
 use block::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry};
+use control::catalog::counts::COUNTED_SIGNAL;
 use control::catalog::{Catalog, CatalogCommand, CatalogGap, GapKind, ObjectName, RowPlace};
 use model::{ShardId, Signal, TimeRange};
 use objects::{ListedObject, ObjectStorage};
@@ -88,7 +89,7 @@ fn are_inputs_present(meta: &BlockMeta, part: &PartEntry, catalog: &Catalog, pre
     let place = RowPlace { order: meta.order, after: meta.after, shard: ShardId::new(meta.signal, meta.shard) };
     if place == RowPlace::of_counts() && meta.flushed.is_empty() {
         let mut earlier = catalog.tenant_blocks(tenant, meta.signal).iter().filter(|block| block.counts.is_some());
-        let has_lines = catalog.find_gap(tenant, Signal::Logs, TimeRange::ALL).is_none();
+        let has_lines = catalog.find_gap(tenant, COUNTED_SIGNAL, TimeRange::ALL).is_none();
         let can_go_on = has_lines || catalog.tenant_counts(tenant).is_some();
         return can_go_on && earlier.all(|block| present.contains(block.name.as_str()));
     }
