@@ -30,7 +30,7 @@ const JOINED_DAYS: i64 = 8;
 const JOINED_SLICES: i64 = 45;
 
 #[derive(Parser)]
-struct StandInArgs {
+struct YearArgs {
     /// A new data folder.
     #[arg(long)]
     data: PathBuf,
@@ -99,7 +99,7 @@ fn apply(catalog: &mut Catalog, command: CountCommand) -> CatalogReply {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
-    let StandInArgs { data, max_versions } = StandInArgs::parse();
+    let YearArgs { data, max_versions } = StandInArgs::parse();
     let store = ObjectStorage::open(&ObjectStorageSettings::default(), &data)?;
     let mut catalog = Catalog::default();
     let CatalogReply::Writing { epoch } = apply(&mut catalog, CountCommand::BeginWrite) else {

@@ -2,7 +2,7 @@
 
 use crate::blocks::layout::{BlockLayout, CountBlock, PartitionRewrite, SliceRewrite, list_slices};
 use crate::blocks::partition_writer::{BlockIdentity, read_series, write_partition};
-use crate::blocks::series_limit::SeriesLimit;
+use crate::blocks::series_limit::IntervalRoom;
 use crate::error::CountError;
 use crate::steps::{StepContext, StepResult};
 use control::catalog::counts::{CountChange, CountCommand, CountDefinitions, IncompleteCause};
@@ -157,13 +157,13 @@ impl CountKeeper {
         rewrite: &mut SliceRewrite,
     ) -> Result<BTreeSet<i64>, CountError> {
         let max_series = context.limits.rules.max_exact_series;
-        let Some(mut limit) = node::run_blocking(|| SeriesLimit::new(rewrite, max_series)) else {
+        let Some(mut limit) = node::run_blocking(|| IntervalRoom::new(rewrite, max_series)) else {
             return Ok(BTreeSet::new());
         };
         for block in &rewrite.slice.blocks {
             let object = self.load_block(block).await?;
             let tenant = context.tenant.clone();
-            let add_block = move || -> Result<SeriesLimit, CountError> {
+            let add_block = move || -> Result<IntervalRoom, CountError> {
                 limit.add_stored(read_series(&tenant, vec![object])?)?;
                 Ok(limit)
             };

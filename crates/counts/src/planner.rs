@@ -69,6 +69,7 @@ fn are_lines_due(context: &StepContext, progress: &CountProgress, pacing: StepPa
         progress.definition.sample_time(source.times.min) <= context.now_ms
             || context.now_ms.abs_diff(source.created_ms) >= pacing.max_delay_ms.unsigned_abs()
             || source.times.min <= expiring
+            || source.arrival <= progress.started_version.cast_signed()
     };
 
     let new = Vec::from_iter(context.sources().filter(|source| !progress.has_counted(source)));

@@ -37,7 +37,7 @@ async fn wait_for_retention(client: &TestClient, hours: u64) {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum StoryEvent {
+enum CountEvent {
     Deliver,
     Import,
     Delete,
@@ -96,19 +96,19 @@ impl RandomStory {
         }
     }
 
-    async fn apply(&mut self, event: StoryEvent) {
+    async fn apply(&mut self, event: CountEvent) {
         println!("{event:?}");
         self.push().await;
         match event {
-            StoryEvent::Deliver => self.client().flush().await,
-            StoryEvent::Import => self.import().await,
-            StoryEvent::Delete => self.delete().await,
-            StoryEvent::Expire => self.expire().await,
-            StoryEvent::Kill => {
+            CountEvent::Deliver => self.client().flush().await,
+            CountEvent::Import => self.import().await,
+            CountEvent::Delete => self.delete().await,
+            CountEvent::Expire => self.expire().await,
+            CountEvent::Kill => {
                 self.client().flush().await;
                 self.restart("");
             }
-            StoryEvent::Crash(point) => {
+            CountEvent::Crash(point) => {
                 self.restart(&format!("{point}=panic"));
                 if let Some(process) = self.process.take() {
                     let _ = process.client().try_flush().await;
@@ -179,13 +179,13 @@ async fn check_story(seed: u64) {
     let mut story =
         RandomStory { rng: SeededRng::new(&[seed]), process: Some(home.start()), home, counts, retention_hours };
     for tenant in 0..story.counts.len() {
-        story.apply(StoryEvent::Deliver).await;
+        story.apply(CountEvent::Deliver).await;
         story.counts[tenant].save_rules(&story.client()).await;
     }
 
     let mut events =
-        [StoryEvent::Deliver, StoryEvent::Import, StoryEvent::Delete, StoryEvent::Expire, StoryEvent::Kill].repeat(2);
-    events.extend(FAIL_POINTS.map(StoryEvent::Crash));
+        [CountEvent::Deliver, CountEvent::Import, CountEvent::Delete, CountEvent::Expire, CountEvent::Kill].repeat(2);
+    events.extend(FAIL_POINTS.map(CountEvent::Crash));
     while !events.is_empty() {
         let event = events.swap_remove(story.rng.below(events.len() as u64) as usize);
         story.apply(event).await;

@@ -33,7 +33,7 @@ pub struct BlockLayout {
 
 /// The blocks of a count that have the same times.
 #[derive(Clone)]
-pub struct TimeSlice {
+pub struct CountSlice {
     pub times: TimeRange,
     pub blocks: Vec<CountBlock>,
 }
@@ -46,7 +46,7 @@ pub struct CountBlock {
 
 /// A slice as it will be: its times, the blocks with its stored samples, and its part of a change.
 pub struct SliceRewrite {
-    pub slice: TimeSlice,
+    pub slice: CountSlice,
     pub cleared: Option<TimeRange>,
     pub samples: Vec<CountSample>,
 }
@@ -61,25 +61,25 @@ pub struct PartitionRewrite {
 }
 
 /// Returns the slices of a count, oldest first.
-pub fn list_slices(catalog: &Catalog, tenant: &TenantId, name: &str) -> Vec<TimeSlice> {
+pub fn list_slices(catalog: &Catalog, tenant: &TenantId, name: &str) -> Vec<CountSlice> {
     group_into_slices(catalog.tenant_blocks(tenant, Signal::Metrics).iter(), name)
 }
 
-pub fn group_into_slices<'b>(blocks: impl Iterator<Item = &'b Arc<BlockEntry>>, name: &str) -> Vec<TimeSlice> {
+pub fn group_into_slices<'b>(blocks: impl Iterator<Item = &'b Arc<BlockEntry>>, name: &str) -> Vec<CountSlice> {
     let mut slices = BTreeMap::new();
     for entry in blocks {
         if let Some(cell) = entry.counts.as_deref()
             && cell.count == name
             && !is_loss_marker(&entry.name)
         {
-            let slice = slices.entry(cell.first_ms).or_insert(TimeSlice { times: cell.times(), blocks: Vec::new() });
+            let slice = slices.entry(cell.first_ms).or_insert(CountSlice { times: cell.times(), blocks: Vec::new() });
             slice.blocks.push(CountBlock { entry: entry.clone(), cell: cell.clone() });
         }
     }
     slices.into_values().collect()
 }
 
-impl TimeSlice {
+impl CountSlice {
     pub fn samples(&self) -> u64 {
         self.blocks.iter().map(|block| block.entry.rows).sum()
     }
@@ -106,7 +106,7 @@ impl BlockLayout {
     }
 
     /// Returns the times of slices that are due to become one. Each join at least doubles the slice of a sample.
-    pub fn find_join(&self, slices: &[TimeSlice]) -> Option<TimeRange> {
+    pub fn find_join(&self, slices: &[CountSlice]) -> Option<TimeRange> {
         for start in 0..slices.len() {
             let first = slices[start].times;
             let mut total = 0;
@@ -116,7 +116,7 @@ impl BlockLayout {
             });
             let end = start + fitting.count();
 
-            let sizes = slices[start..end].iter().map(TimeSlice::samples);
+            let sizes = slices[start..end].iter().map(CountSlice::samples);
             let is_even = sizes.clone().max().is_some_and(|largest| 2 * largest <= sizes.sum());
             if is_even && end > start + 1 && end + UNJOINED_SLICES <= slices.len() {
                 return Some(first.union(slices[end - 1].times));
@@ -126,7 +126,7 @@ impl BlockLayout {
     }
 
     /// Divides a change between the slices that it touches, and new ones.
-    pub fn assign_to_slices(&self, slices: Vec<TimeSlice>, change: SampleChange) -> Vec<SliceRewrite> {
+    pub fn assign_to_slices(&self, slices: Vec<CountSlice>, change: SampleChange) -> Vec<SliceRewrite> {
         let mut all: BTreeMap<i64, SliceRewrite> = BTreeMap::new();
         for slice in slices {
             let times = change.joined.filter(|joined| joined.overlaps(slice.times)).unwrap_or(slice.times);
@@ -206,7 +206,7 @@ impl BlockLayout {
 
 impl SliceRewrite {
     fn new(times: TimeRange) -> SliceRewrite {
-        SliceRewrite { slice: TimeSlice { times, blocks: Vec::new() }, cleared: None, samples: Vec::new() }
+        SliceRewrite { slice: CountSlice { times, blocks: Vec::new() }, cleared: None, samples: Vec::new() }
     }
 
     fn changes_all_blocks(&self) -> bool {

@@ -49,7 +49,7 @@ pub fn write_partition(
     rewrite.samples.compact_sort_by(|a, b| compare_labels(&a.labels, &b.labels));
     let mut changes = rewrite.samples.chunk_by(|a, b| a.labels == b.labels).peekable();
     let mut writer =
-        SeriesWriter { encoder: MetricEncoder::new(&MetricStoreSettings::default())?, metrics: Vec::new() };
+        PartitionEncoder { encoder: MetricEncoder::new(&MetricStoreSettings::default())?, metrics: Vec::new() };
 
     for series in read_series(&identity.tenant, inputs)? {
         let mut series = series?;
@@ -87,12 +87,12 @@ pub fn write_partition(
     Ok(Some(build_block(&identity, cell, part)))
 }
 
-struct SeriesWriter {
+struct PartitionEncoder {
     encoder: MetricEncoder,
     metrics: Vec<String>,
 }
 
-impl SeriesWriter {
+impl PartitionEncoder {
     fn push_new(&mut self, changes: &[CountSample]) -> Result<(), MetricStoreError> {
         self.push(SeriesSamples { labels: Some(changes[0].labels.clone()), ..SeriesSamples::default() }, changes)
     }

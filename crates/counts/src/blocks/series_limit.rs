@@ -7,23 +7,23 @@ use model::{Labels, SeriesSamples};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// Sees the stored series of a slice, and then drops the new ones for which their interval has no room.
-pub struct SeriesLimit {
+pub struct IntervalRoom {
     limit: u64,
     series_by_time: HashMap<i64, u64>,
     /// The samples of the change that are not stored.
     new: HashSet<(Labels, i64)>,
 }
 
-impl SeriesLimit {
+impl IntervalRoom {
     /// Returns `None` if the limit cannot be reached.
-    pub fn new(rewrite: &SliceRewrite, limit: u64) -> Option<SeriesLimit> {
+    pub fn new(rewrite: &SliceRewrite, limit: u64) -> Option<IntervalRoom> {
         let added = rewrite.samples.iter().filter(|sample| sample.effect == SampleEffect::Add);
         let count = added.clone().count() as u64;
         if count == 0 || rewrite.slice.series() + count <= limit {
             return None;
         }
         let new = added.map(|sample| (sample.labels.clone(), sample.time_ms)).collect();
-        Some(SeriesLimit { limit, series_by_time: HashMap::new(), new })
+        Some(IntervalRoom { limit, series_by_time: HashMap::new(), new })
     }
 
     pub fn add_stored(

@@ -1,8 +1,8 @@
 //! Random changes to tiny blocks, compared with a map.
 
-use super::layout::{BlockLayout, TimeSlice, group_into_slices};
+use super::layout::{BlockLayout, CountSlice, group_into_slices};
 use super::partition_writer::{BlockIdentity, read_series, write_partition};
-use super::series_limit::SeriesLimit;
+use super::series_limit::IntervalRoom;
 use super::*;
 use bytes::Bytes;
 use control::catalog::BlockEntry;
@@ -25,7 +25,7 @@ struct StoredCount {
 }
 
 impl StoredCount {
-    fn slices(&self) -> Vec<TimeSlice> {
+    fn slices(&self) -> Vec<CountSlice> {
         group_into_slices(self.blocks.values().map(|(entry, _)| entry), "downloads")
     }
 
@@ -162,7 +162,7 @@ fn a_full_interval_goes_on_counting_its_series() {
     let mut rewrite =
         LAYOUT.assign_to_slices(stored.slices(), SampleChange { samples, ..Default::default() }).remove(0);
 
-    let mut limit = SeriesLimit::new(&rewrite, 3).expect("it can be reached");
+    let mut limit = IntervalRoom::new(&rewrite, 3).expect("it can be reached");
     let objects = stored.blocks.keys().map(|name| stored.load(name)).collect();
     limit.add_stored(read_series(&TenantId::anonymous(), objects).expect("opened")).expect("read");
     assert_eq!(limit.drop_excess(&mut rewrite.samples), [1].into());

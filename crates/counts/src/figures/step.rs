@@ -7,7 +7,7 @@ use super::hours::{
     with_previous_hour,
 };
 use super::pending::{PendingRows, times_in_millis};
-use crate::blocks::layout::{TimeSlice, list_slices};
+use crate::blocks::layout::{CountSlice, list_slices};
 use crate::blocks::{CountSample, SampleChange, SampleEffect};
 use crate::error::CountError;
 use crate::keeper::CountKeeper;
@@ -43,7 +43,7 @@ struct MeasuringStep<'a> {
     context: &'a StepContext,
     progress: CountProgress,
     /// Of both counts.
-    slices: Vec<TimeSlice>,
+    slices: Vec<CountSlice>,
     windows: BTreeMap<i64, HourWindow>,
     new_samples: u64,
     /// The blocks of the last window, which the next one mostly needs too.
@@ -127,7 +127,7 @@ impl MeasuringStep<'_> {
     fn add_lines(&mut self, lines: TimeRange) {
         let times = times_in_millis(lines, Signal::Logs);
         let ends = TimeRange::new(times.min, end_of_hour(times.max) + HOUR_MS);
-        for stored in Vec::from_iter(self.slices.iter().map(TimeSlice::stored_times)) {
+        for stored in Vec::from_iter(self.slices.iter().map(CountSlice::stored_times)) {
             self.add_times(ends.intersect(stored), false);
         }
     }

@@ -2,7 +2,7 @@
 
 use super::{NANOS_PER_MILLI, StepContext, StepResult};
 use crate::blocks::SampleChange;
-use crate::blocks::layout::{TimeSlice, list_slices};
+use crate::blocks::layout::{CountSlice, list_slices};
 use crate::error::CountError;
 use control::catalog::counts::{CountDefinition, CountProgress, IncompleteCause, IncompleteRange};
 use control::catalog::usage::DAY_MS;
@@ -41,7 +41,7 @@ fn take_over(
     context: &StepContext,
     mut progress: CountProgress,
     before: Option<&CountProgress>,
-    former: &[TimeSlice],
+    former: &[CountSlice],
     oldest_line: Option<i64>,
 ) -> StepResult {
     let unexpired = progress.first_kept_line;

@@ -45,19 +45,19 @@ enum ResponseFormat {
 #[derive(Serialize)]
 struct FigureResponse {
     availability_explanation: &'static str,
-    tenants: Vec<ListedTenant>,
+    tenants: Vec<TenantWithFigures>,
 }
 
 /// Times are Unix seconds.
 #[derive(Serialize)]
-struct ListedTenant {
+struct TenantWithFigures {
     tenant: TenantId,
     start: i64,
     end: i64,
     step: i64,
     counted_until: Option<i64>,
     incomplete: Vec<IncompleteTime>,
-    applications: Vec<ListedApplication>,
+    applications: Vec<ApplicationWithFigures>,
 }
 
 #[derive(Serialize)]
@@ -68,7 +68,7 @@ struct IncompleteTime {
 }
 
 #[derive(Serialize)]
-struct ListedApplication {
+struct ApplicationWithFigures {
     name: String,
     total: PeriodFigures,
     steps: Vec<PeriodFigures>,
@@ -91,7 +91,7 @@ pub async fn report_figures(request: WebRequest, Query(params): Query<FigurePara
     }
 }
 
-async fn read_tenants(request: &WebRequest, query: &FigureQuery) -> Result<Vec<ListedTenant>, WebError> {
+async fn read_tenants(request: &WebRequest, query: &FigureQuery) -> Result<Vec<TenantWithFigures>, WebError> {
     let mut tenants = Vec::new();
     let mut step_count = 0;
     for admitted in tenancy::admit_reads(request.backends.gate.store.limits(), &request.caller)? {
@@ -107,7 +107,7 @@ async fn read_tenants(request: &WebRequest, query: &FigureQuery) -> Result<Vec<L
             let row_bytes = STEP_BYTES + 2 * (name.len() + admitted.tenant().as_str().len());
             request.memory.charge(((application.steps.len() + 1) * row_bytes) as u64)?;
         }
-        tenants.push(ListedTenant::new(admitted.tenant().clone(), figures));
+        tenants.push(TenantWithFigures::new(admitted.tenant().clone(), figures));
     }
     Ok(tenants)
 }
@@ -137,8 +137,8 @@ fn parse_day_or(text: Option<&str>, default: i64) -> Result<i64, WebError> {
     parse_day(text).ok_or_else(|| WebError::Invalid(format!("{text:?} is not a day such as 2026-03-01")))
 }
 
-impl ListedTenant {
-    fn new(tenant: TenantId, figures: TenantFigures) -> ListedTenant {
+impl TenantWithFigures {
+    fn new(tenant: TenantId, figures: TenantFigures) -> TenantWithFigures {
         let mut incomplete = Vec::new();
         for range in figures.incomplete {
             let start = range.start_ms.max(figures.start_ms) / 1000;
@@ -148,9 +148,9 @@ impl ListedTenant {
 
         let mut applications = Vec::new();
         for (name, application) in figures.applications {
-            applications.push(ListedApplication { name, total: application.total, steps: application.steps });
+            applications.push(ApplicationWithFigures { name, total: application.total, steps: application.steps });
         }
-        ListedTenant {
+        TenantWithFigures {
             tenant,
             start: figures.start_ms / 1000,
             end: figures.end_ms / 1000,
@@ -206,7 +206,7 @@ mod tests {
         };
 
         let mut csv = String::new();
-        ListedTenant::new(TenantId::ouro(), figures).write_csv(&mut csv);
+        TenantWithFigures::new(TenantId::ouro(), figures).write_csv(&mut csv);
         let expected = [
             r#"1970-01-01T00:00:00Z,1970-01-02T00:00:00Z,ouro,"'=a,b",0,0,,0,0,,0.0000,true"#,
             r#"1970-01-02T00:00:00Z,1970-01-03T00:00:00Z,ouro,"'=a,b",4,0,,0,0,0.75,1.0000,false"#,

@@ -29,7 +29,7 @@ pub struct AggregateQuery {
 }
 
 #[derive(Deserialize)]
-struct QueryResponse {
+struct AggregateResponse {
     data: QueryResult,
     #[serde(default)]
     warnings: Vec<String>,
@@ -130,7 +130,7 @@ fn find_steps(range: &Range<i64>, step: i64) -> Range<i64> {
 
 /// Returns the warnings of the response.
 fn add_response(table: &mut LabelTable, body: &[u8]) -> anyhow::Result<Vec<String>> {
-    let response: QueryResponse = parse_response(body)?;
+    let response: AggregateResponse = parse_response(body)?;
     let all_series = match response.data {
         QueryResult::Vector(series) => series,
         QueryResult::Scalar(sample) => vec![ResultSeries { value: Some(sample), ..ResultSeries::default() }],

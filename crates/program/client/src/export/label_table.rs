@@ -47,7 +47,7 @@ struct WaitingSeries {
     samples: Vec<(i64, u64)>,
 }
 
-struct LabelColumn {
+struct ExportedLabelColumn {
     title: String,
     place: usize,
 }
@@ -107,21 +107,21 @@ impl LabelTable {
         }
     }
 
-    fn label_columns(&self) -> Vec<LabelColumn> {
+    fn label_columns(&self) -> Vec<ExportedLabelColumn> {
         let mut columns = Vec::new();
         for (name, place) in &self.places {
             let mut title = name.clone();
             while SAMPLE_COLUMNS.contains(&name.as_str()) && self.places.contains_key(&title) {
                 title.insert_str(0, "label_");
             }
-            columns.push(LabelColumn { title, place: *place });
+            columns.push(ExportedLabelColumn { title, place: *place });
         }
         columns
     }
 }
 
 impl WaitingSeries {
-    fn label(&self, column: &LabelColumn) -> Option<&str> {
+    fn label(&self, column: &ExportedLabelColumn) -> Option<&str> {
         self.values.get(column.place).map(String::as_str).filter(|value| !value.is_empty())
     }
 }
@@ -145,7 +145,7 @@ async fn read_batch(waiting: &mut BufReader<File>) -> anyhow::Result<Option<Vec<
 
 async fn write_csv(
     target: ExportTarget,
-    columns: &[LabelColumn],
+    columns: &[ExportedLabelColumn],
     mut waiting: BufReader<File>,
 ) -> anyhow::Result<ExportTarget> {
     let mut file = BufWriter::new(target);
@@ -166,7 +166,7 @@ async fn write_csv(
     Ok(file.into_inner()?)
 }
 
-fn parquet_schema(columns: &[LabelColumn]) -> anyhow::Result<Type> {
+fn parquet_schema(columns: &[ExportedLabelColumn]) -> anyhow::Result<Type> {
     let mut fields = Vec::new();
     for column in columns {
         let field = Type::primitive_type_builder(&column.title, PhysicalType::BYTE_ARRAY)
@@ -178,7 +178,11 @@ fn parquet_schema(columns: &[LabelColumn]) -> anyhow::Result<Type> {
     Ok(Type::group_type_builder("rows").with_fields(fields).build()?)
 }
 
-fn write_row_group(file: &mut ParquetWriter, columns: &[LabelColumn], batch: &[WaitingSeries]) -> anyhow::Result<()> {
+fn write_row_group(
+    file: &mut ParquetWriter,
+    columns: &[ExportedLabelColumn],
+    batch: &[WaitingSeries],
+) -> anyhow::Result<()> {
     let mut group = file.next_row_group()?;
     let samples = Vec::from_iter(batch.iter().flat_map(|series| &series.samples));
     let mut position = 0;
@@ -197,7 +201,7 @@ fn write_row_group(file: &mut ParquetWriter, columns: &[LabelColumn], batch: &[W
     Ok(())
 }
 
-fn push_label(series: &WaitingSeries, column: &LabelColumn, cells: &mut ColumnCells<ByteArray>) {
+fn push_label(series: &WaitingSeries, column: &ExportedLabelColumn, cells: &mut ColumnCells<ByteArray>) {
     let value = series.label(column).map(ByteArray::from);
     for _ in &series.samples {
         cells.push_optional(value.clone());
