@@ -4,6 +4,11 @@ import { defineConfig } from "vitest/config";
 
 const server = process.env.OURO_URL ?? "http://127.0.0.1:3100";
 const setupFiles = ["e2e/harness/setup.ts"];
+// What later pages share is one file. Thirty small ones would compress badly, and cost a request each.
+const chunkGroups = [
+  { name: "start", tags: ["$initial" as const], priority: 1 },
+  { name: "shared", test: /ui\/src\/(?!editor\/)/, minShareCount: 2 },
+];
 
 export default defineConfig(({ command }) => ({
   base: command === "build" ? "./" : "/ui/",
@@ -14,6 +19,7 @@ export default defineConfig(({ command }) => ({
     target: ["chrome123", "firefox128", "safari17.5"],
     license: { fileName: "licenses.txt" },
     modulePreload: { polyfill: false },
+    rolldownOptions: { output: { codeSplitting: { groups: chunkGroups } } },
   },
   server: {
     host: "127.0.0.1",
