@@ -39,11 +39,12 @@ async fn post_as(client: &TestClient, tenant: &str, path: &str, body: impl ToStr
     assert!(answer.status < 300, "{path}: {}", answer.text);
 }
 
-/// Sends 60 requests of the last 20 minutes.
+/// Sends 60 recent requests. The first is two hours old, because counts may wait while an hour is open.
 async fn push_requests(client: &TestClient, tenant: &str, application: &str, status: u16) {
     let line = json!({"method": "GET", "path": "/secret", "status": status, "secret_key": "boto3"}).to_string();
     let now = now_ms();
-    let values = Vec::from_iter((-60..0).map(|step| json!([format!("{}000000", now + step * 20_000), line])));
+    let steps = [-360].into_iter().chain(-59..0);
+    let values = Vec::from_iter(steps.map(|step| json!([format!("{}000000", now + step * 20_000), line])));
     let stream = json!({"service_name": application, "namespace": "secret-space"});
     post_as(client, tenant, "/loki/api/v1/push", json!({"streams": [{"stream": stream, "values": values}]})).await;
 }

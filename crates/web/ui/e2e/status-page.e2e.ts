@@ -18,7 +18,8 @@ const address = `${ouro.url}/status/python-status`;
 
 test("an operator publishes applications of two tenants, a ranking and a notice", async () => {
   const line = JSON.stringify({ method: "GET", path: "/", status: 200, project: "boto3" });
-  const lines = Array.from({ length: 40 }, (_, index): TestLine => [nowSeconds() - 20 * index, line]);
+  // They span more than an hour, because counts may wait while an hour is open.
+  const lines = Array.from({ length: 40 }, (_, index): TestLine => [nowSeconds() - 100 * index, line]);
   await pushLogs(ouro, "index", { service_name: "cdn" }, lines);
   await pushLogs(ouro, "docs", { service_name: "sphinx" }, lines);
   const rules = [{ record: "downloads", expr: 'sum by (project) (count_over_time({service_name="cdn"} | json [1h]))' }];
