@@ -1,1 +1,0 @@
-import{Jn as e,Kn as t,Sn as n,c as r}from"./index-DlbD0Ho1.js";function i({label:i,title:a,children:o,...s}){let[c,l]=t(!1),u=()=>l(!1);return n(e,{children:[n(`button`,{type:`button`,"aria-haspopup":`dialog`,onClick:()=>l(!0),...s,children:i}),c&&n(r,{title:a,onClose:u,children:o(u)})]})}export{i as t};

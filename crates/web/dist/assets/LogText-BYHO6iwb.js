@@ -1,1 +1,0 @@
-import{a as e}from"./spans-FGROrUal.js";import{Jn as t,Sn as n}from"./index-DlbD0Ho1.js";function r({text:r,hits:i}){let a=e(r,i).map(e=>{let t=e.classes?n(`span`,{class:e.classes,children:e.text}):e.text;return e.href?n(`a`,{href:e.href,target:`_blank`,rel:`noreferrer`,children:t}):t});return n(t,{children:a})}export{r as t};

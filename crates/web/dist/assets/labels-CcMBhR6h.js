@@ -1,1 +1,0 @@
-function e({__name__:e=``,...t}){let n=e=>/^[a-z_:][\w:]*$/i.test(e)?e:JSON.stringify(e),r=Object.entries(t).map(([e,t])=>`${n(e)}=${JSON.stringify(t)}`);return e&&n(e)!==e?`{${[n(e),...r].join(`, `)}}`:e&&r.length===0?e:`${e}{${r.join(`, `)}}`}export{e as t};

@@ -1,2 +1,0 @@
-import{Bn as e,Cn as t,ht as n}from"./index-DlbD0Ho1.js";var r=60;function i(i,a=[]){let o=Math.floor(i.start/r)*r,s=Math.ceil(i.end/r)*r,{data:c}=t(e=>n(`overview`,{params:{start:o,end:s},signal:e}),[o,s]);return e(()=>{let e=c?.applications.map(({name:e})=>e).filter(e=>a.includes(e))??[],t=(c?.releases??[]).flatMap(({application:t,name:n,time:r})=>r===null||e.length&&!e.includes(t)?[]:{time:r,label:e.length===1?n:`${t} ${n}`});return t.length?t:void 0},[c,a.join(`
-`)])}export{i as t};
