@@ -2,13 +2,14 @@
 //!
 //! - `definitions` has the two built-in counts: one of lines, and one of everything else.
 //! - `hours` has their metrics, and chooses the source of an hour's requests.
-//! - `pending` finds the hours that have new rows, and `step` measures them.
+//! - `pending` finds the hours that have new rows, and `step` measures them. `losses` handles rows that are gone.
 //! - `reader` adds the hours up to an `answer`, with their `availability`.
 
 mod answer;
 mod availability;
 mod definitions;
 mod hours;
+mod losses;
 pub(crate) mod pending;
 mod reader;
 mod step;

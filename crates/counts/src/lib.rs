@@ -20,3 +20,4 @@ mod steps;
 pub use error::CountError;
 pub use keeper::{CountKeeper, CountOptions};
 pub use status::count_statuses;
+pub use steps::admit_trusted_read;

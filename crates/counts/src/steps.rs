@@ -11,7 +11,7 @@ use delete_filter::{HiddenRows, expired_requests};
 use logql::AdditiveQuery;
 use model::{Signal, TenantId};
 use std::sync::Arc;
-use tenancy::{ReadAccess, RequestCaller, TenantAccess, TenantLimits};
+use tenancy::{LimitTable, ReadAccess, RequestCaller, TenancyError, TenantAccess, TenantLimits};
 
 pub const NANOS_PER_MILLI: i64 = 1_000_000;
 /// A store can lack an object for a moment, so what cannot be read is given up only after this many failures.
@@ -62,9 +62,8 @@ impl StepContext {
         self.catalog.count_sources(&self.tenant, Signal::Logs)
     }
 
-    pub fn admit(&self, limits: &tenancy::LimitTable) -> Result<TenantAccess<ReadAccess>, CountError> {
-        let admitted = tenancy::admit_reads(limits, &RequestCaller::trusted_for(self.tenant.as_str()))?.pop();
-        Ok(admitted.ok_or(CountError::Outdated)?.for_own_reads())
+    pub fn admit(&self, limits: &LimitTable) -> Result<TenantAccess<ReadAccess>, CountError> {
+        Ok(admit_trusted_read(limits, &self.tenant)?.for_own_reads())
     }
 
     /// Returns the time of the first line from which on a count's lines have all been kept until `now_ms`.
@@ -79,6 +78,12 @@ impl StepContext {
         }
         Ok(first)
     }
+}
+
+/// Admits a read that Ouro makes itself, or whose rights the caller has checked.
+pub fn admit_trusted_read(limits: &LimitTable, tenant: &TenantId) -> Result<TenantAccess<ReadAccess>, TenancyError> {
+    // A caller that names one tenant gets exactly one admission.
+    Ok(tenancy::admit_reads(limits, &RequestCaller::trusted_for(tenant.as_str()))?.remove(0))
 }
 
 fn parse_query(definition: &CountDefinition, output: &CountOutput) -> Result<AdditiveQuery, CountError> {

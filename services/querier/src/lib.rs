@@ -59,7 +59,7 @@ mod trace_rows;
 pub use api::insight_api::insight_router;
 pub use api::insight_api::reader::MarkedErrors;
 pub use api::request_metrics::count_blocks::CountBlockReader;
-pub use api::request_metrics::hourly::{COUNTER_LOOKBACK_MS, HourlyRequests, MeasuredHour, MeasuredHours};
+pub use api::request_metrics::hourly::{COUNTER_LOOKBACK_MS, HourlyRequests, MeasuredHour, MeasuredHours, end_of_hour};
 pub use api::{router, ruler_router};
 pub use error::QueryError;
 pub use execution::request_scope::{run_in_background, run_in_scope};

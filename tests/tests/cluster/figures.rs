@@ -1,6 +1,6 @@
 //! The figures of applications count each request once, whichever of lines, metrics and spans report it.
 
-use crate::compaction::COMPACTOR_SETTINGS;
+use crate::compaction::{COMPACTOR_SETTINGS, object_files};
 use crate::new_home;
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::{LOKI_PUSH_PATH, REMOTE_WRITE_PATH, now_ms};
@@ -131,4 +131,59 @@ async fn requests_count_once_through_late_rows_and_deletes() {
     sender.post(&format!("/loki/api/v1/delete?query={query}&start={}", sender.start_ms / 1000), json!({}), 204).await;
     sender.wait_for("api", "metrics", [Some(122), Some(3), Some(990)]).await;
     sender.wait_for("shop", "lines", [Some(120), Some(0), Some(120_000)]).await;
+
+    // A late sample has the hours measured again, without the deleted counter.
+    let query = model::percent::encode_query(r#"{code="500"}"#);
+    sender.post(&format!("/prometheus/api/v1/admin/tsdb/delete_series?match[]={query}"), json!({}), 204).await;
+    sender.push_series(counter, &[("job", "late"), ("code", "200")], 10..12, |minute| 5000 + minute).await;
+    sender.client.flush().await;
+    sender.wait_for("late", "metrics", [Some(1), Some(0), None]).await;
+    sender.wait_for("api", "metrics", [Some(122), Some(3), Some(990)]).await;
+}
+
+#[tokio::test]
+async fn series_leave_out_exact_rules_and_measuring_outlasts_damaged_blocks() {
+    let home = new_home(SETTINGS);
+    let process = home.start();
+    let hour_ms = 60 * MINUTE_MS;
+    let sender = FigureSender { client: process.client(), start_ms: (now_ms() / hour_ms - 6) * hour_ms };
+    let wait_for_one = async |metric: &str, hour: i64| {
+        let query = format!(r#"sum_over_time({metric}{{service_name="shop"}}[1m])"#);
+        let time = ((sender.start_ms + hour * hour_ms) / 1000).to_string();
+        wait_until(&format!("{metric} is 1 in hour {hour}"), async || {
+            let params = [("query", query.as_str()), ("time", &time)];
+            sender.client.get_json(TENANT, "/prometheus/api/v1/query", &params).await["data"]["result"][0]["value"][1]
+                == "1"
+        })
+        .await;
+    };
+
+    let rule =
+        json!({"record": "hits", "expr": r#"sum by (service_name) (count_over_time({service_name="shop"}[1h]))"#});
+    let group = json!({"name": "hits", "interval": "1h", "exact": true, "rules": [rule]});
+    sender.post("/loki/api/v1/rules/counts", group, 202).await;
+    sender.push_lines("shop", 0..1, 200).await;
+    sender.client.flush().await;
+    wait_for_one("hits", 1).await;
+    sender.push_series("up", &[("job", "shop")], 0..1, |_| 1).await;
+    sender.client.flush().await;
+    wait_for_one("ouro_application_series", 1).await;
+
+    // Nothing is merged yet, so all blocks are those of counts.
+    let blocks = object_files(&home.data().join("objects/blocks"));
+    assert!(!blocks.is_empty());
+    for file in blocks {
+        std::fs::write(file, "damaged").expect("written");
+    }
+    sender.push_series("up", &[("job", "shop")], 60..61, |_| 1).await;
+    sender.client.flush().await;
+    wait_for_one("ouro_application_series", 2).await;
+
+    let folder = home.data().join("objects/usage");
+    let (year, month, day) = model::calendar::civil_from_days(sender.start_ms / DAY_MS - 1);
+    std::fs::create_dir_all(&folder).expect("a folder");
+    std::fs::write(folder.join(format!("{year}-{month:02}-{day:02}.json")), r#"{"team": {"log_lines": 1}}"#)
+        .expect("written");
+    let usage = sender.client.get_json(TENANT, "/api/v1/ouro/usage/applications", &[]).await;
+    assert!(usage["warnings"][0].as_str().is_some_and(|text| text.contains("not fully attributed")), "{usage}");
 }

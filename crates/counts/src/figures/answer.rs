@@ -41,6 +41,8 @@ pub struct TenantFigures {
     pub incomplete: Vec<IncompleteRange>,
     /// The start of the tenant's first hour with figures, also outside the range. `None` if it has none.
     pub first_counted_ms: Option<i64>,
+    /// Since when series are counted and kept. Earlier days can have those of a former count.
+    pub series_since_ms: i64,
     /// All flushed rows before this time are in the figures. Rows can take 15 minutes to be flushed.
     /// `None` if counting is turned off, or has not reached the tenant's rows yet.
     pub counted_until_ms: Option<i64>,
@@ -58,6 +60,8 @@ pub struct ApplicationFigures {
 pub struct PeriodFigures {
     pub requests: u64,
     pub failed_requests: u64,
+    #[serde(skip)]
+    pub requests_without_status: u64,
     /// `None` if no line or metric states the size of a response.
     pub delivered_bytes: Option<u64>,
     pub lines: u64,
@@ -101,9 +105,18 @@ impl TenantFigures {
 }
 
 impl PeriodFigures {
+    /// `None` if there are requests, and none has a status.
+    pub fn known_failures(&self) -> Option<u64> {
+        if self.requests > 0 && self.requests_without_status == self.requests {
+            return None;
+        }
+        Some(self.failed_requests)
+    }
+
     pub fn add(&mut self, other: &PeriodFigures) {
         self.requests = self.requests.saturating_add(other.requests);
         self.failed_requests = self.failed_requests.saturating_add(other.failed_requests);
+        self.requests_without_status = self.requests_without_status.saturating_add(other.requests_without_status);
         if let Some(bytes) = other.delivered_bytes {
             self.delivered_bytes = Some(self.delivered_bytes.unwrap_or(0).saturating_add(bytes));
         }

@@ -1,6 +1,6 @@
 //! The built-in counts.
 
-use super::answer::HOUR_MS;
+use super::answer::{DAY_MS, HOUR_MS};
 use super::hours::FigureMetric;
 use control::catalog::counts::{CountDefinition, CountDefinitions, CountOutput};
 use std::collections::BTreeMap;
@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 pub const LINE_COUNT: &str = "application lines";
 /// Has what metrics, spans and verdicts say, and the requests of the chosen source.
 pub const MEASURED_COUNT: &str = "application figures";
+/// Series are counted for this time before the start of the measured count.
+pub const SERIES_HISTORY_MS: i64 = DAY_MS;
 
 /// Only the last reads a column. The others need just the stored classes and lengths of lines.
 /// A change of these texts makes every tenant count its stored lines again.

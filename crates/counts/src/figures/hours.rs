@@ -62,11 +62,6 @@ impl FigureMetric {
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct HourSamples(pub [Option<f64>; METRIC_NAMES.len()]);
 
-/// Returns the time of the sample that has a moment.
-pub fn end_of_hour(time_ms: i64) -> i64 {
-    (time_ms.saturating_sub(1).div_euclid(HOUR_MS) + 1).saturating_mul(HOUR_MS)
-}
-
 pub fn group_by_application(all: Vec<SeriesSamples>) -> BTreeMap<String, Vec<SeriesSamples>> {
     let mut groups: BTreeMap<String, Vec<SeriesSamples>> = BTreeMap::new();
     for series in all {
@@ -189,6 +184,7 @@ impl HourSamples {
         period.add(&PeriodFigures {
             requests,
             failed_requests,
+            requests_without_status: if self.get(FailedRequests).is_some() { 0 } else { requests },
             delivered_bytes: self.get(DeliveredBytes).map(|bytes| bytes as u64),
             lines: self.value(Lines) as u64,
             line_bytes: self.value(LineBytes) as u64,
@@ -253,6 +249,15 @@ mod tests {
             let mut hour = stored;
             hour.update(&measured, has_all_samples);
             assert_eq!(hour, stored, "{measured:?}");
+        }
+    }
+
+    #[test]
+    fn counters_without_a_status_leave_failures_unknown() {
+        let mut period = PeriodFigures::default();
+        for (source, expected) in [(MetricRequests, None), (LoggedRequests, Some(0))] {
+            hour_of(&[(source, 8)]).add_to(&mut period, &HourSamples::default(), 3600.0);
+            assert_eq!(period.known_failures(), expected);
         }
     }
 }

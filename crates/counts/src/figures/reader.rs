@@ -2,7 +2,7 @@
 
 use super::answer::{ApplicationFigures, DAY_MS, FigureQuery, FigureStep, HOUR_MS, PeriodFigures, TenantFigures};
 use super::availability::AvailabilityParts;
-use super::definitions::{LINE_COUNT, MEASURED_COUNT};
+use super::definitions::{LINE_COUNT, MEASURED_COUNT, SERIES_HISTORY_MS};
 use super::hours::{
     APPLICATION_LABEL, FigureMetric, HourSamples, METRIC_NAMES, group_by_application, list_hours, with_previous_hour,
 };
@@ -67,11 +67,24 @@ impl CountKeeper {
         let counted_until_ms =
             if self.options.keeps_figures { find_counted_until(&catalog, tenant, grid.now_ms) } else { None };
 
+        let started_ms = catalog.count_progress(tenant, MEASURED_COUNT).map_or(0, |progress| progress.started_ms);
+        let oldest_ms = self.limits.tenant_limits(tenant).retention.oldest_time(Signal::Metrics, grid.now_ms);
+        let series_since_ms = oldest_ms.max(started_ms - SERIES_HISTORY_MS);
+
         let read = FigureRead { catalog, blocks, grid, applications: query.applications.clone() };
         let admitted = access.clone().for_own_reads();
         let applications = self.querier.read_count_blocks(admitted, move |reader| read.run(reader)).await?;
         let FigureGrid { start_ms, end_ms, step_ms, .. } = grid;
-        Ok(TenantFigures { start_ms, end_ms, step_ms, applications, incomplete, first_counted_ms, counted_until_ms })
+        Ok(TenantFigures {
+            start_ms,
+            end_ms,
+            step_ms,
+            applications,
+            incomplete,
+            first_counted_ms,
+            series_since_ms,
+            counted_until_ms,
+        })
     }
 
     /// Like [`Self::read_figures_with_unnamed`], for applications alone. A failed or partial read is an error.

@@ -10,8 +10,8 @@ use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryContext;
 use crate::querier::Querier;
 use insights::SecondsInterval;
-use model::{CompactSort, TimeRange};
-use std::collections::BTreeMap;
+use model::{CompactSort, TimeRange, quoted};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tenancy::{ReadAccess, TenantAccess};
 
@@ -46,8 +46,9 @@ pub struct HourlyRequests {
     pub is_of_spans: bool,
 }
 
-pub(super) fn end_of_hour(time_ms: i64) -> i64 {
-    ((time_ms - 1).div_euclid(HOUR_MS) + 1) * HOUR_MS
+/// Returns the time of the hourly sample that has a moment.
+pub fn end_of_hour(time_ms: i64) -> i64 {
+    (time_ms.saturating_sub(1).div_euclid(HOUR_MS) + 1).saturating_mul(HOUR_MS)
 }
 
 impl Querier {
@@ -63,26 +64,30 @@ impl Querier {
         self.executor().run_query(vec![admitted.clone()], options, Arc::new(work)).await
     }
 
-    /// Measures only the series of these hours. It reads all series of the tenant.
+    /// Measures only the series of these hours. It reads all series of the tenant, except the metrics of its counts.
     pub async fn count_hourly_series(
         &self,
         admitted: &TenantAccess<ReadAccess>,
         ends: TimeRange,
+        count_metrics: &BTreeSet<&String>,
     ) -> Result<MeasuredHours, QueryError> {
-        let work = move |context: &QueryContext| count_series(context, ends);
+        let mut excluded = vec!["ouro_application_.+".to_owned()];
+        excluded.extend(count_metrics.iter().map(|name| regex::escape(name)));
+        let selector = format!(r#"{{__name__=~".+", __name__!~{}}}"#, quoted(&excluded.join("|")));
+
+        let work = move |context: &QueryContext| count_series(context, &selector, ends);
         let options = QueryOptions { needs_heads: true, ..QueryOptions::default() };
         Ok(self.executor().run_query(vec![admitted.clone()], options, Arc::new(work)).await?.0)
     }
 }
 
-fn count_series(context: &QueryContext, ends: TimeRange) -> Result<MeasuredHours, QueryError> {
-    let query =
-        r#"count by (service_name, job) (last_over_time({__name__=~".+", __name__!~"ouro_application_.+"}[1h]))"#;
+fn count_series(context: &QueryContext, selector: &str, ends: TimeRange) -> Result<MeasuredHours, QueryError> {
+    let query = format!("count by (service_name, job) (last_over_time({selector}[1h]))");
     let reader = RequestReader::new(context, ends.max / 1000)?;
     let range = SecondsInterval { start: ends.min / 1000, end: ends.max / 1000 };
 
     let mut hours = MeasuredHours::new();
-    for series in reader.metrics.read_range(query, range, HOUR_MS / 1000)? {
+    for series in reader.metrics.read_range(&query, range, HOUR_MS / 1000)? {
         let labels = series.labels();
         let name = labels.get("service_name").unwrap_or(reader.jobs.application(labels.value("job")));
         context.budget.hold(name.len() + 2 * series.points.len() * size_of::<MeasuredHour>())?;

@@ -1,0 +1,91 @@
+//! What the measured count does about rows that have expired, or that it cannot read.
+
+use super::answer::HOUR_MS;
+use crate::error::CountError;
+use control::catalog::counts::{IncompleteCause, MAX_COMPACTOR_WAIT};
+use model::duration::saturating_millis;
+use model::{Reason, TimeRange};
+use querier::{MeasuredHours, end_of_hour};
+
+/// How far the measured count is behind. Times are Unix milliseconds.
+#[derive(Clone, Copy)]
+pub struct MeasuringBacklog {
+    /// The time of the newest sample, or the start of the count if that is later.
+    pub measured_until_ms: i64,
+    /// How long the oldest unmeasured object has been waiting.
+    pub waited_ms: i64,
+}
+
+impl MeasuringBacklog {
+    /// Returns what to report of a repeated failure, or `None` if the step must be tried again.
+    pub fn choose_cause(self, error: &CountError) -> Option<IncompleteCause> {
+        if error.is_too_costly() {
+            // Until then, an operator can raise the limits.
+            let is_overdue = self.waited_ms > saturating_millis(MAX_COMPACTOR_WAIT);
+            return is_overdue.then_some(IncompleteCause::TooCostly);
+        }
+        (error.reason() != Reason::Unavailable).then_some(IncompleteCause::Unreadable)
+    }
+
+    /// Returns the ends of the hours whose rows may have expired unmeasured. Expired objects leave no trace, so only the
+    /// long wait of the others tells a stalled count from an idle tenant.
+    pub fn find_expired_hours(self, oldest_kept_ms: i64, now_ms: i64) -> Option<TimeRange> {
+        if oldest_kept_ms <= self.measured_until_ms || self.waited_ms < (now_ms - oldest_kept_ms) / 2 {
+            return None;
+        }
+        Some(TimeRange::new(end_of_hour(self.measured_until_ms), end_of_hour(oldest_kept_ms)))
+    }
+}
+
+/// Without its access lines, a minute with some failed requests would count as wholly down.
+pub fn ignore_verdicts_before(first_line_ms: i64, measured: &mut MeasuredHours) {
+    for (end_ms, hour) in measured.values_mut().flatten() {
+        let has_outcomes = hour.requests.is_some_and(|requests| requests.failed.is_some());
+        if end_ms - HOUR_MS < first_line_ms && !has_outcomes {
+            hour.judged_seconds = 0.0;
+            hour.down_seconds = 0.0;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use querier::{HourlyRequests, MeasuredHour, QueryError};
+
+    fn backlog_of(waited_hours: i64) -> MeasuringBacklog {
+        MeasuringBacklog { measured_until_ms: 10 * HOUR_MS, waited_ms: waited_hours * HOUR_MS }
+    }
+
+    #[test]
+    fn costly_hours_are_given_up_once_they_are_overdue() {
+        for (reason, waited_hours, expected) in [
+            (Reason::Timeout, 5, None),
+            (Reason::Timeout, 7, Some(IncompleteCause::TooCostly)),
+            (Reason::Unavailable, 7, None),
+            (Reason::Internal, 0, Some(IncompleteCause::Unreadable)),
+        ] {
+            let error = QueryError::new(reason, "failed".to_owned()).into();
+            assert_eq!(backlog_of(waited_hours).choose_cause(&error), expected, "{reason:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_stalled_count_reports_expired_hours() {
+        let find = |waited_hours, oldest_ms| backlog_of(waited_hours).find_expired_hours(oldest_ms, 40 * HOUR_MS);
+        assert_eq!(find(23, 16 * HOUR_MS), Some(TimeRange::new(10 * HOUR_MS, 16 * HOUR_MS)));
+        assert_eq!([find(0, 16 * HOUR_MS), find(30, 9 * HOUR_MS), find(30, i64::MIN)], [None; 3]);
+    }
+
+    #[test]
+    fn verdicts_need_the_lines_or_the_measured_requests_of_their_hour() {
+        let down = MeasuredHour { judged_seconds: 60.0, down_seconds: 60.0, ..MeasuredHour::default() };
+        let served =
+            MeasuredHour { requests: Some(HourlyRequests { failed: Some(1.0), ..Default::default() }), ..down };
+        let hours = [(HOUR_MS, served), (2 * HOUR_MS, down), (3 * HOUR_MS, down)];
+        let mut measured = MeasuredHours::from([("shop".into(), hours.into())]);
+
+        ignore_verdicts_before(HOUR_MS + 5, &mut measured);
+        assert_eq!(Vec::from_iter(measured["shop"].values().copied()), [served, MeasuredHour::default(), down]);
+    }
+}
