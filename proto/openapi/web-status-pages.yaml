@@ -31,7 +31,7 @@ paths:
   /api/v1/ouro/status-pages:
     get:
       operationId: listStatusPages
-      summary: List the status pages that the caller manages
+      summary: List the status pages that show a tenant which the caller manages
       tags: [Status pages]
       x-traits: [authenticated, errors]
       responses:
@@ -84,6 +84,11 @@ paths:
       summary: Delete a status page, if it exists
       tags: [Status pages]
       x-traits: [authenticated, status-page, errors]
+      parameters:
+        - name: only_own_tenants
+          in: query
+          description: Keeps the page, and takes off the tenants that the caller manages. It needs no rights for the others.
+          schema: {type: boolean}
       responses:
         "204": {$ref: "#/components/responses/Done"}
 
@@ -239,6 +244,7 @@ components:
         version: {type: string}
         expires: {type: [integer, "null"], description: "When the token that published it expires, in Unix seconds."}
         is_public: {type: boolean}
+        is_foreign: {type: boolean, description: "The caller manages only some of its tenants, and gets only what is public."}
         published_by: {type: [string, "null"], description: Null if `access.mode` was `open`.}
         notice: {$ref: "#/components/schemas/StatusNotice"}
         problems: {type: array, description: Why parts cannot be read., items: {type: string}}

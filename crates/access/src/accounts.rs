@@ -25,7 +25,7 @@ mod token_api;
 
 pub use creator::new_creator_chain;
 pub use creator_text::describe_creator;
-pub use delegation::watch_invitations;
+pub use delegation::{latest_expiry, watch_invitations};
 pub use departure::{CreationSummary, DEPARTURE_WARNING_HEADER, DepartureSearch, FoundCreations, ManagedLink};
 pub use group_api::GroupSummary;
 pub use issuing::{check_revocable, issue_link, revoke_credential};

@@ -40,6 +40,7 @@ pub use dashboards::to_classic_dashboard;
 pub use documents::WriteLocks;
 pub use exact_rules::exact_rule_router;
 pub use health::health_router;
+pub use objectives::cache::ObjectiveCache;
 pub use operator::tenant_router;
 pub use reports::render_empty_report;
 pub use request::WebBackends;

@@ -169,7 +169,25 @@ async fn a_page_needs_the_rights_for_each_tenant() {
         assert!(!check(&owner, method, path, body, 403).await.text.contains("secret-b"));
     }
     assert_eq!(owner.get_text("/api/v1/ouro/status-pages").await, "[]");
-    check(&admin, "DELETE", PAGE_API, "", 204).await;
+
+    // The manager of one tenant finds a public page, and takes only that tenant off it.
+    check(&admin, "PUT", PAGE_API, &both, 204).await;
+    let listed = owner.get_text("/api/v1/ouro/status-pages").await;
+    assert!(listed.contains(r#""is_foreign":true"#) && !listed.contains("secret"), "{listed}");
+    check(&owner, "DELETE", &format!("{PAGE_API}?only_own_tenants=true"), "", 204).await;
+    wait_shown(&visitor, "/applications/0/name", json!("Docs")).await;
+    assert_eq!(owner.get_text("/api/v1/ouro/status-pages").await, "[]");
+
+    // Only the administrator replaces or deletes a damaged page.
+    for method in ["PUT", "DELETE"] {
+        for file in object_files(&home.data().join("objects/shared/status-pages")) {
+            std::fs::write(file, "{").expect("written");
+        }
+        check(&owner, method, PAGE_API, &own, 403).await;
+        check(&admin, method, PAGE_API, &own, 204).await;
+    }
+    wait_hidden(&visitor).await;
+
     for rights in [["read", "edit"], ["write", "manage"]] {
         let other = visitor.with_token(&create_token(&admin, "secret-a", &rights, None).await);
         check(&other, "PUT", PAGE_API, &own, 403).await;

@@ -1,5 +1,6 @@
 //! Monthly reports: who may close them and when, and all that a closed one outlasts.
 
+use crate::compaction::object_files;
 use crate::new_home;
 use crate::object_tools::run_client;
 use crate::store_outage::s3_settings;
@@ -107,6 +108,8 @@ async fn a_closed_report_outlasts_late_lines_prices_its_author_a_restore_and_its
     let files = read_files(&process.client(), &link).await;
     assert!(files[0].contains("6.00 USD") && files[1].contains("2024-03,Shop,1,0,"), "{files:?}");
     assert_eq!(send(&author, "GET", &path, &Value::Null).await.text, files[0]);
+    let guest = process.client().with_token(&create_token(&admin, "team", ALL_RIGHTS, Some("1h")).await);
+    send(&guest, "PUT", &format!("{path}/link"), &Value::Null).await.assert_status("a guest", 403, &["outlast"]);
     assert_hidden(&reader, &path).await;
     assert_hidden(&stranger, &path).await;
 
@@ -182,8 +185,44 @@ async fn a_month_closes_only_when_all_of_it_is_counted_and_readable() {
     push(&client, "/loki/api/v1/delete?start=1700000000&query=%7Bservice_name%3D%22web%22%7D", Value::Null).await;
     expect_refusal(412, "delete request").await;
 
+    s3.take_requests();
+    let guesses = Vec::from_iter((0..40).map(|serial| format!("/reports/{serial:016x}{:032x}", 0)));
+    for answer in futures::future::join_all(guesses.iter().map(|path| client.get("", path, &[]))).await {
+        assert_eq!(answer.expect("an answer").status, 404);
+    }
+    let requests = format!("{:?}", s3.take_requests());
+    assert!((1..guesses.len()).contains(&requests.matches("report-links").count()), "{requests}");
+
     for folder in ["usage/", "blocks/", "segments/"] {
         s3.inject(FaultRule::for_method("GET", S3Fault::Internal).containing(folder));
     }
     assert!(read_files(&client, &link).await[1].contains("2024-03,Shop,1,0,"));
+}
+
+#[tokio::test]
+async fn lasting_problems_of_the_month_before_do_not_prevent_closing() {
+    let home = new_home("limits.deletion = true\n[web]\n");
+    let process = home.start();
+    let client = process.client();
+    let march = define("2024-03", &["team"]);
+    let april = define("2024-04", &["team"]);
+    push_request(&client, MID_MARCH_2024).await;
+    flush_and_count(&client, &march).await;
+    let (path, _) = close_and_share(&client, &march).await;
+
+    let objects = home.data().join("objects");
+    for file in object_files(&objects.join("shared/reports")) {
+        fs::write(file, "{").expect("written");
+    }
+    assert_eq!(call(&client, "GET", "", &Value::Null).await["reports"], json!([]));
+    let delete = "/loki/api/v1/delete?start=1710000000&end=1711000000&query=%7Bservice_name%3D%22web%22%7D";
+    push(&client, delete, Value::Null).await;
+    assert_eq!(call(&client, "POST", "/draft", &april).await["obstacles"], json!([]));
+
+    fs::create_dir_all(objects.join("usage")).expect("a folder");
+    fs::write(objects.join("usage/2024-03-31.json"), "{").expect("written");
+    call(&client, "POST", "", &april).await;
+    for status in [204, 404] {
+        send(&client, "DELETE", &path, &Value::Null).await.assert_status("a damaged report", status, &[]);
+    }
 }

@@ -133,7 +133,9 @@ impl MemberServer {
         };
         let (ingester, mesh) = Ingester::join(options, limits.clone(), store.clone(), node).await?;
         let directory = self.follow_placement(&mesh);
-        let gate = ServiceStarter { settings, node, directory: directory.clone(), limits }.start_gate(Arc::default())?;
+        let gate =
+            ServiceStarter { settings, node, directory: directory.clone(), limits, objectives: Default::default() }
+                .start_gate(Arc::default())?;
 
         let routes = ingester::flush_router(directory.clone())
             .merge(ingester.control().snapshot_router())
@@ -212,7 +214,7 @@ impl MemberServer {
         let joining = Mesh::open(&settings.cluster, &settings.tls, *role, mesh::random_id()).await?;
         let directory = self.follow_placement(joining.mesh());
         let limits = fallback::watch_limits(settings, Some(*role), node)?;
-        Ok((joining, ServiceStarter { settings, node, directory, limits }))
+        Ok((joining, ServiceStarter { settings, node, directory, limits, objectives: Default::default() }))
     }
 
     fn follow_placement(&self, mesh: &Mesh) -> ShardDirectory {

@@ -20,16 +20,17 @@ pub struct ServiceStarter<'a> {
     pub node: &'a ProcessNode,
     pub directory: ShardDirectory,
     pub limits: Arc<LimitTable>,
+    pub objectives: web::api::ObjectiveCache,
 }
 
 impl ServiceStarter<'_> {
     pub fn start_gate(&self, refusals: Arc<RefusalLog>) -> anyhow::Result<Arc<AccessGate>> {
-        let ServiceStarter { settings, node, directory, limits } = self;
+        let ServiceStarter { settings, node, directory, limits, .. } = self;
         Ok(AccessGate::start(&settings.access, directory.control_link(), limits.clone(), refusals, node)?)
     }
 
     pub fn start_distributor(&self) -> Arc<Distributor> {
-        let ServiceStarter { settings, node, directory, limits } = self;
+        let ServiceStarter { settings, node, directory, limits, .. } = self;
         let leaders = Arc::new(LeaderAppender::new(directory.clone()));
         let control = directory.control_link();
         let distributor = Arc::new(Distributor::new(settings.distributor.clone(), limits.clone(), leaders, control));
@@ -41,7 +42,7 @@ impl ServiceStarter<'_> {
 
     /// `mesh` is `None` in a single process.
     pub fn start_querier(&self, mesh: Option<Mesh>, store: &ObjectStorage) -> Querier {
-        let ServiceStarter { settings, node, directory, limits } = self;
+        let ServiceStarter { settings, node, directory, limits, .. } = self;
         let own = settings.querier.clone().with_data_folder(&settings.data);
         Querier::new(directory.clone(), mesh, store.clone(), limits.clone(), &own, node)
     }
@@ -72,7 +73,7 @@ impl ServiceStarter<'_> {
     }
 
     pub fn count_keeper(&self, querier: &Querier, store: &ObjectStorage) -> CountKeeper {
-        let ServiceStarter { settings, node, directory, limits } = self;
+        let ServiceStarter { settings, node, directory, limits, .. } = self;
         CountKeeper {
             querier: querier.clone(),
             store: store.clone(),
@@ -94,13 +95,14 @@ impl ServiceStarter<'_> {
             store: store.clone(),
             gate: gate.clone(),
             is_exposed: self.settings.is_open_to_network(),
+            objectives: self.objectives.clone(),
             write_locks: web::api::WriteLocks::default(),
         }
     }
 
     /// [`crate::fallback::spawn_compactor`] runs it.
     pub fn create_compactor(&self, store: &ObjectStorage) -> Compactor {
-        let ServiceStarter { settings, node, directory, limits } = self;
+        let ServiceStarter { settings, node, directory, limits, .. } = self;
         let own = settings.compactor.clone();
         let signals = builtin_signals::registry(&own.logs, &own.metrics, &own.traces);
         let scratch = (store.clone(), settings.data.join("scratch"));
@@ -108,7 +110,7 @@ impl ServiceStarter<'_> {
     }
 
     pub fn start_ruler(&self, backend: RulerBackend, gate: &Arc<AccessGate>) -> anyhow::Result<Ruler> {
-        let ServiceStarter { settings, node, directory, limits } = self;
+        let ServiceStarter { settings, node, directory, limits, .. } = self;
         Ok(Ruler::open(&settings.ruler, backend, directory.control_link(), limits.clone(), gate.clone(), node)?)
     }
 }

@@ -43,7 +43,7 @@ impl ServiceRoles {
         let directory =
             ShardDirectory::for_ingester(ingester.in_process_link(), ingester.control().table().borrow().clone());
 
-        let starter = ServiceStarter { settings, node, directory, limits };
+        let starter = ServiceStarter { settings, node, directory, limits, objectives: Default::default() };
         let distributor = starter.start_distributor();
         let gate = starter.start_gate(distributor.refusals().clone())?;
         let querier = starter.start_querier(None, &store);

@@ -181,7 +181,8 @@ fn format_hour(unix_seconds: i64) -> String {
 }
 
 fn format_columns(figures: &PeriodFigures) -> String {
-    let PeriodFigures { requests, failed_requests, lines, line_bytes, coverage, .. } = figures;
+    let PeriodFigures { requests, lines, line_bytes, coverage, .. } = figures;
+    let failed_requests = figures.known_failures().map(|count| count.to_string()).unwrap_or_default();
     let delivered = figures.delivered_bytes.map(|bytes| bytes.to_string()).unwrap_or_default();
     let availability = figures.availability.map(|share| share.to_string()).unwrap_or_default();
     format!("{requests},{failed_requests},{delivered},{lines},{line_bytes},{availability},{coverage:.4}")

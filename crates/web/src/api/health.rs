@@ -52,7 +52,8 @@ async fn judge_budgets(
 ) -> Result<BurnVerdicts, WebError> {
     let mut objectives = None;
     if applications.iter().any(|status| BurnEvidence::new(status, now).needs_objective()) {
-        objectives = Some(read_objectives(&request.backends.store, tenant).await?);
+        let read = read_objectives(&request.backends.store, tenant);
+        objectives = Some(request.backends.objectives.read_unless_absent(tenant, read).await?);
     }
 
     let mut burns = BurnVerdicts::new();

@@ -1,6 +1,7 @@
 //! The objectives of a tenant's applications, and what is left of their error `budgets`.
 
 pub mod budgets;
+pub mod cache;
 
 use crate::api::documents::{TenantDocuments, decode};
 use crate::api::error::WebError;
@@ -57,6 +58,7 @@ pub async fn change_objective(request: WebRequest, json: Bytes) -> Result<Status
     let mut objectives = read_objectives(&request.backends.store, &documents.tenant).await?;
     apply_change(&mut objectives, change)?;
     documents.write_within_quota(DOCUMENT_ID, serde_json::to_vec(&ObjectiveDocument { objectives })?.into()).await?;
+    request.backends.objectives.invalidate(&documents.tenant);
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -9,6 +9,7 @@ mod collect;
 mod content;
 mod csv;
 mod definition;
+mod link_index;
 mod month;
 mod page;
 mod public;
@@ -20,6 +21,7 @@ use crate::api::documents::MAX_CONCURRENT_READS;
 use crate::api::error::WebError;
 use crate::api::request::{WebBackends, WebRequest};
 use crate::api::shared_documents::{check_manages_all, was_deleted_since};
+use access::accounts::latest_expiry;
 use access::gate::AccessError;
 use archive::{ClosedReport, ReportArchive, ReportFiles, ReportId, StoredReport, owner_hash};
 use axum::body::Bytes;
@@ -174,8 +176,14 @@ async fn show_report(
 }
 
 async fn delete_report(request: WebRequest, Path(id): Path<String>) -> Result<StatusCode, WebError> {
-    let (id, _) = find_managed(&request, &id).await?;
-    ReportArchive::new(&request.backends.store).delete(id).await?;
+    let archive = ReportArchive::new(&request.backends.store);
+    let id = match ReportId::parse(&id) {
+        // Whoever manages all tenants can also delete a report that cannot be read.
+        Some(id) if check_manages_all(&request, []).is_ok() && archive.list().await?.contains(&id) => id,
+        _ => find_managed(&request, &id).await?.0,
+    };
+
+    archive.delete(id).await?;
     telemetry::audit("report deleted", request.caller.name(), format_args!("{id}"));
     Ok(StatusCode::NO_CONTENT)
 }
@@ -185,6 +193,12 @@ async fn share_report(request: WebRequest, Path(id): Path<String>) -> Result<Jso
     let WebBackends { settings, store, gate, .. } = &*request.backends;
     if !settings.public_links {
         return Err(WebError::LinksDisabled);
+    }
+    if let Some(creator) = request.caller.credential()
+        && latest_expiry(&gate.store.table(), creator).is_some()
+    {
+        let text = "your token expires, so it cannot create a link that would outlast it; sign in as a person";
+        return Err(AccessError::Forbidden(text.into()).into());
     }
 
     let secret = ReportArchive::new(store).share(id, gate.is_open()).await?;

@@ -2,6 +2,7 @@
 
 use crate::api::documents::{TenantDocuments, WriteLocks};
 use crate::api::error::WebError;
+use crate::api::objectives::cache::ObjectiveCache;
 use crate::api::settings::WebSettings;
 use access::gate::AccessGate;
 use axum::extract::FromRequestParts;
@@ -22,6 +23,7 @@ pub struct WebBackends {
     pub gate: Arc<AccessGate>,
     /// Whether other machines can act as any tenant.
     pub is_exposed: bool,
+    pub objectives: ObjectiveCache,
     pub write_locks: WriteLocks,
 }
 

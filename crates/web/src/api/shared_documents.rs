@@ -118,6 +118,20 @@ impl SharedDocuments {
         Ok(Some(SharedDocument { head, parts }))
     }
 
+    /// Like [`Self::read`], but logs a damaged document and returns `None` for it.
+    pub async fn read_if_intact<C: DeserializeOwned, P: DeserializeOwned>(
+        &self,
+        id: &str,
+    ) -> Result<Option<SharedDocument<C, P>>, WebError> {
+        match self.read(id).await {
+            Err(WebError::Json(error)) => {
+                tracing::warn!(kind = self.kind, id, %error, "a stored document is damaged; restore or delete it");
+                Ok(None)
+            }
+            read => read,
+        }
+    }
+
     pub async fn read_head<C: DeserializeOwned>(
         &self,
         id: &str,
@@ -222,7 +236,16 @@ impl SharedDocuments {
         }
 
         for version in old {
-            let Some(head) = self.read_head::<IgnoredAny>(id, version).await? else { continue };
+            let head = match self.read_head::<IgnoredAny>(id, version).await {
+                Ok(Some(head)) => head,
+                Ok(None) => continue,
+                // Its parts are unknown. They stay until their tenants are deleted.
+                Err(WebError::Json(_)) => {
+                    self.store.delete(&self.head_name(id, version)?).await?;
+                    continue;
+                }
+                Err(error) => return Err(error),
+            };
             for tenant in &head.tenants {
                 if !kept_heads.iter().any(|kept| kept.tenants.contains(tenant)) {
                     let mut deleted = self.store.delete_all(self.store.list(&self.part_folder(tenant, id)).await?);

@@ -2,7 +2,7 @@
 
 use model::calendar::civil_from_days;
 
-const DAY_SECONDS: i64 = 86_400;
+pub const DAY_SECONDS: i64 = 86_400;
 const MONTH_NAMES: [&str; 12] = [
     "January",
     "February",

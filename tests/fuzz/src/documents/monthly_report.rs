@@ -5,7 +5,7 @@ use web::api::render_empty_report;
 pub const SEEDS: &[&[u8]] = &[
     br#"{"month":"2028-02","title":"</title><script>","message":"a\n<script>","projects":[{"name":"=A(\"b\",1)",
     "tenants":["a","b"]},{"name":" @<script>","tenants":["c"]}]}"#,
-    br#"{"month":"2000-01","title":"t","projects":[{"name":"-1+A1","tenants":["a"]}]}"#,
+    br#"{"month":"2000-01","title":"t","projects":[{"name":"-1+A1","tenants":["a"]},{"name":"-1","tenants":["b"]}]}"#,
 ];
 
 pub fn run(data: &[u8]) {

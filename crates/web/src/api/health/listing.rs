@@ -14,7 +14,7 @@ use model::clock::unix_millis;
 use model::{CompactSort, TenantId};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use tenancy::{ReadAccess, RequestCaller, TenantAccess};
+use tenancy::{ReadAccess, TenantAccess};
 use tokio::time::{Instant, timeout_at};
 
 const MAX_TENANTS_WITH_DETAILS: usize = 30;
@@ -73,7 +73,7 @@ pub async fn list_all_tenants(
     let limits = request.backends.gate.store.limits();
     let mut admitted = Vec::new();
     for tenant in request.list_readable_tenants().await? {
-        admitted.extend(tenancy::admit_reads(limits, &RequestCaller::trusted_for(tenant.as_str()))?);
+        admitted.push(counts::admit_trusted_read(limits, &tenant)?);
     }
     Ok(Json(list_health(&request, admitted, params).await))
 }

@@ -133,6 +133,11 @@ fn parse_hex(text: &str) -> Option<u64> {
     u64::from_str_radix(text, 16).ok()
 }
 
+/// Returns the serial number with which the secret of a link begins.
+pub fn parse_serial(secret: &str) -> Option<u64> {
+    parse_hex(secret.get(..SERIAL_DIGITS)?)
+}
+
 fn format_serial(serial: u64) -> String {
     format!("{serial:0SERIAL_DIGITS$x}")
 }
@@ -150,7 +155,9 @@ impl ReportArchive {
     }
 
     pub async fn read(&self, id: &ReportId) -> Result<Option<StoredReport>, WebError> {
-        let Some(document) = self.reports.read::<ClosedReport, ()>(&id.to_string()).await? else { return Ok(None) };
+        let Some(document) = self.reports.read_if_intact::<ClosedReport, ()>(&id.to_string()).await? else {
+            return Ok(None);
+        };
         Ok(Some(StoredReport { report: document.head.common, has_owner: !document.parts.is_empty() }))
     }
 
@@ -176,8 +183,13 @@ impl ReportArchive {
         .await
     }
 
+    /// Returns the serial numbers of the reports that have a link.
+    pub async fn list_links(&self) -> Result<BTreeSet<u64>, WebError> {
+        Ok(self.links.list().await?.keys().filter_map(|name| parse_hex(name)).collect())
+    }
+
     pub async fn read_link(&self, serial: u64) -> Result<Option<ReportLink>, WebError> {
-        let document = self.links.read::<ReportLink, ()>(&format_serial(serial)).await?;
+        let document = self.links.read_if_intact::<ReportLink, ()>(&format_serial(serial)).await?;
         Ok(document.map(|document| document.head.common))
     }
 
@@ -188,8 +200,7 @@ impl ReportArchive {
             let name = format_serial(id.serial);
             match archive.read_link(id.serial).await? {
                 Some(link) if link.is_valid(is_access_open) => return Ok(link.secret),
-                Some(_) => archive.links.delete(&name).await?,
-                None => {}
+                _ => archive.links.delete(&name).await?,
             }
 
             let secret = format!("{name}{:032x}", rand::random::<u128>());
@@ -204,7 +215,7 @@ impl ReportArchive {
     }
 
     pub async fn open_link(&self, secret: &str, is_access_open: bool) -> Result<Option<ClosedReport>, WebError> {
-        let Some(serial) = secret.get(..SERIAL_DIGITS).and_then(parse_hex) else { return Ok(None) };
+        let Some(serial) = parse_serial(secret) else { return Ok(None) };
         let Some(link) = self.read_link(serial).await? else { return Ok(None) };
         // The time that it takes to compare hashes says nothing about the secret.
         if link_id(&link.secret) != link_id(secret) || !link.is_valid(is_access_open) {

@@ -15,9 +15,9 @@ use control::catalog::Catalog;
 use counts::figures::{DAY_MS, FigureQuery, FigureStep, TenantFigures};
 use futures::{StreamExt, TryStreamExt, stream};
 use integrity::usage_reports::parse_day;
-use model::{CompactSort, Signal, TenantId, TimeRange};
+use model::{CompactSort, Reason, Signal, TenantId, TimeRange};
+use objects::ObjectStorageError;
 use std::collections::HashMap;
-use tenancy::RequestCaller;
 
 const COUNTED_SIGNALS: [Signal; 3] = [Signal::Logs, Signal::Metrics, Signal::Traces];
 const MAX_CONCURRENT_TENANTS: usize = 4;
@@ -27,6 +27,7 @@ struct ReportCollector<'a> {
     backends: &'a WebBackends,
     catalog: &'a Catalog,
     now_ms: i64,
+    reported_month: CalendarMonth,
     /// Sentences for the author. They name tenants, so they are no part of the report.
     obstacles: Vec<String>,
 }
@@ -37,7 +38,7 @@ pub struct ClosedBaseline {
     pub prices: UsagePrices,
 }
 
-/// Returns a draft, and the reasons why it cannot be closed. Fails if anything cannot be read.
+/// Returns a draft, and the reasons why it cannot be closed. Fails if anything of its month cannot be read.
 pub async fn collect_report(
     backends: &WebBackends,
     definition: ReportDefinition,
@@ -45,7 +46,8 @@ pub async fn collect_report(
 ) -> Result<(ReportContent, Vec<String>), WebError> {
     let month = definition.month;
     let catalog = backends.querier.newest_catalog().await?;
-    let mut collector = ReportCollector { backends, catalog: &catalog, now_ms, obstacles: Vec::new() };
+    let mut collector =
+        ReportCollector { backends, catalog: &catalog, now_ms, reported_month: month, obstacles: Vec::new() };
     if now_ms <= month.end_ms() {
         let end = format_time(month.end_ms() / 1000);
         collector.obstacles.push(format!("{} is not over until {end}.", month.title()));
@@ -58,7 +60,14 @@ pub async fn collect_report(
     let mut without_baseline = definition.projects.clone();
     without_baseline.retain(|project| !baselines.contains_key(&project.name));
     let current = collector.tally_month(&definition.projects, month).await?;
-    let mut previous = collector.tally_month(&without_baseline, month.previous()).await?.into_iter();
+    let previous = match collector.tally_month(&without_baseline, month.previous()).await {
+        Err(error) if is_lasting(&error) => {
+            tracing::warn!(?error, "cannot read the month before a report, leaving out the comparison");
+            Vec::new()
+        }
+        tallies => tallies?,
+    };
+    let mut previous = previous.into_iter();
 
     let mut content = ReportContent::new(definition, backends.settings.prices.clone(), now_ms);
     for (ReportProject { name, .. }, tally) in content.definition.projects.iter().zip(current) {
@@ -79,6 +88,14 @@ pub async fn collect_report(
 
     collector.obstacles.truncate(MAX_LISTED_OBSTACLES);
     Ok((content, collector.obstacles))
+}
+
+fn is_lasting(error: &WebError) -> bool {
+    match error {
+        WebError::Store(ObjectStorageError::Failed { operation: "decode", .. }) => true,
+        WebError::Query(error) => matches!(error.reason, Reason::Internal | Reason::NotFound | Reason::Unprocessable),
+        _ => false,
+    }
 }
 
 impl ClosedBaseline {
@@ -173,6 +190,10 @@ impl ReportCollector<'_> {
 
             let obstacle = if is_over { read.find_obstacle(self.catalog, month) } else { None };
             tally.is_provisional |= !is_over || obstacle.is_some();
+            // The comparison alone is not worth a long wait.
+            if month != self.reported_month && read.find_lasting_obstacle(self.catalog, month).is_some() {
+                continue;
+            }
             if let Some(obstacle) = obstacle
                 && !self.obstacles.contains(&obstacle)
             {
@@ -198,7 +219,7 @@ pub struct TenantMonth {
 
 /// The heads are asked first, so a row that is flushed meanwhile is seen as unflushed, as uncounted, or in the figures.
 async fn read_tenant(backends: &WebBackends, tenant: TenantId, month: CalendarMonth) -> Result<TenantMonth, WebError> {
-    let admitted = tenancy::admit_reads(backends.gate.store.limits(), &RequestCaller::trusted_for(tenant.as_str()))?;
+    let admitted = counts::admit_trusted_read(backends.gate.store.limits(), &tenant)?;
     let mut unflushed_signal = None;
     for signal in COUNTED_SIGNALS {
         if backends.querier.has_unflushed_rows(&tenant, signal, row_times(month, signal)).await? {
@@ -208,7 +229,7 @@ async fn read_tenant(backends: &WebBackends, tenant: TenantId, month: CalendarMo
     }
 
     let query = FigureQuery::new(month.start_ms(), month.end_ms(), FigureStep::Day);
-    let figures = backends.counts.read_figures(&admitted[0], &query).await?;
+    let figures = backends.counts.read_figures(&admitted, &query).await?;
     Ok(TenantMonth { tenant, figures, unflushed_signal })
 }
 
@@ -225,6 +246,20 @@ impl TenantMonth {
                  By default that takes up to 15 minutes."
             ));
         }
+        if let Some(obstacle) = self.find_lasting_obstacle(catalog, month) {
+            return Some(obstacle);
+        }
+
+        match figures.counted_until_ms {
+            Some(until_ms) if until_ms >= month.end_ms() => None,
+            Some(_) => Some(format!("The tenant {tenant} is still being counted for {title}.")),
+            None => Some(format!("The tenant {tenant} has not been counted yet.")),
+        }
+    }
+
+    fn find_lasting_obstacle(&self, catalog: &Catalog, month: CalendarMonth) -> Option<String> {
+        let tenant = &self.tenant;
+        let title = month.title();
         for signal in COUNTED_SIGNALS {
             if catalog.find_gap(tenant, signal, row_times(month, signal)).is_some() {
                 return Some(format!("The tenant {tenant} may lack {signal} of {title}: the catalog has a gap."));
@@ -237,12 +272,7 @@ impl TenantMonth {
                 ));
             }
         }
-
-        match figures.counted_until_ms {
-            Some(until_ms) if until_ms >= month.end_ms() => None,
-            Some(_) => Some(format!("The tenant {tenant} is still being counted for {title}.")),
-            None => Some(format!("The tenant {tenant} has not been counted yet.")),
-        }
+        None
     }
 }
 

@@ -1,6 +1,7 @@
 //! Serves the stored files of a report. Visitors share the reads of the bucket, and cause no query.
 
-use super::archive::{ClosedReport, ReportArchive};
+use super::archive::{ClosedReport, ReportArchive, parse_serial};
+use super::link_index::LinkIndex;
 use crate::api::error::WebError;
 use crate::api::links::link_id;
 use crate::api::request::WebBackends;
@@ -20,7 +21,7 @@ use tokio::time::Instant;
 /// A withdrawn link works for at most this long.
 const MAX_LINK_AGE: Duration = Duration::from_secs(2);
 const MAX_CACHED_REPORTS: usize = 32;
-/// Anyone can cause these reads, by guessing a secret.
+/// Anyone who has seen a link can cause these reads.
 const MAX_CONCURRENT_READS: usize = 4;
 const UNKNOWN_LINK: WebError = WebError::NotFound("This link was withdrawn, or is incomplete.");
 
@@ -40,6 +41,7 @@ enum ReportFormat {
 
 struct PublicReports {
     backends: Arc<WebBackends>,
+    links: LinkIndex,
     read_permits: Semaphore,
     /// By the hash of the secret.
     reports: Cache<String, (Instant, Arc<ClosedReport>)>,
@@ -47,7 +49,8 @@ struct PublicReports {
 
 pub fn router(backends: Arc<WebBackends>) -> Router {
     let read_permits = Semaphore::new(MAX_CONCURRENT_READS);
-    let public = PublicReports { backends, read_permits, reports: Cache::new(MAX_CACHED_REPORTS) };
+    let public =
+        PublicReports { backends, links: LinkIndex::default(), read_permits, reports: Cache::new(MAX_CACHED_REPORTS) };
     RouteTable::new(Arc::new(public)).route("/reports/{secret}", GET, show_shared_report).into_router()
 }
 
@@ -61,9 +64,14 @@ async fn show_shared_report(
         return Err(WebError::LinksDisabled);
     }
 
+    let archive = ReportArchive::new(store);
+    if !public.links.may_have_link(&archive, parse_serial(&secret).ok_or(UNKNOWN_LINK)?).await? {
+        return Err(UNKNOWN_LINK);
+    }
+
     let read = async {
         let _permit = public.read_permits.acquire().await;
-        let report = ReportArchive::new(store).open_link(&secret, gate.is_open()).await?;
+        let report = archive.open_link(&secret, gate.is_open()).await?;
         Ok::<_, WebError>((Instant::now(), Arc::new(report.ok_or(UNKNOWN_LINK)?)))
     };
     let key = link_id(&secret);

@@ -155,7 +155,7 @@ impl MonthTally {
         let has_requests = !served.request_sources.is_empty();
         MonthTotals {
             requests: has_requests.then_some(served.requests),
-            failed_requests: has_requests.then_some(served.failed_requests),
+            failed_requests: if has_requests { served.known_failures() } else { None },
             delivered_bytes: served.delivered_bytes,
             request_sources: served.request_sources,
             time: served.parts,

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-pub const DAY_SECONDS: i64 = 86_400;
 /// The last of them is today.
 pub const SHOWN_DAYS: i64 = 90;
 pub const MAX_NAME_CHARS: usize = 100;

@@ -1,4 +1,5 @@
-//! The routes of a page's managers. Each needs the rights for all tenants that the page shows.
+//! The routes of a page's managers. Each needs the rights for all tenants that the page shows. The managers of some of
+//! them can only find the page, and take their tenants off it.
 
 use super::definition::{PageDefinition, PageHeader, PageNotice, PageSelections, StoredPage, check_address};
 use super::live_page::LivePage;
@@ -12,11 +13,12 @@ use crate::api::request::WebRequest;
 use crate::api::shared_documents::check_manages_all;
 use access::accounts::{CreationSummary, ManagedLink, describe_creator, new_creator_chain};
 use axum::body::Bytes;
-use axum::extract::Path;
+use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::{Extension, Json};
 use model::clock::unix_millis;
 use model::lock;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -35,12 +37,20 @@ const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(5);
 const PREVIEW_BYTES: u64 = 6 << 20;
 const UNKNOWN_PAGE: WebError = WebError::NotFound("there is no such status page");
 
+#[derive(Deserialize)]
+pub struct PageDeletionParams {
+    #[serde(default)]
+    only_own_tenants: bool,
+}
+
 pub async fn list_pages(request: WebRequest, pages: Extension<PublishedPages>) -> Result<Json<Value>, WebError> {
     pages.sync().await;
     let mut descriptions = Vec::new();
     for page in pages.list() {
         if check_manages_all(&request, &page.tenants()).is_ok() {
             descriptions.push(describe_page(&page));
+        } else if page.is_public && page.tenants().iter().any(|tenant| check_manages_all(&request, [tenant]).is_ok()) {
+            descriptions.push(describe_foreign_page(&page));
         }
     }
     if descriptions.is_empty() && !pages.has_loaded() {
@@ -81,6 +91,21 @@ fn describe_page(page: &LivePage) -> Value {
     })
 }
 
+/// Has only what visitors see too.
+fn describe_foreign_page(page: &LivePage) -> Value {
+    json!({
+        "id": page.id,
+        "title": page.definition.title,
+        "version": "",
+        "is_public": true,
+        "is_foreign": true,
+        "published_by": null,
+        "expires": null,
+        "notice": page.notice(),
+        "problems": [],
+    })
+}
+
 /// It changes when a tenant is deleted, so that an open editor cannot publish the next tenant of that name.
 fn definition_version(stored: &StoredPage) -> String {
     format!("{}-{}", stored.head.parts_version, stored.parts.len())
@@ -98,7 +123,14 @@ pub async fn save_page(
     if !request.backends.settings.public_links {
         return Err(WebError::LinksDisabled);
     }
-    let previous = read_stored(&request, &pages, &id).await?;
+    let previous = match read_stored(&request, &pages, &id).await {
+        Err(WebError::Json(_)) => {
+            check_manages_all(&request, [])?;
+            remove_page(&request, &pages, &id).await?;
+            None
+        }
+        read => read?,
+    };
     check_preconditions(&headers, &id, previous.as_ref())?;
     if let Some(previous) = &previous {
         check_manages_all(&request, previous.parts.keys())?;
@@ -232,13 +264,43 @@ pub async fn delete_page(
     request: WebRequest,
     pages: Extension<PublishedPages>,
     Path(id): Path<String>,
+    Query(params): Query<PageDeletionParams>,
 ) -> Result<StatusCode, WebError> {
-    let Some(stored) = read_stored(&request, &pages, &id).await? else { return Ok(StatusCode::NO_CONTENT) };
-    check_manages_all(&request, stored.parts.keys())?;
+    match read_stored(&request, &pages, &id).await {
+        Ok(None) => return Ok(StatusCode::NO_CONTENT),
+        Ok(Some(stored)) if params.only_own_tenants => return remove_own_tenants(&request, &pages, &id, stored).await,
+        Ok(Some(stored)) => check_manages_all(&request, stored.parts.keys())?,
+        // A damaged page may show any tenant.
+        Err(WebError::Json(_)) => check_manages_all(&request, [])?,
+        Err(error) => return Err(error),
+    }
 
-    pages.sources(&request.backends).documents.delete(&id).await?;
+    remove_page(&request, &pages, &id).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn remove_page(request: &WebRequest, pages: &PublishedPages, id: &str) -> Result<(), WebError> {
+    pages.sources(&request.backends).documents.delete(id).await?;
     telemetry::audit("status page deleted", request.caller.name(), format_args!("{id}"));
     pages.announce_change().await;
+    Ok(())
+}
+
+async fn remove_own_tenants(
+    request: &WebRequest,
+    pages: &PublishedPages,
+    id: &str,
+    stored: StoredPage,
+) -> Result<StatusCode, WebError> {
+    let StoredPage { head, mut parts } = stored;
+    let count_before = parts.len();
+    parts.retain(|tenant, _| check_manages_all(request, [tenant]).is_err());
+
+    if parts.len() < count_before {
+        pages.sources(&request.backends).documents.write(id, Some(&head.version), head.common, &parts).await?;
+        telemetry::audit("tenants taken off a status page", request.caller.name(), format_args!("{id}"));
+        pages.announce_change().await;
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 

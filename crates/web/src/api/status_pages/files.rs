@@ -39,11 +39,7 @@ pub fn render_files(id: &str, view: &PageView) -> PageFiles {
     add("badge.svg", SVG_TYPE, render_state_badge("status", view.state));
     for one in &view.applications {
         add(&format!("badge-{}.svg", one.id), SVG_TYPE, render_state_badge(&one.name, one.state));
-        add(
-            &format!("availability-{}.svg", one.id),
-            SVG_TYPE,
-            render_availability_badge(one.total.availability, view.is_stale),
-        );
+        add(&format!("availability-{}.svg", one.id), SVG_TYPE, render_availability_badge(&one.total, view));
     }
     files
 }

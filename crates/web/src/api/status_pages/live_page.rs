@@ -1,10 +1,11 @@
 //! One page in a querier, with the loops that keep it fresh. Rendering never waits for a read, so a page whose reads
 //! hang still says how old it is.
 
-use super::definition::{DAY_SECONDS, PageDefinition, PageNotice, StoredPage};
+use super::definition::{PageDefinition, PageNotice, StoredPage};
 use super::files::{PageFiles, render_files};
 use super::readings::{PageRead, PageReadings, PageSources, TenantReadings, list_problems, within};
 use super::view::PageView;
+use crate::html::format::DAY_SECONDS;
 use futures::FutureExt;
 use futures::future::join_all;
 use model::clock::unix_millis;

@@ -1,7 +1,8 @@
 //! Reads the panels of a page from the samples of exact rules.
 
-use super::definition::{ChosenPanel, DAY_SECONDS, MAX_NAME_CHARS, SHOWN_DAYS, TopValues};
+use super::definition::{ChosenPanel, MAX_NAME_CHARS, SHOWN_DAYS, TopValues};
 use crate::api::error::WebError;
+use crate::html::format::DAY_SECONDS;
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;

@@ -1,10 +1,11 @@
 //! What was last read of each tenant. It is not public.
 
-use super::definition::{ChosenPanel, DAY_SECONDS, PageSelection, SHOWN_DAYS};
+use super::definition::{ChosenPanel, PageSelection, SHOWN_DAYS};
 use super::panels::{PanelReading, read_panel};
 use crate::api::error::WebError;
 use crate::api::request::WebBackends;
 use crate::api::shared_documents::SharedDocuments;
+use crate::html::format::DAY_SECONDS;
 use axum::Router;
 use control::catalog::Catalog;
 use control::catalog::object_name::STATUS_PAGE_KIND;
@@ -16,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tenancy::{ReadAccess, RequestCaller, TenantAccess};
+use tenancy::{ReadAccess, TenantAccess};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -228,10 +229,7 @@ impl PageSources {
     }
 
     fn admit(&self, tenant: &TenantId) -> Result<TenantAccess<ReadAccess>, WebError> {
-        let caller = RequestCaller::trusted_for(tenant.as_str());
-        tenancy::admit_reads(self.backends.gate.store.limits(), &caller)?
-            .pop()
-            .ok_or(WebError::NotFound("no such tenant"))
+        Ok(counts::admit_trusted_read(self.backends.gate.store.limits(), tenant)?)
     }
 }
 

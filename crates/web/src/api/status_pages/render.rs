@@ -4,9 +4,10 @@ mod availability;
 pub mod badge;
 mod charts;
 
-use super::definition::{DAY_SECONDS, PageNotice, PageNoticeKind};
+use super::definition::{PageNotice, PageNoticeKind};
 use super::readings::PublicState;
 use super::view::PageView;
+use crate::html::format::DAY_SECONDS;
 use crate::html::format::format_time;
 use crate::html::render_document;
 use availability::{render_disruptions, render_icon, render_services, state_class};

@@ -1,8 +1,9 @@
 //! Renders pages from made-up readings.
 
-use super::definition::{DAY_SECONDS, PageDefinition, check_address};
+use super::definition::{PageDefinition, check_address};
 use super::panels::choose_period;
 use super::render_status_page;
+use crate::html::format::DAY_SECONDS;
 use serde_json::{Value, json};
 
 const TODAY: i64 = 20_000;
@@ -42,6 +43,8 @@ fn render_with(pointer: &str, value: Value) -> Option<String> {
 #[test]
 fn a_page_says_what_is_known_and_no_more() {
     const ALL_WELL: &str = "All systems operational";
+    let parts = json!({"elapsed_seconds": 86_400.0, "known_seconds": 3600.0, "unavailable_seconds": 0.0});
+    let one_hour = json!({"19999": {"parts": parts}});
     let state = "/2/secret-b/states/value/secret-web";
     for (pointer, value, present, absent) in [
         ("/0/title", json!("Python"), ALL_WELL, "out of date"),
@@ -61,6 +64,8 @@ fn a_page_says_what_is_known_and_no_more() {
         ("/2/secret-b/states/time", json!(NOW - 600), "last read 10 minutes ago", ALL_WELL),
         ("/2/secret-b/states/time", json!(NOW - 600), "Index: operational", "Docs: operational"),
         ("/2/secret-b/figures/time", json!(NOW - DAY_SECONDS), "last read 24 hours ago", ALL_WELL),
+        ("/0/title", json!("Python"), "availability: 75.51% (2 days)", "under a day"),
+        ("/2/secret-b/figures/value/days/secret-web", one_hour, "100% (under a day)", "availability: 100%<"),
         ("/2", json!({}), "could not be read yet", "% available"),
     ] {
         let text = render_with(pointer, value.clone()).expect("valid");

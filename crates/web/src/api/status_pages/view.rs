@@ -3,9 +3,10 @@
 //! Its only texts are those that the operator wrote, and the values of a label that the operator chose to rank.
 
 use super::definition::{
-    ChosenApplication, ChosenPanel, DAY_SECONDS, PageDefinition, PageNotice, PageNoticeKind, PanelUnit, SHOWN_DAYS,
+    ChosenApplication, ChosenPanel, PageDefinition, PageNotice, PageNoticeKind, PanelUnit, SHOWN_DAYS,
 };
 use super::readings::{LastRead, PageReadings, PublicState, TenantReadings};
+use crate::html::format::DAY_SECONDS;
 use counts::figures::{AVAILABILITY_EXPLANATION, AvailabilityParts};
 use integrity::usage_reports::format_day;
 use serde::Serialize;

@@ -1,6 +1,6 @@
 //! `GET /usage/applications`: the usage of one tenant on each day, divided among its applications.
 
-use super::shares::{DAY_SECONDS, DayShares, TenantShares};
+use super::shares::{DayShares, TenantShares};
 use super::{
     MAX_CONCURRENT_READS, UsageParams, UsageRow, csv_response, csv_text, daily_cost, format_counts, format_spans,
     read_rows,
@@ -8,13 +8,14 @@ use super::{
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
 use crate::api::settings::UsagePrices;
+use crate::html::format::DAY_SECONDS;
 use axum::Json;
 use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
 use control::catalog::usage::TenantUsage;
-use counts::figures::{DAY_MS, FigureQuery, FigureStep};
+use counts::figures::{DAY_MS, FigureQuery, FigureStep, HOUR_MS, TenantFigures};
 use futures::{StreamExt, TryStreamExt, stream};
-use integrity::usage_reports::parse_day;
+use integrity::usage_reports::{format_day, parse_day};
 use model::TenantId;
 use model::clock::unix_millis;
 use serde::Serialize;
@@ -24,6 +25,8 @@ const CSV_HEADER: &str = "day,tenant,application,log_lines,log_bytes,samples,ser
 
 /// What an application takes for each day: its share, its row, and its text in the answer.
 const ROW_BYTES: u64 = 1024;
+/// Rows usually wait for less than this, until they are flushed and counted.
+const MAX_COUNTING_DELAY_MS: i64 = 2 * HOUR_MS;
 
 #[derive(Serialize)]
 struct ApplicationUsageResponse<'a> {
@@ -62,13 +65,19 @@ pub async fn report_applications(request: WebRequest, Query(params): Query<Usage
     let days: Vec<_> = stream::iter(totals).map(load_shares).buffered(MAX_CONCURRENT_READS).try_collect().await?;
     let [first_day, last_day] = [days.first(), days.last()].map(|own| own.map_or(0, |(day, ..)| *day));
     let query = FigureQuery::new(first_day * DAY_MS, (last_day + 1) * DAY_MS, FigureStep::Day);
-    let figures = backends.counts.read_figures_with_unnamed(&admitted, &query).await?;
+    let read = backends.counts.read_figures_with_unnamed(&admitted, &query).await;
+    let mut warnings = match &read {
+        Ok(figures) => list_warnings(figures, unix_millis()),
+        Err(error) => vec![format_warning(query.start_ms, query.end_ms, &error.to_string())],
+    };
+    let figures = read.unwrap_or_default();
 
     let now = unix_millis() / 1000 + 1;
     let mut rows = Vec::new();
     for (day, total, estimated) in days {
         let elapsed_seconds = (now - day * DAY_SECONDS).min(DAY_SECONDS);
-        let shares = TenantShares::from_figures(&figures, (day - first_day) as usize).completed_by(estimated);
+        let shares =
+            TenantShares::from_figures(&figures, (day - first_day) as usize, elapsed_seconds).completed_by(estimated);
         memory.charge(shares.applications.len() as u64 * ROW_BYTES)?;
         rows.extend(shares.divide(&total.usage, elapsed_seconds).into_iter().map(|(application, usage)| {
             let cost = daily_cost(&usage, prices);
@@ -76,7 +85,6 @@ pub async fn report_applications(request: WebRequest, Query(params): Query<Usage
         }));
     }
 
-    let mut warnings = Vec::new();
     if !backends.settings.usage_by_application {
         warnings.push("applications are not measured (web.usage_by_application)".into());
     }
@@ -86,11 +94,46 @@ pub async fn report_applications(request: WebRequest, Query(params): Query<Usage
     })
 }
 
+fn list_warnings(figures: &TenantFigures, now_ms: i64) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for range in &figures.incomplete {
+        warnings.push(format_warning(range.start_ms, range.end_ms, "some rows could not be counted"));
+    }
+    if let Some(until_ms) = figures.counted_until_ms
+        && until_ms < figures.end_ms.min(now_ms - MAX_COUNTING_DELAY_MS)
+    {
+        warnings.push(format_warning(until_ms.max(figures.start_ms), figures.end_ms, "some rows are not counted yet"));
+    }
+    warnings.dedup();
+    warnings
+}
+
+fn format_warning(start_ms: i64, end_ms: i64, reason: &str) -> String {
+    let [first, last] = [start_ms, end_ms - 1].map(|time_ms| format_day(time_ms / DAY_MS));
+    let days = if first == last { first } else { format!("{first} to {last}") };
+    format!("{days} is not fully attributed: {reason}")
+}
+
 impl ApplicationRow {
     fn format_csv(&self, currency: &str) -> String {
         let ApplicationRow { day, tenant, application, usage, cost } = self;
         let tenant = csv_text(tenant.as_str());
         let application = csv_text(application.as_deref().unwrap_or_default());
         format!("{day},{tenant},{application},{},{cost:.6},{currency},{}\n", format_counts(usage), format_spans(usage))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unusual_delay_is_a_warning() {
+        let figures = TenantFigures { end_ms: 2 * DAY_MS, counted_until_ms: Some(DAY_MS), ..TenantFigures::default() };
+        assert!(list_warnings(&figures, DAY_MS + HOUR_MS).is_empty());
+        assert_eq!(
+            list_warnings(&figures, 2 * DAY_MS),
+            ["1970-01-02 is not fully attributed: some rows are not counted yet"]
+        );
     }
 }

@@ -3,6 +3,7 @@
 //! The figures are only weights, since they count lines by their timestamps.
 //! The tenant's totals come from the catalog, so the parts always add up to them.
 
+use crate::html::format::DAY_SECONDS;
 use control::catalog::usage::TenantUsage;
 use counts::figures::TenantFigures;
 use integrity::usage_reports::format_day;
@@ -11,7 +12,6 @@ use objects::{ObjectStorage, ObjectStorageError};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-pub const DAY_SECONDS: i64 = 86_400;
 /// For one tenant and day. The smallest applications lose their names.
 const MAX_APPLICATIONS: usize = 100;
 /// The name of what belongs to no listed application.
@@ -63,7 +63,7 @@ impl ApplicationWeights {
 
 impl TenantShares {
     /// `step` is the position of a day in the figures.
-    pub fn from_figures(figures: &TenantFigures, step: usize) -> TenantShares {
+    pub fn from_figures(figures: &TenantFigures, step: usize, elapsed_seconds: i64) -> TenantShares {
         let mut counted = BTreeMap::new();
         for (name, application) in &figures.applications {
             if let Some(day) = application.steps.get(step).filter(|day| day.lines > 0 || day.series_hours > 0) {
@@ -75,7 +75,13 @@ impl TenantShares {
             }
         }
 
-        let mut shares = TenantShares { series_known_seconds: DAY_SECONDS, ..TenantShares::default() };
+        let mut series_known_seconds = elapsed_seconds;
+        let unknown_seconds = (figures.series_since_ms - figures.start_ms) / 1000 - step as i64 * DAY_SECONDS;
+        if (0..elapsed_seconds).contains(&unknown_seconds) {
+            series_known_seconds -= unknown_seconds;
+        }
+
+        let mut shares = TenantShares { series_known_seconds, ..TenantShares::default() };
         shares.add(counted);
         shares
     }
@@ -235,5 +241,12 @@ mod tests {
         assert_eq!(shares.applications.len(), MAX_APPLICATIONS + 1);
         assert!(["log-1000", "metrics"].iter().all(|name| shares.applications.contains_key(*name)));
         assert_eq!(shares.total().lines, 1000);
+    }
+
+    #[test]
+    fn series_are_known_from_when_they_were_counted() {
+        let figures = TenantFigures { series_since_ms: 600_000, ..TenantFigures::default() };
+        let known = [0, 1].map(|step| TenantShares::from_figures(&figures, step, DAY_SECONDS).series_known_seconds);
+        assert_eq!(known, [DAY_SECONDS - 600, DAY_SECONDS]);
     }
 }

@@ -51,7 +51,9 @@ export async function openPage(url: string, { expectedErrors, ...options }: Page
 
 export async function waitUntilLoaded(page: Page): Promise<void> {
   // The sign-in page and reports are no part of the application.
-  await page.locator(":is(#app, body[data-methods], body:has(> main)):has(main):not(:has(.progress, .loading))").waitFor();
+  await page
+    .locator(":is(#app, body[data-methods], body:has(> main)):has(main):not(:has(.progress, .loading))")
+    .waitFor();
 }
 
 /** Fails if axe-core finds a serious or critical problem. */

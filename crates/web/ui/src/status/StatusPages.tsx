@@ -9,7 +9,7 @@ import { Empty, Loaded, Warnings } from "../components/Status";
 import { DialogButton } from "../dashboards/DialogButton";
 import { formatDateTime } from "../format/time";
 import { pageUrl, useParams } from "../shell/router";
-import { deletePage, listPages, loadPage, publicUrl, saveNotice } from "./api";
+import { deletePage, leavePage, listPages, loadPage, publicUrl, saveNotice } from "./api";
 import { PageEditor } from "./PageEditor";
 
 interface PageProps {
@@ -56,7 +56,34 @@ function PageList() {
   );
 }
 
+function ForeignPageCard({ page, onChanged }: PageProps) {
+  return (
+    <section class="card stack" aria-label={page.title}>
+      <div class="row">
+        <h2>{page.title}</h2>
+        <span class="grow" />
+        <DialogButton label="Remove my tenants" title={`Remove your tenants from “${page.title}”?`}>
+          {() => (
+            <ActionForm label="Remove" action={() => leavePage(page.id)} onDone={onChanged}>
+              <p>Their applications and panels leave the page. The rest stays public.</p>
+            </ActionForm>
+          )}
+        </DialogButton>
+      </div>
+      <p>
+        This{" "}
+        <a href={publicUrl(page.id)} target="_blank" rel="noreferrer">
+          public page
+        </a>{" "}
+        also shows tenants that you do not manage, so you cannot edit it.
+      </p>
+    </section>
+  );
+}
+
 function PageCard({ page, onChanged }: PageProps) {
+  if (page.is_foreign) return <ForeignPageCard page={page} onChanged={onChanged} />;
+
   const url = publicUrl(page.id);
   return (
     <section class="card stack" aria-label={page.title}>

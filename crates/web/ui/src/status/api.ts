@@ -21,6 +21,9 @@ export function savePage(id: string, body: StatusPageDefinition, version?: strin
 
 export const deletePage = (id: string) => request(pathOf(id), { method: "DELETE", tenant: null });
 
+export const leavePage = (id: string) =>
+  request(pathOf(id), { method: "DELETE", tenant: null, params: { only_own_tenants: "true" } });
+
 export const saveNotice = (id: string, body: StatusNotice) =>
   request(`${pathOf(id)}/notice`, { method: "PUT", tenant: null, body });
 

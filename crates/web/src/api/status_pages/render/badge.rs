@@ -2,7 +2,8 @@
 
 use super::availability::{FAIR_AVAILABILITY, GOOD_AVAILABILITY, state_label};
 use crate::api::status_pages::readings::PublicState;
-use crate::html::format::format_availability;
+use crate::api::status_pages::view::{PageView, PeriodView};
+use crate::html::format::{DAY_SECONDS, format_availability};
 use maud::html;
 
 const GREEN: &str = "#187a3c";
@@ -21,15 +22,24 @@ pub fn render_state_badge(label: &str, state: PublicState) -> String {
     render_badge(label, &state_label(state).to_lowercase(), colour)
 }
 
-pub fn render_availability_badge(availability: Option<f64>, is_stale: bool) -> String {
+/// States how much time is known. Less than a day earns no colour.
+pub fn render_availability_badge(total: &PeriodView, view: &PageView) -> String {
+    let Some(availability) = total.availability else { return render_badge("availability", "unknown", GREY) };
+    let elapsed_days = view.generated as f64 / DAY_SECONDS as f64 - view.days().start as f64;
+    let known_days = total.coverage * elapsed_days;
+
     let colour = match availability {
-        Some(_) if is_stale => GREY,
-        Some(GOOD_AVAILABILITY..) => GREEN,
-        Some(..FAIR_AVAILABILITY) => RED,
-        Some(_) => AMBER,
-        None => GREY,
+        _ if view.is_stale || known_days < 1.0 => GREY,
+        GOOD_AVAILABILITY.. => GREEN,
+        ..FAIR_AVAILABILITY => RED,
+        _ => AMBER,
     };
-    render_badge("availability", &availability.map_or("unknown".into(), format_availability), colour)
+    let span = match known_days {
+        ..1.0 => "under a day".into(),
+        1.0..1.5 => "1 day".into(),
+        _ => format!("{known_days:.0} days"),
+    };
+    render_badge("availability", &format!("{} ({span})", format_availability(availability)), colour)
 }
 
 fn render_badge(label: &str, message: &str, colour: &str) -> String {

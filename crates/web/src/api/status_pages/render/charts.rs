@@ -1,7 +1,8 @@
 //! Traffic and panels. The SVG stretches to any width, so its labels are HTML.
 
-use crate::api::status_pages::definition::{DAY_SECONDS, PanelUnit, SHOWN_DAYS};
+use crate::api::status_pages::definition::{PanelUnit, SHOWN_DAYS};
 use crate::api::status_pages::view::{PageView, PanelContent, PanelView, RankedValue};
+use crate::html::format::DAY_SECONDS;
 use crate::html::format::{format_bytes, format_count, format_date, format_exact, format_short, format_time};
 use maud::{Markup, html};
 
