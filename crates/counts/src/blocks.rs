@@ -4,6 +4,7 @@
 //! partitions that it touches, one at a time.
 
 pub mod layout;
+mod outline;
 pub mod partition_writer;
 pub mod series_limit;
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 pub mod closed_range;
 mod count_partitions;
+mod count_subtotals;
 mod head_series;
 mod identity_index;
 mod merged_series;

@@ -133,6 +133,8 @@ pub struct CountCell {
     pub partition: SeriesPartition,
     /// The names of the block's metrics.
     pub metrics: Vec<String>,
+    /// The names of its labels, unless there are many.
+    pub labels: Option<Vec<String>>,
     /// An upper bound.
     pub series: u64,
 }
@@ -300,6 +302,9 @@ impl CountCell {
         matchers.iter().all(|matcher| {
             if matcher.name == METRIC_NAME {
                 return self.metrics.iter().any(|name| matcher.matches(name));
+            }
+            if self.labels.as_ref().is_some_and(|names| !names.contains(&matcher.name)) {
+                return matcher.matches_absent();
             }
             if matcher.name != self.partition.label {
                 return true;

@@ -1,6 +1,7 @@
 //! Encodes one block: the stored samples of its partition, with a change applied. It holds one series at a time.
 
 use super::layout::PartitionRewrite;
+use super::outline::BlockOutline;
 use super::{CountSample, SampleEffect};
 use crate::error::CountError;
 use block::{BlockMeta, SegmentReader, TenantPart};
@@ -8,7 +9,10 @@ use bytes::Bytes;
 use control::catalog::counts::CountCell;
 use control::catalog::{BlockEntry, ObjectName, RowPlace};
 use integrity::LoadedObject;
-use metrics::{MetricEncoder, MetricPartReader, MetricStoreError, MetricStoreSettings, SeriesMerge, compare_labels};
+use metrics::{
+    MetricEncoder, MetricPartReader, MetricStoreError, MetricStoreSettings, SUBTOTALS_SECTION, SeriesMerge,
+    compare_labels,
+};
 use model::clock::unix_millis;
 use model::{CompactSort, SeriesSamples, Signal, TenantId, TimeRange};
 use std::cmp::Ordering;
@@ -48,13 +52,14 @@ pub fn write_partition(
 ) -> Result<Option<(BlockEntry, Bytes)>, CountError> {
     rewrite.samples.compact_sort_by(|a, b| compare_labels(&a.labels, &b.labels));
     let mut changes = rewrite.samples.chunk_by(|a, b| a.labels == b.labels).peekable();
-    let mut writer =
-        PartitionEncoder { encoder: MetricEncoder::new(&MetricStoreSettings::default())?, metrics: Vec::new() };
+    let encoder = MetricEncoder::new(&MetricStoreSettings::default())?;
+    let mut writer = PartitionEncoder { encoder, outline: BlockOutline::new(&rewrite.partition.label) };
+    let has_other_series = rewrite.inputs.iter().any(|block| block.cell.partition != rewrite.partition);
 
     for series in read_series(&identity.tenant, inputs)? {
         let mut series = series?;
         let labels = series.labels();
-        if !rewrite.partition.contains(labels.value(&rewrite.partition.label)) {
+        if has_other_series && !rewrite.partition.contains(labels.value(&rewrite.partition.label)) {
             continue;
         }
         let is_before =
@@ -71,7 +76,7 @@ pub fn write_partition(
         writer.push_new(new)?;
     }
 
-    let part = writer.encoder.finish(identity.tenant.clone())?;
+    let mut part = writer.encoder.finish(identity.tenant.clone())?;
     if part.rows == 0 {
         return Ok(None);
     }
@@ -81,15 +86,20 @@ pub fn write_partition(
         first_ms: rewrite.times.min,
         last_ms: rewrite.times.max,
         partition: rewrite.partition,
-        metrics: writer.metrics,
+        metrics: writer.outline.metrics(),
+        labels: writer.outline.label_names(),
         series: part.series,
     };
+    if cell.partition.count > 1 && 2 * writer.outline.subtotal_count() <= part.series {
+        let subtotals = writer.outline.encode_subtotals(identity.tenant.clone())?;
+        part.sections.push((SUBTOTALS_SECTION, encode_block(identity.epoch, 0, subtotals)));
+    }
     Ok(Some(build_block(&identity, cell, part)))
 }
 
 struct PartitionEncoder {
     encoder: MetricEncoder,
-    metrics: Vec<String>,
+    outline: BlockOutline,
 }
 
 impl PartitionEncoder {
@@ -105,10 +115,7 @@ impl PartitionEncoder {
             return Ok(());
         }
 
-        let labels = series.labels();
-        if self.metrics.last().is_none_or(|last| last != labels.metric_name()) {
-            self.metrics.push(labels.metric_name().to_owned());
-        }
+        self.outline.add(&series);
         self.encoder.push(&series, &[])
     }
 }
@@ -141,6 +148,21 @@ fn apply_sample(series: &mut SeriesSamples, change: &CountSample) {
     }
 }
 
+fn encode_block(epoch: u64, created: i64, part: TenantPart) -> Bytes {
+    let RowPlace { order, after, shard } = RowPlace::of_counts();
+    let meta = BlockMeta {
+        signal: shard.signal,
+        level: 1,
+        epoch,
+        created,
+        order,
+        after,
+        shard: shard.index,
+        flushed: Vec::new(),
+    };
+    block::write_block_pieces(meta, part).concat().into()
+}
+
 fn build_block(identity: &BlockIdentity, cell: CountCell, part: TenantPart) -> (BlockEntry, Bytes) {
     let BlockIdentity { epoch, serial, .. } = *identity;
     let TenantPart { rows, raw_bytes, times, .. } = part;
@@ -148,9 +170,7 @@ fn build_block(identity: &BlockIdentity, cell: CountCell, part: TenantPart) -> (
     // Backups tell objects of one name and size apart by this time.
     let created = unix_millis();
     let place = RowPlace::of_counts();
-    let RowPlace { order, after, shard } = place;
-    let meta = BlockMeta { signal, level: 1, epoch, created, order, after, shard: shard.index, flushed: Vec::new() };
-    let data = Bytes::from(block::write_block_pieces(meta, part).concat());
+    let data = encode_block(epoch, created, part);
 
     let entry = BlockEntry {
         name: ObjectName::block(&identity.tenant, signal, epoch, serial).to_string(),

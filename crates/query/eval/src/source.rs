@@ -127,6 +127,9 @@ pub struct SelectHints {
     /// have reset hints. Other members do not get this hint: they cannot know that no samples lie between theirs.
     #[serde(skip)]
     pub totals_only: bool,
+    /// Only the sum of each group's samples at each time is used. A source may add up series, or return one in pieces.
+    #[serde(skip)]
+    pub sums_only: bool,
 }
 
 /// The first byte of encoded hints. It must change with their fields, or with the form of series that they ask for.

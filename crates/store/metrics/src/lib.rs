@@ -34,6 +34,7 @@ pub use part::encoder::{MetricEncoder, RAW_SAMPLE_BYTES};
 pub use part::label_columns::series_identity;
 pub use part::page_cache::MetricPageCache;
 pub use part::reader::{FoundSeries, MetricPartReader};
+pub use part::section::SUBTOTALS as SUBTOTALS_SECTION;
 pub use part::series_iter::{LabelFilter, PartSeriesIter, SeriesProjection};
 pub use part_merge::{MetricMerge, SeriesFilter};
 pub use series_joiner::SeriesJoiner;

@@ -23,6 +23,7 @@ pub mod section {
     pub const TIMES: u8 = 3;
     pub const PAGES: u8 = 4;
     pub const EXTRAS: u8 = 5;
+    pub const SUBTOTALS: u8 = 6;
 }
 
 /// The format version that is written, and the newest one that can be read.

@@ -3,16 +3,17 @@
 //! Partitions have no series in common. Merging them would hold millions of series, and look for each in all blocks.
 
 use crate::error::{QueryError, in_object};
+use crate::metric_rows::count_subtotals::{do_subtotals_suffice, read_subtotals};
 use crate::metric_rows::object_series::{MatchedObjects, find_matched_objects};
 use crate::metric_rows::series_partitions::partition_series;
 use crate::object_cache::object_alias::stored_name;
 use crate::read_control::parallel_reads::map_in_parallel;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use control::catalog::Catalog;
-use control::catalog::counts::SeriesPartition;
+use control::catalog::counts::{CountCell, SeriesPartition};
 use eval::source::SeriesIter;
 use metrics::{SeriesMerge, SeriesProjection};
-use model::{Matcher, TimeRange};
+use model::{Matcher, SeriesSamples, TimeRange};
 use std::sync::Arc;
 
 /// A thread opens further partitions at once, up to this many objects.
@@ -27,12 +28,31 @@ pub struct CountPartitions {
     objects: Vec<String>,
     /// One of the smallest partitions among them.
     finest: SeriesPartition,
-    /// Whether series must come in the order of their labels. All partitions are then open at once.
-    keeps_order: bool,
+    need: SeriesNeed,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum SeriesNeed {
+    /// Each series once, in the order of their labels. All partitions are open at once.
+    Sorted,
+    Whole,
+    /// See [`eval::source::SelectHints::sums_only`].
+    Sums,
+}
+
+/// What a thread opens at once.
+#[derive(Clone)]
+enum ReadRound {
+    Partitions(Vec<u32>),
+    Blocks(Vec<String>),
+}
+
+fn cell_of<'c>(catalog: &'c Catalog, name: &str) -> Option<&'c CountCell> {
+    catalog.block(stored_name(name))?.counts.as_deref()
 }
 
 fn partition_of<'c>(catalog: &'c Catalog, name: &str) -> Option<&'c SeriesPartition> {
-    Some(&catalog.block(stored_name(name))?.counts.as_ref()?.partition)
+    cell_of(catalog, name).map(|cell| &cell.partition)
 }
 
 /// Returns one of the smallest partitions, if the objects have several of them.
@@ -48,7 +68,7 @@ impl CountPartitions {
         rows: &TenantRows,
         RowSnapshot { catalog, objects, .. }: &RowSnapshot,
         matchers: &[Matcher],
-        keeps_order: bool,
+        need: SeriesNeed,
     ) -> Result<Option<CountPartitions>, QueryError> {
         let Some(finest) = find_finest_partition(catalog, objects).cloned() else { return Ok(None) };
 
@@ -64,7 +84,7 @@ impl CountPartitions {
             catalog: catalog.clone(),
             objects,
             finest,
-            keeps_order,
+            need,
         }))
     }
 
@@ -80,25 +100,65 @@ impl CountPartitions {
         projection: &SeriesProjection,
     ) -> Result<Vec<SeriesIter<'static>>, QueryError> {
         let indexes = Vec::from_iter(0..self.finest.count);
-        if self.keeps_order {
+        if self.need == SeriesNeed::Sorted {
             return Ok(vec![Box::new(SeriesMerge::new(self.read(&indexes, range, projection)?))]);
         }
 
-        let per_round = (OBJECTS_PER_ROUND / self.objects.len().div_ceil(self.count())).max(1);
-        let all = Arc::new(self);
+        let rounds = if self.need == SeriesNeed::Sums && self.has_one_count() {
+            Vec::from_iter(self.objects.chunks(OBJECTS_PER_ROUND).map(|names| ReadRound::Blocks(names.to_vec())))
+        } else {
+            let per_round = (OBJECTS_PER_ROUND / self.objects.len().div_ceil(self.count())).max(1);
+            Vec::from_iter(indexes.chunks(per_round).map(|own| ReadRound::Partitions(own.to_vec())))
+        };
 
+        let all = Arc::new(self);
         let mut runs: Vec<SeriesIter<'static>> = Vec::new();
-        for own in indexes.chunks(indexes.len().div_ceil(ways.max(1))) {
-            let rounds = Vec::from_iter(own.chunks(per_round).map(<[u32]>::to_vec));
+        for own in rounds.chunks(rounds.len().div_ceil(ways.max(1))).map(<[ReadRound]>::to_vec) {
             let all = all.clone();
             let projection = projection.clone();
-            let partitions = rounds.into_iter().flat_map(move |round| match all.read(&round, range, &projection) {
-                Ok(partitions) => partitions,
-                Err(error) => vec![Box::new(std::iter::once(Err(error.into()))) as SeriesIter<'static>],
-            });
-            runs.push(Box::new(partitions.flatten()));
+            runs.push(Box::new(own.into_iter().flat_map(move |round| all.read_round(&round, range, &projection))));
         }
         Ok(runs)
+    }
+
+    /// No two of its blocks then have a sample of the same series and time.
+    fn has_one_count(&self) -> bool {
+        let count_of = |name: &String| cell_of(&self.catalog, name).map(|cell| &cell.count);
+        self.objects.iter().all(|name| count_of(name) == count_of(&self.objects[0]))
+    }
+
+    fn read_round(&self, round: &ReadRound, range: TimeRange, projection: &SeriesProjection) -> SeriesIter<'static> {
+        let opened = match round {
+            ReadRound::Partitions(indexes) => self.read(indexes, range, projection),
+            ReadRound::Blocks(names) => {
+                map_in_parallel(names, |_| true, |name| self.read_sums(name, range, projection))
+            }
+        };
+        match opened {
+            Ok(all) => Box::new(all.into_iter().flatten()),
+            Err(error) => Box::new(std::iter::once(Err(error.into()))),
+        }
+    }
+
+    fn read_sums(
+        &self,
+        name: &str,
+        range: TimeRange,
+        projection: &SeriesProjection,
+    ) -> Result<SeriesIter<'static>, QueryError> {
+        let TenantRows { backends, tenant, budget, runtime, .. } = &self.rows;
+        let _within = runtime.enter();
+        if cell_of(&self.catalog, name).is_some_and(|cell| do_subtotals_suffice(cell, &self.matchers, projection))
+            && let Some(subtotals) = read_subtotals(&self.rows, name, &self.matchers, range)?
+        {
+            let mut charge = budget.charge();
+            charge.add(subtotals.iter().map(SeriesSamples::memory_bytes).sum())?;
+            return Ok(Box::new(Arc::new(charge).hold_during(subtotals.into_iter().map(Ok))));
+        }
+        let object = find_matched_objects(backends, tenant, &[name.to_owned()], &self.matchers, budget)?.pop();
+        Ok(Box::new(
+            object.map(|object| object.into_series(range, projection, OBJECTS_PER_ROUND)).into_iter().flatten(),
+        ))
     }
 
     fn read(

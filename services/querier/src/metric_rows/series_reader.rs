@@ -4,7 +4,7 @@
 use crate::backends::shard_heads::HeadQuery;
 use crate::error::{QueryError, in_object};
 use crate::metric_rows::closed_range::ClosedRange;
-use crate::metric_rows::count_partitions::CountPartitions;
+use crate::metric_rows::count_partitions::{CountPartitions, SeriesNeed};
 use crate::metric_rows::head_series::read_head_series;
 use crate::metric_rows::object_series::find_matched_objects;
 use crate::metric_rows::open_series::OpenSeries;
@@ -65,7 +65,12 @@ impl SeriesReader {
         let range = retention.clip(selection.range);
         let (snapshot, hints) = self.series_snapshot(selection.matchers, range, &selection.hints)?;
         let find_objects = || find_matched_objects(backends, tenant, &snapshot.objects, selection.matchers, budget);
-        let mut of_count = CountPartitions::find(&self.rows, &snapshot, selection.matchers, self.spans.is_none())?;
+        let need = match &self.spans {
+            None => SeriesNeed::Sorted,
+            Some(_) if hints.sums_only => SeriesNeed::Sums,
+            Some(_) => SeriesNeed::Whole,
+        };
+        let mut of_count = CountPartitions::find(&self.rows, &snapshot, selection.matchers, need)?;
         let mut objects = if of_count.is_none() { find_objects()? } else { Vec::new() };
         let (heads, head_charge) = read_head_series(snapshot.heads, budget)?;
         if of_count.is_some() && !heads.is_empty() {
@@ -281,9 +286,11 @@ impl SeriesReader {
             self.snapshot(&HeadQuery { newest: hints.newest_only, argument: &hints.encode(), max_bytes, ..query })
         };
         let no_hints = SelectHints::default();
-        if *hints != no_hints && !self.is_known_to_hide_samples(range) {
-            let snapshot = ask(hints)?;
-            if snapshot.hidden.is_empty() {
+        if *hints != no_hints && !self.is_known_to_hide_samples(matchers, range) {
+            let mut snapshot = ask(hints)?;
+            if !snapshot.hidden.may_hide_selection(matchers) {
+                // Without all their labels, series could match a request by mistake.
+                snapshot.hidden = Arc::default();
                 return Ok((snapshot, hints.clone()));
             }
         }
@@ -291,9 +298,9 @@ impl SeriesReader {
     }
 
     /// Only a snapshot knows all delete requests. This saves asking the heads twice for those that are known already.
-    fn is_known_to_hide_samples(&self, range: TimeRange) -> bool {
+    fn is_known_to_hide_samples(&self, matchers: &[Matcher], range: TimeRange) -> bool {
         let catalog = self.rows.backends.catalog.last_fetched();
-        self.rows.hiding_requests(&catalog, range, u64::MAX).next().is_some()
+        self.rows.hidden_rows(&catalog, range, u64::MAX).is_ok_and(|hidden| hidden.may_hide_selection(matchers))
     }
 }
 

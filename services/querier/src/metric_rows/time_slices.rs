@@ -8,6 +8,7 @@ use crate::metric_rows::object_series::IDENTITY_BYTES;
 use crate::read_control::parallel_reads::{MAX_PARALLEL_ITEMS, map_in_parallel};
 use crate::rows::tenant_rows::{TenantRows, stored_times};
 use control::catalog::Catalog;
+use model::labels::METRIC_NAME;
 use model::{Matcher, TimeRange};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
@@ -59,6 +60,9 @@ pub fn find_slice_end(tenants: &[SlicedTenant<'_>], range: TimeRange) -> Result<
     let mut objects: Vec<_> = tenants.iter().flat_map(|tenant| list_objects(tenant, range)).collect();
     objects.sort_unstable_by_key(|object| (object.start, object.name));
     let [first, _, ..] = &objects[..] else { return Ok(range.max) };
+    if objects.iter().any(is_named_partition) {
+        return Ok(range.max);
+    }
 
     let TenantRows { backends, budget, .. } = first.tenant.rows;
     let max_bytes = budget.limit() / MEMORY_LIMIT_DIVISOR;
@@ -68,7 +72,7 @@ pub fn find_slice_end(tenants: &[SlicedTenant<'_>], range: TimeRange) -> Result<
     // Ending before any of its objects does would only read the same objects again.
     let mut earliest_end = i64::MAX;
     for round in objects.chunks(MAX_PARALLEL_ITEMS) {
-        let sizes = map_in_parallel(round, needs_io, |object| estimate_held_bytes(object.tenant, object.name))?;
+        let sizes = map_in_parallel(round, needs_io, |object| estimate_held_bytes(object.tenant.rows, object.name))?;
         for (&SlicedObject { tenant, name, start }, bytes) in round.iter().zip(sizes) {
             slice_bytes += bytes;
             let is_long = start.saturating_sub(first.start) >= LONG_SLICE_MS;
@@ -106,6 +110,14 @@ impl SlicePlanner {
     }
 }
 
+/// A large count is read by partition. Slices would only add a state for each of its series.
+fn is_named_partition(object: &SlicedObject<'_>) -> bool {
+    let SlicedTenant { matchers, catalog, .. } = object.tenant;
+    let cell = catalog.block(object.name).and_then(|block| block.counts.as_ref());
+    let names_metric = |matcher: &Matcher| matcher.name == METRIC_NAME && matcher.values().is_some();
+    cell.is_some_and(|cell| cell.partition.count > 1) && matchers.iter().any(names_metric)
+}
+
 /// Returns the objects with retained samples in a range.
 fn list_objects<'t>(tenant: &'t SlicedTenant<'t>, range: TimeRange) -> Vec<SlicedObject<'t>> {
     let SlicedTenant { rows, matchers, catalog } = tenant;
@@ -122,14 +134,8 @@ fn list_objects<'t>(tenant: &'t SlicedTenant<'t>, range: TimeRange) -> Vec<Slice
 }
 
 /// Estimates what a query holds of an object if all its series match.
-fn estimate_held_bytes(tenant: &SlicedTenant<'_>, name: &str) -> Result<u64, QueryError> {
-    let SlicedTenant { rows, catalog, .. } = tenant;
+fn estimate_held_bytes(rows: &TenantRows, name: &str) -> Result<u64, QueryError> {
     rows.budget.check()?;
-    // Partitions are read one after the other. Slices would only add a state for each of their series.
-    if catalog.block(name).and_then(|block| block.counts.as_ref()).is_some_and(|cell| cell.partition.count > 1) {
-        return Ok(0);
-    }
-
     let reader = match rows.backends.object_readers.metrics(name, &rows.tenant, &rows.budget) {
         Ok(Some(reader)) => reader,
         Err(error) if error.unreadable_object().is_none() => return Err(error),

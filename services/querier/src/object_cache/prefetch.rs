@@ -48,7 +48,8 @@ fn list_new_objects(older: &Catalog, newer: &Catalog, most: usize) -> Vec<Prefet
                     segment.tenants.iter().map(|tenant| tenant.max / segment.shard.signal.units_per_milli()).max();
                 (time.unwrap_or(i64::MIN), segment.name.clone(), segment.bytes)
             }
-            CatalogChange::Block(block) => {
+            // Most blocks of counts are replaced before any query reads them.
+            CatalogChange::Block(block) if block.counts.is_none() => {
                 (block.max / block.signal.units_per_milli(), block.name.clone(), block.bytes)
             }
             _ => continue,

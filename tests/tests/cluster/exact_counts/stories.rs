@@ -138,21 +138,40 @@ async fn intervals_that_are_not_whole_are_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn queries_join_partitions_with_smaller_intervals() {
-    const PROJECTS: u64 = 132_000;
-    let home = new_home("limits.max_series = 10");
+async fn queries_agree_on_partitions_subtotals_and_smaller_intervals() {
+    const PROJECTS: u64 = 44_000;
+    let home = new_home("limits.max_series = 10\nlimits.deletion = true");
     let process = home.start();
     let client = process.client();
     let mut count = PlainCount::new("index");
     push_projects(&mut count, &client, 3, 0..PROJECTS).await;
+    for edge in ["b", "c"] {
+        let lines = Vec::from_iter(count.stored.iter().map(|line| DownloadLine { edge, ..*line }));
+        push_lines(&client, count.tenant, &lines).await;
+    }
     push_projects(&mut count, &client, 2, 0..50).await;
     client.flush().await;
-    count.save_rule(&client, "downloads", "1h", DOWNLOADS).await;
+    count.save_rule(&client, "downloads", "1h", &DOWNLOADS.replace("project", "edge, project")).await;
 
-    wait_for_value(&count, &client, r#"sum_over_time(downloads{project="p7"}[5d])"#, 2).await;
+    let by_project = "count(sum by (project) (sum_over_time(downloads[5d])) == 4)";
+    for (query, want) in [
+        (r#"sum(sum_over_time(downloads{project="p7"}[5d]))"#, 4),
+        (TOTAL, 3 * PROJECTS + 50),
+        (by_project, 50),
+        (r#"sum(sum_over_time(downloads{edge="b", other=""}[5d]))"#, PROJECTS),
+        ("max(sum without (project) (sum_over_time(downloads[5d])))", PROJECTS + 50),
+        ("count(sum_over_time(downloads[5d]) == 2)", 50),
+    ] {
+        wait_for_value(&count, &client, query, want).await;
+    }
     assert_eq!(object_files(&home.data().join("objects/blocks/index/metrics")).len(), 3);
-    wait_for_value(&count, &client, TOTAL, PROJECTS + 50).await;
-    wait_for_value(&count, &client, "count(sum_over_time(downloads[5d]) == 2)", 50).await;
+    let answer = client.get_json(count.tenant, "/prometheus/api/v1/query", &[("query", TOTAL), ("stats", "all")]).await;
+    assert_eq!(answer["data"]["stats"]["samples"]["totalQueryableSamples"], PROJECTS + 50, "subtotals are read");
+    run_client(&["verify", "--data", &home.data().display().to_string()]).expect("all blocks are valid");
+
+    let path = "/prometheus/api/v1/admin/tsdb/delete_series?match[]=%7Bproject=%22p0%22,edge=%22b%22%7D";
+    send(&client, count.tenant, "POST", path, String::new()).await;
+    wait_for_value(&count, &client, by_project, 49).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

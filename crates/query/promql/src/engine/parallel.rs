@@ -221,8 +221,15 @@ pub(super) fn select_hints(op: AggregateOperator, grouping: &SeriesGrouping, arg
         grouping: (!op.selects_series() && !arg.any(&mut joins)).then(|| grouping.clone()),
         newest_only: false,
         totals_only: false,
+        sums_only: op == AggregateOperator::Sum && adds_up_stored_samples(arg),
         presence_only: plain && matches!(op, AggregateOperator::Count | AggregateOperator::Group),
     }
+}
+
+fn adds_up_stored_samples(expr: &PromqlExpr) -> bool {
+    let ExprKind::Call { function, args } = &expr.without_parens().kind else { return false };
+    let Some(ExprKind::Range(selector, _)) = args.first().map(|arg| &arg.without_parens().kind) else { return false };
+    function.name == "sum_over_time" && selector.range_edges == RangeEdges::Plain
 }
 
 /// Returns the selector and range of an expression whose series each come from one series of that selector.

@@ -282,6 +282,12 @@ impl MetricPartReader {
         }
     }
 
+    /// Returns the block with the subtotals of a count, which has its own checksums.
+    pub fn subtotals(&self) -> Result<Option<bytes::Bytes>, MetricStoreError> {
+        let Some(len) = self.sections.len(section::SUBTOTALS) else { return Ok(None) };
+        Ok(Some(self.sections.read(section::SUBTOTALS, 0..len)?))
+    }
+
     fn extras(&self) -> Result<PartExtras, MetricStoreError> {
         match self.extras_len {
             Some(len) => PartExtras::decode(&self.sections.read(section::EXTRAS, 0..len)?),

@@ -124,6 +124,7 @@ fn a_step_is_committed_once_and_only_under_the_newest_epoch() {
         last_ms: 3,
         partition,
         metrics: Vec::new(),
+        labels: None,
         series: 1,
     };
     let counts = Some(Box::new(cell));
