@@ -99,7 +99,7 @@ fn apply(catalog: &mut Catalog, command: CountCommand) -> CatalogReply {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
-    let YearArgs { data, max_versions } = StandInArgs::parse();
+    let YearArgs { data, max_versions } = YearArgs::parse();
     let store = ObjectStorage::open(&ObjectStorageSettings::default(), &data.join("objects"))?;
     let mut catalog = Catalog::default();
     let CatalogReply::Writing { epoch } = apply(&mut catalog, CountCommand::BeginWrite) else {
