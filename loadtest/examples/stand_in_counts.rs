@@ -156,7 +156,7 @@ async fn main() -> anyhow::Result<()> {
     });
 
     let outputs = vec![CountOutput { record: RECORD.into(), labels: BTreeMap::new(), expr }];
-    let definition = CountDefinition { interval_ms: DAY_MS, outputs };
+    let definition = CountDefinition::new(DAY_MS, outputs);
     apply(&mut catalog, CountCommand::Define([(RECORD.into(), definition.clone())].into()));
     let progress = CountProgress::new(definition, unix_millis());
     let change = CountChange {

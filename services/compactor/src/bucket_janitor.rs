@@ -214,6 +214,7 @@ impl BucketJanitor {
         for (tenant, request) in due.requests() {
             // This check is cheap, so it comes before asking the heads.
             if !due_deletes::has_rows_left(&catalog, tenant, request)
+                && !catalog.waits_for_counts(tenant, request)
                 && shard_heads::no_head_has_rows(&merger.signals, &self.directory, tenant, request).await?
             {
                 clear.push((tenant.clone(), request.clone()));

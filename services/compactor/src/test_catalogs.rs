@@ -84,7 +84,7 @@ pub fn replace_by_block(mut catalog: Catalog, owner: &str, removed: &[&str]) -> 
 /// Gives tenant `a` a count that has the lines of the first segments.
 pub fn count_segments(mut catalog: Catalog, counted: i64) -> Catalog {
     let outputs = vec![CountOutput { record: "lines".into(), labels: Default::default(), expr: String::new() }];
-    let progress = CountProgress::new(CountDefinition { interval_ms: 1, outputs }, 0);
+    let progress = CountProgress::new(CountDefinition::new(1, outputs), 0);
     let change = CountChange {
         name: "lines".into(),
         revision: None,

@@ -31,6 +31,8 @@ use tenancy::{ReadAccess, TenantAccess};
 pub struct LineSumRequest {
     pub query: AdditiveQuery,
     pub interval_ns: i64,
+    /// Whether an interval has the lines at its start instead of those at its end.
+    pub includes_start: bool,
     /// How many intervals are evaluated together. Each takes memory for all series.
     pub max_intervals: i64,
     pub catalog: Arc<Catalog>,
@@ -80,7 +82,7 @@ fn sum_lines(context: &QueryContext, request: &LineSumRequest) -> Result<LineSum
     }
 
     let mut sums = LineSums::default();
-    for ends in occupied.interval_ends(request.interval_ns, request.max_intervals) {
+    for ends in occupied.interval_ends(request.interval_ns, request.includes_start, request.max_intervals) {
         lines.add_intervals(ends, &mut sums)?;
     }
     let damaged = request.objects.iter().chain(&request.counted).filter(|name| rows.partial.failed_reads(name) > 0);
@@ -132,7 +134,8 @@ impl ChosenLines<'_> {
 
     fn evaluate(&self, query: &AdditiveQuery, ends: TimeRange) -> Result<Vec<SeriesPoints>, LogqlError> {
         let step_ns = self.request.interval_ns;
-        match logql::evaluate_range(self, &query.to_expr(), ends.min, ends.max, step_ns, &self.options)? {
+        let expr = query.to_expr(i64::from(self.request.includes_start));
+        match logql::evaluate_range(self, &expr, ends.min, ends.max, step_ns, &self.options)? {
             QueryValue::Matrix(series) => Ok(series),
             _ => Err(LogqlError::WrongQueryType("expected series")),
         }

@@ -155,7 +155,7 @@ impl RuleSpec {
     pub fn count_definition(&self, interval: Duration) -> CountDefinition {
         let output =
             CountOutput { record: self.name.clone(), labels: self.labels.clone(), expr: self.printed_expr.clone() };
-        CountDefinition { interval_ms: saturating_millis(interval), outputs: vec![output] }
+        CountDefinition::new(saturating_millis(interval), vec![output])
     }
 
     /// The size of what the rule adds to the labels of each series.

@@ -208,7 +208,7 @@ async fn each_line_counts_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "takes ten minutes"]
+#[ignore = "takes five minutes"]
 async fn each_line_counts_once_with_further_seeds() {
     for seed in 2..14 {
         check_story(seed).await;

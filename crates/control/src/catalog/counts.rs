@@ -39,6 +39,8 @@ pub struct TenantCounts {
 pub struct CountDefinition {
     /// Divides a day. The sample at a multiple of it has the lines after the previous multiple, up to its own time.
     pub interval_ms: i64,
+    /// Whether a line at such a multiple belongs to the next interval instead, as in a calendar and unlike in LogQL.
+    pub includes_start: bool,
     /// Empty if the samples do not come from lines.
     pub outputs: Vec<CountOutput>,
 }
@@ -205,6 +207,15 @@ pub fn changes_counts(request: &DeleteRequest) -> bool {
 }
 
 impl CountDefinition {
+    pub fn new(interval_ms: i64, outputs: Vec<CountOutput>) -> CountDefinition {
+        CountDefinition { interval_ms, includes_start: false, outputs }
+    }
+
+    /// The nanoseconds from the start of an interval to its first line.
+    fn first_line_offset(&self) -> i64 {
+        i64::from(!self.includes_start)
+    }
+
     pub fn counts_lines(&self) -> bool {
         !self.outputs.is_empty()
     }
@@ -212,7 +223,7 @@ impl CountDefinition {
     /// Returns the time of the sample that has a line, in Unix milliseconds.
     pub fn sample_time(&self, line_ns: i64) -> i64 {
         let interval_ms = self.interval_ms.max(1);
-        let before_ms = line_ns.saturating_sub(1).div_euclid(Signal::Logs.units_per_milli());
+        let before_ms = line_ns.saturating_sub(self.first_line_offset()).div_euclid(Signal::Logs.units_per_milli());
         (before_ms.div_euclid(interval_ms) + 1).saturating_mul(interval_ms)
     }
 }
@@ -240,7 +251,10 @@ impl CountProgress {
 
     /// The times of the lines that count.
     pub fn line_times(&self) -> TimeRange {
-        TimeRange::new(self.since_ms.saturating_mul(Signal::Logs.units_per_milli()) + 1, i64::MAX)
+        TimeRange::new(
+            self.since_ms.saturating_mul(Signal::Logs.units_per_milli()) + self.definition.first_line_offset(),
+            i64::MAX,
+        )
     }
 
     /// Returns the time of a request's first line that is not subtracted, or `None` if that has not begun.

@@ -48,7 +48,7 @@ fn take_over(
     let stored = former.iter().fold(TimeRange::EMPTY, |all, slice| all.union(slice.stored_times()));
     let intervals = former.iter().flat_map(|slice| &slice.blocks).map(|block| block.cell.interval_ms);
     let interval_ms = intervals.fold(progress.definition.interval_ms, common_interval);
-    let both = CountDefinition { interval_ms, outputs: Vec::new() };
+    let both = CountDefinition { interval_ms, outputs: Vec::new(), ..progress.definition };
 
     // The oldest interval is whole only if nothing has ever expired.
     let first_line = oldest_line.unwrap_or(stored.max.saturating_mul(NANOS_PER_MILLI)).max(unexpired);

@@ -80,7 +80,8 @@ impl LineStep<'_> {
     /// Subtracts the oldest lines of a request: the difference that hiding them makes to the counted objects.
     pub async fn subtract_lines(mut self, request: &DeleteRequest) -> Result<StepResult, CountError> {
         let context = self.context;
-        let visible = self.lines_visible_at(context.now_ms);
+        let requested_ms = request.created.max(self.progress.started_ms);
+        let visible = self.lines_visible_at(requested_ms);
         let start = self.progress.subtracted_until(request.version).unwrap_or(request.start);
         let rest = TimeRange::new(start, request.end).intersect(visible.range);
         let counted = context.sources().filter(|own| self.progress.has_counted(own) && own.times.overlaps(rest));
@@ -97,6 +98,11 @@ impl LineStep<'_> {
         let deleted = if let Ok(LogqlExpr::Log(lines)) = logql::parse(&request.query) { Some(lines) } else { None };
         let samples = self.find_differences(before, after, deleted.as_ref()).await?;
         let change = SampleChange { samples, ..SampleChange::default() };
+        if requested_ms < self.overdue_ms() {
+            let kept = context.first_unexpired_line(&self.progress.definition, self.overdue_ms())?;
+            let destroyed = range.intersect(TimeRange::new(1, kept.saturating_sub(1)));
+            self.progress.mark_lines_incomplete(destroyed, IncompleteCause::NotSubtracted);
+        }
         self.progress.set_subtracted(request.version, if range.max < rest.max { range.max + 1 } else { i64::MAX });
         Ok(StepResult::new(self.progress, change))
     }
@@ -209,6 +215,7 @@ impl LineStep<'_> {
         let request = LineSumRequest {
             query,
             interval_ns: self.progress.definition.interval_ms * NANOS_PER_MILLI,
+            includes_start: self.progress.definition.includes_start,
             max_intervals: (MAX_EVALUATED_INTERVALS >> self.context.halvings).max(1),
             catalog: self.context.catalog.clone(),
             objects,
@@ -224,8 +231,8 @@ impl LineStep<'_> {
         for times in &sums.unreadable {
             self.progress.mark_lines_incomplete(*times, IncompleteCause::Unreadable);
         }
-        for end in &sums.failed_intervals {
-            self.progress.mark_lines_incomplete(TimeRange::new(*end, *end), IncompleteCause::PipelineError);
+        for end_ms in sums.failed_intervals.iter().map(|end| end / NANOS_PER_MILLI) {
+            self.progress.mark_incomplete(TimeRange::new(end_ms, end_ms), IncompleteCause::PipelineError);
         }
         Ok(sums)
     }

@@ -39,8 +39,12 @@ pub fn check_additive(expr: &LogqlExpr, interval_ns: i64) -> Result<AdditiveQuer
 }
 
 impl AdditiveQuery {
-    pub fn to_expr(&self) -> LogqlExpr {
-        LogqlExpr::Metric(self.expr.clone())
+    pub fn to_expr(&self, offset_ns: i64) -> LogqlExpr {
+        let mut expr = self.expr.clone();
+        if let Some(range) = summed_range(&mut expr) {
+            range.offset = offset_ns;
+        }
+        LogqlExpr::Metric(expr)
     }
 
     pub fn matchers(&self) -> &[Matcher] {

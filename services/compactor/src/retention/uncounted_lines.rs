@@ -1,4 +1,5 @@
-//! Keeps expired lines for an exact count that lags. It needs those that it has not counted, and their earlier copies.
+//! Keeps expired lines for an exact count that lags. It needs those that it has not counted or subtracted, and their
+//! earlier copies.
 
 use control::catalog::Catalog;
 use control::catalog::counts::{COUNTED_SIGNAL, MAX_COMPACTOR_WAIT};
@@ -11,7 +12,9 @@ pub struct UncountedLines {
 
 impl UncountedLines {
     pub fn of_tenant(catalog: &Catalog, tenant: &TenantId) -> UncountedLines {
-        UncountedLines { oldest: catalog.oldest_uncounted_line(tenant) }
+        let requests = catalog.deletes().tenant_requests(tenant).iter();
+        let deleted = requests.filter(|request| catalog.waits_for_counts(tenant, request)).map(|request| request.start);
+        UncountedLines { oldest: deleted.chain(catalog.oldest_uncounted_line(tenant)).min() }
     }
 
     /// Takes the oldest time within a retention, and returns the oldest that must not be destroyed.
@@ -31,6 +34,8 @@ mod tests {
     use crate::retention::expired_objects;
     use crate::settings::CompactorSettings;
     use crate::test_catalogs::{catalog_with, count_segments, segment_entry, tenant_entry, test_planner};
+    use control::catalog::CatalogCommand;
+    use control::deletes::DeleteCommand;
     use std::sync::Arc;
     use std::time::Duration;
     use tenancy::RetentionSettings;
@@ -49,6 +54,23 @@ mod tests {
             let due = DueDeletes::default().with_retention(&catalog, now_ms, retention);
             assert_eq!(due.oldest_kept(&tenant_entry("a").tenant, Signal::Logs) <= 0, is_kept);
         }
+    }
+
+    #[test]
+    fn deleted_lines_do_not_expire_before_they_are_subtracted() {
+        let mut catalog = four_segments(4);
+        let tenant = tenant_entry("a").tenant;
+        let query = r#"{a="b"}"#.into();
+        let command = DeleteCommand::Request {
+            tenant: tenant.clone(),
+            signal: Signal::Logs,
+            query,
+            start: 1,
+            end: 5,
+            created: 0,
+        };
+        catalog.apply(&CatalogCommand::Delete { command, epoch: None }.encode());
+        assert_eq!(UncountedLines::of_tenant(&catalog, &tenant).oldest_kept(Signal::Logs, 9), 1);
     }
 
     #[test]

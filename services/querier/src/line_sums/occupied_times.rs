@@ -61,8 +61,8 @@ impl OccupiedTimes {
     }
 
     /// Covers these times with lists of up to `max_count` intervals. Returns the first and the last end of each list.
-    pub fn interval_ends(&self, interval: i64, max_count: i64) -> Vec<TimeRange> {
-        let number_of = |time: i64| time.saturating_sub(1).div_euclid(interval) + 1;
+    pub fn interval_ends(&self, interval: i64, includes_start: bool, max_count: i64) -> Vec<TimeRange> {
+        let number_of = |time: i64| time.saturating_sub(i64::from(!includes_start)).div_euclid(interval) + 1;
         let mut lists: Vec<TimeRange> = Vec::new();
         for number in self.0.iter().flat_map(|times| number_of(times.min)..=number_of(times.max)) {
             match lists.last_mut() {
@@ -84,8 +84,9 @@ mod tests {
     fn each_occupied_interval_is_in_one_list() {
         let occupied =
             OccupiedTimes([(10, 11), (15, 45), (901, 901)].map(|(min, max)| TimeRange::new(min, max)).into());
-        let ends = Vec::from_iter(occupied.interval_ends(10, 2).iter().map(|list| (list.min, list.max)));
+        let ends = Vec::from_iter(occupied.interval_ends(10, false, 2).iter().map(|list| (list.min, list.max)));
         assert_eq!(ends, [(10, 20), (30, 40), (50, 50), (910, 910)]);
+        assert_eq!(occupied.interval_ends(10, true, 2)[0], TimeRange::new(20, 30));
         assert!(occupied.overlaps(TimeRange::new(45, 50)) && !occupied.overlaps(TimeRange::new(46, 900)));
     }
 }

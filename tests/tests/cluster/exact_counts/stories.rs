@@ -1,6 +1,6 @@
 //! Exact rules that change, fail, grow large, or lose their querier, disk or tenant.
 
-use super::plain_count::{DOWNLOADS, DownloadLine, HOUR_NS, PlainCount, push_lines, send, text};
+use super::plain_count::{DOWNLOADS, DownloadLine, HOUR_NS, PlainCount, SECOND_NS, push_lines, send, text};
 use super::{hasty_settings, wait_for_retention};
 use crate::compaction::object_files;
 use crate::object_tools::run_client;
@@ -232,5 +232,24 @@ async fn another_querier_goes_on_counting() {
             count.wait_for_samples(&client).await;
         }
         running.remove("querier-1").map(|querier| querier.kill());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn figures_count_a_line_on_the_hour_for_the_hour_that_begins() {
+    let home = new_home("[web]\nusage_by_application = true");
+    let process = home.start();
+    let client = process.client();
+    let count = PlainCount::new("index");
+    let border = (count.start_ns / HOUR_NS - 3) * 3600;
+    let values = [(-1, "GET /before 200 9ms"), (0, "GET /a 200 9ms"), (0, "GET /b 200 9ms")]
+        .map(|(offset_ns, line)| [(border * SECOND_NS + offset_ns).to_string(), line.into()]);
+    let body = json!({"streams": [{"stream": {"service_name": "shop"}, "values": values}]});
+    send(&client, count.tenant, "POST", "/loki/api/v1/push", body.to_string()).await;
+    client.flush().await;
+
+    for metric in ["ouro_application_lines", "ouro_application_requests"] {
+        wait_for_value(&count, &client, &format!("{metric} @ {border}"), 1).await;
+        wait_for_value(&count, &client, &format!("{metric} @ {}", border + 3600), 2).await;
     }
 }

@@ -229,7 +229,12 @@ impl Catalog {
 
     fn begin_delete(&mut self, tenant: &TenantId, version: u64, is_overdue: bool) -> CatalogReply {
         let Some(request) = self.find_request(tenant, version) else { return CatalogReply::Withdrawn };
-        let lines = request.range().intersect(self.stored_line_times(tenant));
+        // The lines may have expired meanwhile, and their samples have not.
+        let samples = self.tenant_blocks(tenant, Signal::Metrics).iter().filter_map(|block| block.counts.as_ref());
+        let starts =
+            samples.map(|cell| (cell.first_ms - cell.interval_ms).saturating_mul(Signal::Logs.units_per_milli()) + 1);
+        let first_line = starts.fold(self.stored_line_times(tenant).min, i64::min);
+        let lines = request.range().intersect(TimeRange::new(first_line, i64::MAX));
 
         Arc::make_mut(&mut self.deletes).mark_begun(&[(tenant.clone(), version)], self.version + 1);
         self.change_line_counts(tenant, |progress| {

@@ -25,6 +25,8 @@ pub fn render_page(content: &ReportContent) -> String {
     let total = content.total();
     let mut projects = Vec::from_iter(&content.projects);
     projects.compact_sort_by_key(|project| Reverse(project.current.requests));
+    let has_use =
+        total.cost.is_some() || [total.log_bytes, total.samples, total.span_bytes, total.stored_bytes] != [0; 4];
     let used_title = if total.cost.is_some() { "Use and cost of monitoring" } else { "Use of monitoring" };
 
     let body = html! {
@@ -33,7 +35,9 @@ pub fn render_page(content: &ReportContent) -> String {
             (render_highlights(content, &total))
             (render_chart(content))
             (render_table("What the projects served", &served_columns(), &projects, &total))
-            (render_table(used_title, &used_columns(content, &total), &projects, &total))
+            @if has_use {
+                (render_table(used_title, &used_columns(content, &total), &projects, &total))
+            }
             (render_notes(&projects))
             (render_methods(content, &total))
         }

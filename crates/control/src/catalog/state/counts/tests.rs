@@ -43,7 +43,7 @@ fn new_catalog() -> Catalog {
 
 fn step(catalog: &Catalog, segment: i64) -> CountChange {
     let outputs = vec![CountOutput { record: "lines".into(), labels: Default::default(), expr: String::new() }];
-    let progress = CountProgress::new(CountDefinition { interval_ms: 1, outputs }, 0);
+    let progress = CountProgress::new(CountDefinition::new(1, outputs), 0);
     CountChange {
         name: "lines".into(),
         revision: catalog.count_progress(&tenant(), "lines").map(|progress| progress.revision),

@@ -5,6 +5,7 @@ use crate::api::status_pages::readings::PublicState;
 use crate::api::status_pages::view::{ApplicationView, PageView, PeriodView};
 use crate::html::format::{format_availability, format_count, format_date};
 use maud::{Markup, html};
+use model::CompactSort;
 
 pub const GOOD_AVAILABILITY: f64 = 0.999;
 pub const FAIR_AVAILABILITY: f64 = 0.99;
@@ -154,13 +155,17 @@ pub fn render_disruptions(view: &PageView) -> Markup {
             rows.push((day, application, application.days[index].availability.unwrap_or(0.0)));
         }
     }
+    rows.compact_sort_by(|a, b| a.2.total_cmp(&b.2));
+    rows.truncate(MAX_DISRUPTIONS);
+    rows.compact_sort_by_key(|(day, ..)| *day);
+
     html! {
         @if !rows.is_empty() {
-            h2 { "Recent disruptions" }
+            h2 { "Largest disruptions" }
             div.card { table {
                 thead { tr { th { "Day" } th { "Service" } th.number { "Available" } } }
                 tbody {
-                    @for (day, application, share) in rows.into_iter().rev().take(MAX_DISRUPTIONS) {
+                    @for (day, application, share) in rows.into_iter().rev() {
                         tr {
                             td.day { (format_date(day)) }
                             td { (application.name) " " span.small { (application.group) } }
