@@ -134,8 +134,12 @@ async fn main() -> anyhow::Result<()> {
             };
             let rewrite =
                 PartitionRewrite { times, partition: partition.clone(), inputs: Vec::new(), cleared: None, samples };
-            if let Some((entry, data)) = write_partition(identity, rewrite, Vec::new())? {
+            if let Some((mut entry, data)) = write_partition(identity, rewrite, Vec::new())? {
                 store.put(&entry.name, data).await?;
+                if !is_whole {
+                    // A querier would otherwise join these slices further than whole ones.
+                    entry.rows = BlockLayout::new(&Default::default()).joined_slice_samples;
+                }
                 added.push(entry);
             }
         }

@@ -2,7 +2,7 @@
 """Measures an exact rule by package, version and day, at 5 billion lines a day and 750,000 packages.
 
     cargo build --release -p ouro -p loadtest --bins --example stand_in_counts
-    loadtest/logs/counts.py [--mb 2000] [--max-versions N]
+    loadtest/logs/counts.py [--mb 6000] [--max-versions N]
 
 Queries read a stand-in for a year: see loadtest/examples/stand_in_counts.rs. Each meets a new process, which reads from
 an S3 server that is 20 ms away.
@@ -163,7 +163,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--bin", type=Path, default=Path("target/release"), help="the folder with ouro and loadtest")
     parser.add_argument("--s3-server", type=Path, metavar="PROGRAM", help="s3-far-away, if not in --bin; a debug build will do")
-    parser.add_argument("--mb", type=int, default=2000, help="the size of the real lines")
+    parser.add_argument("--mb", type=int, default=6000, help="the size of the real lines")
     parser.add_argument("--max-versions", type=int, help="of a package in the stand-in; 1 is like a rule by package alone")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep the stand-in and the lines for further runs of this day")
     parser.add_argument("--only", choices=["queries", "keeping"])
