@@ -104,8 +104,7 @@ const MEMBER_ROUTES: [&str; 14] = [
     "/settings/limits",
 ];
 /// The paths below which a proxy for tenants passes requests, as in docs/operating/http.md.
-const PROXIED_PREFIXES: &str =
-    "/graph /ready /openapi.json /loki /prometheus /tempo /jaeger /api /alertmanager /ui /auth /config/tenant /status /reports";
+const PROXIED_PREFIXES: &str = "/graph /ready /openapi.json /loki /prometheus /tempo /jaeger /api /alertmanager /ui /auth /config/tenant /status /reports";
 
 fn routes() -> impl Iterator<Item = (String, &'static str)> {
     ROUTES

@@ -126,9 +126,7 @@ mod tests {
             ("GET /a/b 200 9ms", format!("request_path=/a/b {request} request_seconds=0.009")),
             (
                 r#"site:80 ::1 - ann [01/Mar/2026:10:00:00 +0000] "GET /a/b?c=d HTTP/1.1" 200 5 "-" "A \"b\" c""#,
-                format!(
-                    r#"request_path=/a/b request_client=::1 request_agent=A \"b\" c {request} request_site=site"#
-                ),
+                format!(r#"request_path=/a/b request_client=::1 request_agent=A \"b\" c {request} request_site=site"#),
             ),
             (
                 r#"10.0.0.1 - - [01/Mar/2026:10:00:00 +0000] "GET /a/b HTTP/1.0" 200 -"#,
