@@ -7,7 +7,7 @@ from urllib.parse import parse_qsl, urlsplit
 from access.provider import IdentityProvider, serve_json
 from api.checked_client import CheckedClient
 from api.stored_data import resource
-from harness import Failed
+from harness import Failed, wait_for
 
 OURO = "/api/v1/ouro"
 
@@ -72,6 +72,7 @@ def report_usage(api: CheckedClient) -> None:
 def close_a_month(api: CheckedClient) -> None:
     close = f"POST {OURO}/reports"
     definition = api.example(close).body | {"title": "For the board"}
+    wait_for("the month to be counted", lambda: not api.call(f"{close}/draft", body=definition).json()["obstacles"])
     report = {"id": api.call(close, body=definition).json()["id"]}
     api.call(close, 412, body=definition)
     api.call(f"GET {OURO}/reports/{{id}}", path=report, query={"format": "csv"})
