@@ -23,9 +23,15 @@ pub enum CatalogChange {
     BlockRemoved(Arc<str>),
     Derived(String, Option<Arc<DerivedEntry>>),
     Gap(String, Option<Arc<CatalogGap>>),
-    Counts(TenantId, Option<Arc<TenantCounts>>),
     Shard(ShardId, ShardEntry),
-    MaintenanceLease(CompactionLease),
+    /// Also carries the counts of a tenant. A querier of an older release ignores this field, but would fail at a variant
+    /// of their own.
+    MaintenanceLease {
+        #[serde(flatten)]
+        lease: CompactionLease,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        counts: Option<(TenantId, Option<Arc<TenantCounts>>)>,
+    },
     MergeLeases(MergeLeases),
     Deletes(Arc<DeleteRequests>),
     MergeRecord(u64, Option<Arc<MergeRecord>>),
@@ -41,7 +47,8 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
         .map(|(name, block)| block.map_or(CatalogChange::BlockRemoved(name), CatalogChange::Block));
     let derived = map_changes(&older.derived, &newer.derived).map(|(name, entry)| CatalogChange::Derived(name, entry));
     let gaps = map_changes(&older.gaps, &newer.gaps).map(|(name, gap)| CatalogChange::Gap(name, gap));
-    let counts = map_changes(&older.counts, &newer.counts).map(|(tenant, own)| CatalogChange::Counts(tenant, own));
+    let counts = map_changes(&older.counts, &newer.counts)
+        .map(|own| CatalogChange::MaintenanceLease { lease: newer.lease.clone(), counts: Some(own) });
     let shards = (newer.shards().filter(|shard| !older.shards.contains(shard)))
         .map(|(shard, entry)| CatalogChange::Shard(shard, entry));
     let merge_records = list_changes(&older.merge_records.0, &newer.merge_records.0, |record| &record.version)
@@ -49,7 +56,7 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
     let intake = newer.intake.changes_since(&older.intake).map(CatalogChange::Intake);
     let has_same_deletes = Arc::ptr_eq(&older.deletes, &newer.deletes) || older.deletes == newer.deletes;
     let values = [
-        value_change(&older.lease, &newer.lease).map(CatalogChange::MaintenanceLease),
+        value_change(&older.lease, &newer.lease).map(|lease| CatalogChange::MaintenanceLease { lease, counts: None }),
         value_change(&older.merges, &newer.merges).map(CatalogChange::MergeLeases),
         (!has_same_deletes).then(|| CatalogChange::Deletes(newer.deletes.clone())),
         value_change(&older.installation, &newer.installation).map(CatalogChange::Installation),
@@ -67,9 +74,13 @@ pub(super) fn apply_change(catalog: &mut Catalog, change: CatalogChange) {
         CatalogChange::BlockRemoved(name) => catalog.blocks.remove(&name),
         CatalogChange::Derived(name, entry) => drop(set_in_map(&mut catalog.derived, name, entry)),
         CatalogChange::Gap(name, gap) => drop(set_in_map(&mut catalog.gaps, name, gap)),
-        CatalogChange::Counts(tenant, counts) => drop(set_in_map(&mut catalog.counts, tenant, counts)),
         CatalogChange::Shard(shard, entry) => catalog.set_shard(shard, entry),
-        CatalogChange::MaintenanceLease(lease) => catalog.lease = lease,
+        CatalogChange::MaintenanceLease { lease, counts } => {
+            catalog.lease = lease;
+            if let Some((tenant, own)) = counts {
+                set_in_map(&mut catalog.counts, tenant, own);
+            }
+        }
         CatalogChange::MergeLeases(leases) => catalog.merges = leases,
         CatalogChange::Deletes(deletes) => catalog.deletes = deletes,
         CatalogChange::MergeRecord(version, record) => {

@@ -191,3 +191,18 @@ fn only_upgraded_clusters_count_and_queriers_change_nothing_else() {
     assert!(!Catalog::may_commit(Role::Querier, &encode(CountCommand::BeginDelete { request: 1, is_overdue: true })));
     assert!(!Catalog::may_commit(Role::Querier, &CatalogCommand::Remove { names: Vec::new(), epoch: None }.encode()));
 }
+
+#[test]
+fn copies_get_counts_in_a_change_that_older_releases_can_read() {
+    let mut copy = new_catalog();
+    let mut catalog = copy.clone();
+    assert!(commit(&mut catalog, step(&copy, 3)));
+    let changes = Vec::from_iter(catalog.changes_since(&copy).map(|change| serde_json::json!(change)));
+    let lease: CompactionLease = serde_json::from_value(changes[0]["maintenance_lease"].clone()).expect("a lease");
+    assert_eq!(lease, catalog.lease);
+
+    for change in changes {
+        copy.apply_change(serde_json::from_value(change).expect("a change"));
+    }
+    assert_eq!(copy, catalog);
+}
