@@ -21,6 +21,7 @@ STANDARD_LICENCES = {
     "dtype_dispatch": "Apache-2.0",
     "fxhash": "Apache-2.0",
     "include_dir": "MIT",
+    "maud": "Apache-2.0",
     "pco": "Apache-2.0",
     "pear": "Apache-2.0",
     "raft-proto": "Apache-2.0",
