@@ -110,8 +110,10 @@ pub fn share_with_peers(
 ) -> Result<Option<SeriesPlan>, QueryError> {
     let SampleSelection { matchers, range, .. } = *selection;
     let peers = rows.backends.peers.available();
-    let hides = closed.hides_samples(rows, range);
-    let Some(objects) = closed.objects(rows, &[matchers], range).filter(|_| !peers.is_empty() && !hides) else {
+    if peers.is_empty() || closed.hides_samples(rows, range) {
+        return Ok(None);
+    }
+    let Some(objects) = closed.objects(rows, &[matchers], range) else {
         return Ok(None);
     };
     if find_finest_partition(&closed.catalog, &objects).is_some() {
