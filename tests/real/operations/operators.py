@@ -46,12 +46,14 @@ def use_commands(cluster: Ipv6Cluster) -> None:
     expect(cluster, "push --label job=shop --tenant team", "", "distributor-0")
     expect(cluster, 'query {job="shop"} --tenant team', "a line")
     expect(cluster, "flush", "are in the object store")
-    expect(cluster, "catalog verify --config querier-0.yaml", "the catalog names 1 objects")
+    # A tenant's first flush is counted at once. That adds a block with two samples: its lines and their bytes.
+    wait_for("the figures of the line", lambda: "1 segments and 1 blocks" in cluster.run("compactor delete-tenant team"))
+    expect(cluster, "catalog verify --config querier-0.yaml", "the catalog names 2 objects")
     expect(cluster, "catalog adopt --force", "belongs to this installation already")
     expect(cluster, "backup backups --config querier-0.yaml", "is complete")
     expect(cluster, "compactor status", "compactor-1 merges objects")
     expect(cluster, "compactor expired --logs 1ms", "1 objects")
-    expect(cluster, "compactor delete-tenant team --yes", "team has 1 rows")
+    expect(cluster, "compactor delete-tenant team --yes", "team has 3 rows in 1 segments and 1 blocks")
     audit = [line for line in cluster.children["compactor-0"].output().splitlines() if "deletion requested" in line]
     cluster.story.check("the compactor logs who asked", len(audit) == 1 and "admin" in audit[0], audit)
 
