@@ -25,7 +25,7 @@ async fn push_old_lines(client: &TestClient, lines: &[&str]) {
 async fn wait_for_series(client: &TestClient, series: u64) -> Value {
     let mut rule = Value::Null;
     wait_until("the rule is counted", async || {
-        rule = client.get_json("team", "/prometheus/api/v1/rules", &[]).await["data"]["groups"][0]["rules"][0].take();
+        rule = client.get_json("team", "/prometheus/api/v1/rules", &[]).await["data"]["groups"][0]["rules"][0].clone();
         rule["exact"]["state"] == "current" && rule["exact"]["series"] == series
     })
     .await;
