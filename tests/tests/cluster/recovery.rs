@@ -109,6 +109,9 @@ async fn an_outdated_replica_loses_nothing_that_was_flushed() {
     for prefix in ["first", "second"] {
         push_to_all_shards(&cluster, &mut ledger, prefix).await;
         cluster.client("ingester-1").flush().await;
+        if prefix == "first" {
+            ledger.check_rows(&cluster.querier_client(), "with a catalog that will be lost").await;
+        }
     }
     running.retain(|name, _| !name.starts_with("ingester"));
     cluster.start(&mut running, "ingester-0");
@@ -117,6 +120,8 @@ async fn an_outdated_replica_loses_nothing_that_was_flushed() {
     run_command(&cluster, &["recover", "--yes"]).expect("recovered");
     push_to_all_shards(&cluster, &mut ledger, "after").await;
     ledger.check_rows(&cluster.querier_client(), "after the recovery").await;
+    let snapshot = cluster.client("ingester-0").get_json("", "/snapshot", &[]).await;
+    assert!(snapshot["catalog"]["merges"]["epoch"].as_u64() >= Some(1 << 32), "the lost epochs are skipped");
     running.remove("ingester-0");
     cluster.start(&mut running, "ingester-0");
     cluster.wait_ready("ingester-0").await;

@@ -22,6 +22,8 @@ pub enum CatalogCommand {
     /// Sets the id of the installation. Replicas of older versions refuse this command, so it must not change the
     /// version or the outcome of any other command.
     Identify { installation: InstallationId },
+    /// Records that the log goes on without entries that members may have seen, and skips the epochs that these took.
+    Fork,
     /// Removes segments and blocks whose retention has passed. Skips objects that are being merged. With an epoch,
     /// accepted only under the maintenance lease of that epoch.
     Remove {

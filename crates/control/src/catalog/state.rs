@@ -31,6 +31,8 @@ use std::sync::Arc;
 const SEGMENT_JSON_BYTES: usize = 300;
 const TENANT_JSON_BYTES: usize = 150;
 const GAP_JSON_BYTES: usize = 250;
+/// Leaves the lower half of an epoch as it is, because that orders imported blocks.
+const EPOCHS_PER_FORK: u64 = 1 << 32;
 
 /// All segments and blocks, the flush position of each shard, the leases, and the delete requests. Clones share the
 /// entries.
@@ -148,6 +150,11 @@ impl Catalog {
         self.lease.epoch.max(self.merges.epoch)
     }
 
+    /// How often the log has forked. Log indexes and versions are comparable only between two forks.
+    pub fn fork_count(&self) -> u64 {
+        self.epoch() / EPOCHS_PER_FORK
+    }
+
     /// Whether no merge, import or count can add objects under this epoch any more.
     pub fn has_lease_ended(&self, epoch: u64) -> bool {
         epoch <= self.epoch()
@@ -252,7 +259,11 @@ impl Catalog {
                 self.import(epoch, BlockEntry { arrival, ..block })
             }
             Ok(CatalogCommand::Count { tenant, command }) if knows_counts => self.apply_count_command(&tenant, command),
-            Ok(CatalogCommand::Import { .. } | CatalogCommand::Count { .. }) => {
+            Ok(CatalogCommand::Fork) if features >= FeatureVersion::LOG_FORKS => {
+                self.merges.epoch = self.epoch() + EPOCHS_PER_FORK;
+                CatalogReply::Done { version: self.version }
+            }
+            Ok(CatalogCommand::Import { .. } | CatalogCommand::Count { .. } | CatalogCommand::Fork) => {
                 CatalogReply::Refused { why: format!("the cluster has feature version {features}") }
             }
             Ok(CatalogCommand::OpenGap { gap }) => self.open_gap(gap),

@@ -70,6 +70,8 @@ impl FeatureVersion {
     pub const SUBSCRIPTIONS: FeatureVersion = FeatureVersion(8);
     /// The catalog keeps exact counts, and compactors neither merge nor destroy what these still need.
     pub const EXACT_COUNTS: FeatureVersion = FeatureVersion(8);
+    /// The catalog records that the control group has lost log entries.
+    pub const LOG_FORKS: FeatureVersion = FeatureVersion(8);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(8);
 

@@ -39,10 +39,7 @@ pub fn rebuild_catalog(store: &ObjectStorage) -> BoxFuture<'_, Result<RebuiltCat
         let copy = catalog_copies::read_newest_copy(store, |fault| faults.push(fault)).await?;
         let copy_version = copy.as_ref().map(Catalog::version);
         let mut catalog = copy.unwrap_or_default();
-        let mut listed: Vec<ListedObject> = Vec::new();
-        for folder in OBJECT_FOLDERS {
-            listed.extend(store.list(folder).await?);
-        }
+        let listed = list_stored_objects(store).await?;
 
         let present: HashSet<&str> = listed.iter().map(|object| object.name.as_str()).collect();
         let named = catalog.segments().map(|segment| &segment.name).chain(catalog.blocks().map(|block| &block.name));
@@ -75,6 +72,27 @@ pub async fn find_later_segments(
     later_segments::continue_shards(store, catalog, &listed, &Default::default()).await
 }
 
+/// Lists the segments, blocks and derived objects.
+pub async fn list_stored_objects(store: &ObjectStorage) -> Result<Vec<ListedObject>, IntegrityError> {
+    let mut listed = Vec::new();
+    for folder in OBJECT_FOLDERS {
+        listed.extend(store.list(folder).await?);
+    }
+    Ok(listed)
+}
+
+/// Returns the commands that open a gap for each block of an unknown epoch whose rows the catalog may lack. `listed` must
+/// be older than the catalog, or it could have the block of a running import.
+pub async fn find_unknown_blocks(
+    store: &ObjectStorage,
+    catalog: &Catalog,
+    listed: &[ListedObject],
+) -> Result<Vec<CatalogCommand>, IntegrityError> {
+    let unknown = Vec::from_iter(listed.iter().filter(|object| epoch_of(object) > Some(catalog.epoch())).cloned());
+    let present = listed.iter().map(|object| object.name.as_str()).collect();
+    Ok(LaterBlocks::read(store, catalog, &unknown).await?.find_gaps(catalog, &present))
+}
+
 fn apply_all(catalog: &mut Catalog, commands: Vec<CatalogCommand>) -> Result<(), IntegrityError> {
     for command in commands {
         match catalog.apply(&command.encode()) {
@@ -87,9 +105,12 @@ fn apply_all(catalog: &mut Catalog, commands: Vec<CatalogCommand>) -> Result<(),
 
 /// No epoch may be used again, because it is part of names.
 fn highest_epoch(listed: &[ListedObject]) -> u64 {
-    let epochs = listed.iter().filter_map(|object| match ObjectName::parse(&object.name)? {
+    listed.iter().filter_map(epoch_of).max().unwrap_or(0)
+}
+
+fn epoch_of(object: &ListedObject) -> Option<u64> {
+    match ObjectName::parse(&object.name)? {
         ObjectName::Block { epoch, .. } | ObjectName::Derived { epoch, .. } => Some(epoch),
         ObjectName::Segment { .. } => None,
-    });
-    epochs.max().unwrap_or(0)
+    }
 }

@@ -23,7 +23,10 @@ pub mod usage_reports;
 mod verify;
 
 pub use bucket_audit::{BucketAudit, CatalogObject};
-pub use catalog_rebuild::{RebuiltCatalog, find_later_segments, find_returned_segments, rebuild_catalog};
+pub use catalog_rebuild::{
+    RebuiltCatalog, find_later_segments, find_returned_segments, find_unknown_blocks, list_stored_objects,
+    rebuild_catalog,
+};
 pub use damage::{PartCondition, PartFinding, SalvagedObject, write_damage_metric};
 pub use error::IntegrityError;
 pub use inspect::{ContentSize, ObjectInspection, ObjectOrigin, PartInspection, inspect_object};

@@ -4,7 +4,7 @@ use super::alerting_copy::read_alerting_copy;
 use super::state_copier::copied_parts;
 use super::{ControlReplica, check_cluster_reply, run_blocking};
 use crate::error::IngesterError;
-use control::catalog::Catalog;
+use control::catalog::{Catalog, CatalogCommand, CatalogReply};
 use control::state::{AnyPart, CATCH_UP_TAG, ClusterCommand, ControlStateError, FeatureVersion, encode_restore_entry};
 use integrity::backup::restored_part_object;
 use integrity::part_copies::{PartCopyWriter, read_part_copy};
@@ -105,6 +105,26 @@ impl ControlReplica {
                 check_cluster_reply(&self.commit_command(CATCH_UP_TAG, command.into(), true).await?)?;
             }
             tracing::warn!(part = current.info.name, "lost changes were taken from the object store");
+        }
+        Ok(())
+    }
+
+    /// Makes members replace their copies, which may have lost entries. Call it when the catalog has all segments again.
+    pub(crate) async fn record_fork(&self, store: &ObjectStorage) -> Result<(), IngesterError> {
+        if self.feature_version() < FeatureVersion::LOG_FORKS {
+            tracing::warn!(
+                "members may still have changes that the control group has lost; restart all but the ingesters"
+            );
+            return Ok(());
+        }
+
+        // The fork ends the lost epochs, so the janitor would delete their blocks.
+        let listed = integrity::list_stored_objects(store).await?;
+        let gaps = integrity::find_unknown_blocks(store, &*self.confirmed_catalog().await?, &listed).await?;
+        for command in gaps.into_iter().chain([CatalogCommand::Fork]) {
+            if let CatalogReply::Refused { why } = self.commit_catalog(&command).await? {
+                return Err(IngesterError::CatalogRebuild { why });
+            }
         }
         Ok(())
     }

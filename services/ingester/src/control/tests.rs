@@ -300,6 +300,36 @@ async fn a_copy_follows_a_rebuilt_group_but_no_replica_that_may_lag() {
 }
 
 #[tokio::test]
+async fn a_copy_from_lost_entries_is_replaced() {
+    let lost = TestGroup::with_catalog(1, catalog_of(1)).await;
+    for _ in 0..3 {
+        lost.set_motto("a", "lost").await.expect("committed");
+    }
+    let (copy, _) = lost.update(&PartCopy::<Catalog>::default()).await;
+
+    // Its first flushes get log indexes that the copy has passed.
+    let recovered = TestGroup::with_catalog(1, catalog_of(1)).await;
+    for _ in 0..10 {
+        recovered.flush().await;
+    }
+    recovered.control.record_fork(&recovered.store("objects")).await.expect("recorded");
+    assert_eq!(recovered.update(&copy).await.0.part.segments().count(), 10);
+}
+
+#[tokio::test]
+async fn a_fork_keeps_blocks_that_only_lost_entries_knew() {
+    let group = TestGroup::with_catalog(1, catalog_of(0)).await;
+    let store = group.store("objects");
+    let [replaced, unknown] = [0, 1].map(|epoch| format!("blocks/t0/logs/{epoch:016x}-00000000.blk"));
+    for name in [&replaced, &unknown] {
+        store.put(name, Bytes::from_static(b"rows")).await.expect("written");
+    }
+
+    group.control.record_fork(&store).await.expect("recorded");
+    assert_eq!([replaced, unknown].map(|name| group.control.catalog().is_in_gap(&name)), [false, true]);
+}
+
+#[tokio::test]
 async fn a_short_log_is_truncated_after_a_while() {
     let group = TestGroup::with_catalog(1, catalog_of(20)).await;
     let mut kept = group.control.shared.lock();

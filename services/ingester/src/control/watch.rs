@@ -74,7 +74,9 @@ impl ControlReplica {
     }
 }
 
-/// Each new control group draws its own id.
+/// Each new control group draws its own id. One that has lost entries gives their indexes to others.
 fn lineage(kept: &AppliedState) -> u64 {
-    kept.state.part::<Catalog>().installation().map_or(0, |id| xxh3_64(id.to_string().as_bytes()))
+    let catalog = kept.state.part::<Catalog>();
+    let id = catalog.installation().map_or(0, |id| xxh3_64(id.to_string().as_bytes()));
+    id.wrapping_add(catalog.fork_count())
 }

@@ -125,8 +125,10 @@ pub(crate) async fn resume_catalog_repair(ingester: Ingester) {
 /// shards have dropped the rows of segments.
 pub(crate) async fn repair_catalog(ingester: &Ingester) -> Result<(), IngesterError> {
     if ingester.recovery_ledger().needs_catalog_repair() {
-        ingester.control().catch_up_with_copies(&ingester.bucket_claims().store()).await?;
+        let store = ingester.bucket_claims().store();
+        ingester.control().catch_up_with_copies(&store).await?;
         add_later_segments(ingester).await?;
+        ingester.control().record_fork(&store).await?;
         set_needs_repair(ingester, false)?;
     }
     Ok(())

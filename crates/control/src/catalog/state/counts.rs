@@ -10,7 +10,7 @@ use crate::catalog::gap::CatalogGap;
 use crate::deletes::{DeleteRequest, DeleteRequests};
 use crate::state::collections::set_in_map;
 use model::{Signal, TenantId, TimeRange};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// The JSON of a typical definition with its progress.
@@ -223,8 +223,24 @@ impl Catalog {
     fn is_current(&self, tenant: &TenantId, change: &CountChange) -> bool {
         !self.is_counting_paused(tenant)
             && self.count_progress(tenant, &change.name).map(|progress| progress.revision) == change.revision
-            && change.sources.iter().all(|name| self.contains(name))
+            && self.cursor_fits_sources(tenant, change)
             && change.removed.iter().all(|name| self.block(name).is_some() && !self.is_being_merged(name))
+    }
+
+    /// A merge can have replaced the sources, and a recovery or rebuild can have added them in another order.
+    fn cursor_fits_sources(&self, tenant: &TenantId, change: &CountChange) -> bool {
+        if change.progress.cursor > self.version.cast_signed() + 1 {
+            return false;
+        }
+        if change.sources.is_empty() {
+            return true;
+        }
+
+        let before = self.count_progress(tenant, &change.name).map_or(i64::MIN, |progress| progress.cursor);
+        let arrivals = before..change.progress.cursor;
+        let passed = self.count_sources(tenant, Signal::Logs).filter(|source| arrivals.contains(&source.arrival));
+        let names: HashSet<&str> = passed.map(|source| source.name).collect();
+        names == change.sources.iter().map(String::as_str).collect()
     }
 
     fn begin_delete(&mut self, tenant: &TenantId, version: u64, is_overdue: bool) -> CatalogReply {

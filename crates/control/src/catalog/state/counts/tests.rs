@@ -114,6 +114,35 @@ fn merges_keep_counted_and_uncounted_lines_apart() {
 }
 
 #[test]
+fn a_step_that_was_planned_in_another_order_of_arrival_is_refused() {
+    let cases: [(i64, &[&str], bool); 5] = [
+        (4, &["3", "4"], true),
+        (4, &["4"], false),
+        (3, &["4"], false),
+        (3, &["3", "4"], false),
+        (9, &["3", "4"], false),
+    ];
+    for (last_arrival, sources, is_accepted) in cases {
+        let mut catalog = new_catalog();
+        let names = sources.iter().map(ToString::to_string).collect();
+        let change = CountChange { sources: names, ..step(&catalog, last_arrival) };
+        assert_eq!(commit(&mut catalog, change), is_accepted, "{sources:?} up to {last_arrival}");
+    }
+}
+
+#[test]
+fn a_fork_reuses_no_name_of_a_block() {
+    let mut catalog = new_catalog();
+    let mut lost = catalog.clone();
+    lost.apply(&encode(CountCommand::BeginWrite));
+
+    catalog.apply_command(&CatalogCommand::Fork.encode(), FeatureVersion::IMPORTS);
+    assert_eq!(catalog.fork_count(), 0, "an older replica would refuse it");
+    catalog.apply(&CatalogCommand::Fork.encode());
+    assert!(catalog.fork_count() == 1 && catalog.has_lease_ended(lost.epoch()));
+}
+
+#[test]
 fn a_step_is_committed_once_and_only_under_the_newest_epoch() {
     let mut catalog = new_catalog();
     let partition = SeriesPartition { label: String::new(), count: 1, index: 0 };
