@@ -18,6 +18,7 @@ mod random_logs;
 #[path = "../../../crates/query/promql/tests/contract/agreement/random.rs"]
 mod random_metrics;
 mod received;
+mod recovered;
 mod rollups;
 mod series_of_tenants;
 mod shard;

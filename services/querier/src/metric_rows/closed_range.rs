@@ -25,7 +25,7 @@ impl ClosedRange {
         let query = rows.head_query(SelectKind::OldestTime, &[], range);
         let mut heads = rows.backends.heads.query_all(&query, &rows.partial).await?;
         let version = heads.iter().map(|head| head.catalog_version).max().unwrap_or(0);
-        let flushed = heads.iter().map(|head| (head.shard, head.flushed)).collect();
+        let flushed: Vec<_> = heads.iter().map(|head| (head.shard, head.flushed)).collect();
         let mut closed = range;
         for head in &mut heads {
             match head.next_reply().await {
@@ -39,7 +39,7 @@ impl ClosedRange {
         if rows.partial.is_partial() {
             return Ok(None);
         }
-        let catalog = rows.backends.catalog.at_least(version).await?;
+        let catalog = rows.backends.catalog.with_flushes(version, &flushed).await?;
         rows.report_gap(&catalog, range)?;
         Ok(Some(ClosedRange { catalog, flushed, range: closed }))
     }

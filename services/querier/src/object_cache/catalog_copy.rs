@@ -5,8 +5,8 @@ use crate::error::QueryError;
 use control::catalog::Catalog;
 use futures::future::select_ok;
 use mesh::ShardDirectory;
-use mesh::control_client::{ControlGroupClient, PartCopy, PartUpdate, WatchOptions};
-use model::{Reason, lock};
+use mesh::control_client::{Confirmation, ControlGroupClient, PartCopy, PartUpdate, WatchOptions};
+use model::{Reason, ShardId, lock};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
@@ -51,13 +51,29 @@ impl CatalogCopy {
         if let Some(copy) = self.fresh_copy(version) {
             return Ok(copy); // fetched by another caller meanwhile
         }
-        self.fetch(version).await
+        self.fetch(WatchOptions::at_least(version, INGESTER_TIMEOUT)).await
+    }
+
+    /// Also has the segments of each shard up to a log index. The version alone does not prove that, because a recovered
+    /// or rebuilt control group uses versions again.
+    pub async fn with_flushes(&self, version: u64, flushed: &[(ShardId, u64)]) -> Result<Arc<Catalog>, QueryError> {
+        let has_flushes =
+            |catalog: &Arc<Catalog>| flushed.iter().all(|(shard, index)| catalog.shard(*shard).through >= *index);
+        let catalog = self.at_least(version).await?;
+        if has_flushes(&catalog) {
+            return Ok(catalog);
+        }
+        let _fetching = self.fetch_lock.lock().await;
+        if let Some(copy) = self.fresh_copy(version).filter(has_flushes) {
+            return Ok(copy);
+        }
+        self.fetch(WatchOptions::confirmed(Confirmation::Required(INGESTER_TIMEOUT))).await
     }
 
     /// Fetches the newest catalog.
     pub async fn newest(&self) -> Result<Arc<Catalog>, QueryError> {
         let _fetching = self.fetch_lock.lock().await;
-        self.fetch(0).await
+        self.fetch(WatchOptions::at_least(0, INGESTER_TIMEOUT)).await
     }
 
     /// Makes the copy too old for the next query.
@@ -72,10 +88,10 @@ impl CatalogCopy {
     }
 
     /// Fetches the changes from any ingester, with hedged requests.
-    async fn fetch(&self, at_least: u64) -> Result<Arc<Catalog>, QueryError> {
+    async fn fetch(&self, options: WatchOptions) -> Result<Arc<Catalog>, QueryError> {
         let deadline = Instant::now() + FETCH_TIMEOUT;
         loop {
-            match self.try_fetch(at_least, deadline).await {
+            match self.try_fetch(options, deadline).await {
                 Err(error) if error.reason == Reason::Unavailable && Instant::now() + RETRY_PAUSE < deadline => {
                     tokio::time::sleep(RETRY_PAUSE).await;
                 }
@@ -85,28 +101,28 @@ impl CatalogCopy {
     }
 
     /// The deadline is for the beginning of an answer. The first copy of a large catalog may take longer.
-    async fn try_fetch(&self, at_least: u64, deadline: Instant) -> Result<Arc<Catalog>, QueryError> {
+    async fn try_fetch(&self, options: WatchOptions, deadline: Instant) -> Result<Arc<Catalog>, QueryError> {
         let older = self.copy().catalog;
         let checked_at = Some(Instant::now());
-        let tries = HEDGE_DELAYS.map(|delay| Box::pin(self.begin_update_after(delay, &older, at_least, deadline)));
+        let tries = HEDGE_DELAYS.map(|delay| Box::pin(self.begin_update_after(delay, &older, options, deadline)));
         let update = select_ok(tries).await?.0;
         let catalog = update.finish().await?;
         let newest = catalog.part.clone();
         *lock(&self.state) = CatalogCopyState { catalog, checked_at };
-        if newest.version() < at_least { Err(timeout_error(at_least)) } else { Ok(newest) }
+        if newest.version() < options.min_version { Err(timeout_error(options.min_version)) } else { Ok(newest) }
     }
 
     async fn begin_update_after(
         &self,
         delay: Duration,
         older: &PartCopy<Catalog>,
-        at_least: u64,
+        options: WatchOptions,
         deadline: Instant,
     ) -> Result<PartUpdate<Catalog>, QueryError> {
         tokio::time::sleep(delay).await;
-        let update = self.control.begin_update(older, WatchOptions::at_least(at_least, INGESTER_TIMEOUT));
+        let update = self.control.begin_update(older, options);
         let deadline = deadline.min(Instant::now() + INGESTER_TIMEOUT);
-        Ok(timeout_at(deadline, update).await.map_err(|_| timeout_error(at_least))??)
+        Ok(timeout_at(deadline, update).await.map_err(|_| timeout_error(options.min_version))??)
     }
 
     fn fresh_copy(&self, version: u64) -> Option<Arc<Catalog>> {

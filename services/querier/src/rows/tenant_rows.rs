@@ -141,8 +141,8 @@ impl TenantRows {
         // A head that was skipped because the query is cancelled must not pass for a partial answer.
         self.budget.check()?;
         let version = heads.iter().map(|head| head.catalog_version).max().unwrap_or(0);
-        let catalog = self.backends.catalog.at_least(version).await?;
         let flushed: Vec<_> = heads.iter().map(|head| (head.shard, head.flushed)).collect();
+        let catalog = self.backends.catalog.with_flushes(version, &flushed).await?;
         let names = match catalog.objects(self.signal, &self.tenant, query.range, &flushed) {
             Ok(names) => names.into_iter().filter(|name| catalog.may_match(name, query.matchers)),
             Err(stale) => return Ok(Err(stale)),

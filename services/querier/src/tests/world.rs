@@ -358,6 +358,14 @@ impl TestWorld {
         shard.flushed = cut;
     }
 
+    /// Leaves the querier with a fresh copy that has no objects, but a higher version than the catalog.
+    pub fn copy_lost_catalog(&self) {
+        let current = std::mem::take(&mut self.ingesters.lock().catalog);
+        self.ingesters.lock().catalog.resume(0, current.version() + 1);
+        RUNTIME.block_on(self.backends.catalog.newest()).expect("fetched");
+        self.ingesters.lock().catalog = current;
+    }
+
     /// Returns the number of rows in objects.
     pub fn stored_rows(&self) -> u64 {
         let IngesterState { catalog, .. } = &*self.ingesters.lock();
