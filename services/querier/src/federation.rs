@@ -5,6 +5,7 @@
 //! queried, and only if the matchers allow them.
 
 pub mod combined_limits;
+mod incomplete_counts;
 pub mod series_plans;
 mod series_source;
 mod tenant_selection;

@@ -300,6 +300,21 @@ impl CountProgress {
     }
 }
 
+impl IncompleteCause {
+    pub fn description(self) -> &'static str {
+        match self {
+            IncompleteCause::Expired => "some lines may have expired before they were counted",
+            IncompleteCause::Unreadable => "some stored data is damaged or missing",
+            IncompleteCause::PipelineError => "the query failed on some lines, which are left out",
+            IncompleteCause::SeriesLimit => "some series are left out (limits.rules.max_exact_series)",
+            IncompleteCause::NotSubtracted => "some deleted lines still count",
+            IncompleteCause::DeleteCancelled => "the lines of a cancelled deletion may no longer count",
+            IncompleteCause::TooCostly => "some lines exceeded limits.query_memory or limits.query_timeout",
+            IncompleteCause::RuleChanged => "the rule was changed or absent, and the lines could not be counted again",
+        }
+    }
+}
+
 impl IncompleteRange {
     fn times(&self) -> TimeRange {
         TimeRange::new(self.start_ms, self.end_ms)

@@ -31,5 +31,5 @@ pub use error::ParseError;
 pub use eval::{EvalError, value::QueryAnswer};
 pub use options::PromqlOptions;
 pub use parse::{parse, parse_selector, parse_selector_with_budget, parse_with_budget};
-pub use sample_range::sample_range;
+pub use sample_range::{sample_range, selector_windows};
 pub use sample_stats::SampleStats;

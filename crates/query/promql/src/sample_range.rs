@@ -34,11 +34,29 @@ pub(crate) fn selector_ranges<'e>(
     let lookback = i64::try_from(options.lookback.as_millis()).unwrap_or(i64::MAX);
     let mut seen = RangeCollector { step: 0, reads: Vec::new() };
     let _ = seen.visit_expr(expr, TimeRange::new(time, time));
-    let with_range = |read: SelectorRead<'e>| {
-        let before = if read.window == 0 { lookback } else { read.window };
-        Some((&read.selector.matchers[..], read.range(before, lookback)?))
-    };
+    let with_range =
+        |read: SelectorRead<'e>| Some((&read.selector.matchers[..], read.range(read.window_or(lookback), lookback)?));
     seen.reads.into_iter().filter_map(with_range).collect()
+}
+
+/// Returns every selector with the times that its windows cover. From the first one on that depends on the start or end
+/// of the query, these are all times.
+pub fn selector_windows<'e>(
+    expr: &'e PromqlExpr,
+    steps: TimeRange,
+    step: i64,
+    options: &PromqlOptions,
+) -> Vec<(&'e [Matcher], TimeRange)> {
+    let lookback = i64::try_from(options.lookback.as_millis()).unwrap_or(i64::MAX);
+    let mut seen = RangeCollector { step, reads: Vec::new() };
+    let _ = seen.visit_expr(expr, steps);
+
+    // A window does not include its start.
+    let mut windows = seen.reads.iter().map(|read| read.range(read.window_or(lookback) - 1, lookback));
+    expr.selectors()
+        .into_iter()
+        .map(|matchers| (matchers, windows.next().flatten().unwrap_or(TimeRange::ALL)))
+        .collect()
 }
 
 /// Whether a step of this expression depends on other steps, apart from its subexpressions, durations and `@`
@@ -60,6 +78,10 @@ struct SelectorRead<'e> {
 }
 
 impl SelectorRead<'_> {
+    fn window_or(&self, lookback: i64) -> i64 {
+        if self.window == 0 { lookback } else { self.window }
+    }
+
     fn range(&self, before: i64, lookback: i64) -> Option<TimeRange> {
         let after = if self.selector.range_edges == RangeEdges::Smoothed { lookback } else { 0 };
         Some(TimeRange::new(self.at.min.checked_sub(before)?, self.at.max.checked_add(after)?))

@@ -27,7 +27,7 @@ use eval::json;
 use eval::value::{QueryAnnotations, QueryAnswer};
 use http_server::{GET, POST, RouteTable};
 use model::clock::unix_millis;
-use model::{Matcher, Reason};
+use model::{Matcher, Reason, TimeRange};
 use promql::SampleStats;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -125,6 +125,8 @@ impl InstantQuery {
     ) -> Result<QueryAnswer, QueryError> {
         let options = promql::PromqlOptions { sample_stats, ..query_options(context, &self.text, self.lookback) };
         let mut answer = promql::evaluate_instant(&context.metrics, &self.expr, self.time, &options)?;
+        let windows = promql::selector_windows(&self.expr, TimeRange::new(self.time, self.time), 0, &options);
+        context.metrics.warn_of_incomplete_counts(&windows, &mut answer.annotations);
         truncate_series(&mut answer, self.limit);
         Ok(answer)
     }
@@ -227,6 +229,8 @@ fn query_range(request: &PrometheusRequest) -> PreparedQuery<ResponseData> {
             Some(results) => range.evaluate_by_period(&context.metrics, results, close)?,
             None => range.evaluate_uncached(&context.metrics)?,
         };
+        let windows = promql::selector_windows(&expr, TimeRange::new(start, end), step, &options);
+        context.metrics.warn_of_incomplete_counts(&windows, &mut answer.annotations);
         truncate_series(&mut answer, limit);
         let mut data = prometheus_json::answer_data(answer.value);
         stats.iter().for_each(|stats| stats.write_to(&mut data, context, cached_steps));

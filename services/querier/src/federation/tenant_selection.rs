@@ -21,6 +21,10 @@ impl<'r, R: SignalReader> TenantSelection<'r, R> {
         TenantSelection { readers, split, adds_label }
     }
 
+    pub fn readers(&self) -> &[&'r R] {
+        &self.readers
+    }
+
     pub fn stored_matchers(&self) -> &[Matcher] {
         &self.split.stored
     }

@@ -4,7 +4,7 @@ use crate::backend::RulerBackend;
 use crate::group::{RuleGroup, RuleSpec, find_name_conflicts};
 use crate::sources::RuleSet;
 use alerting::notifications::format_time;
-use control::catalog::counts::{CountDefinition, CountStatus, IncompleteCause, IncompleteRange};
+use control::catalog::counts::{CountDefinition, CountStatus, IncompleteRange};
 use control::state::FeatureVersion;
 use model::TenantId;
 use model::clock::unix_millis;
@@ -93,19 +93,6 @@ fn is_behind(definition: &CountDefinition, count: &CountStatus) -> bool {
 fn incomplete_json(range: &IncompleteRange) -> Value {
     json!({
         "start": format_time(range.start_ms), "end": format_time(range.end_ms),
-        "cause": range.cause, "description": describe_cause(range.cause),
+        "cause": range.cause, "description": range.cause.description(),
     })
-}
-
-fn describe_cause(cause: IncompleteCause) -> &'static str {
-    match cause {
-        IncompleteCause::Expired => "some lines may have expired before they were counted",
-        IncompleteCause::Unreadable => "some stored data is damaged or missing",
-        IncompleteCause::PipelineError => "the query failed on some lines, which are left out",
-        IncompleteCause::SeriesLimit => "some series are left out (limits.rules.max_exact_series)",
-        IncompleteCause::NotSubtracted => "some deleted lines still count",
-        IncompleteCause::DeleteCancelled => "the lines of a cancelled deletion may no longer count",
-        IncompleteCause::TooCostly => "some lines exceeded limits.query_memory or limits.query_timeout",
-        IncompleteCause::RuleChanged => "the rule was changed or absent, and the lines could not be counted again",
-    }
 }

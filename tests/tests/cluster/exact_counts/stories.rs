@@ -135,6 +135,25 @@ async fn intervals_that_are_not_whole_are_reported() {
     count.save_rule(&client, "downloads", "1h", DOWNLOADS).await;
     wait_for_value(&count, &client, TOTAL, 5).await;
     assert_eq!(count.incomplete_causes(&client).await, ["series_limit", "pipeline_error"]);
+
+    let hour = |hours_ago: i64| ((count.start_ns / HOUR_NS - hours_ago) * 3600).to_string();
+    let of_other = r#"sum_over_time(downloads{__tenant_id__="other"}[5d])"#;
+    let cases: [(&str, &str, &[&str]); 5] = [
+        ("index", TOTAL, &["max_exact_series", "failed on some lines"]),
+        ("index", "sum_over_time(downloads[1h] offset 4h)", &[]),
+        ("other", TOTAL, &[]),
+        ("index|other", "sum_over_time(downloads[3h])", &["index: downloads is incomplete"]),
+        ("index|other", of_other, &[]),
+    ];
+    for (tenants, query, want) in cases {
+        let params = [("query", query), ("time", &hour(0)), ("start", &hour(1)), ("end", &hour(0)), ("step", "1h")];
+        for path in ["/prometheus/api/v1/query", "/prometheus/api/v1/query_range"] {
+            let answer = client.get_complete(tenants, path, &params).await;
+            let warnings = Vec::from_iter(answer["warnings"].as_array().into_iter().flatten().map(text));
+            assert_eq!(warnings.len(), want.len(), "{tenants} {path} {query}: {warnings:?}");
+            assert!(warnings.iter().zip(want).all(|(warning, words)| warning.contains(words)), "{warnings:?}");
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -61,20 +61,16 @@ pub async fn read_panel(
         Some(_) => format!("query?time={end}&query={query}"),
         None => format!("query_range?start={}&end={end}&step={DAY_SECONDS}&query={query}", start + DAY_SECONDS),
     };
-    let answer = query_metrics(routes, &panel.tenant, &path).await?;
-    // An answer that has only warnings must not replace the last good one.
-    if let Some(warning) = answer["warnings"][0].as_str()
-        && items(&answer["data"]["result"]).is_empty()
-    {
-        return Err(WebError::Invalid(warning.into()));
+    let mut answer = query_metrics(routes, &panel.tenant, &path).await?;
+    // An answer that is empty because rows are unreadable must not replace the last good one.
+    if items(&answer["data"]["result"]).is_empty() && !items(&answer["warnings"]).is_empty() {
+        answer = query_metrics(routes, &panel.tenant, &format!("{path}&partial_response=false")).await?;
     }
 
     let mut reading =
         PanelReading { end, is_incomplete: !items(&answer["warnings"]).is_empty(), ..PanelReading::default() };
     if let Some(count) = count {
         reading.is_incomplete |= count.error.is_some();
-        reading.is_incomplete |=
-            count.incomplete.iter().any(|range| range.start_ms < end * 1000 && range.end_ms > start * 1000);
     }
 
     for series in items(&answer["data"]["result"]) {

@@ -1,7 +1,7 @@
 //! Renders pages from made-up readings.
 
 use super::definition::{PageDefinition, check_address};
-use super::panels::choose_period;
+use super::panels::{choose_period, read_panel};
 use super::render_status_page;
 use crate::html::format::DAY_SECONDS;
 use serde_json::{Value, json};
@@ -104,5 +104,18 @@ fn a_ranking_covers_whole_intervals() {
     let definition: PageDefinition = serde_json::from_value(example()[0].take()).expect("a definition");
     for (interval, end) in [(3600, NOW + 1800), (DAY_SECONDS, TODAY * DAY_SECONDS)] {
         assert_eq!(choose_period(&definition.panels[0], interval, NOW), (end - 7 * DAY_SECONDS, end));
+    }
+}
+
+#[tokio::test]
+async fn an_empty_panel_fails_only_if_the_answer_is_partial() {
+    let panel = serde_json::from_value(example()[0]["panels"][0].clone()).expect("a panel");
+    for (is_partial, want) in [(false, Some(true)), (true, None)] {
+        let routes = axum::Router::new().fallback(move |uri: axum::http::Uri| async move {
+            let is_refused = is_partial && uri.to_string().contains("partial_response=false");
+            json!({"status": if is_refused { "error" } else { "success" }, "warnings": ["a warning"]}).to_string()
+        });
+        let reading = read_panel(&routes, &Default::default(), &panel, NOW).await;
+        assert_eq!(reading.ok().map(|reading| reading.is_incomplete), want);
     }
 }
