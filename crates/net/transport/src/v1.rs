@@ -48,10 +48,14 @@ pub mod rules_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Rules>) -> Self {
-            Self::with_handlers(Arc::new([(
-                "/ouro.v1.Rules/Commit",
-                MethodHandler::unary(service.clone(), |s, r| s.commit(r)),
-            )]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Rules/Commit",
+                        MethodHandler::unary(service.clone(), |s, r| s.commit(r)),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -113,10 +117,18 @@ pub mod alerting_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Alerting>) -> Self {
-            Self::with_handlers(Arc::new([
-                ("/ouro.v1.Alerting/Commit", MethodHandler::unary(service.clone(), |s, r| s.commit(r))),
-                ("/ouro.v1.Alerting/Fetch", MethodHandler::unary(service.clone(), |s, r| s.fetch(r))),
-            ]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Alerting/Commit",
+                        MethodHandler::unary(service.clone(), |s, r| s.commit(r)),
+                    ),
+                    (
+                        "/ouro.v1.Alerting/Fetch",
+                        MethodHandler::unary(service.clone(), |s, r| s.fetch(r)),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -273,13 +285,30 @@ pub mod control_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Control>) -> Self {
-            Self::with_handlers(Arc::new([
-                ("/ouro.v1.Control/Delete", MethodHandler::unary(service.clone(), |s, r| s.delete(r))),
-                ("/ouro.v1.Control/RemoveTenant", MethodHandler::unary(service.clone(), |s, r| s.remove_tenant(r))),
-                ("/ouro.v1.Control/Catalog", MethodHandler::unary(service.clone(), |s, r| s.catalog(r))),
-                ("/ouro.v1.Control/Propose", MethodHandler::unary(service.clone(), |s, r| s.propose(r))),
-                ("/ouro.v1.Control/Placement", MethodHandler::unary(service.clone(), |s, r| s.placement(r))),
-            ]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Control/Delete",
+                        MethodHandler::unary(service.clone(), |s, r| s.delete(r)),
+                    ),
+                    (
+                        "/ouro.v1.Control/RemoveTenant",
+                        MethodHandler::unary(service.clone(), |s, r| s.remove_tenant(r)),
+                    ),
+                    (
+                        "/ouro.v1.Control/Catalog",
+                        MethodHandler::unary(service.clone(), |s, r| s.catalog(r)),
+                    ),
+                    (
+                        "/ouro.v1.Control/Propose",
+                        MethodHandler::unary(service.clone(), |s, r| s.propose(r)),
+                    ),
+                    (
+                        "/ouro.v1.Control/Placement",
+                        MethodHandler::unary(service.clone(), |s, r| s.placement(r)),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -364,7 +393,8 @@ pub mod control_plane_client {
             &mut self,
             request: impl tonic::IntoRequest<super::WatchRequest>,
         ) -> tonic::Result<tonic::Response<crate::Streaming<super::WatchReply>>> {
-            self.server_streaming("/ouro.v1.ControlPlane/Watch", request.into_request()).await
+            self.server_streaming("/ouro.v1.ControlPlane/Watch", request.into_request())
+                .await
         }
     }
 }
@@ -378,7 +408,9 @@ pub mod control_plane_server {
             &self,
             request: tonic::Request<super::CommitPartRequest>,
         ) -> tonic::Result<tonic::Response<super::CommitReply>>;
-        type WatchStream: futures::Stream<Item = tonic::Result<super::WatchReply>> + Send + 'static;
+        type WatchStream: futures::Stream<Item = tonic::Result<super::WatchReply>>
+            + Send
+            + 'static;
         /// Returns the changes that bring the caller's copy of a part up to date.
         async fn watch(
             &self,
@@ -391,10 +423,21 @@ pub mod control_plane_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl ControlPlane>) -> Self {
-            Self::with_handlers(Arc::new([
-                ("/ouro.v1.ControlPlane/Commit", MethodHandler::unary(service.clone(), |s, r| s.commit(r))),
-                ("/ouro.v1.ControlPlane/Watch", MethodHandler::server_streaming(service.clone(), |s, r| s.watch(r))),
-            ]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.ControlPlane/Commit",
+                        MethodHandler::unary(service.clone(), |s, r| s.commit(r)),
+                    ),
+                    (
+                        "/ouro.v1.ControlPlane/Watch",
+                        MethodHandler::server_streaming(
+                            service.clone(),
+                            |s, r| s.watch(r),
+                        ),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -477,11 +520,22 @@ pub mod credentials_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Credentials>) -> Self {
-            Self::with_handlers(Arc::new([
-                ("/ouro.v1.Credentials/Commit", MethodHandler::unary(service.clone(), |s, r| s.commit(r))),
-                ("/ouro.v1.Credentials/RecordUse", MethodHandler::unary(service.clone(), |s, r| s.record_use(r))),
-                ("/ouro.v1.Credentials/Fetch", MethodHandler::unary(service.clone(), |s, r| s.fetch(r))),
-            ]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Credentials/Commit",
+                        MethodHandler::unary(service.clone(), |s, r| s.commit(r)),
+                    ),
+                    (
+                        "/ouro.v1.Credentials/RecordUse",
+                        MethodHandler::unary(service.clone(), |s, r| s.record_use(r)),
+                    ),
+                    (
+                        "/ouro.v1.Credentials/Fetch",
+                        MethodHandler::unary(service.clone(), |s, r| s.fetch(r)),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -558,10 +612,18 @@ pub mod elections_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Elections>) -> Self {
-            Self::with_handlers(Arc::new([
-                ("/ouro.v1.Elections/Elect", MethodHandler::unary(service.clone(), |s, r| s.elect(r))),
-                ("/ouro.v1.Elections/Elected", MethodHandler::unary(service.clone(), |s, r| s.elected(r))),
-            ]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Elections/Elect",
+                        MethodHandler::unary(service.clone(), |s, r| s.elect(r)),
+                    ),
+                    (
+                        "/ouro.v1.Elections/Elected",
+                        MethodHandler::unary(service.clone(), |s, r| s.elected(r)),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -667,10 +729,18 @@ pub mod ingest_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Ingest>) -> Self {
-            Self::with_handlers(Arc::new([
-                ("/ouro.v1.Ingest/Append", MethodHandler::unary(service.clone(), |s, r| s.append(r))),
-                ("/ouro.v1.Ingest/Flush", MethodHandler::unary(service.clone(), |s, r| s.flush(r))),
-            ]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Ingest/Append",
+                        MethodHandler::unary(service.clone(), |s, r| s.append(r)),
+                    ),
+                    (
+                        "/ouro.v1.Ingest/Flush",
+                        MethodHandler::unary(service.clone(), |s, r| s.flush(r)),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -1057,16 +1127,45 @@ pub mod groups_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Groups>) -> Self {
-            Self::with_handlers(Arc::new([
-                ("/ouro.v1.Groups/Status", MethodHandler::unary(service.clone(), |s, r| s.status(r))),
-                ("/ouro.v1.Groups/Change", MethodHandler::unary(service.clone(), |s, r| s.change(r))),
-                ("/ouro.v1.Groups/Drain", MethodHandler::unary(service.clone(), |s, r| s.drain(r))),
-                ("/ouro.v1.Groups/RecordRecovery", MethodHandler::unary(service.clone(), |s, r| s.record_recovery(r))),
-                ("/ouro.v1.Groups/ForceLeader", MethodHandler::unary(service.clone(), |s, r| s.force_leader(r))),
-                ("/ouro.v1.Groups/Standby", MethodHandler::unary(service.clone(), |s, r| s.standby(r))),
-                ("/ouro.v1.Groups/ListGuest", MethodHandler::unary(service.clone(), |s, r| s.list_guest(r))),
-                ("/ouro.v1.Groups/CatchUp", MethodHandler::unary(service.clone(), |s, r| s.catch_up(r))),
-            ]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Groups/Status",
+                        MethodHandler::unary(service.clone(), |s, r| s.status(r)),
+                    ),
+                    (
+                        "/ouro.v1.Groups/Change",
+                        MethodHandler::unary(service.clone(), |s, r| s.change(r)),
+                    ),
+                    (
+                        "/ouro.v1.Groups/Drain",
+                        MethodHandler::unary(service.clone(), |s, r| s.drain(r)),
+                    ),
+                    (
+                        "/ouro.v1.Groups/RecordRecovery",
+                        MethodHandler::unary(
+                            service.clone(),
+                            |s, r| s.record_recovery(r),
+                        ),
+                    ),
+                    (
+                        "/ouro.v1.Groups/ForceLeader",
+                        MethodHandler::unary(service.clone(), |s, r| s.force_leader(r)),
+                    ),
+                    (
+                        "/ouro.v1.Groups/Standby",
+                        MethodHandler::unary(service.clone(), |s, r| s.standby(r)),
+                    ),
+                    (
+                        "/ouro.v1.Groups/ListGuest",
+                        MethodHandler::unary(service.clone(), |s, r| s.list_guest(r)),
+                    ),
+                    (
+                        "/ouro.v1.Groups/CatchUp",
+                        MethodHandler::unary(service.clone(), |s, r| s.catch_up(r)),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -1128,7 +1227,11 @@ pub mod gossip_client {
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::GossipRequest>,
         ) -> tonic::Result<tonic::Response<super::GossipReply>> {
-            self.client_streaming("/ouro.v1.Gossip/KeepTelling", request.into_streaming_request()).await
+            self.client_streaming(
+                    "/ouro.v1.Gossip/KeepTelling",
+                    request.into_streaming_request(),
+                )
+                .await
         }
     }
 }
@@ -1159,14 +1262,25 @@ pub mod gossip_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Gossip>) -> Self {
-            Self::with_handlers(Arc::new([
-                ("/ouro.v1.Gossip/Tell", MethodHandler::unary(service.clone(), |s, r| s.tell(r))),
-                ("/ouro.v1.Gossip/FindMember", MethodHandler::unary(service.clone(), |s, r| s.find_member(r))),
-                (
-                    "/ouro.v1.Gossip/KeepTelling",
-                    MethodHandler::client_streaming(service.clone(), |s, r| s.keep_telling(r)),
-                ),
-            ]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Gossip/Tell",
+                        MethodHandler::unary(service.clone(), |s, r| s.tell(r)),
+                    ),
+                    (
+                        "/ouro.v1.Gossip/FindMember",
+                        MethodHandler::unary(service.clone(), |s, r| s.find_member(r)),
+                    ),
+                    (
+                        "/ouro.v1.Gossip/KeepTelling",
+                        MethodHandler::client_streaming(
+                            service.clone(),
+                            |s, r| s.keep_telling(r),
+                        ),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -1183,7 +1297,8 @@ pub mod raft_client {
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::SendRequest>,
         ) -> tonic::Result<tonic::Response<super::SendReply>> {
-            self.client_streaming("/ouro.v1.Raft/Send", request.into_streaming_request()).await
+            self.client_streaming("/ouro.v1.Raft/Send", request.into_streaming_request())
+                .await
         }
     }
 }
@@ -1204,10 +1319,17 @@ pub mod raft_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Raft>) -> Self {
-            Self::with_handlers(Arc::new([(
-                "/ouro.v1.Raft/Send",
-                MethodHandler::client_streaming(service.clone(), |s, r| s.send(r)),
-            )]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Raft/Send",
+                        MethodHandler::client_streaming(
+                            service.clone(),
+                            |s, r| s.send(r),
+                        ),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -1484,7 +1606,10 @@ pub struct Matcher {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SelectReply {
-    #[prost(oneof = "select_reply::Reply", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13")]
+    #[prost(
+        oneof = "select_reply::Reply",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13"
+    )]
     pub reply: ::core::option::Option<select_reply::Reply>,
 }
 /// Nested message and enum types in `SelectReply`.
@@ -1805,7 +1930,9 @@ pub mod read_server {
     /// Served by ingesters.
     #[tonic::async_trait]
     pub trait Read: Send + Sync + 'static {
-        type SelectStream: futures::Stream<Item = tonic::Result<super::SelectReply>> + Send + 'static;
+        type SelectStream: futures::Stream<Item = tonic::Result<super::SelectReply>>
+            + Send
+            + 'static;
         /// Reads the head of a shard. The first reply is a HeadPosition.
         async fn select(
             &self,
@@ -1823,10 +1950,21 @@ pub mod read_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Read>) -> Self {
-            Self::with_handlers(Arc::new([
-                ("/ouro.v1.Read/Select", MethodHandler::server_streaming(service.clone(), |s, r| s.select(r))),
-                ("/ouro.v1.Read/ReadPart", MethodHandler::unary(service.clone(), |s, r| s.read_part(r))),
-            ]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Read/Select",
+                        MethodHandler::server_streaming(
+                            service.clone(),
+                            |s, r| s.select(r),
+                        ),
+                    ),
+                    (
+                        "/ouro.v1.Read/ReadPart",
+                        MethodHandler::unary(service.clone(), |s, r| s.read_part(r)),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -1865,10 +2003,14 @@ pub mod ranges_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Ranges>) -> Self {
-            Self::with_handlers(Arc::new([(
-                "/ouro.v1.Ranges/Read",
-                MethodHandler::unary(service.clone(), |s, r| s.read(r)),
-            )]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Ranges/Read",
+                        MethodHandler::unary(service.clone(), |s, r| s.read(r)),
+                    ),
+                ]),
+            )
         }
     }
 }
@@ -1892,14 +2034,16 @@ pub mod slices_client {
             &mut self,
             request: impl tonic::IntoRequest<super::LogTaskRequest>,
         ) -> tonic::Result<tonic::Response<crate::Streaming<super::PeerTaskReply>>> {
-            self.server_streaming("/ouro.v1.Slices/FoldLines", request.into_request()).await
+            self.server_streaming("/ouro.v1.Slices/FoldLines", request.into_request())
+                .await
         }
         /// Searches some objects for the first lines of a log query, or evaluates a LogQL task with a time slice of them.
         pub async fn search_lines(
             &mut self,
             request: impl tonic::IntoRequest<super::SearchTaskRequest>,
         ) -> tonic::Result<tonic::Response<crate::Streaming<super::PeerTaskReply>>> {
-            self.server_streaming("/ouro.v1.Slices/SearchLines", request.into_request()).await
+            self.server_streaming("/ouro.v1.Slices/SearchLines", request.into_request())
+                .await
         }
     }
 }
@@ -1909,19 +2053,27 @@ pub mod slices_server {
     /// Served by queriers: each call evaluates a part of another querier's query. The result is complete when the stream ends.
     #[tonic::async_trait]
     pub trait Slices: Send + Sync + 'static {
-        type FoldStream: futures::Stream<Item = tonic::Result<super::PeerTaskReply>> + Send + 'static;
+        type FoldStream: futures::Stream<Item = tonic::Result<super::PeerTaskReply>>
+            + Send
+            + 'static;
         /// Evaluates a PromQL task with one partition of the series in some objects.
         async fn fold(
             &self,
             request: tonic::Request<super::SeriesTaskRequest>,
         ) -> tonic::Result<tonic::Response<Self::FoldStream>>;
-        type FoldLinesStream: futures::Stream<Item = tonic::Result<super::PeerTaskReply>> + Send + 'static;
+        type FoldLinesStream: futures::Stream<Item = tonic::Result<super::PeerTaskReply>>
+            + Send
+            + 'static;
         /// Evaluates a LogQL task with some row groups.
         async fn fold_lines(
             &self,
             request: tonic::Request<super::LogTaskRequest>,
         ) -> tonic::Result<tonic::Response<Self::FoldLinesStream>>;
-        type SearchLinesStream: futures::Stream<Item = tonic::Result<super::PeerTaskReply>> + Send + 'static;
+        type SearchLinesStream: futures::Stream<
+                Item = tonic::Result<super::PeerTaskReply>,
+            >
+            + Send
+            + 'static;
         /// Searches some objects for the first lines of a log query, or evaluates a LogQL task with a time slice of them.
         async fn search_lines(
             &self,
@@ -1934,14 +2086,31 @@ pub mod slices_server {
             Self::from_arc(Arc::new(service))
         }
         pub fn from_arc(service: Arc<impl Slices>) -> Self {
-            Self::with_handlers(Arc::new([
-                ("/ouro.v1.Slices/Fold", MethodHandler::server_streaming(service.clone(), |s, r| s.fold(r))),
-                ("/ouro.v1.Slices/FoldLines", MethodHandler::server_streaming(service.clone(), |s, r| s.fold_lines(r))),
-                (
-                    "/ouro.v1.Slices/SearchLines",
-                    MethodHandler::server_streaming(service.clone(), |s, r| s.search_lines(r)),
-                ),
-            ]))
+            Self::with_handlers(
+                Arc::new([
+                    (
+                        "/ouro.v1.Slices/Fold",
+                        MethodHandler::server_streaming(
+                            service.clone(),
+                            |s, r| s.fold(r),
+                        ),
+                    ),
+                    (
+                        "/ouro.v1.Slices/FoldLines",
+                        MethodHandler::server_streaming(
+                            service.clone(),
+                            |s, r| s.fold_lines(r),
+                        ),
+                    ),
+                    (
+                        "/ouro.v1.Slices/SearchLines",
+                        MethodHandler::server_streaming(
+                            service.clone(),
+                            |s, r| s.search_lines(r),
+                        ),
+                    ),
+                ]),
+            )
         }
     }
 }
