@@ -340,17 +340,17 @@ class Ouro:
     """The program under test, as a server and as a command-line client."""
 
     def __init__(self, story, args=()):
-        self.story, self.args, self.listen, self.starts = story, args, "127.0.0.1:0", 0
+        self.story, self.args, self.starts = story, args, 0
+        # Clients keep the address through restarts.
+        self.listen = f"127.0.0.1:{free_ports(1)[0]}"
+        self.url = f"http://{self.listen}"
         self.start()
 
     def start(self):
         self.starts += 1
         command = [self.story.ouro_path, "--data", self.story.folder / "data", "--listen", self.listen, *self.args]
         self.child = self.story.start(f"ouro-{self.starts}", *command)
-        # The first start picks a free port. Later ones must use the same, since the clients are configured with it.
-        banner = lambda: re.search(r"http://(127\.0\.0\.1:\d+)/loki/api/v1/push", self.child.output())
-        self.listen = self.story.ready(self.child, "Ouro's banner", banner)[1]
-        self.url = f"http://{self.listen}"
+        self.story.ready(self.child, "Ouro's banner", lambda: f"{self.url}/loki/api/v1/push" in self.child.output())
         self.story.ready(self.child, "/ready", lambda: request(f"{self.url}/ready")[0] == 200)
 
     def restart(self):

@@ -2,6 +2,8 @@
 
 mod cdn;
 mod corpus;
+#[path = "../../../tests/src/ports.rs"]
+mod ports;
 mod store;
 
 use loadtest::args::LoadtestArgs;
@@ -87,11 +89,11 @@ async fn pushes_are_retried_while_the_target_is_unavailable() {
 /// One of two URLs is unreachable, so every other attempt fails.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn urls_are_used_in_turn() {
-    let nobody = std::net::TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr()).expect("a port");
+    let closed_port = ports::free_port();
     for command in [LOGS_COMMAND, METRICS_COMMAND] {
         let store = FaultyStore::start(StoreFault::None).await;
         let dir = tempfile::tempdir().expect("a folder");
-        let doors = |flag: &str| format!("--{flag} {} --{flag} http://{nobody}", store.url);
+        let doors = |flag: &str| format!("--{flag} {} --{flag} http://127.0.0.1:{closed_port}", store.url);
         let command = format!("{command} --for 1s {} {}", doors("push"), doors("query"));
         let (success, result) = run_loadtest(&store, dir.path(), &command).await;
         assert!(success && result["rows"].as_u64() > Some(100), "{result:#}");

@@ -2,6 +2,7 @@
 
 mod labels;
 
+use crate::ports::free_port;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, Query, State};
@@ -90,10 +91,7 @@ impl FaultyStore {
             rows: Mutex::default(),
             bodies: Mutex::default(),
         });
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-        let address = listener.local_addr().expect("an address").to_string();
-        drop(listener);
-        let store = FaultyStore { url: format!("http://{address}"), inner, runtime: Arc::default() };
+        let store = FaultyStore { url: format!("http://127.0.0.1:{}", free_port()), inner, runtime: Arc::default() };
         store.restarter().start().await;
         store
     }
