@@ -166,6 +166,7 @@ async fn main() -> anyhow::Result<()> {
     let change = CountChange {
         name: RECORD.into(),
         revision: None,
+        fork_count: catalog.fork_count(),
         is_last: false,
         progress,
         sources: Vec::new(),

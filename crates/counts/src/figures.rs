@@ -1,7 +1,7 @@
 //! The counts that every application has.
 //!
 //! - `definitions` has the two built-in counts: one of lines, and one of everything else.
-//! - `hours` has their metrics, and chooses the source of an hour's requests.
+//! - `hours` has their samples, and chooses the source of an hour's requests.
 //! - `pending` finds the hours that have new rows, and `step` measures them. `losses` handles rows that are gone.
 //! - `reader` adds the hours up to an `answer`, with their `availability`.
 

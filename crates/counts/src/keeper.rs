@@ -76,6 +76,7 @@ impl CountKeeper {
         let mut change = CountChange {
             name,
             revision,
+            fork_count: catalog.fork_count(),
             progress,
             is_last,
             sources,

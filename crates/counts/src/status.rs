@@ -41,11 +41,9 @@ fn describe_count(
             status.uncounted_lines += source.rows;
             status.oldest_uncounted_ms = Some(status.oldest_uncounted_ms.unwrap_or(i64::MAX).min(first_ms));
         }
-        for gap in catalog.gaps() {
-            own.mark_lines_incomplete(catalog.lines_in_gap(tenant, gap), IncompleteCause::Unreadable);
-        }
     }
 
+    catalog.mark_open_gaps(tenant, &mut own);
     for block in catalog.tenant_blocks(tenant, Signal::Metrics) {
         if block.counts.as_ref().is_some_and(|cell| cell.count == name) && is_loss_marker(&block.name) {
             own.mark_incomplete(TimeRange::new(block.min, block.max), IncompleteCause::Unreadable);

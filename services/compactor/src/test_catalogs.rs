@@ -88,6 +88,7 @@ pub fn count_segments(mut catalog: Catalog, counted: i64) -> Catalog {
     let change = CountChange {
         name: "lines".into(),
         revision: None,
+        fork_count: catalog.fork_count(),
         progress: CountProgress { cursor: counted + 1, ..progress },
         is_last: false,
         sources: Vec::new(),

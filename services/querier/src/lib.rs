@@ -25,6 +25,7 @@
 //! - `result_cache` holds results of past days, and partial results of LogQL metric queries.
 //! - `object_cache` holds a copy of the catalog, opened objects, and subranges, which queriers share.
 //! - `read_control` bounds, counts and parallelizes the reads of one query.
+//! - `figure_names` names the built-in counts and their metrics.
 //! - `settings` and `error` are used by all.
 
 mod api;
@@ -33,6 +34,7 @@ mod cache_sweeper;
 mod error;
 mod execution;
 mod federation;
+pub mod figure_names;
 mod line_sums;
 mod log_execution;
 mod log_plan;

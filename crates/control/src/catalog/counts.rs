@@ -172,6 +172,8 @@ pub struct CountChange {
     pub name: String,
     /// The revision of the progress before this step, if there was any.
     pub revision: Option<u64>,
+    /// Of the catalog that it was computed from. After a fork, a revision or an arrival can mean something else.
+    pub fork_count: u64,
     pub progress: CountProgress,
     /// Ends the count. Its samples stay.
     pub is_last: bool,

@@ -1,13 +1,10 @@
 //! The built-in counts.
 
 use super::answer::{DAY_MS, HOUR_MS};
-use super::hours::FigureMetric;
 use control::catalog::counts::{CountDefinition, CountDefinitions, CountOutput};
+use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT};
 use std::collections::BTreeMap;
 
-pub const LINE_COUNT: &str = "application lines";
-/// Has what metrics, spans and verdicts say, and the requests of the chosen source.
-pub const MEASURED_COUNT: &str = "application figures";
 /// Series are counted for this time before the start of the measured count.
 pub const SERIES_HISTORY_MS: i64 = DAY_MS;
 

@@ -5,58 +5,12 @@ use super::availability::{AvailabilityEvidence, AvailabilityParts};
 use FigureMetric::*;
 use model::{SeriesSamples, TimeRange};
 use querier::MeasuredHour;
+use querier::figure_names::{FigureMetric, METRIC_NAMES};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub const APPLICATION_LABEL: &str = "service_name";
 /// Stored figures are whole numbers up to this, so that their differences are exact.
 const MAX_FIGURE: f64 = (1u64 << 52) as f64;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FigureMetric {
-    Lines,
-    LineBytes,
-    LoggedRequests,
-    LoggedFailures,
-    LoggedBytes,
-    MetricRequests,
-    SpanRequests,
-    CarriedRequests,
-    MeasuredFailures,
-    MeasuredBytes,
-    JudgedSeconds,
-    DownSeconds,
-    Series,
-    // These follow from the others. They are stored for PromQL.
-    Requests,
-    FailedRequests,
-    DeliveredBytes,
-}
-
-/// In the order of [`FigureMetric`].
-pub const METRIC_NAMES: [&str; DeliveredBytes as usize + 1] = [
-    "ouro_application_lines",
-    "ouro_application_line_bytes",
-    "ouro_application_logged_requests",
-    "ouro_application_logged_failures",
-    "ouro_application_logged_bytes",
-    "ouro_application_metric_requests",
-    "ouro_application_span_requests",
-    "ouro_application_carried_requests",
-    "ouro_application_measured_failures",
-    "ouro_application_measured_bytes",
-    "ouro_application_judged_seconds",
-    "ouro_application_down_seconds",
-    "ouro_application_series",
-    "ouro_application_requests",
-    "ouro_application_failed_requests",
-    "ouro_application_delivered_bytes",
-];
-
-impl FigureMetric {
-    pub fn name(self) -> &'static str {
-        METRIC_NAMES[self as usize]
-    }
-}
 
 /// A sample for each of [`METRIC_NAMES`].
 #[derive(Debug, Clone, Copy, Default, PartialEq)]

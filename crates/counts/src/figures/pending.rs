@@ -2,13 +2,13 @@
 //!
 //! Its cursor passes the objects of all signals, and never those with lines that the count of lines still lacks.
 
-use super::definitions::{LINE_COUNT, MEASURED_COUNT};
 use crate::planner::StepPacing;
 use crate::steps::StepContext;
 use control::catalog::Catalog;
 use control::catalog::counts::{CountProgress, CountSource};
 use model::{CompactSort, Signal, TenantId, TimeRange};
 use querier::end_of_hour;
+use querier::figure_names::{LINE_COUNT, MEASURED_COUNT};
 
 pub struct PendingRows<'c> {
     pub lines: &'c CountProgress,

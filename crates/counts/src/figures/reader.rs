@@ -2,10 +2,8 @@
 
 use super::answer::{ApplicationFigures, DAY_MS, FigureQuery, FigureStep, HOUR_MS, PeriodFigures, TenantFigures};
 use super::availability::AvailabilityParts;
-use super::definitions::{LINE_COUNT, MEASURED_COUNT, SERIES_HISTORY_MS};
-use super::hours::{
-    APPLICATION_LABEL, FigureMetric, HourSamples, METRIC_NAMES, group_by_application, list_hours, with_previous_hour,
-};
+use super::definitions::SERIES_HISTORY_MS;
+use super::hours::{APPLICATION_LABEL, HourSamples, group_by_application, list_hours, with_previous_hour};
 use super::pending::{PendingRows, times_in_millis};
 use crate::keeper::CountKeeper;
 use crate::status::count_statuses;
@@ -16,6 +14,7 @@ use integrity::loss_marker::is_loss_marker;
 use model::clock::unix_millis;
 use model::labels::METRIC_NAME;
 use model::{CompactSort, MatchOp, Matcher, QueryMemory, SeriesSamples, Signal, TenantId, TimeRange};
+use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES};
 use querier::{CountBlockReader, QueryError};
 use std::collections::BTreeMap;
 use std::sync::Arc;

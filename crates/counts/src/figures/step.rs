@@ -1,10 +1,8 @@
 //! The step of the measured count. It computes the hours with new rows again, and changes the samples that differ.
 
 use super::answer::{DAY_MS, HOUR_MS};
-use super::definitions::{LINE_COUNT, MEASURED_COUNT, SERIES_HISTORY_MS};
-use super::hours::{
-    APPLICATION_LABEL, FigureMetric, HourSamples, METRIC_NAMES, group_by_application, list_hours, with_previous_hour,
-};
+use super::definitions::SERIES_HISTORY_MS;
+use super::hours::{APPLICATION_LABEL, HourSamples, group_by_application, list_hours, with_previous_hour};
 use super::losses::{MeasuringBacklog, ignore_verdicts_before};
 use super::pending::{PendingRows, times_in_millis};
 use crate::blocks::layout::{CountSlice, list_slices};
@@ -19,6 +17,7 @@ use integrity::LoadedObject;
 use metrics::MetricPartReader;
 use model::labels::METRIC_NAME;
 use model::{Labels, Reason, SeriesSamples, Signal, TenantId, TimeRange};
+use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES};
 use querier::{COUNTER_LOOKBACK_MS, MeasuredHours, QueryError, end_of_hour};
 use std::collections::{BTreeMap, BTreeSet};
 

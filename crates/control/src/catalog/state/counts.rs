@@ -132,8 +132,18 @@ impl Catalog {
         }
     }
 
+    /// Adds the intervals that lack lines while a gap is open. They are not stored, because its object can come back.
+    pub fn mark_open_gaps(&self, tenant: &TenantId, progress: &mut CountProgress) {
+        if !progress.definition.counts_lines() {
+            return;
+        }
+        for gap in self.gaps() {
+            progress.mark_lines_incomplete(self.lines_in_gap(tenant, gap), IncompleteCause::Unreadable);
+        }
+    }
+
     /// Returns the times of a tenant's lines that a gap may have.
-    pub fn lines_in_gap(&self, tenant: &TenantId, gap: &CatalogGap) -> TimeRange {
+    fn lines_in_gap(&self, tenant: &TenantId, gap: &CatalogGap) -> TimeRange {
         if !gap.may_have_rows(tenant, Signal::Logs, TimeRange::ALL) {
             return TimeRange::EMPTY;
         }
@@ -222,12 +232,13 @@ impl Catalog {
 
     fn is_current(&self, tenant: &TenantId, change: &CountChange) -> bool {
         !self.is_counting_paused(tenant)
+            && self.fork_count() == change.fork_count
             && self.count_progress(tenant, &change.name).map(|progress| progress.revision) == change.revision
             && self.cursor_fits_sources(tenant, change)
             && change.removed.iter().all(|name| self.block(name).is_some() && !self.is_being_merged(name))
     }
 
-    /// A merge can have replaced the sources, and a recovery or rebuild can have added them in another order.
+    /// A merge can have replaced the sources, and a rebuild can have added them in another order.
     fn cursor_fits_sources(&self, tenant: &TenantId, change: &CountChange) -> bool {
         if change.progress.cursor > self.version.cast_signed() + 1 {
             return false;

@@ -47,6 +47,7 @@ fn step(catalog: &Catalog, segment: i64) -> CountChange {
     CountChange {
         name: "lines".into(),
         revision: catalog.count_progress(&tenant(), "lines").map(|progress| progress.revision),
+        fork_count: catalog.fork_count(),
         progress: CountProgress { cursor: segment + 1, ..progress },
         is_last: false,
         sources: vec![segment.to_string()],
@@ -128,6 +129,18 @@ fn a_step_that_was_planned_in_another_order_of_arrival_is_refused() {
         let change = CountChange { sources: names, ..step(&catalog, last_arrival) };
         assert_eq!(commit(&mut catalog, change), is_accepted, "{sources:?} up to {last_arrival}");
     }
+}
+
+/// A step of the measured figures names no sources.
+#[test]
+fn a_step_from_before_a_fork_is_refused() {
+    let mut catalog = new_catalog();
+    let before = CountChange { sources: Vec::new(), ..step(&catalog, 4) };
+    catalog.apply(&CatalogCommand::Fork.encode());
+    let after = CountChange { sources: Vec::new(), ..step(&catalog, 4) };
+
+    assert!(!commit(&mut catalog, before));
+    assert!(commit(&mut catalog, after));
 }
 
 #[test]
