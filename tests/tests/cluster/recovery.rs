@@ -2,12 +2,14 @@
 
 use crate::compaction::has_text;
 use crate::object_tools::run_client;
+use crate::store_faults_under_load::s3_objects_table;
 use crate::{PROGRAM, new_cluster};
 use model::Role;
 use ouro_tests::access::{admin_token, cluster_with_tokens, create_token, revoke_token};
 use ouro_tests::client::wait_until;
 use ouro_tests::ledger::{PushGenerator, RowLedger};
 use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
+use ouro_tests::s3::{FaultRule, S3Fault, S3Server};
 
 pub const FIVE_INGESTERS: &[(Role, usize)] = &[(Role::Ingester, 5), (Role::Distributor, 1), (Role::Querier, 1)];
 
@@ -127,6 +129,33 @@ async fn an_outdated_replica_loses_nothing_that_was_flushed() {
     cluster.wait_ready("ingester-0").await;
     cluster.client("ingester-0").flush().await;
     ledger.check_rows(&cluster.querier_client(), "after a crash and a flush").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recovery_that_the_bucket_fails_says_so_and_can_be_repeated() {
+    let s3 = S3Server::start();
+    let objects = Some(s3_objects_table(&s3));
+    let cluster = new_cluster(ClusterSpec { objects, flush_age: "1h", ..ClusterSpec::default() });
+    let mut running = cluster.start_all().await;
+    cluster.wait_settled(3).await;
+    wait_until_no_replica_lags(&cluster).await;
+    running.remove("ingester-0");
+    let mut ledger = RowLedger::default();
+    push_to_all_shards(&cluster, &mut ledger, "before").await;
+    cluster.client("ingester-1").flush().await;
+    running.retain(|name, _| !name.starts_with("ingester"));
+    cluster.start(&mut running, "ingester-0");
+    wait_for_plan(&cluster, "logs-3 continues from the replica on ingester-0").await;
+
+    // Blocks are listed only after the control group has its new leader.
+    s3.inject(FaultRule::for_method("GET", S3Fault::Internal).containing("%2Fblocks"));
+    let error = run_command(&cluster, &["recover", "--yes"]).expect_err("the listing fails");
+    assert!(error.contains("the recovery is unfinished; run it again"), "{error}");
+
+    s3.heal();
+    wait_until("it reports success", async || run_command(&cluster, &["recover", "--yes"]).is_ok()).await;
+    push_to_all_shards(&cluster, &mut ledger, "after").await;
+    ledger.check_rows(&cluster.querier_client(), "after the second attempt").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

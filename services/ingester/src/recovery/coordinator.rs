@@ -38,9 +38,9 @@ async fn serve_recovery(
     Query(params): Query<RecoveryParams>,
     method: Method,
 ) -> Result<Json<RecoveryPlan>, (StatusCode, String)> {
-    let recover = async {
-        let reports = GroupReports::fetch_settled(&mesh, None).await;
-        let table = directory.table();
+    let reports = GroupReports::fetch_settled(&mesh, None).await;
+    let table = directory.table();
+    let prepare = async {
         let plan = RecoveryPlan::new(&reports, &table)?;
         if let Some(named) = &params.give_up
             && let Some(other) = plan.given_up.iter().find(|name| !named.split(',').any(|one| one == *name))
@@ -49,16 +49,25 @@ async fn serve_recovery(
         }
         // Before anybody is given up.
         try_join_all(plan.groups.iter().map(|group| force_leader(&mesh, group.target, true))).await?;
-        if method == Method::POST {
-            carry_out(&mesh, &plan, &reports, &table).await?;
-        }
-        Ok(Json(plan))
+        Ok(plan)
     };
-    recover.await.map_err(|error| match error {
+    let plan = prepare.await.map_err(describe_failure)?;
+
+    if method == Method::POST
+        && let Err(error) = carry_out(&mesh, &plan, &reports, &table).await
+    {
+        let (status, cause) = describe_failure(error);
+        return Err((status, format!("the recovery is unfinished; run it again once this is resolved: {cause}")));
+    }
+    Ok(Json(plan))
+}
+
+fn describe_failure(error: IngesterError) -> (StatusCode, String) {
+    match error {
         IngesterError::RecoveryRefused { .. } => (StatusCode::CONFLICT, format!("{error}\n")),
         IngesterError::PeerFailed { why, .. } => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")),
         _ => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")),
-    })
+    }
 }
 
 async fn carry_out(
