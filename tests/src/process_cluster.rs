@@ -27,6 +27,10 @@ retry = "500ms"
 const GOSSIP_SETTINGS: &str =
     "[cluster.gossip]\nprobe_interval = \"500ms\"\nprobe_timeout = \"200ms\"\nsuspicion = \"1500ms\"\n";
 
+/// The `role_settings` of a test that counts series, objects or reads. Figures add some after a tenant's first flush,
+/// and when an hour ends.
+pub const WITHOUT_FIGURES: &[(Role, &str)] = &[(Role::Querier, "web.usage_by_application = false\n")];
+
 /// The members of a cluster: their settings, certificates and data folders. Their processes are in [`RunningMembers`].
 pub struct ProcessCluster {
     folder: TempDir,

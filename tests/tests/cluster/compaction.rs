@@ -311,8 +311,9 @@ async fn bucket_maintenance_moves_to_another_compactor() {
     let read = cluster.querier_client();
     let generator = PushGenerator::new("two");
     let mut ledger = RowLedger::default();
-    let blocks = cluster.objects_folder().join("blocks");
-    let mut merged = 0;
+    // Queriers write blocks of metrics too.
+    let blocks = cluster.objects_folder().join("blocks/two/logs");
+    let mut merged = Vec::new();
     for round in 0..3 {
         wait_until("one compactor does the bucket maintenance", async || {
             names.iter().filter(|name| keeps_bucket(&running[**name])).count() == 1
@@ -321,7 +322,7 @@ async fn bucket_maintenance_moves_to_another_compactor() {
         wait_until("rows are merged", async || {
             ledger.send_many(&push, &generator, 4).await;
             ledger.check_rows(&read, &format!("round {round}")).await;
-            object_files(&blocks).len() > merged
+            object_files(&blocks).iter().any(|block| !merged.contains(block))
         })
         .await;
         let leader = usize::from(keeps_bucket(&running[names[1]]));
@@ -336,7 +337,7 @@ async fn bucket_maintenance_moves_to_another_compactor() {
             ledger.check_rows(&read, "after one was paused").await;
         }
         running.remove(leader).expect("it runs").kill();
-        merged = object_files(&blocks).len();
+        merged = object_files(&blocks);
         cluster.start(&mut running, leader);
     }
     ledger.check_rows(&read, "at the end").await;

@@ -5,7 +5,7 @@ use crate::store_faults_under_load::s3_objects_table;
 use model::Role;
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::now_ms;
-use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
+use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster, WITHOUT_FIGURES};
 use ouro_tests::s3::{BUCKET, S3Server};
 use std::collections::BTreeSet;
 
@@ -46,6 +46,7 @@ async fn queriers_read_each_range_once_and_tolerate_crashed_peers() {
     let cluster = new_cluster(ClusterSpec {
         roles,
         placement: "replicas = 1",
+        role_settings: WITHOUT_FIGURES,
         objects: Some(s3_objects_table(&s3)),
         ..ClusterSpec::default()
     });

@@ -4,7 +4,7 @@
 use model::Role;
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::{REMOTE_WRITE_PATH, now_ms};
-use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
+use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster, WITHOUT_FIGURES};
 use ouro_tests::remote_write::{WriteSeries, encode_v1};
 use std::time::Duration;
 
@@ -13,7 +13,12 @@ const DISTRIBUTORS: [&str; 2] = ["distributor-0", "distributor-1"];
 
 fn new_cluster() -> ProcessCluster {
     let roles = &[(Role::Ingester, 1), (Role::Distributor, 2), (Role::Querier, 1)];
-    let mut cluster = crate::new_cluster(ClusterSpec { roles, placement: "replicas = 1", ..ClusterSpec::default() });
+    let mut cluster = crate::new_cluster(ClusterSpec {
+        roles,
+        placement: "replicas = 1",
+        role_settings: WITHOUT_FIGURES,
+        ..ClusterSpec::default()
+    });
     for name in DISTRIBUTORS {
         let at = cluster.member_index(name);
         cluster.write_settings(at, "", HA_SETTINGS);

@@ -149,7 +149,7 @@ async fn another_compactor_takes_over_after_a_crash() {
     let mut running = cluster.start_all().await;
     let mut load = ClusterLoad::start(REPORT_FOLDER, "compactors-die", &cluster).await;
     let leads = async |name: &str| cluster.client(name).read_metric("ouro_compactor_janitor_lease_held").await == 1.0;
-    let blocks = || crate::compaction::object_files(&cluster.objects_folder().join("blocks")).len();
+    let blocks = async |name: &str| cluster.client(name).read_metric("ouro_compactor_blocks_total").await;
     for _ in 0..3 {
         let mut leader = String::new();
         wait_until("a compactor leads and writes blocks", async || {
@@ -158,18 +158,15 @@ async fn another_compactor_takes_over_after_a_crash() {
                     leader = name.to_owned();
                 }
             }
-            !leader.is_empty() && blocks() > 0
+            !leader.is_empty() && blocks("compactor-0").await + blocks("compactor-1").await > 0.0
         })
         .await;
         let other = if leader == "compactor-0" { "compactor-1" } else { "compactor-0" };
         load.begin_fault(&format!("{leader} is killed as it merges"));
         running.remove(&leader).expect("it runs").kill();
         wait_until("the other one leads", async || leads(other).await).await;
-        let merged = cluster.client(other).read_metric("ouro_compactor_blocks_total").await;
-        wait_until("the other one merges", async || {
-            cluster.client(other).read_metric("ouro_compactor_blocks_total").await > merged
-        })
-        .await;
+        let merged = blocks(other).await;
+        wait_until("the other one merges", async || blocks(other).await > merged).await;
         cluster.start(&mut running, &leader);
         load.wait_recovered().await;
     }

@@ -51,7 +51,7 @@ beforeAll(async () => {
   await vi.waitFor(async () => {
     const answer = await ouro.request("GET", `/api/v1/ouro/usage/applications?from=${utcToday()}`, "shop");
     const { rows } = await answer.json();
-    expect(rows).toMatchObject([{ application: "web" }, { application: "worker" }]);
+    expect(rows).toMatchObject(["web", "worker"].map((application) => ({ application, series: 1 })));
   }, 30_000);
 });
 
