@@ -100,8 +100,10 @@ def compare_exported(story, python, prometheus, ouro, start, end, where):
     want = sorted([*key, *counted] for key, counted in want.items() if counted[0])
     file = story.folder / "samples.parquet"
     at = lambda seconds, millis: f"{datetime.datetime.fromtimestamp(seconds, datetime.UTC):%Y-%m-%dT%H:%M:%S}.{millis:03}Z"
+    # Ouro adds figures when an hour ends.
+    scraped = '{__name__=~".+", __name__!~"ouro_application_.+"}'
     # The end of a remote read is inclusive, and that of an export is not.
-    ouro.client("export", '{__name__=~".+"}', "--from", at(start, 0), "--to", at(end, 1), "--force", "--parquet", str(file),
+    ouro.client("export", scraped, "--from", at(start, 0), "--to", at(end, 1), "--force", "--parquet", str(file),
                 tenant=TENANT)
     done = subprocess.run([python, "-c", COUNT, file], capture_output=True, text=True, timeout=60)
     found = dict(zip(("DuckDB", "Polars"), map(json.loads, done.stdout.splitlines())))
