@@ -5,9 +5,9 @@ import { afterAll } from "vitest";
 import { closeBrowser } from "./browser";
 
 const DAY_MS = 86_400_000;
-const ROOM_BEFORE_MIDNIGHT_MS = 120_000;
+const MIDNIGHT_MARGIN_MS = 60_000;
 
 afterAll(closeBrowser);
 
 // Usage begins anew at midnight, and tests expect their pushes in that of today.
-while (DAY_MS - (Date.now() % DAY_MS) < ROOM_BEFORE_MIDNIGHT_MS) await setTimeout(1000);
+while ((Date.now() + MIDNIGHT_MARGIN_MS) % DAY_MS < 2 * MIDNIGHT_MARGIN_MS) await setTimeout(1000);
