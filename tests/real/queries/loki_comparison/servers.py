@@ -34,8 +34,11 @@ class LogServer:
         return read_answer(case, status, text)
 
 
-def start_loki(story: Story, program: str) -> str:
-    """Starts one process with a folder as its store. Returns its URL."""
+def start_loki(story: Story, program: str, default_limits: bool = False) -> str:
+    """Starts one process with a folder as its store. Returns its URL.
+
+    With `default_limits`, its limits, caches and retries stay at Loki's defaults.
+    """
     http_port, grpc_port = free_ports(2)
     folder = story.folder / "loki"
     config = {
@@ -57,6 +60,10 @@ def start_loki(story: Story, program: str) -> str:
                         "cache_series_results": False, "cache_label_results": False, "max_retries": 0},
         "limits_config": {"max_query_series": 10_000},
     }
+    if default_limits:
+        del config["query_range"]
+        del config["limits_config"]
+
     child = story.start("loki", Path(program).resolve(), "-config.file", story.write("loki.json", json.dumps(config)))
     url = f"http://127.0.0.1:{http_port}"
     story.ready(child, "Loki", lambda: request(f"{url}/ready")[0] == 200, 120)
