@@ -11,10 +11,11 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use block::{BlockError, BlockMeta, SegmentReader, TenantPart};
 use bytes::Bytes;
-use control::catalog::imports::{ImportReceipt, ImportStatus, ImportTarget};
+use control::catalog::imports::{ImportReceipt, ImportStatus, ImportTarget, LevelDiscovery};
 use control::catalog::usage::DAY_MS;
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, CompactionLease, ObjectName, RowPlace};
 use control::state::FeatureVersion;
+use integrity::loss_marker::is_loss_marker;
 use integrity::{IntegrityError, LoadedObject};
 use model::clock::unix_millis;
 use model::{CompactCollect, Signal};
@@ -63,6 +64,10 @@ pub async fn import_status(
         oldest_time: limits.retention.oldest_time(signal, unix_millis()),
         service_name_labels: limits.discover.service_name.clone(),
         reads_log_columns: compactor.directory.feature_version().await >= FeatureVersion::LOG_COLUMNS,
+        shorter_retentions: delete_filter::expired_requests(&limits.retention, signal, unix_millis()),
+        levels: LevelDiscovery::new(&limits.discover),
+        redacts_lines: !limits.redact.rules.is_empty(),
+        has_lost_rows: catalog.tenant_blocks(&tenant, signal).iter().any(|block| is_loss_marker(&block.name)),
     })))
 }
 

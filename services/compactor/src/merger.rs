@@ -219,6 +219,8 @@ impl BlockMerger {
             progress.add_merged_bytes(entry.raw_bytes);
             added.push(entry);
         }
+        let kept_since = passed.iter().map(|passed| passed.end + 1).fold(oldest, i64::max);
+        drop_expired_receipts(job, kept_since, &mut added[first..]);
         tracing::debug!(%tenant, signal = %job.signal, rows = found, blocks = added.len() - first, "tenant merged");
         Ok(())
     }
@@ -305,6 +307,22 @@ impl BlockMerger {
             counts: None,
         };
         (entry, data)
+    }
+}
+
+/// Lets an import add expired rows again after the retention was raised. No row since `kept_since` has expired.
+fn drop_expired_receipts(job: &MergeJob, kept_since: i64, outputs: &mut [BlockEntry]) {
+    let inputs = &job.inputs.blocks;
+    let input_rows: u64 = inputs.iter().map(|block| block.rows).sum();
+    let output_rows: u64 = outputs.iter().map(|block| block.rows).sum();
+    if job.inputs.segments.is_empty() && output_rows == input_rows {
+        return;
+    }
+
+    let old_inputs = inputs.iter().filter(|block| block.min < kept_since);
+    let expired: BTreeSet<_> = old_inputs.flat_map(|block| &block.imports).compact_collect();
+    for block in outputs {
+        block.imports.retain(|receipt| !expired.contains(receipt));
     }
 }
 

@@ -1,7 +1,9 @@
 //! What the catalog remembers of `ouro import`, and what that command and a compactor exchange.
 
+use crate::deletes::DeleteRequest;
 use model::{ByteSize, Signal, TenantId};
 use serde::{Deserialize, Serialize};
+use tenancy::DiscoverySettings;
 
 pub const MAX_UPLOAD_BYTES: ByteSize = ByteSize::mib(128);
 
@@ -14,7 +16,7 @@ pub struct ImportReceipt {
     /// A hash of the source and the time range that they were read from.
     pub window: u64,
     pub rows: u64,
-    /// In the last upload of a window that was read without an error: the rows of all its uploads. Otherwise 0.
+    /// In the last upload of a window that was read without an error: the rows of it that Ouro then has. Otherwise 0.
     pub total: u64,
     /// Likewise, the rows that the source has in the window, including repeated and deleted ones.
     pub read: u64,
@@ -39,6 +41,41 @@ pub struct ImportStatus {
     /// Whether all members read the newest format of logs. Older compactors do not say so.
     #[serde(default)]
     pub reads_log_columns: bool,
+    /// The rows that have passed one of `limits.retention.shorter`.
+    #[serde(default)]
+    pub shorter_retentions: Vec<DeleteRequest>,
+    #[serde(default)]
+    pub levels: LevelDiscovery,
+    /// Whether `limits.redact` has rules.
+    #[serde(default)]
+    pub redacts_lines: bool,
+    /// Whether a damaged object makes some queries of the tenant partial.
+    #[serde(default)]
+    pub has_lost_rows: bool,
+}
+
+/// How distributors add `detected_level` to the tenant's lines.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct LevelDiscovery {
+    pub fields: Vec<String>,
+    pub is_stored_for_otlp: bool,
+    pub is_stored_for_pushes: bool,
+}
+
+impl LevelDiscovery {
+    pub fn new(settings: &DiscoverySettings) -> LevelDiscovery {
+        LevelDiscovery {
+            fields: settings.level_fields.clone(),
+            is_stored_for_otlp: settings.levels,
+            is_stored_for_pushes: settings.levels && settings.pushes,
+        }
+    }
+}
+
+impl Default for LevelDiscovery {
+    fn default() -> LevelDiscovery {
+        LevelDiscovery::new(&DiscoverySettings::default())
+    }
 }
 
 impl ImportStatus {

@@ -215,6 +215,12 @@ impl Catalog {
             }
             Ok(CatalogCommand::Remove { mut names, .. }) => {
                 names.retain(|name| self.merges.lease_on(name).is_none());
+                // Members below that version keep these receipts, and all replicas must agree.
+                if knows_counts {
+                    for name in names.chunks(1) {
+                        self.pass_on_receipts(name, &mut []);
+                    }
+                }
                 self.report_expired_lines(&names, &[]);
                 self.remove(&names);
                 self.increment_version()

@@ -76,6 +76,20 @@ fn only_a_block_between_its_inputs_ends_a_merge() {
 }
 
 #[test]
+fn a_receipt_expires_with_the_first_of_its_blocks() {
+    let mut catalog = Catalog::default();
+    import(&mut catalog, "whole", 1);
+    catalog.apply(&lease_command(&["whole"]));
+    let added = ["a", "b"].map(|name| BlockEntry { level: 2, ..block_of_day(name, 1) }).to_vec();
+    let removed = vec!["whole".to_owned()];
+    let epoch = catalog.epoch();
+    catalog.apply(&CatalogCommand::Replace { epoch, removed, added, without: Vec::new(), is_repair: false }.encode());
+
+    catalog.apply(&CatalogCommand::Remove { names: vec!["a".to_owned()], epoch: None }.encode());
+    assert_eq!(catalog.block("b").expect("not removed").imports, []);
+}
+
+#[test]
 fn a_receipt_goes_with_any_of_its_rows() {
     let mut catalog = Catalog::default();
     import(&mut catalog, "whole", 1);
