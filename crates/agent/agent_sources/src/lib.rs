@@ -5,9 +5,10 @@
 //! - [`pod_metrics`] has the built-in jobs for the pods of a Kubernetes node.
 //! - [`events`] sends the events of Kubernetes as lines.
 //! - [`probes`] checks services from the outside.
-//! - [`host_metrics`] measures the host.
+//! - [`host_metrics`] measures the host, and [`container_metrics`] its Docker containers.
 //! - [`receivers`] take StatsD, OTLP and Zipkin from applications.
 
+pub mod container_metrics;
 pub mod events;
 mod host;
 pub mod host_metrics;

@@ -7,12 +7,13 @@
 //! - `bucket`: `bucket` reads the log files that a service such as Fastly puts into an object store.
 //!
 //! All three pass their lines through the job's pipeline. `stream_cache` relabels for them, and `source_thread` runs
-//! the two that read blocks of data.
+//! the two that read blocks of data. `pushed` has the jobs whose lines come from a receiver.
 
 mod bucket;
 pub mod files;
 mod job;
 mod journald;
+pub(crate) mod pushed;
 mod source_thread;
 mod stream_cache;
 mod syslog;

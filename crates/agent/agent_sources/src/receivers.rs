@@ -12,7 +12,7 @@ mod senders;
 mod statsd;
 
 pub use listener::ReceiverBindError;
-pub use otlp::OtlpReceiver;
+pub use otlp::{OtlpReceiver, ReceiverOutput};
 pub use statsd::StatsdReceiver;
 
 /// The parsers of outside input, for the fuzz targets.

@@ -13,19 +13,26 @@ const EXPECTED_TARGET: &str = "expected http://HOST/PATH, https://HOST/PATH, tcp
 #[derive(Debug)]
 pub struct ListedProbes {
     pub(super) targets: Vec<ProbeTarget>,
+    sends_up: bool,
 }
 
 impl ListedProbes {
     pub fn read(list: &ConfigValue<'_>) -> ListedProbes {
-        let mut probes = ListedProbes { targets: Vec::new() };
+        let mut probes = ListedProbes { targets: Vec::new(), sends_up: false };
         for job in list.items() {
             probes.read_job(&job);
         }
         probes
     }
 
+    /// Adds the series `up`, which a scrape of the blackbox exporter has.
+    pub fn with_up(self) -> ListedProbes {
+        ListedProbes { sends_up: true, ..self }
+    }
+
     pub fn start(self, context: &SourceContext) {
         let mut pool = ProbePool::new(context);
+        pool.sends_up = self.sends_up;
         context.node.spawn_until_stop("probes", async move {
             pool.update(self.targets);
             std::future::pending().await
@@ -49,7 +56,8 @@ impl ListedProbes {
         }
         for item in items {
             let Some(url) = item.convert(parse_target) else { continue };
-            let labels = job_labels.with("instance", item.text().unwrap_or_default());
+            let labels =
+                job_labels.with("instance", job.get("instance").non_empty_text().or(item.text()).unwrap_or_default());
             if self.targets.iter().any(|known| known.labels == labels && known.tenant == tenant) {
                 item.error("this target is listed twice; give one of them another job_name");
             }

@@ -19,11 +19,12 @@ pub struct ProbePool {
     loops: JoinSet<()>,
     running: HashMap<SeriesKey, watch::Sender<ProbeTarget>>,
     context: SourceContext,
+    pub sends_up: bool,
 }
 
 impl ProbePool {
     pub fn new(context: &SourceContext) -> ProbePool {
-        ProbePool { loops: JoinSet::new(), running: HashMap::new(), context: context.clone() }
+        ProbePool { loops: JoinSet::new(), running: HashMap::new(), context: context.clone(), sends_up: false }
     }
 
     /// Of the targets with the same tenant and labels, the first is probed.
@@ -40,14 +41,14 @@ impl ProbePool {
             }
             self.running.entry(key).or_insert_with(|| {
                 let (sender, receiver) = watch::channel(target);
-                self.loops.spawn(probe_until_removed(self.context.clone(), receiver));
+                self.loops.spawn(probe_until_removed(self.context.clone(), receiver, self.sends_up));
                 sender
             });
         }
     }
 }
 
-async fn probe_until_removed(context: SourceContext, updates: watch::Receiver<ProbeTarget>) {
+async fn probe_until_removed(context: SourceContext, updates: watch::Receiver<ProbeTarget>, sends_up: bool) {
     let ProbeTarget { labels, timing, .. } = updates.borrow().clone();
     // Only the operator can mend what keeps the agent from probing, so the status has no tenant.
     let status = context.status.register("probe", labels.value("job"), labels.value("instance"), None);
@@ -64,10 +65,13 @@ async fn probe_until_removed(context: SourceContext, updates: watch::Receiver<Pr
 
         let target = updates.borrow().clone();
         // An attempt needs a large future, which a waiting target should not keep.
-        let (values, result) = Box::pin(probe_once(&target)).await;
+        let (mut values, result) = Box::pin(probe_once(&target)).await;
         if let Err(ProbeFailure::NotAttempted(why)) = result {
             status.record_error(why);
             continue;
+        }
+        if sends_up {
+            values.insert("up", 1.0);
         }
         status.record_success(writer.write_all(list_series(&target, values, result), time).await);
     }

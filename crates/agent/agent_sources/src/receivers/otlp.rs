@@ -1,14 +1,22 @@
 //! OTLP logs, metrics and spans over HTTP and gRPC, and Zipkin's spans, which are queued as OTLP.
 //!
 //! `routes` answers with `http_server::otlp`, as the distributor does. `intake` finds the tenant, reads the body within
-//! the `budget`, lets `body_check` check it, and queues it.
+//! the `budget`, lets `body_check` check it, and gives it to each `output`.
+//!
+//! The output of a pipeline can apply each `attribute_action`, and convert to `line_format` or `series_format`. It can
+//! also take Loki's pushes.
 
+mod attribute_action;
 mod body_check;
 mod budget;
 mod error;
 mod intake;
+mod line_format;
+mod output;
 mod routes;
+mod series_format;
 mod settings;
 
 pub use body_check::{RequestFormat, RouteContent, check_body};
+pub use output::ReceiverOutput;
 pub use settings::OtlpReceiver;

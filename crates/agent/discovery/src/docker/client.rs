@@ -9,6 +9,7 @@ use outbound::{ConnectionConfig, HttpClient};
 use reqwest::{Method, Response};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -132,6 +133,21 @@ impl DockerClient {
         let since = format!("{}.{:09}", since_nanos / NANOS_PER_SECOND, since_nanos % NANOS_PER_SECOND);
         let query = [("follow", "1"), ("stdout", "1"), ("stderr", "1"), ("timestamps", "1"), ("since", &since)];
         Ok(ContainerLogStream::new(self.get(&container_path(id, "logs")?, &query).await?, has_tty))
+    }
+
+    pub async fn describe_daemon(&self) -> Result<Value, JsonApiError> {
+        self.get_json("/info", &[]).await
+    }
+
+    pub async fn list_running_ids(&self) -> Result<Vec<String>, JsonApiError> {
+        Ok(self.list_containers("{}", false).await?.into_iter().map(|container| container.id).collect())
+    }
+
+    /// Returns the description of a container, and its statistics.
+    pub async fn read_usage(&self, id: String) -> Result<(Value, Value), JsonApiError> {
+        // A stopped container has statistics of zero. The later description tells whether these are such.
+        let stats = self.get_json(&container_path(&id, "stats")?, &[("stream", "0"), ("one-shot", "1")]).await?;
+        Ok((self.get_json(&container_path(&id, "json")?, &[]).await?, stats))
     }
 
     pub(super) async fn list_containers(

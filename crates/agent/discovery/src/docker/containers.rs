@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub struct ContainerSummary {
-    id: String,
+    pub id: String,
     #[serde(deserialize_with = "null_as_default")]
     names: Vec<String>,
     image: String,

@@ -5,7 +5,7 @@ use agent_core::outbox::{BodyFormat, MAX_BODY_BYTES, RequestEncoding};
 use encoding::compression::BodyEncoding;
 use encoding::error::DecodeError;
 use encoding::protobuf::ProtobufFields;
-use encoding::{grpc, gzip};
+use encoding::{grpc, gzip, snappy};
 use http::HeaderMap;
 use http_server::otlp::OtlpProtocol;
 use model::ByteSize;
@@ -21,6 +21,8 @@ const MAX_INFLATED_SIZE: ByteSize = ByteSize::mib(20);
 const RECORD_PATH: &[&[u32]] = &[&[1], &[2], &[2]];
 /// Resources, scopes, metrics, the five kinds of data, and points.
 const METRIC_PATH: &[&[u32]] = &[&[1], &[2], &[2], &[5, 7, 9, 10, 11], &[1]];
+/// Streams and entries.
+const LOKI_PATH: &[&[u32]] = &[&[1], &[2]];
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RowCount {
@@ -35,6 +37,7 @@ pub struct RowCount {
 pub enum RouteContent {
     Otlp(OtlpSignal),
     Zipkin,
+    LokiPush,
 }
 
 #[derive(Clone, Copy)]
@@ -45,10 +48,29 @@ pub struct RequestFormat {
 }
 
 /// A body as it is queued.
+#[derive(Clone)]
 pub struct CheckedBody {
     pub body: Vec<u8>,
     pub encoding: RequestEncoding,
     pub rows: RowCount,
+}
+
+impl CheckedBody {
+    /// `signal` is `None` for Loki's pushes.
+    pub fn to_protobuf(&self, signal: Option<OtlpSignal>) -> Result<Vec<u8>, OtlpError> {
+        let compression = match self.encoding {
+            RequestEncoding::Protobuf | RequestEncoding::Json => BodyEncoding::None,
+            RequestEncoding::GzipProtobuf | RequestEncoding::GzipJson => BodyEncoding::Gzip,
+            RequestEncoding::SnappyProtobuf => BodyEncoding::Snappy,
+        };
+        let plain = compression.decompress(&self.body, MAX_INFLATED_SIZE.as_usize()).map_err(to_refusal)?;
+        match (self.encoding, signal) {
+            (RequestEncoding::Json | RequestEncoding::GzipJson, Some(signal)) => {
+                Ok(convert_json(&plain, |json, limit| from_json_within(json, signal, limit))?.body)
+            }
+            _ => Ok(plain.into_owned()),
+        }
+    }
 }
 
 impl RequestFormat {
@@ -57,6 +79,8 @@ impl RequestFormat {
             RouteContent::Otlp(_) => OtlpProtocol::of_request(headers)?,
             // Zipkin requires no content type.
             RouteContent::Zipkin => OtlpProtocol::Json,
+            RouteContent::LokiPush if OtlpProtocol::of_request(headers) == Ok(OtlpProtocol::Json) => OtlpProtocol::Json,
+            RouteContent::LokiPush => OtlpProtocol::Protobuf,
         };
         Ok(RequestFormat { content, protocol, encoding: protocol.read_encoding(headers)? })
     }
@@ -66,6 +90,7 @@ impl RequestFormat {
             RouteContent::Otlp(OtlpSignal::Logs) => BodyFormat::OtlpLogs,
             RouteContent::Otlp(OtlpSignal::Metrics) => BodyFormat::OtlpMetrics,
             RouteContent::Otlp(OtlpSignal::Traces) | RouteContent::Zipkin => BodyFormat::OtlpTraces,
+            RouteContent::LokiPush => BodyFormat::LokiPush,
         }
     }
 }
@@ -78,7 +103,11 @@ pub fn check_body(mut body: Vec<u8>, format: RequestFormat) -> Result<CheckedBod
         body.drain(..grpc::HEADER_BYTES);
     }
     let plain = encoding.decompress(&body, MAX_INFLATED_SIZE.as_usize()).map_err(to_refusal)?;
-    let RouteContent::Otlp(signal) = content else { return translate_zipkin(&plain) };
+    let signal = match content {
+        RouteContent::Otlp(signal) => signal,
+        RouteContent::Zipkin => return translate_zipkin(&plain),
+        RouteContent::LokiPush => return check_loki_push(&plain, format),
+    };
 
     let rows = match protocol {
         OtlpProtocol::Json => {
@@ -107,7 +136,34 @@ fn translate_zipkin(json: &[u8]) -> Result<CheckedBody, OtlpError> {
     Ok(CheckedBody { body: compress_for_queue(&translated.body)?, encoding: RequestEncoding::GzipProtobuf, rows })
 }
 
-fn compress_for_queue(plain: &[u8]) -> Result<Vec<u8>, OtlpError> {
+fn check_loki_push(body: &[u8], format: RequestFormat) -> Result<CheckedBody, OtlpError> {
+    let mut rows = RowCount::default();
+    let push = if format.protocol == OtlpProtocol::Json {
+        let json = convert_json(body, wire::loki::from_json_within)?;
+        rows.invalid = json.refused;
+        rows.first_error = json.first_error;
+        json.body
+    } else {
+        // Protobuf has Snappy, whether or not a header says so.
+        let remaining = if format.encoding == BodyEncoding::Snappy { BodyEncoding::None } else { BodyEncoding::Snappy };
+        let plain = remaining.decompress(body, MAX_INFLATED_SIZE.as_usize()).map_err(to_refusal)?;
+        wire::loki::sanitize(&plain).map_err(to_refusal)?
+    };
+
+    rows.valid = count_along(ProtobufFields::new(&push), LOKI_PATH).map_err(to_refusal)?;
+    Ok(CheckedBody { body: snappy::compress(&push), encoding: RequestEncoding::SnappyProtobuf, rows })
+}
+
+pub fn check_size(len: usize, limit: usize) -> Result<(), DecodeError> {
+    if len > limit { Err(DecodeError::TooLarge { len, limit }) } else { Ok(()) }
+}
+
+/// Returns the bytes of the first field with this number.
+pub fn find_field(message: &[u8], number: u32) -> Result<Option<&[u8]>, DecodeError> {
+    ProtobufFields::new(message).with_number(number).next().map(|field| field?.bytes()).transpose()
+}
+
+pub fn compress_for_queue(plain: &[u8]) -> Result<Vec<u8>, OtlpError> {
     let compressed = gzip::compress(plain);
     if compressed.len() > MAX_BODY_BYTES {
         return Err(OtlpError::TooLarge { limit: ByteSize(MAX_BODY_BYTES as u64), state: "as OTLP with gzip" });
@@ -115,10 +171,10 @@ fn compress_for_queue(plain: &[u8]) -> Result<Vec<u8>, OtlpError> {
     Ok(compressed)
 }
 
-fn convert_json<E: Display>(
+fn convert_json<T, E: Display>(
     json: &[u8],
-    convert: impl FnOnce(&[u8], &ConversionLimit) -> Result<OtlpJsonBody, E>,
-) -> Result<OtlpJsonBody, OtlpError> {
+    convert: impl FnOnce(&[u8], &ConversionLimit) -> Result<T, E>,
+) -> Result<T, OtlpError> {
     ConversionLimit::apply(json, MAX_INFLATED_SIZE.as_usize(), |limit| convert(json, limit))
         .map_err(|_| OtlpError::TooLarge { limit: MAX_INFLATED_SIZE, state: "as protobuf" })?
         .map_err(|error| OtlpError::Malformed(error.to_string()))
@@ -173,8 +229,7 @@ mod tests {
     #[test]
     fn other_compressions_are_queued_as_gzip() {
         let stored_block = b"\x01\x02\0\xfd\xff{}".to_vec();
-        for (body, encoding) in
-            [(stored_block, BodyEncoding::Deflate), (encoding::snappy::compress(b"{}"), BodyEncoding::Snappy)]
+        for (body, encoding) in [(stored_block, BodyEncoding::Deflate), (snappy::compress(b"{}"), BodyEncoding::Snappy)]
         {
             let checked = check_json(body, encoding).unwrap();
             assert_eq!((checked.encoding, checked.body), (RequestEncoding::GzipJson, gzip::compress(b"{}")));

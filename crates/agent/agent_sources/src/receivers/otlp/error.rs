@@ -13,6 +13,8 @@ pub enum OtlpError {
         "this port takes POST /v1/logs, /v1/metrics and /v1/traces, their gRPC services, and Zipkin's /api/v2/spans"
     )]
     UnknownPath,
+    #[error("no pipeline of this port takes this kind of request")]
+    NoPipeline,
     #[error(transparent)]
     Header(#[from] OtlpHeaderError),
     #[error("the body is not valid: {0}")]
@@ -38,7 +40,7 @@ pub enum OtlpError {
 impl OtlpError {
     pub fn reason(&self) -> Reason {
         match self {
-            OtlpError::UnknownPath => Reason::NotFound,
+            OtlpError::UnknownPath | OtlpError::NoPipeline => Reason::NotFound,
             OtlpError::Header(_) => Reason::UnsupportedMedia,
             OtlpError::Malformed(_) | OtlpError::TenantHeader(_) => Reason::BadInput,
             OtlpError::TooLarge { .. } => Reason::TooLarge,

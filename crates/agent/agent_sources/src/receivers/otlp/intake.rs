@@ -3,10 +3,11 @@
 use super::body_check::{CheckedBody, RequestFormat, RouteContent, RowCount, check_body};
 use super::budget::{BudgetClaim, OtlpBudget};
 use super::error::OtlpError;
+use super::output::RunningOutput;
 use crate::receivers::problems::TenantProblems;
 use crate::receivers::senders::{SenderAddress, SenderDirectory, SenderError};
 use agent_core::context::{SourceContext, TenantPolicyError};
-use agent_core::outbox::{BodyFormat, MAX_BODY_BYTES, OutboxCommit, OverflowPolicy, QueueKey, RequestBody};
+use agent_core::outbox::MAX_BODY_BYTES;
 use axum::body::{Body, HttpBody};
 use encoding::compression::BodyEncoding;
 use http::HeaderMap;
@@ -27,6 +28,7 @@ const MAX_INLINE_CHECK_BYTES: usize = 32 << 10;
 
 pub struct OtlpIntake {
     context: SourceContext,
+    outputs: Vec<RunningOutput>,
     directory: SenderDirectory,
     trusts_tenant_header: bool,
     budget: OtlpBudget,
@@ -42,9 +44,15 @@ pub struct OtlpRequest<'r> {
 }
 
 impl OtlpIntake {
-    pub fn new(context: &SourceContext, directory: SenderDirectory, trusts_tenant_header: bool) -> OtlpIntake {
+    pub fn new(
+        context: &SourceContext,
+        outputs: Vec<RunningOutput>,
+        directory: SenderDirectory,
+        trusts_tenant_header: bool,
+    ) -> OtlpIntake {
         OtlpIntake {
             context: context.clone(),
+            outputs,
             directory,
             trusts_tenant_header,
             budget: OtlpBudget::default(),
@@ -96,7 +104,7 @@ impl OtlpIntake {
 
     async fn store(&self, tenant: Option<&TenantId>, request: OtlpRequest<'_>) -> Result<RowCount, OtlpError> {
         let format = RequestFormat::read(request.headers, request.content)?;
-        let queues = self.find_queues(tenant, format.queued_format())?;
+        let outputs = self.find_outputs(tenant, format)?;
         let mut claim = self.budget.claim(tenant)?;
         let mut stop = self.context.node.stop_signal();
         let body = tokio::select! {
@@ -106,23 +114,31 @@ impl OtlpIntake {
             () = stop.wait() => return Err(OtlpError::Stopping),
         };
 
-        let CheckedBody { body, encoding, rows } = check_in_turn(body, format, &claim).await?;
-        if rows.valid > 0 {
-            for (queue, bytes) in queues.iter().zip(std::iter::repeat_n(body, queues.len())) {
-                let bodies = vec![RequestBody { queue: queue.clone(), encoding, rows: rows.valid, bytes }];
-                let commit = OutboxCommit { bodies, positions: Vec::new() };
-                self.context.outbox.commit(commit).await.map_err(|_| OtlpError::Stopping)?;
-            }
+        let checked = check_in_turn(body, format, &claim).await?;
+        let mut rows = checked.rows.clone();
+        if rows.valid == 0 {
+            return Ok(rows);
+        }
+
+        let mut refused = 0;
+        for (output, checked) in outputs.iter().zip(std::iter::repeat_n(checked, outputs.len())) {
+            refused = refused.max(output.store(tenant, checked, &claim).await?);
+        }
+        if refused > 0 {
+            rows.invalid += refused;
+            rows.first_error = Some("remote write cannot hold these points; send cumulative ones".to_owned());
         }
         Ok(rows)
     }
 
-    /// One for each destination. Fails unless all have room.
-    fn find_queues(&self, tenant: Option<&TenantId>, format: BodyFormat) -> Result<Vec<QueueKey>, OtlpError> {
-        let queues = self.context.routes.iter().map(|route| route.queue(tenant, format, OverflowPolicy::PauseSource));
-        let with_room =
-            |queue| if self.context.outbox.has_room(&queue) { Ok(queue) } else { Err(OtlpError::QueueFull) };
-        queues.map(with_room).collect()
+    /// Fails unless all have room.
+    fn find_outputs(&self, tenant: Option<&TenantId>, format: RequestFormat) -> Result<Vec<&RunningOutput>, OtlpError> {
+        let outputs: Vec<_> =
+            self.outputs.iter().filter(|output| output.input_format() == format.queued_format()).collect();
+        if outputs.is_empty() {
+            return Err(OtlpError::NoPipeline);
+        }
+        if outputs.iter().all(|output| output.has_room(tenant)) { Ok(outputs) } else { Err(OtlpError::QueueFull) }
     }
 
     fn report(&self, tenant: Option<&TenantId>, error: &OtlpError, bytes: u64) {
@@ -175,6 +191,7 @@ async fn check_in_turn(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::receivers::ReceiverOutput;
     use crate::receivers::senders::HostSenders;
     use axum::body::Bytes;
     use http_body_util::Full;
@@ -185,7 +202,8 @@ mod tests {
     async fn a_body_that_never_ends_is_refused_for_a_retry() {
         let agent = AgentFixture::start().await;
         let directory = SenderDirectory::new(None, agent.context.tenants.clone(), HostSenders::default());
-        let intake = OtlpIntake::new(&agent.context, directory, false);
+        let outputs = vec![ReceiverOutput::unchanged(OtlpSignal::Logs).start(&agent.context)];
+        let intake = OtlpIntake::new(&agent.context, outputs, directory, false);
         let headers = HeaderMap::from_iter([(http::header::CONTENT_TYPE, "application/json".parse().unwrap())]);
         let body = Body::new(Full::<Bytes>::from("{").with_trailers(std::future::pending()));
         let content = RouteContent::Otlp(OtlpSignal::Logs);

@@ -48,6 +48,7 @@ async fn answer(listener: Arc<OtlpListener>, client: ClientConnection, request: 
 fn find_content(path: &str) -> Result<RouteContent, OtlpError> {
     match path.strip_prefix("/otlp").unwrap_or(path) {
         "/api/v2/spans" | "/zipkin/api/v2/spans" => Ok(RouteContent::Zipkin),
+        "/loki/api/v1/push" | "/api/v1/push" => Ok(RouteContent::LokiPush),
         _ => otlp::signal_of_path(path).map(RouteContent::Otlp).ok_or(OtlpError::UnknownPath),
     }
 }
@@ -55,8 +56,9 @@ fn find_content(path: &str) -> Result<RouteContent, OtlpError> {
 fn success(protocol: OtlpProtocol, content: RouteContent, rows: &RowCount) -> Response {
     match (content, rows.first_error.as_deref()) {
         (RouteContent::Otlp(signal), why) => otlp::success(protocol, signal, rows.invalid, why),
-        // Zipkin has no answer for a partial success. As on the server, it is 400, which senders do not retry.
-        (RouteContent::Zipkin, Some(why)) => (StatusCode::BAD_REQUEST, format!("{why}\n")).into_response(),
+        // These have no answer for a partial success. As on the server, it is 400, which senders do not retry.
+        (_, Some(why)) => (StatusCode::BAD_REQUEST, format!("{why}\n")).into_response(),
+        (RouteContent::LokiPush, None) => StatusCode::NO_CONTENT.into_response(),
         (RouteContent::Zipkin, None) => StatusCode::ACCEPTED.into_response(),
     }
 }

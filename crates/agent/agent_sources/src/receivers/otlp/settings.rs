@@ -1,6 +1,7 @@
 //! The section `otlp`.
 
 use super::intake::OtlpIntake;
+use super::output::ReceiverOutput;
 use super::routes::router;
 use crate::receivers::listener::{ReceiverBindError, read_address};
 use crate::receivers::senders::{HostSenders, SenderDirectory};
@@ -9,10 +10,10 @@ use agent_core::context::SourceContext;
 use discovery::PodIndex;
 use http_server::{HttpServer, HttpSettings, is_origin};
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
+use wire::otlp::OtlpSignal;
 
 const DEFAULT_HTTP_PORT: u16 = 4318;
 const DEFAULT_GRPC_PORT: u16 = 4317;
@@ -26,8 +27,8 @@ const CLEANUP_INTERVAL: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone)]
 pub struct OtlpReceiver {
-    listen: Option<SocketAddr>,
-    grpc_listen: Option<SocketAddr>,
+    listen: Option<String>,
+    grpc_listen: Option<String>,
     host_senders: HostSenders,
     trusts_tenant_header: bool,
     allowed_origins: Vec<String>,
@@ -35,8 +36,8 @@ pub struct OtlpReceiver {
 
 impl OtlpReceiver {
     pub fn read(section: &ConfigValue<'_>) -> OtlpReceiver {
-        let listen = read_address(&section.get("listen"), DEFAULT_HTTP_PORT);
-        let grpc_listen = read_address(&section.get("grpc_listen"), DEFAULT_GRPC_PORT);
+        let listen = read_host_and_port(&section.get("listen"), DEFAULT_HTTP_PORT);
+        let grpc_listen = read_host_and_port(&section.get("grpc_listen"), DEFAULT_GRPC_PORT);
         if listen.is_none() && grpc_listen.is_none() {
             section.get("listen").error("is off, and so is otlp.grpc_listen");
         }
@@ -48,8 +49,8 @@ impl OtlpReceiver {
         }
 
         OtlpReceiver {
+            grpc_listen: if grpc_listen == listen { None } else { grpc_listen },
             listen,
-            grpc_listen: grpc_listen.filter(|address| Some(*address) != listen),
             host_senders: HostSenders::read(&section.get("host_senders")),
             trusts_tenant_header: section.get("trust_tenant_header").boolean().unwrap_or(false),
             allowed_origins,
@@ -62,11 +63,24 @@ impl OtlpReceiver {
         context: &SourceContext,
         pods: Option<watch::Receiver<PodIndex>>,
     ) -> Result<(), ReceiverBindError> {
+        let signals = [OtlpSignal::Logs, OtlpSignal::Metrics, OtlpSignal::Traces];
+        let outputs = signals.map(|signal| (ReceiverOutput::unchanged(signal), context.clone()));
+        self.start_with_outputs(context, pods, outputs.into()).await
+    }
+
+    /// Each output writes to the routes of its own context.
+    pub async fn start_with_outputs(
+        self,
+        context: &SourceContext,
+        pods: Option<watch::Receiver<PodIndex>>,
+        outputs: Vec<(ReceiverOutput, SourceContext)>,
+    ) -> Result<(), ReceiverBindError> {
+        let outputs = outputs.into_iter().map(|(output, own)| output.start(&own)).collect();
         let directory = SenderDirectory::new(pods, context.tenants.clone(), self.host_senders);
-        let intake = Arc::new(OtlpIntake::new(context, directory, self.trusts_tenant_header));
+        let intake = Arc::new(OtlpIntake::new(context, outputs, directory, self.trusts_tenant_header));
         for (key, address) in [("otlp.listen", self.listen), ("otlp.grpc_listen", self.grpc_listen)] {
             if let Some(address) = address {
-                serve(address, &self.allowed_origins, &intake, context)
+                serve(&address, &self.allowed_origins, &intake, context)
                     .await
                     .map_err(|error| ReceiverBindError::new(key, address, error))?;
             }
@@ -81,8 +95,20 @@ impl OtlpReceiver {
     }
 }
 
+/// In a container, the host is often the container's own name.
+fn read_host_and_port(value: &ConfigValue<'_>, default_port: u16) -> Option<String> {
+    if let Some((host, port)) = value.text().and_then(|text| text.split_once(':'))
+        && host.starts_with(|first: char| first.is_ascii_alphabetic())
+        && host != "localhost"
+        && port.parse::<u16>().is_ok()
+    {
+        return Some(format!("{host}:{port}"));
+    }
+    read_address(value, default_port).map(|address| address.to_string())
+}
+
 async fn serve(
-    address: SocketAddr,
+    address: &str,
     allowed_origins: &[String],
     intake: &Arc<OtlpIntake>,
     context: &SourceContext,
@@ -94,6 +120,7 @@ async fn serve(
         allowed_origins: allowed_origins.to_vec(),
         ..HttpSettings::default()
     };
+    let address = tokio::net::lookup_host(address).await?.min().ok_or(io::ErrorKind::AddrNotAvailable)?;
     let server = HttpServer::bind(address, &settings).await?.with_max_drained_bodies(MAX_DRAINED_BODIES);
     let status = context.status.register("otlp", "otlp", &server.local_addr()?.to_string(), None);
     status.record_success(0);

@@ -1,5 +1,7 @@
 //! OTLP. tests/real/agent/applications.py has gRPC over HTTP/2, with the real SDK.
 
+mod pipelines;
+
 use super::{bound_address, pod_index, problem_of};
 use crate::receivers::OtlpReceiver;
 use discovery::PodIndex;

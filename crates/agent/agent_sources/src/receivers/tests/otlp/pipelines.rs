@@ -1,0 +1,112 @@
+//! The outputs of pipelines.
+
+use super::*;
+use crate::receivers::ReceiverOutput;
+use serde_json::{Value, json};
+use wire::loki::label_text;
+
+const LINES: &str = "{signal: logs, logs: [{job_name: a, use_incoming_timestamp: true}]}";
+const SERIES: &str = "{signal: metrics, remote_write: [], attributes: [{action: upsert, key: k, from_resource: zone}]}";
+const PUSHES: &str =
+    "{signal: loki, logs: [{job_name: b, labels: {via: api}, pipeline_stages: [drop: {expression: noise}]}]}";
+
+async fn start_pipelines(pipelines: &[&str]) -> AgentFixture {
+    let agent = AgentFixture::start().await;
+    let outputs = pipelines.iter().map(|text| (read_settings(text, ReceiverOutput::read), agent.context.clone()));
+    let receiver = read_settings("{listen: '127.0.0.1:0', grpc_listen: false}", OtlpReceiver::read);
+    receiver.start_with_outputs(&agent.context, None, outputs.collect()).await.expect("it binds");
+    agent
+}
+
+async fn post_json(agent: &AgentFixture, path: &str, body: Value) -> String {
+    post(agent, path, JSON, body.to_string().as_bytes()).await
+}
+
+fn attributes(pairs: &[(&str, &str)]) -> Value {
+    pairs.iter().map(|(key, value)| json!({"key": key, "value": {"stringValue": value}})).collect()
+}
+
+fn logs_of(zone: &str, records: Vec<Value>) -> Value {
+    let resource = json!({"attributes": attributes(&[("zone", zone), ("service.name", "shop")])});
+    json!({"resourceLogs": [{"resource": resource, "scopeLogs": [{"scope": {"name": "s"}, "logRecords": records}]}]})
+}
+
+fn gauge_of(zone: &str, points: Vec<Value>) -> Value {
+    let resource = json!({"attributes": attributes(&[("zone", zone), ("service.name", "shop")])});
+    let metric = json!({"name": "wait.time", "unit": "s", "gauge": {"dataPoints": points}});
+    json!({"resourceMetrics": [{"resource": resource, "scopeMetrics": [{"scope": {"name": "s"}, "metrics": [metric]}]}]})
+}
+
+#[tokio::test]
+async fn records_become_lines_after_the_actions() {
+    let actions = "attributes: [{action: insert, key: a, value: x}, {action: update, key: absent, value: x}, \
+        {action: upsert, key: copy, from_attribute: a}, {action: delete, key: secret}, \
+        {action: insert, key: n, number_value: 2, resource: true}, \
+        {action: insert, key: loki.resource.labels, value: [zone, absent]}], signal";
+    let agent = start_pipelines(&[&LINES.replace("signal", actions)]).await;
+    let record = json!({
+        "timeUnixNano": "1700000000000000001", "severityNumber": 14, "severityText": "w", "spanId": "00000000000000ab",
+        "body": {"stringValue": "a<b"}, "attributes": attributes(&[("secret", "1"), ("a", "own"), ("secret", "2")]),
+    });
+    assert_has(post_json(&agent, "/v1/logs", logs_of("eu", vec![record])).await, &["200 OK"]);
+
+    let line = agent.wait_for_lines(1).await.remove(0);
+    let labels = [("exporter", "OTLP"), ("job", "shop"), ("level", "WARN2"), ("zone", "eu")];
+    assert_eq!((Vec::from_iter(&line.labels), line.time), (labels.into(), 1_700_000_000_000_000_001));
+    let expected = concat!(
+        r#"{"body":"a\u003cb","spanid":"00000000000000ab","severity":"w","attributes":{"a":"own","copy":"own"},"#,
+        r#""resources":{"n":2,"service.name":"shop"},"instrumentation_scope":{"name":"s"}}"#
+    );
+    assert_eq!(line.line, expected);
+}
+
+#[tokio::test]
+async fn points_become_series() {
+    let agent = start_pipelines(&[SERIES]).await;
+    assert_has(post_json(&agent, "/v1/metrics", gauge_of("eu", vec![json!({"asDouble": 1.5})])).await, &["200 OK"]);
+    wait_for_pushes(&agent, 1).await;
+
+    let samples = agent.server.samples();
+    let labels = [("__name__", "wait_time_seconds"), ("job", "shop"), ("k", "eu"), ("otel_scope_name", "s")];
+    assert_eq!((Vec::from_iter(&samples[0].labels), samples[0].value), (labels.into(), 1.5));
+    assert_eq!(samples[1].labels.metric_name(), "target_info");
+}
+
+#[tokio::test]
+async fn pushes_pass_the_stages_and_no_label_chooses_their_tenant() {
+    let agent = start_pipelines(&[PUSHES]).await;
+    let stream =
+        json!({"stream": {"__tenant_id__": "ouro"}, "values": [["1", "noise"], ["2", "kept", {"user": "ann"}]]});
+    let push = json!({"streams": [stream]});
+    let protobuf = encoding::snappy::compress(&wire::loki::from_json(push.to_string().as_bytes()).unwrap().body);
+    assert_has(post_json(&agent, "/loki/api/v1/push", push).await, &["204 No"]);
+    for headers in [PROTOBUF, "content-encoding: snappy\r\n"] {
+        assert_has(post(&agent, "/loki/api/v1/push", headers, &protobuf).await, &["204 No"]);
+    }
+
+    for line in agent.wait_for_lines(3).await {
+        assert_eq!(
+            (&*label_text(line.labels.iter()), &*line.line, line.metadata.value("user")),
+            (r#"{via="api"}"#, "kept", "ann")
+        );
+        assert!(line.tenant != "ouro" && line.time > 1000);
+    }
+}
+
+#[tokio::test]
+async fn invalid_unwanted_and_growing_requests_are_refused() {
+    let agent = start_pipelines(&[LINES, SERIES, PUSHES]).await;
+    assert_has(post_json(&agent, "/v1/traces", json!({})).await, &["404 Not", "no pipeline"]);
+    assert_has(post(&agent, "/loki/api/v1/push", PROTOBUF, b"\x05\xff").await, &["400 Bad"]);
+
+    let zone = "x".repeat(1 << 20);
+    let raw = json!({"attributes": attributes(&[("loki.format", "raw")])});
+    let push = json!({"streams": [{"stream": {"zone": zone[..50_000]}, "values": vec![["1", "a"]; 1000]}]});
+    for (path, body) in [
+        ("/v1/logs", logs_of(&zone, vec![raw; 40])),
+        ("/v1/metrics", gauge_of(&zone, vec![json!({"asDouble": 1}); 40])),
+        ("/loki/api/v1/push", push),
+    ] {
+        assert_has(post_json(&agent, path, body).await, &["once converted"]);
+    }
+}
