@@ -1,6 +1,6 @@
 //! A line on its way through the stages.
 
-use crate::field_map::{FieldMap, FieldOrigin};
+use crate::field_map::{FieldMap, FieldOrigin, MapField};
 use agent_core::context::{LogStream, TENANT_LABEL};
 use model::{Labels, TenantId};
 use serde::{Deserialize, Serialize};
@@ -77,21 +77,55 @@ impl StageEntry {
     }
 
     pub fn extracted_value(&self, name: &str) -> Option<&str> {
-        self.extracted.get(name).map_or_else(|| self.source.labels.get(name), |field| field.value_if_set())
+        self.extracted.get(name).map_or_else(|| self.source_label(name), |field| field.value_if_set())
     }
 
     pub fn all_extracted(&self) -> BTreeMap<String, String> {
-        let own_names = self.extracted.iter().map(|field| field.name);
-        let names = self.source.labels.iter().map(|(name, _)| name).chain(own_names);
-        names.filter_map(|name| Some((name.to_owned(), self.extracted_value(name)?.to_owned()))).collect()
+        self.extracted_pairs().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    }
+
+    pub fn extracted_pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.overlay_source(&self.extracted)
+    }
+
+    pub fn label_pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.overlay_source(&self.label_changes)
+    }
+
+    fn overlay_source<'e>(&'e self, fields: &'e FieldMap) -> impl Iterator<Item = (&'e str, &'e str)> {
+        let unchanged = self.source.labels.iter().filter(|(name, _)| fields.get(name).is_none());
+        unchanged.chain(fields.pairs())
+    }
+
+    /// The changes that leave a label other than the source has it.
+    pub fn effective_label_changes(&self) -> impl Iterator<Item = MapField<'_>> {
+        self.label_changes.iter().filter(|change| change.value_if_set() != self.source_label(change.name))
+    }
+
+    /// Whether both have the same source and labels, in whatever order stages have set them.
+    pub fn has_same_stream(&self, other: &StageEntry) -> bool {
+        if !self.has_source(&other.source) {
+            return false;
+        }
+        let mut changes = self.label_changes.iter().chain(other.label_changes.iter());
+        self.label_changes == other.label_changes
+            || changes.all(|change| self.label_if_set(change.name) == other.label_if_set(change.name))
     }
 
     /// The current value of a label; empty if there is none.
     pub fn label(&self, name: &str) -> &str {
-        match self.label_changes.get(name) {
-            Some(changed) => changed.value,
-            None if name == TENANT_LABEL => self.source.tenant.as_ref().map_or("", TenantId::as_str),
-            None => self.source.labels.value(name),
+        self.label_if_set(name).unwrap_or_default()
+    }
+
+    /// A stage can set a label to the empty text.
+    pub fn label_if_set(&self, name: &str) -> Option<&str> {
+        self.label_changes.get(name).map_or_else(|| self.source_label(name), |change| change.value_if_set())
+    }
+
+    fn source_label(&self, name: &str) -> Option<&str> {
+        match name {
+            TENANT_LABEL => self.source.tenant.as_ref().map(TenantId::as_str),
+            _ => self.source.labels.get(name),
         }
     }
 

@@ -4,6 +4,9 @@ use model::Labels;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
+/// The text of a removed field that stands for JSON's `null`. Saved runs have no origin for it.
+const NULL_TEXT: &str = "null";
+
 /// Where a value comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum FieldOrigin {
@@ -63,6 +66,11 @@ impl FieldMap {
         self.fields.iter().map(|ranges| self.resolve(ranges))
     }
 
+    /// The names and values of the fields that are not removed.
+    pub fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.iter().filter_map(|field| Some((field.name, field.value_if_set()?)))
+    }
+
     /// Sets a value that comes from the line.
     pub fn set(&mut self, name: &str, value: &str) {
         self.set_with_origin(name, value, FieldOrigin::Line);
@@ -70,6 +78,15 @@ impl FieldMap {
 
     pub fn remove(&mut self, name: &str) {
         self.set_with_origin(name, "", FieldOrigin::Removed);
+    }
+
+    /// Like `remove`, but [`is_null`](Self::is_null) can tell the difference.
+    pub fn set_null(&mut self, name: &str) {
+        self.set_with_origin(name, NULL_TEXT, FieldOrigin::Removed);
+    }
+
+    pub fn is_null(&self, name: &str) -> bool {
+        self.get(name).is_some_and(|field| field.origin == FieldOrigin::Removed && field.value == NULL_TEXT)
     }
 
     pub fn set_with_origin(&mut self, name: &str, value: &str, origin: FieldOrigin) {

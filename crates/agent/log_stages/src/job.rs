@@ -1,5 +1,6 @@
 //! The keys that all jobs for logs share, whatever their source.
 
+use crate::dialect::StageDialect;
 use crate::label_cap::{DEFAULT_MAX_LABEL_VALUES, LabelValueCap};
 use crate::pipeline::StagePipeline;
 use crate::run::PipelineRun;
@@ -28,17 +29,22 @@ pub enum LogTargetError {
 }
 
 impl LogJob {
-    /// Reads `job_name`, `relabel_configs`, `pipeline_stages` and `max_label_values`.
+    /// Reads `job_name`, `relabel_configs`, `pipeline_stages`, `stage_dialect` and `max_label_values`.
     pub fn read(job: &ConfigValue<'_>) -> LogJob {
-        LogJob::built_in(job.get("job_name").required_text().unwrap_or_default(), "", job)
+        let name = job.get("job_name").required_text().unwrap_or_default();
+        LogJob::build(name, "", job, StageDialect::read(&job.get("stage_dialect")))
     }
 
     /// A job of the agent itself. `defaults` is YAML with `relabel_configs` and `pipeline_stages`. Those of `section`,
     /// which may be absent, run after them.
     pub fn built_in(name: &str, defaults: &str, section: &ConfigValue<'_>) -> LogJob {
+        LogJob::build(name, defaults, section, StageDialect::Agent)
+    }
+
+    fn build(name: &str, defaults: &str, section: &ConfigValue<'_>, dialect: StageDialect) -> LogJob {
         let defaults = ConfigFile::parse(name, defaults);
         let limit = section.get("max_label_values").parse().unwrap_or(DEFAULT_MAX_LABEL_VALUES);
-        let mut pipeline = StagePipeline::new(name, LabelValueCap::new(limit));
+        let mut pipeline = StagePipeline::new(name, dialect, LabelValueCap::new(limit));
         pipeline.read_stages(&defaults.root().get("pipeline_stages"), "built-in pipeline_stages");
         pipeline.read_stages(&section.get("pipeline_stages"), "pipeline_stages");
         let read_rules = |job: &ConfigValue<'_>| job.get("relabel_configs").relabel_rules().settings().to_vec();

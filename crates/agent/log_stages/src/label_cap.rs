@@ -6,7 +6,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-pub(crate) const DEFAULT_MAX_LABEL_VALUES: usize = 1000;
+pub const DEFAULT_MAX_LABEL_VALUES: usize = 1000;
 /// A value that no line has had for this long makes room for another.
 const VALUE_EXPIRY: Duration = Duration::from_secs(3600);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);

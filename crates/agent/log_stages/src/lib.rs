@@ -1,4 +1,4 @@
-//! Promtail's jobs and pipeline stages, as its documentation describes them.
+//! Promtail's jobs and pipeline stages, as its documentation describes them. `dialect` selects Alloy's rules instead.
 //!
 //! - A [`LogJob`] relabels a target into a stream, and has the stages.
 //! - A [`PipelineRun`] takes the lines of one file, container or connection through them, into a [`LineSink`].
@@ -7,6 +7,7 @@
 //! - `run` has the state between lines: held lines, and the streams that were used last.
 //! - `label_cap` limits the label values that the content of lines can create.
 
+mod dialect;
 mod entry;
 mod field_map;
 mod job;
@@ -19,6 +20,7 @@ mod source_offsets;
 mod stages;
 
 pub use job::{LogJob, LogTargetError};
+pub use label_cap::DEFAULT_MAX_LABEL_VALUES;
 pub use redactor::{RedactionRun, Redactor};
 pub use run::PipelineRun;
 pub use sink::{LineSink, PipelineLine};

@@ -1,6 +1,7 @@
 //! Reads `pipeline_stages` into one flat list. The stages inside a `match` follow it, so a held line can continue at
 //! any index.
 
+use crate::dialect::StageDialect;
 use crate::label_cap::LabelValueCap;
 use crate::source_offsets::SourceOffsets;
 use crate::stages::{LineSelector, StageAction};
@@ -9,6 +10,7 @@ use agent_core::config::ConfigValue;
 #[derive(Debug)]
 pub(crate) struct StagePipeline {
     pub job_name: String,
+    pub dialect: StageDialect,
     pub stages: Vec<NamedStage>,
     pub label_cap: LabelValueCap,
     pub offsets: SourceOffsets,
@@ -24,9 +26,10 @@ pub(crate) struct NamedStage {
 }
 
 impl StagePipeline {
-    pub fn new(job_name: &str, label_cap: LabelValueCap) -> StagePipeline {
+    pub fn new(job_name: &str, dialect: StageDialect, label_cap: LabelValueCap) -> StagePipeline {
         StagePipeline {
             job_name: job_name.to_owned(),
+            dialect,
             stages: Vec::new(),
             label_cap,
             offsets: SourceOffsets::default(),
@@ -52,7 +55,10 @@ impl StagePipeline {
             let key = format!("{list_key}[{index}].{name}");
             match *name {
                 "match" => self.read_match(config, key),
-                _ => self.push(name, key, StageAction::read(name, config)),
+                _ => {
+                    let action = StageAction::read(name, config, self.dialect, &key);
+                    self.push(name, key, action);
+                }
             }
         }
     }
@@ -77,6 +83,9 @@ impl StagePipeline {
             config.error("`stages` or `action: drop` is required");
         }
         let start = self.stages.len();
+        if self.dialect.is_alloy() {
+            self.push("match", key.clone(), Some(StageAction::ExtractLabels));
+        }
         self.read_stages(&nested, &format!("{key}.stages"));
         match selector {
             Some(selector) => {

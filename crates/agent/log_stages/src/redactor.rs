@@ -1,5 +1,6 @@
 //! Runs the rules of `limits.redact`, each of which is a stage `replace`.
 
+use crate::dialect::StageDialect;
 use crate::entry::StageEntry;
 use crate::stages::{EntryTemplate, ReplaceStage, StageBuffers, hash_with_key};
 use agent_core::context::LogStream;
@@ -73,7 +74,8 @@ fn compile_rule(rule: &RedactionRule, key: &hmac::Key) -> Result<CompiledRule, I
 
     let replacement = match rule.hash {
         true => EntryTemplate::KeyedHash(Box::new(key.clone())),
-        false => EntryTemplate::parse(&rule.replace).map_err(|why| InvalidSetting::because("replace", why))?,
+        false => EntryTemplate::parse(&rule.replace, StageDialect::Agent)
+            .map_err(|why| InvalidSetting::because("replace", why))?,
     };
     let stage = ReplaceStage::new(&rule.expression, replacement);
     let stage = stage.map_err(|why| InvalidSetting::because("expression", why))?;

@@ -149,8 +149,12 @@ impl PipelineRun {
     ) {
         let entry = self.spare_entry.get_or_insert_with(|| Box::new(StageEntry::new(stream)));
         entry.reset(stream, time, line, metadata);
-        // A carriage return at the end of a partial line is in the middle of the whole one.
-        if self.split_characters.is_none() || !line.ends_with('\r') || parse_cri_line(line).is_none() {
+        // A carriage return at the end of a partial line is in the middle of the whole one. Alloy removes it.
+        if self.split_characters.is_none()
+            || self.pipeline.dialect.is_alloy()
+            || !line.ends_with('\r')
+            || parse_cri_line(line).is_none()
+        {
             entry.trim_line(0);
         }
         self.state.run_stages(&self.pipeline, 0, entry, sink);
@@ -197,7 +201,7 @@ impl RunState {
         entry: &StageEntry,
         sink: &mut dyn LineSink,
     ) -> bool {
-        let outcome = self.held.join(stage, &pipeline.stages[stage].name, part, entry);
+        let outcome = self.held.join(stage, pipeline, part, entry);
         if let Some(held) = outcome.released {
             self.release(pipeline, *held, sink);
         }
@@ -214,6 +218,9 @@ impl RunState {
 }
 
 fn finish_joined(pipeline: &StagePipeline, stage: usize, prefix_bytes: usize, entry: &mut StageEntry) {
+    if pipeline.dialect.is_alloy() {
+        return;
+    }
     entry.trim_line(prefix_bytes);
     if let Some(name) = pipeline.stages[stage].action.joined_field().filter(|_| stage + 1 < pipeline.stages.len()) {
         entry.extracted.set(name, entry.line.get(prefix_bytes..).unwrap_or_default());

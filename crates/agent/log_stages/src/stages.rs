@@ -1,13 +1,19 @@
 //! The stages by name, and what a run does after each.
 
+mod alloy_container;
 mod buffers;
+mod colors;
 mod container;
 mod filter;
+mod go_json;
 mod jmespath;
 mod json;
 mod json_text;
 mod keys;
 mod labels;
+mod logfmt;
+mod luhn;
+mod metadata;
 mod multiline;
 mod outcome;
 mod pack;
@@ -17,6 +23,7 @@ mod replace;
 mod template;
 mod text;
 mod timestamp;
+mod truncate;
 
 pub(crate) use buffers::StageBuffers;
 pub(crate) use container::OUTPUT_LABEL;
@@ -26,6 +33,7 @@ pub(crate) use replace::ReplaceStage;
 pub(crate) use template::{EntryTemplate, hash_with_key};
 pub(crate) use timestamp::LastTimes;
 
+use crate::dialect::StageDialect;
 use crate::entry::StageEntry;
 use agent_core::config::ConfigValue;
 use std::time::Duration;
@@ -34,18 +42,25 @@ use std::time::Duration;
 pub(crate) enum StageAction {
     Cri(container::CriStage),
     Docker,
+    AlloyCri,
+    AlloyDocker,
     Json(json::JsonStage),
     Regex(text::RegexStage),
-    Logfmt(text::LogfmtStage),
+    Pattern(text::PatternStage),
+    Logfmt(logfmt::LogfmtStage),
+    Luhn(luhn::LuhnStage),
+    Truncate(truncate::TruncateStage),
     Replace(ReplaceStage),
     Template(template::TemplateStage),
-    Decolorize,
+    Decolorize(StageDialect),
     Multiline(multiline::MultilineStage),
     Timestamp(timestamp::TimestampStage),
     Output { source: String },
     Labels(labels::LabelStage),
     Relabel(tenancy::RelabelRules),
+    Metadata(metadata::MetadataStage),
     ResetExtracted,
+    ExtractLabels,
     Pack(pack::PackStage),
     Match { selector: LineSelector, nested_stages: usize },
     DropMatching(LineSelector),
@@ -63,31 +78,37 @@ pub(crate) struct StageState {
 
 impl StageAction {
     /// Reads any stage but `match`. Returns `None` if it is invalid or has no effect.
-    pub fn read(name: &str, config: &ConfigValue<'_>) -> Option<StageAction> {
+    pub fn read(name: &str, config: &ConfigValue<'_>, dialect: StageDialect, key: &str) -> Option<StageAction> {
         Some(match name {
+            "cri" if dialect.is_alloy() => StageAction::AlloyCri,
+            "docker" if dialect.is_alloy() => StageAction::AlloyDocker,
             "cri" => StageAction::Cri(container::CriStage::read(config)),
             "docker" => StageAction::Docker,
-            "json" => StageAction::Json(json::JsonStage::read(config)),
+            "json" => StageAction::Json(json::JsonStage::read(config, dialect)),
             "regex" => StageAction::Regex(text::RegexStage::read(config)?),
-            "logfmt" => StageAction::Logfmt(text::LogfmtStage::read(config)),
-            "replace" => StageAction::Replace(ReplaceStage::read(config)?),
-            "template" => StageAction::Template(template::TemplateStage::read(config)?),
-            "decolorize" => StageAction::Decolorize,
-            "multiline" => StageAction::Multiline(multiline::MultilineStage::read(config)?),
-            "timestamp" => StageAction::Timestamp(timestamp::TimestampStage::read(config)?),
+            "logfmt" => StageAction::Logfmt(logfmt::LogfmtStage::read(config, dialect)),
+            "pattern" => StageAction::Pattern(text::PatternStage::read(config)?),
+            "luhn" => StageAction::Luhn(luhn::LuhnStage::read(config)),
+            "truncate" => StageAction::Truncate(truncate::TruncateStage::read(config)),
+            "replace" => StageAction::Replace(ReplaceStage::read(config, dialect)?),
+            "template" => StageAction::Template(template::TemplateStage::read(config, dialect)?),
+            "decolorize" => StageAction::Decolorize(dialect),
+            "multiline" => StageAction::Multiline(multiline::MultilineStage::read(config, dialect)?),
+            "timestamp" => StageAction::Timestamp(timestamp::TimestampStage::read(config, dialect, key)?),
             "output" => StageAction::Output { source: config.get("source").required_text()?.to_owned() },
             "labels" => StageAction::Labels(labels::LabelStage::read_labels(config)),
             "static_labels" => StageAction::Labels(labels::LabelStage::read_static_labels(config)),
             "labeldrop" => StageAction::Labels(labels::LabelStage::Remove(config.texts())),
-            "labelallow" => StageAction::Labels(labels::LabelStage::read_allowed(config)),
-            "structured_metadata" => StageAction::Labels(labels::LabelStage::read_metadata(config)),
+            "labelallow" => StageAction::Labels(labels::LabelStage::read_allowed(config, dialect)),
+            "structured_metadata" => StageAction::Metadata(metadata::MetadataStage::read(config, dialect)),
+            "structured_metadata_drop" => StageAction::Labels(labels::LabelStage::RemoveMetadata(config.texts())),
             "tenant" => StageAction::Labels(labels::LabelStage::read_tenant(config)?),
             "relabel" => StageAction::Relabel(config.relabel_rules()),
             "reset_extracted" => StageAction::ResetExtracted,
-            "pack" => StageAction::Pack(pack::PackStage::read(config)),
-            "drop" => StageAction::Drop(filter::DropStage::read(config)),
+            "pack" => StageAction::Pack(pack::PackStage::read(config, dialect)),
+            "drop" => StageAction::Drop(filter::DropStage::read(config, dialect)),
             "sampling" => StageAction::Sampling { rate: filter::read_sampling_rate(config)? },
-            "limit" => StageAction::Limit(rate_limit::LimitStage::read(config)?),
+            "limit" => StageAction::Limit(rate_limit::LimitStage::read(config, dialect)?),
             _ => {
                 config.refuse(unsupported_text(name));
                 return None;
@@ -102,20 +123,27 @@ impl StageAction {
         match self {
             StageAction::Cri(stage) => return stage.apply(entry, is_last),
             StageAction::Docker => return container::unwrap_docker(entry, buffers),
+            StageAction::AlloyCri => return alloy_container::unwrap_cri(entry, is_last),
+            StageAction::AlloyDocker => alloy_container::unwrap_docker(entry, buffers),
             StageAction::Json(stage) => return stage.apply(entry, buffers),
             StageAction::Regex(stage) => stage.apply(entry, buffers),
             StageAction::Logfmt(stage) => stage.apply(entry, buffers),
+            StageAction::Pattern(stage) => stage.apply(entry, buffers),
+            StageAction::Luhn(stage) => stage.apply(entry, buffers),
+            StageAction::Truncate(stage) => stage.apply(entry),
             StageAction::Replace(stage) => {
                 stage.apply(entry, buffers);
             }
             StageAction::Template(stage) => stage.apply(entry),
-            StageAction::Decolorize => text::decolorize(entry, buffers),
+            StageAction::Decolorize(dialect) => colors::decolorize(entry, buffers, *dialect),
             StageAction::Multiline(stage) => return stage.apply(entry),
             StageAction::Timestamp(stage) => stage.apply(entry, &mut state.last_times),
             StageAction::Output { source } => text::set_output(source, entry, buffers),
             StageAction::Labels(stage) => stage.apply(entry, buffers),
             StageAction::Relabel(rules) => return drop_if(!relabel::apply_rules(rules, entry)),
             StageAction::ResetExtracted => relabel::reset_extracted(entry),
+            StageAction::ExtractLabels => relabel::extract_labels(entry),
+            StageAction::Metadata(stage) => stage.apply(entry),
             StageAction::Pack(stage) => stage.apply(entry),
             StageAction::Match { selector, .. } if selector.matches(entry) => {}
             StageAction::Match { nested_stages, .. } => return StageOutcome::Skip { stages: *nested_stages },
@@ -133,6 +161,11 @@ impl StageAction {
             StageAction::Multiline(stage) => stage.max_wait,
             _ => container::PARTIAL_LINE_WAIT,
         }
+    }
+
+    /// Whether the lines that this stage joins lose the line breaks at their ends.
+    pub fn trims_newlines(&self) -> bool {
+        matches!(self, StageAction::Multiline(stage) if stage.trims_newlines)
     }
 
     /// The name under which this stage extracts a line once it is joined.

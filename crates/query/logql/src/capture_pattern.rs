@@ -2,7 +2,7 @@
 
 /// A parsed pattern. Two captures are never adjacent.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct CapturePattern {
+pub struct CapturePattern {
     parts: Vec<PatternPart>,
 }
 
@@ -15,7 +15,7 @@ enum PatternPart {
 
 impl CapturePattern {
     /// Parses the expression of the `pattern` stage.
-    pub(crate) fn for_parser(text: &str) -> Result<CapturePattern, String> {
+    pub fn for_parser(text: &str) -> Result<CapturePattern, String> {
         if text.is_empty() {
             return Err(
                 "parse error at line 1, col 1: syntax error: unexpected $end, expecting IDENTIFIER or LITERAL".into()
@@ -73,7 +73,7 @@ impl CapturePattern {
 
     /// Calls `found` with the name and value of each named capture. If the line ends early, the capture at its end
     /// gets the rest of the line.
-    pub(crate) fn captures<'s, 'l>(&'s self, line: &'l str, mut found: impl FnMut(&'s str, &'l str)) {
+    pub fn captures<'s, 'l>(&'s self, line: &'l str, mut found: impl FnMut(&'s str, &'l str)) {
         let Some(mut rest) = line.strip_prefix(self.prefix()) else { return };
         for (name, delimiter) in self.delimited_captures() {
             let split = delimiter.and_then(|literal| split_at_literal(rest, literal));

@@ -51,6 +51,7 @@ mod text_template;
 
 pub use additive::{AdditiveQuery, NotAdditive, check_additive};
 pub use ast::LogqlExpr;
+pub use capture_pattern::CapturePattern;
 pub use entries::search_task::{decode_found_lines, evaluate_search_task};
 pub use entries::select_entries;
 pub use error::{LogqlError, LogqlParseError};
@@ -64,4 +65,4 @@ pub use parse::{parse, parse_with_budget};
 pub use patterns::mine_patterns;
 pub use pipeline_filter::{PipelineFilter, StoredRowFilter};
 pub use plan::{PlanDescription, explain};
-pub use text_template::{TemplateScope, TextTemplate};
+pub use text_template::{LineDialect, TemplateScope, TextTemplate};

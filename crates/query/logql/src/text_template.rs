@@ -8,10 +8,10 @@ mod time_functions;
 
 use crate::error::LogqlParseError;
 use arguments::BYTES_PER_STEP;
-use functions::{CallContext, FUNCTIONS, MAP_FUNCTIONS};
+use functions::{CallContext, FUNCTIONS};
 use go_template::{
-    FailedPart, GoTemplate, MAX_TEXT_BYTES, PlainPart, Strictness, TemplateDialect, TemplateRunError, TemplateSyntax,
-    TemplateValue, ValueError,
+    FailedPart, FunctionSignature, GoTemplate, MAX_TEXT_BYTES, PlainPart, Strictness, TemplateDialect,
+    TemplateRunError, TemplateSyntax, TemplateValue, ValueError,
 };
 use model::RegexBudget;
 use std::borrow::Cow;
@@ -50,20 +50,7 @@ pub struct TemplateScope<'a> {
 impl TextTemplate {
     /// Parses a template. The text of the error is Go's message.
     pub fn parse(name: &str, text: &str) -> Result<TextTemplate, LogqlParseError> {
-        TextTemplate::parse_with_syntax(name, text, SYNTAX)
-    }
-
-    /// Like `parse`, with the functions for maps that the stages of Promtail and Alloy have.
-    pub fn parse_for_stage(text: &str) -> Result<TextTemplate, LogqlParseError> {
-        TextTemplate::parse_with_syntax(
-            "stage",
-            text,
-            TemplateSyntax { functions: &[FUNCTIONS, MAP_FUNCTIONS], ..SYNTAX },
-        )
-    }
-
-    fn parse_with_syntax(name: &str, text: &str, syntax: TemplateSyntax) -> Result<TextTemplate, LogqlParseError> {
-        let parsed = GoTemplate::parse(text, syntax).map_err(|error| {
+        let parsed = GoTemplate::parse(text, SYNTAX).map_err(|error| {
             let reason = error.go_reason.unwrap_or(&error.reason);
             LogqlParseError::without_position(format!("template: {name}:{}: {reason}", error.position.line))
         })?;
@@ -97,8 +84,7 @@ impl TextTemplate {
     }
 
     pub fn run<'a>(&'a self, scope: TemplateScope<'a>) -> Result<String, TemplateRunError> {
-        let mut dialect = LineDialect { scope, steps: 0, regexes: None };
-        self.parsed.execute(&mut dialect, Vec::new())
+        self.parsed.execute(&mut LineDialect::new(scope), Vec::new())
     }
 
     /// Returns Go's message.
@@ -115,11 +101,20 @@ impl TextTemplate {
     }
 }
 
-struct LineDialect<'a> {
+/// Loki's functions, and the limits for one line. The agent's stages build on it.
+pub struct LineDialect<'a> {
     scope: TemplateScope<'a>,
     steps: usize,
     /// The regular expressions that the template has used for this line.
     regexes: Option<RegexBudget>,
+}
+
+impl<'a> LineDialect<'a> {
+    pub const FUNCTIONS: &'static [FunctionSignature] = FUNCTIONS;
+
+    pub fn new(scope: TemplateScope<'a>) -> LineDialect<'a> {
+        LineDialect { scope, steps: 0, regexes: None }
+    }
 }
 
 impl<'a> TemplateDialect<'a> for LineDialect<'a> {

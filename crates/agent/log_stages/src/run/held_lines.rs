@@ -1,5 +1,6 @@
 //! Partial lines and multi-line blocks that wait for their rest.
 
+use crate::dialect::StageDialect;
 use crate::entry::StageEntry;
 use crate::pipeline::StagePipeline;
 use crate::stages::{LinePart, OUTPUT_LABEL, PartRole};
@@ -51,10 +52,16 @@ impl HeldLines {
         }
     }
 
-    pub fn join(&mut self, stage: usize, stage_name: &str, part: LinePart, entry: &StageEntry) -> JoinOutcome {
+    pub fn join(&mut self, stage: usize, pipeline: &StagePipeline, part: LinePart, entry: &StageEntry) -> JoinOutcome {
+        let dialect = pipeline.dialect;
+        let mut text = entry.line.as_str();
+        if pipeline.stages[stage].action.trims_newlines() {
+            text = text.trim_end_matches(['\r', '\n']);
+        }
+
         let mut released = None;
         if let Some(index) = self.0.iter().position(|held| held.stage == Some(stage) && held.shares_key(part, entry)) {
-            let is_appended = self.0[index].try_append(part, entry);
+            let is_appended = self.0[index].try_append(part, entry, &text[part.prefix_bytes..], dialect);
             if !is_appended || part.role == PartRole::Final {
                 released = Some(Box::new(self.0.remove(index)));
             }
@@ -62,6 +69,7 @@ impl HeldLines {
                 return JoinOutcome { released, is_taken: true };
             }
         }
+
         let is_taken = match part.role {
             PartRole::Partial | PartRole::BlockStart => true,
             PartRole::Final => false,
@@ -69,10 +77,16 @@ impl HeldLines {
             PartRole::BlockContinuation { .. } => released.is_some(),
         };
         if is_taken {
+            // In Alloy, the rest of a block keeps the time and the values of its first line.
+            let mut entry = match (&released, part.role) {
+                (Some(block), PartRole::BlockContinuation { .. }) if dialect.is_alloy() => block.entry.clone(),
+                _ => entry.clone(),
+            };
+            entry.set_line(text);
             self.0.push(HeldLine {
                 stage: Some(stage),
-                stage_name: stage_name.to_owned(),
-                entry: entry.clone(),
+                stage_name: pipeline.stages[stage].name.clone(),
+                entry,
                 prefix_bytes: part.prefix_bytes,
                 parts: 1,
                 expiry: None,
@@ -121,24 +135,28 @@ impl HeldLine {
             PartRole::Partial | PartRole::Final => {
                 own.source.tenant == entry.source.tenant && own.label(OUTPUT_LABEL) == entry.label(OUTPUT_LABEL)
             }
-            PartRole::BlockStart | PartRole::BlockContinuation { .. } => {
-                own.has_source(&entry.source) && own.label_changes == entry.label_changes
-            }
+            PartRole::BlockStart | PartRole::BlockContinuation { .. } => own.has_same_stream(entry),
         }
     }
 
-    fn try_append(&mut self, part: LinePart, entry: &StageEntry) -> bool {
+    fn try_append(&mut self, part: LinePart, entry: &StageEntry, text: &str, dialect: StageDialect) -> bool {
         let separator = match part.role {
             PartRole::Partial | PartRole::Final => "",
-            PartRole::BlockContinuation { max_lines } if max_lines == 0 || self.parts < max_lines => "\n",
+            PartRole::BlockContinuation { max_lines } if max_lines == 0 || self.parts < max_lines => {
+                if dialect.is_alloy() && self.entry.line.is_empty() { "" } else { "\n" }
+            }
             PartRole::BlockContinuation { .. } | PartRole::BlockStart => return false,
         };
-        let text = &entry.line[part.prefix_bytes..];
         let added_bytes = separator.len() + text.len();
         if added_bytes > 0 && self.entry.line.len() + added_bytes > MAX_LINE_BYTES {
             return false;
         }
+
         self.entry.line.extend([separator, text]);
+        if dialect.is_alloy() && matches!(part.role, PartRole::Partial | PartRole::Final) {
+            self.entry.time = entry.time;
+            self.entry.extracted.clone_from(&entry.extracted);
+        }
         self.parts = self.parts.saturating_add(1);
         self.expiry = None;
         true

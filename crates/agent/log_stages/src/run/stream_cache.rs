@@ -94,8 +94,8 @@ fn write_line(result: &FinalStream, entry: &StageEntry, time: i64, sink: &mut dy
     if entry.metadata.bytes() + result.metadata.bytes() == 0 {
         return sink.push_line(&result.stream, time, &entry.line, &[]);
     }
-    let fields = entry.metadata.iter().chain(result.metadata.iter());
-    let mut metadata: Vec<_> = fields.map(|field| (field.name, field.value)).collect();
+    let pairs = entry.metadata.pairs().chain(result.metadata.pairs());
+    let mut metadata: Vec<_> = pairs.filter(|(_, value)| !value.is_empty()).collect();
     fit_metadata(&mut metadata);
     sink.push_line(&result.stream, time, &entry.line, &metadata);
 }

@@ -68,10 +68,13 @@ fn choose_tenant<'e>(
     entry: &'e StageEntry,
     now: Instant,
 ) -> Result<Option<TenantId>, &'e str> {
-    let Some(choice) = entry.label_changes.get(TENANT_LABEL).filter(|choice| !choice.value.is_empty()) else {
-        return Ok(entry.source.tenant.clone());
-    };
+    let Some(choice) = entry.label_changes.get(TENANT_LABEL) else { return Ok(entry.source.tenant.clone()) };
     let name = choice.value;
+    if name.is_empty() {
+        // In Alloy the tenant is a label like any other.
+        return Ok(if pipeline.dialect.is_alloy() { None } else { entry.source.tenant.clone() });
+    }
+
     let tenant = TenantId::new(name).map_err(|_| name)?;
     let is_admitted =
         || name != OURO_TENANT && pipeline.label_cap.admit(entry.source.tenant.as_ref(), TENANT_LABEL, name, now);

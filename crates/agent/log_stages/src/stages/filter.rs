@@ -2,6 +2,7 @@
 
 use super::buffers::StageBuffers;
 use super::keys::{read_required, read_source};
+use crate::dialect::StageDialect;
 use crate::entry::StageEntry;
 use agent_core::config::ConfigValue;
 use logql::ast::PipelineStage;
@@ -58,24 +59,35 @@ pub(crate) struct DropStage {
     value: Option<String>,
     older_than: Option<Duration>,
     longer_than: Option<usize>,
+    dialect: StageDialect,
 }
 
 impl DropStage {
-    pub fn read(config: &ConfigValue<'_>) -> DropStage {
+    pub fn read(config: &ConfigValue<'_>, dialect: StageDialect) -> DropStage {
         config.get("drop_counter_reason").text();
         let source = config.get("source");
-        let stage = DropStage {
+        let mut stage = DropStage {
             sources: if source.is_list() { source.texts() } else { Vec::from_iter(read_source(config)) },
             separator: config.get("separator").text().unwrap_or(";").to_owned(),
             expression: config.get("expression").convert(GoRegex::new),
             value: config.get("value").text().map(str::to_owned),
             older_than: config.get("older_than").duration(),
             longer_than: config.get("longer_than").size().map(|size| size.as_usize()),
+            dialect,
         };
+        if dialect.is_alloy() {
+            stage.older_than = stage.older_than.filter(|age| !age.is_zero());
+            stage.longer_than = stage.longer_than.filter(|bytes| *bytes > 0);
+        }
+
         let is_set = |key| config.get(key).is_set();
+        let has_limit = match dialect {
+            StageDialect::Agent => is_set("older_than") || is_set("longer_than"),
+            StageDialect::Alloy => stage.older_than.is_some() || stage.longer_than.is_some(),
+        };
         if stage.value.is_some() && (stage.sources.is_empty() || is_set("expression")) {
             config.get("value").error("this needs `source`, and cannot be used with `expression`");
-        } else if stage.sources.is_empty() && !["expression", "older_than", "longer_than"].into_iter().any(is_set) {
+        } else if stage.sources.is_empty() && !is_set("expression") && !has_limit {
             config.error("one of `source`, `expression`, `older_than` and `longer_than` is required");
         }
         stage
@@ -92,13 +104,31 @@ impl DropStage {
             && self.join_sources(entry, &mut buffers.input).is_some_and(matches)
     }
 
-    /// Returns the text to test; `None` if none of the sources was extracted.
+    /// Whether enough of the sources were extracted to test them.
+    fn has_sources(&self, entry: &StageEntry) -> bool {
+        let mut names = self.sources.iter();
+        if !self.dialect.is_alloy() {
+            return names.any(|name| entry.extracted_value(name).is_some());
+        }
+
+        // For Alloy, a member that `json` has not found exists, but has no text.
+        if self.value.is_none() && self.expression.is_none() {
+            return names.all(|name| entry.extracted_value(name).is_some() || entry.extracted.is_null(name));
+        }
+        !names.any(|name| entry.extracted.is_null(name))
+    }
+
+    /// Returns the text to test; `None` if the line is kept for lack of sources.
     fn join_sources<'t>(&self, entry: &'t StageEntry, joined: &'t mut String) -> Option<&'t str> {
         if self.sources.is_empty() {
             return Some(&entry.line);
         }
+        if !self.has_sources(entry) {
+            return None;
+        }
+
         let mut values = self.sources.iter().filter_map(|name| entry.extracted_value(name));
-        values.next()?.clone_into(joined);
+        values.next().unwrap_or_default().clone_into(joined);
         values.for_each(|value| joined.extend([self.separator.as_str(), value]));
         Some(joined)
     }

@@ -1,14 +1,20 @@
 //! The stage `json`.
 
 use super::buffers::StageBuffers;
+use super::go_json;
 use super::jmespath::{JmespathStep, JsonOperand, parse_jmespath};
-use super::json_text::{decode_string, find_item, find_member, find_members};
-use super::keys::read_source;
+use super::json_text::{decode_string, find_item, find_member, find_members, visit_members};
+use super::keys::{MAX_MATCHED_NAMES, read_optional_regex, read_source};
 use super::outcome::StageOutcome;
+use crate::dialect::StageDialect;
 use crate::entry::StageEntry;
 use agent_core::config::ConfigValue;
+use model::GoRegex;
 use std::fmt::Write;
 use std::ops::Range;
+
+/// A float holds each integer with this many digits.
+const MAX_EXACT_DIGITS: usize = 15;
 
 #[derive(Debug)]
 pub(crate) struct JsonStage {
@@ -18,16 +24,25 @@ pub(crate) struct JsonStage {
     expressions: Vec<(String, Vec<JsonOperand>)>,
     /// The first fields of all paths. One pass over the document finds them all.
     top_fields: Vec<String>,
+    /// Selects further members by their names.
+    regex: Option<GoRegex>,
+    dialect: StageDialect,
 }
 
 impl JsonStage {
-    pub fn read(config: &ConfigValue<'_>) -> JsonStage {
+    pub fn read(config: &ConfigValue<'_>, dialect: StageDialect) -> JsonStage {
         let entries = config.get("expressions").entries();
-        if entries.is_empty() {
+        let regex = config.get("regex");
+        if entries.is_empty() && regex.non_empty_text().is_none() {
             config.error("`expressions` is required");
         }
-        let read = |(name, value): &(&str, ConfigValue<'_>)| Some(((*name).to_owned(), read_expression(name, value)?));
-        let expressions: Vec<_> = entries.iter().filter_map(read).collect();
+        let mut expressions = Vec::new();
+        for (name, value) in &entries {
+            if let Some(operands) = read_expression(name, value, dialect) {
+                expressions.push(((*name).to_owned(), operands));
+            }
+        }
+
         let mut top_fields = Vec::new();
         for operand in expressions.iter().flat_map(|(_, operands)| operands) {
             if let JsonOperand::Path(steps) = operand
@@ -38,7 +53,8 @@ impl JsonStage {
             }
         }
         let drops_malformed = config.get("drop_malformed").boolean().unwrap_or(false);
-        JsonStage { source: read_source(config), drops_malformed, expressions, top_fields }
+        let regex = read_optional_regex(&regex);
+        JsonStage { source: read_source(config), drops_malformed, expressions, top_fields, regex, dialect }
     }
 
     pub fn apply(&self, entry: &mut StageEntry, buffers: &mut StageBuffers) -> StageOutcome {
@@ -46,9 +62,10 @@ impl JsonStage {
         let Some(document) = entry.copy_input(self.source.as_deref(), input) else { return StageOutcome::Continue };
         json_members.clear();
         json_members.resize(self.top_fields.len(), None);
-        if find_members(document, &self.top_fields, json_members).is_err() {
+        if !self.find_top_fields(document, json_members) {
             return if self.drops_malformed { StageOutcome::Drop } else { StageOutcome::Continue };
         }
+
         for (name, operands) in &self.expressions {
             let mut value = None;
             for operand in operands {
@@ -57,12 +74,49 @@ impl JsonStage {
                     break;
                 }
             }
-            match value.and_then(|value| to_text(value, output)) {
-                Some(text) => entry.extracted.set(name, text),
-                None => entry.extracted.remove(name),
-            }
+            self.extract(name, value, entry, output);
+        }
+        if let Some(regex) = &self.regex {
+            self.extract_matching(regex, document, entry, output);
         }
         StageOutcome::Continue
+    }
+
+    /// Returns whether the document is valid.
+    fn find_top_fields(&self, document: &str, found: &mut [Option<Range<usize>>]) -> bool {
+        if !self.dialect.is_alloy() {
+            return find_members(document, &self.top_fields, found).is_ok();
+        }
+
+        let mut has_invalid_number = false;
+        let visited = visit_members(document, |name, range| {
+            has_invalid_number |= document.get(range.clone()).is_some_and(go_json::is_invalid_number);
+            if let Some(index) = self.top_fields.iter().position(|field| field == name) {
+                found[index] = Some(range);
+            }
+        });
+        if visited.is_err() {
+            return document.trim() == "null";
+        }
+        !has_invalid_number && go_json::has_valid_strings(document)
+    }
+
+    fn extract_matching(&self, regex: &GoRegex, document: &str, entry: &mut StageEntry, buffer: &mut String) {
+        let mut matched = 0;
+        // The document has been checked.
+        let _ = visit_members(document, |name, range| {
+            if matched < MAX_MATCHED_NAMES && regex.is_match(name) {
+                matched += 1;
+                self.extract(name, document.get(range), entry, buffer);
+            }
+        });
+    }
+
+    fn extract(&self, name: &str, value: Option<&str>, entry: &mut StageEntry, buffer: &mut String) {
+        match value.and_then(|value| to_text(value, buffer, self.dialect)) {
+            Some(text) => entry.extracted.set(name, text),
+            None => entry.extracted.set_null(name),
+        }
     }
 
     fn evaluate<'t>(
@@ -89,13 +143,17 @@ impl JsonStage {
 }
 
 /// A name without an expression is its own.
-fn read_expression(name: &str, value: &ConfigValue<'_>) -> Option<Vec<JsonOperand>> {
-    match value.non_empty_text() {
-        Some(_) => value.convert(parse_jmespath),
-        None => Some(
-            parse_jmespath(name).unwrap_or_else(|_| vec![JsonOperand::Path(vec![JmespathStep::Field(name.into())])]),
-        ),
+fn read_expression(name: &str, value: &ConfigValue<'_>, dialect: StageDialect) -> Option<Vec<JsonOperand>> {
+    if value.non_empty_text().is_some() {
+        return value.convert(parse_jmespath);
     }
+    if let Ok(operands) = parse_jmespath(name) {
+        return Some(operands);
+    }
+    if dialect.is_alloy() {
+        value.warn("the agent extracts the member of this name, while Alloy reads the name as JMESPath");
+    }
+    Some(vec![JsonOperand::Path(vec![JmespathStep::Field(name.into())])])
 }
 
 /// In JMESPath, empty strings, arrays and objects are false, and 0 is true.
@@ -106,14 +164,21 @@ fn is_true(value: &str) -> bool {
     }
 }
 
-/// Returns `None` for `null`. Integers keep all their digits, and other numbers get their shortest decimal form.
-fn to_text<'t>(value: &'t str, buffer: &'t mut String) -> Option<&'t str> {
+/// Returns `None` for `null`. Floats get their shortest decimal form. For Alloy, integers are floats too.
+fn to_text<'t>(value: &'t str, buffer: &'t mut String, dialect: StageDialect) -> Option<&'t str> {
     match value.as_bytes().first()? {
         b'"' => decode_string(value, buffer),
         b'n' => None,
-        b'-' | b'0'..=b'9' if value.contains(['.', 'e', 'E']) => {
+        b'-' | b'0'..=b'9'
+            if value.contains(['.', 'e', 'E']) || (dialect.is_alloy() && value.len() > MAX_EXACT_DIGITS) =>
+        {
             buffer.clear();
             write!(buffer, "{}", value.parse::<f64>().ok()?).ok()?;
+            Some(buffer)
+        }
+        b'[' | b'{' if dialect.is_alloy() => {
+            buffer.clear();
+            go_json::write_compact(buffer, value)?;
             Some(buffer)
         }
         _ => Some(value),

@@ -9,6 +9,15 @@ pub(super) fn find_members(
     names: &[impl AsRef<str>],
     found: &mut [Option<Range<usize>>],
 ) -> JsonResult<()> {
+    visit_members(text, |name, value| {
+        if let Some(index) = names.iter().position(|wanted| wanted.as_ref() == name) {
+            found[index] = Some(value);
+        }
+    })
+}
+
+/// Checks that `text` is an object, and calls `visit` with the name and the place of each member.
+pub(super) fn visit_members(text: &str, mut visit: impl FnMut(&str, Range<usize>)) -> JsonResult<()> {
     let mut scanner = JsonScanner::new(text.as_bytes());
     let mut buffer = String::new();
     scanner.read_raw_object(|scanner, name| {
@@ -17,8 +26,8 @@ pub(super) fn find_members(
             true => decode_string(&text[name.range.start - 1..name.range.end + 1], &mut buffer),
             false => text.get(name.range),
         };
-        if let Some(index) = names.iter().position(|wanted| Some(wanted.as_ref()) == name) {
-            found[index] = Some(value);
+        if let Some(name) = name {
+            visit(name, value);
         }
         Ok(())
     })?;

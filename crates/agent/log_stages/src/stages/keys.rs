@@ -1,7 +1,17 @@
 //! Reads keys that several stages have.
 
 use agent_core::config::ConfigValue;
+use model::GoRegex;
 use std::fmt::Display;
+
+/// The most values that the key `regex` of a stage takes from one line. Each is compared with those before it.
+pub(super) const MAX_MATCHED_NAMES: usize = 1000;
+
+/// An empty expression counts as absent.
+pub(super) fn read_optional_regex(value: &ConfigValue<'_>) -> Option<GoRegex> {
+    value.non_empty_text()?;
+    value.convert(GoRegex::new)
+}
 
 /// Reads the optional key `source` of a parsing stage.
 pub(super) fn read_source(config: &ConfigValue<'_>) -> Option<String> {

@@ -1,10 +1,12 @@
 //! The stages that change labels, structured metadata or the tenant.
 
 use super::buffers::StageBuffers;
+use crate::dialect::StageDialect;
 use crate::entry::StageEntry;
 use crate::field_map::FieldOrigin;
 use agent_core::config::ConfigValue;
 use agent_core::context::TENANT_LABEL;
+use model::Labels;
 use wire::loki::is_label_name;
 
 /// Pairs are a label's name, and where its value comes from.
@@ -12,19 +14,29 @@ use wire::loki::is_label_name;
 pub(crate) enum LabelStage {
     SetExtracted(Vec<(String, String)>),
     SetStatic(Vec<(String, String)>),
-    SetMetadata(Vec<(String, String)>),
+    SetFromMetadata(Vec<(String, String)>),
+    RemoveMetadata(Vec<String>),
     Remove(Vec<String>),
     Allow(Vec<String>),
     TenantFromLabel(String),
+    TenantFromExtracted(String),
 }
 
 impl LabelStage {
     pub fn read_labels(config: &ConfigValue<'_>) -> LabelStage {
-        LabelStage::SetExtracted(read_pairs(config, |name| Some(name)))
-    }
+        let values = config.get("values");
+        if !values.is_section() {
+            return LabelStage::SetExtracted(read_pairs(config, |name| Some(name)));
+        }
 
-    pub fn read_metadata(config: &ConfigValue<'_>) -> LabelStage {
-        LabelStage::SetMetadata(read_pairs(config, |name| Some(name)))
+        let pairs = read_pairs(&values, |name| Some(name));
+        let source_type = config.get("source_type");
+        match source_type.text() {
+            Some("structured_metadata") => return LabelStage::SetFromMetadata(pairs),
+            Some("extracted") | None => {}
+            Some(other) => source_type.error(format!("expected extracted or structured_metadata, found {other:?}")),
+        }
+        LabelStage::SetExtracted(pairs)
     }
 
     pub fn read_static_labels(config: &ConfigValue<'_>) -> LabelStage {
@@ -32,12 +44,14 @@ impl LabelStage {
         LabelStage::SetStatic(read_pairs(config, |_| None))
     }
 
-    pub fn read_allowed(config: &ConfigValue<'_>) -> LabelStage {
+    pub fn read_allowed(config: &ConfigValue<'_>, dialect: StageDialect) -> LabelStage {
         let mut names = config.texts();
         if names.is_empty() {
             config.error("at least one label is required");
         }
-        names.push(TENANT_LABEL.to_owned());
+        if !dialect.is_alloy() {
+            names.push(TENANT_LABEL.to_owned());
+        }
         LabelStage::Allow(names)
     }
 
@@ -46,7 +60,7 @@ impl LabelStage {
         let value = config.get("value");
         match (config.get("label").non_empty_text(), config.get("source").non_empty_text(), value.non_empty_text()) {
             (Some(label), None, None) => Some(LabelStage::TenantFromLabel(label.to_owned())),
-            (None, Some(source), None) => Some(LabelStage::SetExtracted(set_tenant(source))),
+            (None, Some(source), None) => Some(LabelStage::TenantFromExtracted(source.to_owned())),
             (None, None, Some(_)) => Some(LabelStage::SetStatic(set_tenant(value.tenant()?.as_str()))),
             _ => {
                 config.error("exactly one of `label`, `source` and `value` is required");
@@ -63,10 +77,23 @@ impl LabelStage {
                     entry.label_changes.set_with_origin(name, value, FieldOrigin::Trusted);
                 }
             }
-            LabelStage::SetMetadata(pairs) => set_metadata(pairs, entry, &mut buffers.input),
+            LabelStage::SetFromMetadata(pairs) => set_from_metadata(pairs, entry),
+            LabelStage::RemoveMetadata(names) => {
+                entry.metadata.retain(&Labels::empty(), |name| !names.iter().any(|removed| removed == name));
+            }
             LabelStage::Remove(names) => names.iter().for_each(|name| entry.label_changes.remove(name)),
             LabelStage::Allow(names) => {
                 entry.label_changes.retain(&entry.source.labels, |name| names.iter().any(|allowed| allowed == name));
+                if entry.source.tenant.is_some() && !names.iter().any(|allowed| allowed == TENANT_LABEL) {
+                    entry.label_changes.remove(TENANT_LABEL);
+                }
+            }
+            LabelStage::TenantFromExtracted(source) => {
+                if let Some(tenant) = entry.copy_input(Some(source), &mut buffers.input)
+                    && !tenant.is_empty()
+                {
+                    entry.label_changes.set(TENANT_LABEL, tenant);
+                }
             }
             LabelStage::TenantFromLabel(label) => {
                 let tenant = &mut buffers.input;
@@ -80,7 +107,7 @@ impl LabelStage {
 }
 
 /// Reads names with texts. `default` gives the text for a name that has none.
-fn read_pairs(config: &ConfigValue<'_>, default: fn(&str) -> Option<&str>) -> Vec<(String, String)> {
+pub(super) fn read_pairs(config: &ConfigValue<'_>, default: fn(&str) -> Option<&str>) -> Vec<(String, String)> {
     let read_pair = |(name, value): (&str, ConfigValue<'_>)| {
         if !is_label_name(name) {
             value.refuse("invalid label name; use letters, digits and `_`, and do not start with a digit");
@@ -99,17 +126,10 @@ fn set_extracted(pairs: &[(String, String)], entry: &mut StageEntry, buffer: &mu
     }
 }
 
-/// A label that becomes metadata is no label any more.
-fn set_metadata(pairs: &[(String, String)], entry: &mut StageEntry, buffer: &mut String) {
+fn set_from_metadata(pairs: &[(String, String)], entry: &mut StageEntry) {
     for (name, source) in pairs {
-        let label = entry.label(source);
-        let is_label = !label.is_empty();
-        entry.extracted_value(source).unwrap_or(label).clone_into(buffer);
-        if !buffer.is_empty() {
-            entry.metadata.set(name, buffer);
-        }
-        if is_label && source != TENANT_LABEL {
-            entry.label_changes.remove(source);
+        if let Some(value) = entry.metadata.get(source).and_then(|field| field.value_if_set()) {
+            entry.label_changes.set(name, value);
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use super::keys::read_required;
 use super::outcome::{LinePart, PartRole, StageOutcome};
+use crate::dialect::StageDialect;
 use crate::entry::StageEntry;
 use agent_core::config::ConfigValue;
 use model::GoRegex;
@@ -16,13 +17,16 @@ pub(crate) struct MultilineStage {
     /// 0 for no limit.
     max_lines: usize,
     pub max_wait: Duration,
+    pub trims_newlines: bool,
 }
 
 impl MultilineStage {
-    pub fn read(config: &ConfigValue<'_>) -> Option<MultilineStage> {
+    pub fn read(config: &ConfigValue<'_>, dialect: StageDialect) -> Option<MultilineStage> {
         let max_lines = config.get("max_lines").parse().unwrap_or(DEFAULT_MAX_LINES);
         let max_wait = config.get("max_wait_time").duration().unwrap_or(DEFAULT_MAX_WAIT);
-        Some(MultilineStage { first_line: read_required(&config.get("firstline"), GoRegex::new)?, max_lines, max_wait })
+        let trims_newlines = config.get("trim_newlines").boolean().unwrap_or(dialect.is_alloy());
+        let first_line = read_required(&config.get("firstline"), GoRegex::new)?;
+        Some(MultilineStage { first_line, max_lines, max_wait, trims_newlines })
     }
 
     pub fn apply(&self, entry: &StageEntry) -> StageOutcome {

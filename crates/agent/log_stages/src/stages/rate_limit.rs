@@ -1,6 +1,7 @@
 //! The stage `limit` with `drop: true`: token buckets that all runs of a job share.
 
 use super::keys::read_required;
+use crate::dialect::StageDialect;
 use crate::entry::StageEntry;
 use agent_core::config::ConfigValue;
 use model::lock;
@@ -18,6 +19,7 @@ pub(crate) struct LimitStage {
     /// Each value of this label has its own bucket.
     label: Option<String>,
     max_buckets: usize,
+    dialect: StageDialect,
     hasher: RandomState,
     /// By the hash of the label's value.
     buckets: Mutex<HashMap<u64, LineTokenBucket>>,
@@ -30,7 +32,7 @@ struct LineTokenBucket {
 }
 
 impl LimitStage {
-    pub fn read(config: &ConfigValue<'_>) -> Option<LimitStage> {
+    pub fn read(config: &ConfigValue<'_>, dialect: StageDialect) -> Option<LimitStage> {
         if config.get("drop").boolean() != Some(true) {
             config.ignore(
                 "without `drop: true` this only delays lines, which the agent does when the server asks for it",
@@ -40,21 +42,24 @@ impl LimitStage {
         let parse = |text: &str| text.parse().ok().filter(|number: &f64| *number > 0.0 && number.is_finite());
         let positive = |key| read_required(&config.get(key), |text| parse(text).ok_or("expected a number above 0"));
         let label = config.get("by_label_name").non_empty_text().map(str::to_owned);
-        let max_buckets = config.get("max_distinct_labels").parse().filter(|count| *count > 0);
+        let min_buckets = if dialect.is_alloy() { DEFAULT_MAX_BUCKETS } else { 1 };
+        let max_buckets = config.get("max_distinct_labels").parse().filter(|count| *count >= min_buckets);
         let [rate, burst] = ["rate", "burst"].map(positive);
         Some(LimitStage {
             lines_per_second: rate?,
             burst_lines: burst?,
             label,
             max_buckets: max_buckets.unwrap_or(DEFAULT_MAX_BUCKETS),
+            dialect,
             hasher: RandomState::new(),
             buckets: Mutex::default(),
         })
     }
 
     pub fn admits(&self, entry: &StageEntry) -> bool {
-        match self.label.as_ref().map(|name| entry.label(name)) {
-            Some("") => true,
+        match self.label.as_ref().map(|name| entry.label_if_set(name)) {
+            Some(None) => true,
+            Some(Some("")) if !self.dialect.is_alloy() => true,
             value => self.take_token(self.hasher.hash_one(value), Instant::now()),
         }
     }
@@ -81,7 +86,8 @@ mod tests {
 
     #[test]
     fn tokens_return_at_the_rate_up_to_the_burst() {
-        let stage = LimitStage::read(&ConfigFile::parse("", "{rate: 2, burst: 5, drop: true}").root()).unwrap();
+        let file = ConfigFile::parse("", "{rate: 2, burst: 5, drop: true}");
+        let stage = LimitStage::read(&file.root(), StageDialect::Agent).unwrap();
         let start = Instant::now();
         let admitted = |second| (0..10).filter(|_| stage.take_token(0, start + Duration::from_secs(second))).count();
         assert_eq!([0, 1, 100].map(admitted), [5, 2, 5]);

@@ -34,3 +34,15 @@ pub(super) fn reset_extracted(entry: &mut StageEntry) {
         entry.extracted.push(change.name, change.value, change.origin);
     }
 }
+
+/// Adds the current labels to the extracted data, as Alloy does for the stages inside a `match`.
+pub(super) fn extract_labels(entry: &mut StageEntry) {
+    for (name, value) in entry.source.labels.iter() {
+        if entry.extracted.get(name).is_some() && entry.label_changes.get(name).is_none() {
+            entry.extracted.set(name, value);
+        }
+    }
+    for (name, value) in entry.label_changes.pairs() {
+        entry.extracted.set(name, value);
+    }
+}

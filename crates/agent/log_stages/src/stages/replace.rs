@@ -3,12 +3,14 @@
 use super::buffers::StageBuffers;
 use super::keys::{read_required, read_source};
 use super::template::EntryTemplate;
+use crate::dialect::StageDialect;
 use crate::entry::StageEntry;
 use agent_core::config::ConfigValue;
 use go_template::MAX_TEXT_BYTES;
 use model::GoRegex;
 use model::go_regex::parse_go_regex;
 use regex_automata::meta::Regex;
+use std::borrow::Cow;
 
 #[derive(Debug)]
 pub(crate) struct ReplaceStage {
@@ -18,28 +20,29 @@ pub(crate) struct ReplaceStage {
     /// By the number of the group.
     group_names: Vec<Option<String>>,
     replacement: EntryTemplate,
+    dialect: StageDialect,
 }
 
 impl ReplaceStage {
     pub const NO_GROUPS_TEXT: &str = "this replaces nothing; put the part to replace in parentheses";
 
-    pub fn read(config: &ConfigValue<'_>) -> Option<ReplaceStage> {
+    pub fn read(config: &ConfigValue<'_>, dialect: StageDialect) -> Option<ReplaceStage> {
         let source = read_source(config);
-        let replacement = config.get("replace").convert(EntryTemplate::parse);
+        let replacement = config.get("replace").convert(|text| EntryTemplate::parse(text, dialect));
         let replacement = replacement.unwrap_or(EntryTemplate::Literal(String::new()));
         let expression = config.get("expression");
         let stage = read_required(&expression, |pattern| ReplaceStage::new(pattern, replacement))?;
         if !stage.has_groups() {
             expression.warn(ReplaceStage::NO_GROUPS_TEXT);
         }
-        Some(ReplaceStage { source, ..stage })
+        Some(ReplaceStage { source, dialect, ..stage })
     }
 
     /// Returns a stage that changes the line, or why the expression is invalid.
     pub(crate) fn new(pattern: &str, replacement: EntryTemplate) -> Result<ReplaceStage, String> {
         let regex = compile(pattern)?;
         let group_names = regex.group_info().all_names().map(|(_, _, name)| name.map(str::to_owned)).collect();
-        Ok(ReplaceStage { source: None, regex, group_names, replacement })
+        Ok(ReplaceStage { source: None, regex, group_names, replacement, dialect: StageDialect::Agent })
     }
 
     pub fn has_groups(&self) -> bool {
@@ -52,36 +55,59 @@ impl ReplaceStage {
         let input = entry.copy_input(self.source.as_deref(), input);
         let Some(input) = input.filter(|input| self.regex.is_match(*input)) else { return false };
         output.clear();
-        self.replace_groups(entry, input, output);
+        let Some(named_groups) = self.replace_groups(entry, input, output) else { return true };
         match &self.source {
             Some(source) => entry.extracted.set(source, output),
             None => entry.set_line(output),
+        }
+        for (name, text) in named_groups {
+            entry.extracted.set(name, &text);
         }
         true
     }
 
     /// The stage often hides secrets. So a template that fails gives an empty text, and a result that grows too long
     /// is cut: neither leaves the original.
-    fn replace_groups(&self, entry: &mut StageEntry, input: &str, output: &mut String) {
+    ///
+    /// Alloy does leave it if the template fails, which gives `None`. It extracts named groups last, so they are returned.
+    fn replace_groups(
+        &self,
+        entry: &mut StageEntry,
+        input: &str,
+        output: &mut String,
+    ) -> Option<Vec<(&str, Cow<'_, str>)>> {
+        let is_alloy = self.dialect.is_alloy();
+        let mut named_groups = Vec::new();
         let mut copied = 0;
         for (match_number, groups) in self.regex.captures_iter(input).enumerate() {
             for (number, name) in self.group_names.iter().enumerate().skip(1) {
                 let Some(group) = groups.get_group(number) else { continue };
-                let text = self.replacement.render(entry, input.get(group.range())).unwrap_or_default();
-                if let Some(name) = name.as_ref().filter(|_| match_number == 0) {
-                    entry.extracted.set(name, &text);
+                let line = if is_alloy { None } else { Some(entry.line.as_str()) };
+                let text = self.replacement.render(entry, input.get(group.range()), line);
+                let text = if is_alloy { text? } else { text.unwrap_or_default() };
+                if match_number == 0
+                    && let Some(name) = name
+                {
+                    if is_alloy {
+                        named_groups.push((name.as_str(), text.clone()));
+                    } else {
+                        entry.extracted.set(name, &text);
+                    }
                 }
+
                 // A group inside another is replaced with the outer one.
                 if let Some(before) = input.get(copied..group.start) {
                     output.extend([before, &text]);
                     copied = group.end;
                 }
                 if output.len() > MAX_TEXT_BYTES {
-                    return output.truncate(output.floor_char_boundary(MAX_TEXT_BYTES));
+                    output.truncate(output.floor_char_boundary(MAX_TEXT_BYTES));
+                    return Some(named_groups);
                 }
             }
         }
         output.push_str(input.get(copied..).unwrap_or_default());
+        Some(named_groups)
     }
 }
 

@@ -1,9 +1,15 @@
 //! The stage `template`, and the templates of `replace`.
 
+mod alloy_calls;
+mod execution;
+mod functions;
+
 use super::keys::read_required;
+use crate::dialect::StageDialect;
 use crate::entry::StageEntry;
 use agent_core::config::ConfigValue;
-use logql::{TemplateScope, TextTemplate};
+use execution::StageTemplate;
+use logql::TemplateScope;
 use model::clock::unix_nanos;
 use ring_crypto::hmac;
 use std::borrow::Cow;
@@ -11,21 +17,21 @@ use std::borrow::Cow;
 #[derive(Debug)]
 pub(crate) enum EntryTemplate {
     Literal(String),
-    Parsed(Box<TextTemplate>),
+    Parsed(Box<StageTemplate>),
     /// The beginning of the value's HMAC, in hex.
     KeyedHash(Box<hmac::Key>),
 }
 
 impl EntryTemplate {
-    pub(crate) fn parse(text: &str) -> Result<EntryTemplate, String> {
+    pub(crate) fn parse(text: &str, dialect: StageDialect) -> Result<EntryTemplate, String> {
         match text.contains("{{") {
-            true => Ok(EntryTemplate::Parsed(Box::new(TextTemplate::parse_for_stage(text).map_err(|e| e.text)?))),
+            true => Ok(EntryTemplate::Parsed(Box::new(StageTemplate::parse(text, dialect)?))),
             false => Ok(EntryTemplate::Literal(text.to_owned())),
         }
     }
 
-    /// The template sees `value` as `.Value`, the line as `.Entry`, and all extracted values. `None` if it fails.
-    pub fn render(&self, entry: &StageEntry, value: Option<&str>) -> Option<Cow<'_, str>> {
+    /// The template sees `value` as `.Value`, `line` as `.Entry`, and all extracted values. `None` if it fails.
+    pub fn render(&self, entry: &StageEntry, value: Option<&str>, line: Option<&str>) -> Option<Cow<'_, str>> {
         let template = match self {
             EntryTemplate::Literal(text) => return Some(Cow::Borrowed(text)),
             EntryTemplate::KeyedHash(key) => {
@@ -35,7 +41,7 @@ impl EntryTemplate {
         };
         let field = |name: &str| match name {
             "Value" => value,
-            "Entry" => Some(entry.line.as_str()),
+            "Entry" => line,
             _ => entry.extracted_value(name),
         };
         let all_fields = || {
@@ -50,7 +56,7 @@ impl EntryTemplate {
             label: &field,
             labels: &all_fields,
         };
-        template.run(scope).ok().map(Cow::Owned)
+        template.run(scope).map(Cow::Owned)
     }
 }
 
@@ -66,18 +72,18 @@ pub(crate) struct TemplateStage {
 }
 
 impl TemplateStage {
-    pub fn read(config: &ConfigValue<'_>) -> Option<TemplateStage> {
+    pub fn read(config: &ConfigValue<'_>, dialect: StageDialect) -> Option<TemplateStage> {
         let source = config.get("source").required_text();
         let text = config.get("template");
         let template = match text.text() {
             Some("") => EntryTemplate::Literal(String::new()),
-            _ => read_required(&text, EntryTemplate::parse)?,
+            _ => read_required(&text, |text| EntryTemplate::parse(text, dialect))?,
         };
         Some(TemplateStage { source: source?.to_owned(), template })
     }
 
     pub fn apply(&self, entry: &mut StageEntry) {
-        match self.template.render(entry, entry.extracted_value(&self.source)).as_deref() {
+        match self.template.render(entry, entry.extracted_value(&self.source), Some(&entry.line)).as_deref() {
             Some("") => entry.extracted.remove(&self.source),
             Some(text) => entry.extracted.set(&self.source, text),
             None => {}

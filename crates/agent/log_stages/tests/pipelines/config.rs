@@ -33,8 +33,8 @@ fn each_mistake_is_one_finding_with_its_key() {
         ("match: {selector: 'a=b', action: drop}", "f:4: error: match.selector: parse error"),
         ("match: {selector: '{a=\"b\"}'}", "f:4: error: match: `stages` or `action: drop` is required"),
         (
-            "template: {source: a, template: '{{ Hash .Value }}'}",
-            "f:4: error: template.template: template: stage:1: function \"Hash\"",
+            "template: {source: a, template: '{{ uuidv4 .Value }}'}",
+            "f:4: error: template.template: template: stage:1: function \"uuidv4\"",
         ),
         ("limit: {rate: 1, burst: 1}", "f:4: notice: limit: ignored"),
         ("cri: {max_partial_lines: 5}", "f:4: notice: cri.max_partial_lines: ignored"),

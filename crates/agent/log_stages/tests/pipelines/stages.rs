@@ -1,8 +1,8 @@
 //! What each stage does to a line.
 
-use crate::{READ_TIME, app_stream, check, push_all, read_stages, run_stages, texts};
+use crate::{READ_TIME, app_stream, check, push_all, read_job, read_stages, run_stages, texts};
 use agent_core::context::LogStream;
-use model::Labels;
+use model::{Labels, TenantId};
 
 /// 2026-11-30T22:31:58Z
 const SECOND: i64 = 1_796_077_918_000_000_000;
@@ -114,6 +114,13 @@ fn templates_see_the_value_the_line_and_all_fields() {
         (r#"{{ Replace (ToUpper .app) "E" "3" -1 | printf "%s!" }}"#, "W3B!"),
         (r#"{{ regexReplaceAll "(w)e" .Value "${1}a" }}"#, "wab"),
         (r#"{{ if eq .missing "" }}{{ index . "app" }}{{ end }}"#, "web"),
+        // The digests of "abc" in NIST's examples.
+        (r#"{{ Hash "a" "bc" | trunc 8 }} {{ "bc" | Sha2Hash "a" | trunc 8 }}"#, "3a985da7 ba7816bf"),
+        // These exceed limits.
+        (r#"{{ repeat 20000 "," | splitList "," | len }}"#, "web"),
+        (r#"{{ repeat 2000 "," | splitList "," | join (repeat 2000 "x") | len }}"#, "web"),
+        ("{{ $a := 1 }}{{ range 60 }}{{ $a = list $a $a }}{{ end }}{{ toJson $a }}", "web"),
+        ("{{ $a := 1 }}{{ range 99999 }}{{ $a = list $a }}{{ end }}{{ toJson $a }}", "web"),
         ("{{ .missing }}", "line"),
         ("{{ div 1 0 }}", "web"),
     ] {
@@ -233,6 +240,30 @@ fn drop_needs_all_its_conditions() {
 
 #[test]
 fn colors_are_removed() {
-    let output = run_stages("decolorize: ", &["\x1b[1;31mred\x1b[0m\x1b[K é", "cut \x1b[3"]);
+    let output = run_stages("decolorize: ", &["\x1b[1;31mred\x1b(B\x1b[0m\x1b[K é", "cut \x1b[3"]);
     assert_eq!(texts(&output), ["red é", "cut \x1b[3"]);
+}
+
+#[test]
+fn an_expression_selects_a_limited_number_of_names() {
+    let pairs = String::from_iter((0..1100).map(|n| format!("k{n}=1 ")));
+    let members = String::from_iter((0..1100).map(|n| format!("\"k{n}\":1,")));
+    for (parser, line) in [("logfmt", pairs), ("json", format!("{{{members}\"z\":1}}"))] {
+        let stages = format!("{parser}: {{regex: k}}, structured_metadata: {{values: {{}}, regex: k}}");
+        assert_eq!(run_stages(&stages, &[line])[0].metadata.len(), 1000);
+    }
+}
+
+#[test]
+fn truncate_keeps_characters_whole() {
+    check("truncate: {rules: [{limit: 3B}]}", &[("ééé", "{app=web} é")]);
+}
+
+#[test]
+fn only_alloys_labelallow_removes_the_tenant_of_a_target() {
+    let stream = LogStream { tenant: TenantId::new("shop").ok(), ..app_stream() };
+    for (dialect, has_tenant) in [("agent", true), ("alloy", false)] {
+        let job = read_job(&format!("stage_dialect: {dialect}\npipeline_stages: [labelallow: [app]]"));
+        assert_eq!(push_all(&mut job.start_run(None), &stream, &["x"])[0].stream.tenant.is_some(), has_tenant);
+    }
 }

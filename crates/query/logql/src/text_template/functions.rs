@@ -6,7 +6,6 @@ use crate::quantity;
 use go_template::{FunctionSignature, TemplateValue, UNBOUNDED};
 use model::RegexBudget;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 /// What functions use besides their arguments.
 pub(super) struct CallContext<'a, 'c> {
@@ -94,10 +93,7 @@ pub(super) const FUNCTIONS: &[FunctionSignature] = &[
     ("trimall", 2, 2),
 ];
 
-/// Sprig's lookup tables, which LogQL does not have.
-pub(super) const MAP_FUNCTIONS: &[FunctionSignature] = &[("dict", 0, UNBOUNDED), ("get", 2, 2)];
-
-/// Calls one of [`FUNCTIONS`] or [`MAP_FUNCTIONS`]. The error has only the reason.
+/// Calls one of [`FUNCTIONS`]. The error has only the reason.
 pub(super) fn call_function<'a>(
     name: &str,
     args: &[TemplateValue<'a>],
@@ -113,11 +109,6 @@ pub(super) fn call_function<'a>(
         "index" => {
             Ok(args[1..].iter().fold(args[0].clone(), |value, key| index(&value, key).unwrap_or(TemplateValue::Nil)))
         }
-        "dict" => Ok(build_map(args)),
-        "get" => match index(&args[0], &args[1]) {
-            None | Some(TemplateValue::Nil) => Ok(TemplateValue::text("")),
-            Some(value) => Ok(value),
-        },
         // As in Loki, invalid JSON is no error and returns nothing.
         "fromJson" => Ok(serde_json::from_str(&to_text(&args[0])).map_or(TemplateValue::Nil, from_json)),
         _ => call_number_function(name, args)
@@ -125,15 +116,6 @@ pub(super) fn call_function<'a>(
             .or_else(|| text_functions::call_regex_function(name, args, context.regexes))
             .unwrap_or_else(|| text_functions::call_text_function(name, args)),
     }
-}
-
-/// Takes keys and values in turn. A last key without a value gets an empty text.
-fn build_map<'a>(args: &[TemplateValue<'a>]) -> TemplateValue<'a> {
-    let mut entries = BTreeMap::new();
-    for pair in args.chunks(2) {
-        entries.insert(to_text(&pair[0]).to_string(), pair.get(1).cloned().unwrap_or(TemplateValue::text("")));
-    }
-    TemplateValue::map(entries.into_iter().collect(), args.iter().map(|arg| 1 + arg.weight(BYTES_PER_STEP)).sum())
 }
 
 fn call_number_function(name: &str, args: &[TemplateValue<'_>]) -> Option<CallResult> {
