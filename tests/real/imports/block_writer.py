@@ -7,6 +7,7 @@ from pathlib import Path
 
 from queries.streamed import crc32c, varint
 
+XOR, HISTOGRAM, XOR2 = 1, 2, 4
 STALE = "stale"
 STALE_BITS = 0x7FF0000000000002
 # A float, a staleness marker, or the three bucket counts of a histogram.
@@ -59,6 +60,16 @@ def encode_floats(times: list[int], values: list[Value]) -> str:
     return "".join(step + value for step, value in zip(steps, encode_values(values)))
 
 
+def encode_xor2(times: list[int], values: list[Value]) -> str:
+    """Only the last value may be a staleness marker. There are no start timestamps."""
+    first, *steps = second_differences(times)
+    out = bits(0, 8) + byte_bits(signed(first)) + bits(float_bits(values[0]), 64)
+    for at, (step, (before, value)) in enumerate(zip(steps, itertools.pairwise(values))):
+        out += "11110" + bits(step, 64) if at else byte_bits(varint(step))
+        out += "111" if value == STALE else "110" + bits(0, 11) + bits(float_bits(before) ^ float_bits(value), 64)
+    return out
+
+
 def encode_histograms(times: list[int], values: list[Value]) -> str:
     """Only the last value may be a staleness marker."""
     counts = [value for value in values if isinstance(value, tuple)]
@@ -73,11 +84,13 @@ def encode_histograms(times: list[int], values: list[Value]) -> str:
 
 
 def encode_chunk(times: list[int], values: list[Value], encoding: int | None) -> bytes:
-    is_histogram = isinstance(values[0], tuple)
-    text = bits(len(times), 16) + (encode_histograms if is_histogram else encode_floats)(times, values)
+    """`encoding` is that of floats."""
+    kind = HISTOGRAM if isinstance(values[0], tuple) else encoding or XOR
+    encode = {HISTOGRAM: encode_histograms, XOR2: encode_xor2}.get(kind, encode_floats)
+    text = bits(len(times), 16) + encode(times, values)
     text += "0" * (-len(text) % 8)
     data = int(text, 2).to_bytes(len(text) // 8)
-    return varint(len(data)) + checked(bytes([encoding or 1 + is_histogram]) + data)
+    return varint(len(data)) + checked(bytes([kind]) + data)
 
 
 def cut_chunks(samples: Samples) -> list[list[int]]:

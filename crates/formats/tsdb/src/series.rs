@@ -5,7 +5,7 @@ use model::histogram::ResetHint;
 use model::rows::HistogramSample;
 use model::{ByteSize, CompactSort, Histogram, Labels, SeriesSamples, TimeRange};
 use std::sync::Arc;
-use wire::prometheus::chunk::{ChunkSamples, decode_samples};
+use wire::prometheus::chunk::{ChunkSamples, DecodedChunk, decode_samples};
 
 /// Eight million floats.
 const MAX_DECODED_BYTES: ByteSize = ByteSize::mib(128);
@@ -48,10 +48,17 @@ fn sample_bytes(samples: &ChunkSamples) -> usize {
     }
 }
 
+struct DecodedSample<T> {
+    time: i64,
+    /// The start timestamp, or 0.
+    start: i64,
+    value: T,
+}
+
 pub struct SeriesDecoder {
     range: TimeRange,
-    floats: Vec<(i64, f64)>,
-    histograms: Vec<(i64, Histogram)>,
+    floats: Vec<DecodedSample<f64>>,
+    histograms: Vec<DecodedSample<Histogram>>,
     series_bytes: u64,
     /// The samples in the range so far, including repeated and deleted ones.
     pub read_samples: u64,
@@ -78,54 +85,75 @@ impl SeriesDecoder {
 
         drop_repeats(&mut self.floats);
         drop_repeats(&mut self.histograms);
-        let (times, values): (Vec<i64>, Vec<f64>) = self.floats.iter().copied().unzip();
-        let histograms = self.histograms.drain(..).filter(|(time, _)| times.binary_search(time).is_err());
+
+        let times: Vec<i64> = self.floats.iter().map(|sample| sample.time).collect();
+        let values = self.floats.iter().map(|sample| sample.value).collect();
+        let has_starts = self.floats.iter().any(|sample| sample.start != 0);
+        let starts = if has_starts { self.floats.iter().map(|sample| sample.start).collect() } else { Vec::new() };
+        let histograms = self.histograms.drain(..).filter(|sample| times.binary_search(&sample.time).is_err());
         SeriesSamples {
             labels: copies.first().map(|copy| copy.labels.clone()),
-            histograms: histograms.map(|(time, value)| to_stored_histogram(time, value)).collect(),
+            histograms: histograms.map(to_stored_histogram).collect(),
             times: times.into(),
             values,
+            starts,
             ..SeriesSamples::default()
         }
     }
 
     fn add_chunk(&mut self, chunk: &SourceChunk, deleted: &[TimeRange]) -> Result<(), TsdbError> {
         check_size("one decoded day of a series", self.series_bytes, MAX_DECODED_BYTES)?;
-        let samples = match chunk {
+        let DecodedChunk { samples, starts } = match chunk {
             SourceChunk::Encoded { kind, data } => decode_samples(*kind, data)?,
-            SourceChunk::Decoded(samples) => samples.clone(),
+            SourceChunk::Decoded(samples) => samples.clone().into(),
         };
         self.series_bytes += sample_bytes(&samples) as u64;
         self.read_samples += match samples {
-            ChunkSamples::Floats(floats) => append_kept(&mut self.floats, floats, self.range, deleted),
-            ChunkSamples::Histograms(histograms) => append_kept(&mut self.histograms, histograms, self.range, deleted),
+            ChunkSamples::Floats(floats) => append_kept(&mut self.floats, floats, &starts, self.range, deleted),
+            ChunkSamples::Histograms(histograms) => {
+                append_kept(&mut self.histograms, histograms, &starts, self.range, deleted)
+            }
         };
         Ok(())
     }
 }
 
 /// Returns the number of samples in the range.
-fn append_kept<T>(out: &mut Vec<(i64, T)>, mut samples: Vec<(i64, T)>, range: TimeRange, deleted: &[TimeRange]) -> u64 {
-    samples.retain(|(time, _)| range.contains(*time));
-    let count = samples.len() as u64;
-    for deleted in deleted {
-        samples.retain(|(time, _)| !deleted.contains(*time));
+fn append_kept<T>(
+    out: &mut Vec<DecodedSample<T>>,
+    samples: Vec<(i64, T)>,
+    starts: &[i64],
+    range: TimeRange,
+    deleted: &[TimeRange],
+) -> u64 {
+    let mut count = 0;
+    for (index, (time, value)) in samples.into_iter().enumerate() {
+        if !range.contains(time) {
+            continue;
+        }
+        count += 1;
+        if !deleted.iter().any(|deleted| deleted.contains(time)) {
+            out.push(DecodedSample { time, start: starts.get(index).copied().unwrap_or(0), value });
+        }
     }
-    out.append(&mut samples);
     count
 }
 
-fn drop_repeats<T>(samples: &mut Vec<(i64, T)>) {
-    if !samples.is_sorted_by(|a, b| a.0 < b.0) {
-        samples.compact_sort_by_key(|(time, _)| *time);
-        samples.dedup_by_key(|(time, _)| *time);
+fn drop_repeats<T>(samples: &mut Vec<DecodedSample<T>>) {
+    if !samples.is_sorted_by(|a, b| a.time < b.time) {
+        samples.compact_sort_by_key(|sample| sample.time);
+        samples.dedup_by_key(|sample| sample.time);
     }
 }
 
 /// A hint about a reset refers to the sample before it in its chunk, which need not precede it any more.
-fn to_stored_histogram(time: i64, mut value: Histogram) -> HistogramSample {
+fn to_stored_histogram(sample: DecodedSample<Histogram>) -> HistogramSample {
+    let DecodedSample { time, start, mut value } = sample;
     if value.reset != ResetHint::Gauge {
         value.reset = ResetHint::Unknown;
     }
-    HistogramSample { time, start: 0, value: Arc::new(value) }
+    HistogramSample { time, start, value: Arc::new(value) }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,9 +1,11 @@
-//! Decodes chunks in the format of Prometheus's storage, in which remote read streams samples: XOR chunks of floats,
-//! and chunks of integer or float histograms.
+//! Decodes chunks in the format of Prometheus's storage, in which remote read streams samples: XOR and XOR2 chunks of
+//! floats, and chunks of integer or float histograms with or without start timestamps.
 //!
 //! Source of the formats: Prometheus's `tsdb/docs/format/chunks.md`.
 
 mod bits;
+mod start_times;
+mod xor2;
 
 use super::histogram::{check_histogram, check_spans};
 use bits::{ChunkBits, DeltaInteger, TRUNCATED_CHUNK, XorFloat};
@@ -12,6 +14,7 @@ use encoding::protobuf::ProtobufFields;
 use model::Histogram;
 use model::histogram::{BucketSpan, CUSTOM_BUCKETS, ResetHint};
 use model::rows::STALE_NAN_BITS;
+use start_times::StartTimes;
 
 /// The samples of a chunk, with times in Unix milliseconds.
 #[derive(Debug, Clone, PartialEq)]
@@ -20,13 +23,33 @@ pub enum ChunkSamples {
     Histograms(Vec<(i64, Histogram)>),
 }
 
+#[derive(Debug, Clone, PartialEq)]
+pub struct DecodedChunk {
+    pub samples: ChunkSamples,
+    /// The start timestamp of each sample in Unix milliseconds, or 0. Can be empty if no sample has one.
+    pub starts: Vec<i64>,
+}
+
+impl From<ChunkSamples> for DecodedChunk {
+    fn from(samples: ChunkSamples) -> DecodedChunk {
+        DecodedChunk { samples, starts: Vec::new() }
+    }
+}
+
+const XOR: u64 = 1;
+const HISTOGRAM: u64 = 2;
+const FLOAT_HISTOGRAM: u64 = 3;
+const XOR2: u64 = 4;
+const HISTOGRAM_ST: u64 = 5;
+const FLOAT_HISTOGRAM_ST: u64 = 6;
+
 /// Bounds the buckets and spans of all histograms in a chunk, of which each takes one bit or none.
 const MAX_CHUNK_NUMBERS: u64 = 4 << 20;
 
-/// Decodes a `prometheus.Chunk`.
+/// Decodes a `prometheus.Chunk`, without its start timestamps.
 pub fn decode_chunk(message: &[u8]) -> Result<ChunkSamples, DecodeError> {
     let (kind, data) = split_chunk(message)?;
-    decode_samples(kind, data)
+    Ok(decode_samples(kind, data)?.samples)
 }
 
 /// Returns the encoding and the data of a `prometheus.Chunk`.
@@ -48,16 +71,13 @@ pub fn split_chunk(message: &[u8]) -> Result<(u64, &[u8]), DecodeError> {
 ///
 /// # Errors
 /// Fails if the data is invalid or has another encoding.
-pub fn decode_samples(kind: u64, data: &[u8]) -> Result<ChunkSamples, DecodeError> {
-    let why = match kind {
-        1 => return decode_floats(data).map(ChunkSamples::Floats),
-        2 | 3 => return decode_histograms(data, kind == 2).map(ChunkSamples::Histograms),
-        4 => "its encoding XOR2 is not supported",
-        5 => "its encoding histogramST is not supported",
-        6 => "its encoding floathistogramST is not supported",
-        _ => "its encoding is unknown",
-    };
-    Err(DecodeError::Chunk { why })
+pub fn decode_samples(kind: u64, data: &[u8]) -> Result<DecodedChunk, DecodeError> {
+    match kind {
+        XOR => Ok(ChunkSamples::Floats(decode_floats(data)?).into()),
+        XOR2 => xor2::decode_xor2(data),
+        HISTOGRAM | FLOAT_HISTOGRAM | HISTOGRAM_ST | FLOAT_HISTOGRAM_ST => decode_histograms(kind, data),
+        _ => Err(DecodeError::Chunk { why: "its encoding is unknown" }),
+    }
 }
 
 fn decode_floats(data: &[u8]) -> Result<Vec<(i64, f64)>, DecodeError> {
@@ -85,10 +105,26 @@ fn decode_floats(data: &[u8]) -> Result<Vec<(i64, f64)>, DecodeError> {
     Ok(samples)
 }
 
-fn decode_histograms(data: &[u8], is_integer: bool) -> Result<Vec<(i64, Histogram)>, DecodeError> {
+struct HistogramHeader {
+    count: u64,
+    reset_bits: u64,
+    starts: StartTimes,
+}
+
+fn read_histogram_header(kind: u64, bits: &mut ChunkBits<'_>) -> Result<HistogramHeader, DecodeError> {
+    let word = bits.read_bits(16)?;
+    let flags = bits.read_bits(8)?;
+    if matches!(kind, HISTOGRAM_ST | FLOAT_HISTOGRAM_ST) {
+        Ok(HistogramHeader { count: word & 0x3fff, reset_bits: word >> 14, starts: StartTimes::new(flags) })
+    } else {
+        Ok(HistogramHeader { count: word, reset_bits: flags >> 6, starts: StartTimes::new(0) })
+    }
+}
+
+fn decode_histograms(kind: u64, data: &[u8]) -> Result<DecodedChunk, DecodeError> {
+    let is_integer = matches!(kind, HISTOGRAM | HISTOGRAM_ST);
     let mut bits = ChunkBits { data, at: 0 };
-    let count = bits.read_bits(16)?;
-    let header = bits.read_bits(8)?;
+    let HistogramHeader { count, reset_bits, mut starts } = read_histogram_header(kind, &mut bits)?;
     let (layout, [positive, negative]) = read_layout(&mut bits)?;
     let numbers =
         positive + negative + layout.positive_spans.len() + layout.negative_spans.len() + layout.custom_values.len();
@@ -116,6 +152,7 @@ fn decode_histograms(data: &[u8], is_integer: bool) -> Result<Vec<(i64, Histogra
         // A later staleness marker has no buckets.
         if !is_first && sum.to_bits() == STALE_NAN_BITS {
             samples.push((time, Histogram { sum, integer: is_integer, ..Histogram::default() }));
+            starts.read_next(&mut bits, time)?;
             continue;
         }
 
@@ -123,7 +160,7 @@ fn decode_histograms(data: &[u8], is_integer: bool) -> Result<Vec<(i64, Histogra
             count,
             zero_count,
             sum,
-            reset: reset_hint(header, at),
+            reset: reset_hint(reset_bits, at),
             integer: is_integer,
             positive: read_buckets(&mut sides[0], &mut bits, is_first)?,
             negative: read_buckets(&mut sides[1], &mut bits, is_first)?,
@@ -131,8 +168,9 @@ fn decode_histograms(data: &[u8], is_integer: bool) -> Result<Vec<(i64, Histogra
         };
         check_histogram(&value)?;
         samples.push((time, value));
+        starts.read_next(&mut bits, time)?;
     }
-    Ok(samples)
+    Ok(DecodedChunk { samples: ChunkSamples::Histograms(samples), starts: starts.values })
 }
 
 /// One count of a chunk's histograms, from sample to sample.
@@ -177,11 +215,11 @@ fn read_buckets(
 
 /// The header's hint applies to the first sample. Later ones have no reset before them, unless the chunk has gauge
 /// histograms.
-fn reset_hint(header: u64, at: u64) -> ResetHint {
-    match (header & 0xc0, at) {
-        (0xc0, _) => ResetHint::Gauge,
-        (_, 1..) | (0x40, _) => ResetHint::No,
-        (0x80, _) => ResetHint::Yes,
+fn reset_hint(reset_bits: u64, at: u64) -> ResetHint {
+    match (reset_bits, at) {
+        (0b11, _) => ResetHint::Gauge,
+        (_, 1..) | (0b01, _) => ResetHint::No,
+        (0b10, _) => ResetHint::Yes,
         _ => ResetHint::Unknown,
     }
 }
@@ -256,7 +294,7 @@ mod tests {
             (1, &[][..], "fewer bytes"),
             (1, &[0, 1, 2], "fewer bytes"),
             (1, &[0, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff], "more than 64 bits"),
-            (4, &[0, 0], "XOR2"),
+            (4, &[0, 0], "fewer bytes"),
             (9, &[0, 0], "unknown"),
             (3, &[0, 1, 0, 0, 0], "fewer bytes"),
         ] {
@@ -268,7 +306,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn arbitrary_bytes_do_not_panic(kind in 1..4u64, data in prop::collection::vec(any::<u8>(), 0..400)) {
+        fn arbitrary_bytes_do_not_panic(kind in 1..7u64, data in prop::collection::vec(any::<u8>(), 0..400)) {
             let _ = decode_chunk(&chunk(kind, &data));
         }
     }

@@ -42,7 +42,7 @@ impl ChunkBits<'_> {
 
     /// Reads up to `most` ones and returns their number. If there are fewer, also reads the zero after them.
     #[inline]
-    fn count_ones(&mut self, most: usize) -> Result<usize, DecodeError> {
+    pub fn count_ones(&mut self, most: usize) -> Result<usize, DecodeError> {
         let ones = most.min(self.peek().leading_ones() as usize);
         self.skip(most.min(ones + 1))?;
         Ok(ones)
@@ -124,17 +124,22 @@ impl XorFloat {
     #[inline]
     pub fn read_next(&mut self, bits: &mut ChunkBits<'_>) -> Result<(), DecodeError> {
         match bits.count_ones(2)? {
-            0 => return Ok(()),
-            1 => {}
-            _ => {
-                self.leading = bits.read_bits(5)? as u32;
-                let width = match bits.read_bits(6)? as u32 {
-                    0 => 64,
-                    width => width,
-                };
-                let trailing = (64 - self.leading).checked_sub(width);
-                self.trailing = trailing.ok_or(DecodeError::Chunk { why: "a float has more than 64 bits" })?;
-            }
+            0 => Ok(()),
+            ones => self.read_change(bits, ones == 2),
+        }
+    }
+
+    /// Reads the bits that differ. Without a new window, they have the same place as last time.
+    #[inline]
+    pub fn read_change(&mut self, bits: &mut ChunkBits<'_>, has_new_window: bool) -> Result<(), DecodeError> {
+        if has_new_window {
+            self.leading = bits.read_bits(5)? as u32;
+            let width = match bits.read_bits(6)? as u32 {
+                0 => 64,
+                width => width,
+            };
+            let trailing = (64 - self.leading).checked_sub(width);
+            self.trailing = trailing.ok_or(DecodeError::Chunk { why: "a float has more than 64 bits" })?;
         }
         self.bits ^= bits.read_bits(64 - self.leading - self.trailing)? << self.trailing;
         Ok(())
