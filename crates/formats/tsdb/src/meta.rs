@@ -1,7 +1,7 @@
 //! A block's `meta.json`, with the additions of Thanos and Mimir.
 
 use crate::error::TsdbError;
-use model::TimeRange;
+use model::{Labels, Matcher, TimeRange};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -14,7 +14,14 @@ pub struct TsdbMeta {
     #[serde(default)]
     stats: BlockStats,
     #[serde(default)]
+    compaction: CompactionMeta,
+    #[serde(default)]
     thanos: ThanosMeta,
+}
+
+#[derive(Default, Deserialize)]
+struct CompactionMeta {
+    sources: Option<Vec<String>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -36,9 +43,14 @@ struct Downsampling {
 
 impl TsdbMeta {
     pub fn parse(json: &[u8]) -> Result<TsdbMeta, TsdbError> {
-        let meta: TsdbMeta = serde_json::from_slice(json)?;
+        let mut meta: TsdbMeta = serde_json::from_slice(json)?;
         if meta.min_time >= meta.max_time {
             return Err(TsdbError::Invalid("meta.json has a maxTime that is not after its minTime"));
+        }
+
+        // The lists are long, and only needed for Thanos, whose blocks always have external labels.
+        if meta.external_labels().next().is_none() {
+            meta.compaction.sources = None;
         }
         Ok(meta)
     }
@@ -55,6 +67,22 @@ impl TsdbMeta {
     /// Such a block has aggregates instead of samples.
     pub fn is_downsampled(&self) -> bool {
         self.thanos.downsample.as_ref().is_some_and(|downsample| downsample.resolution > 0)
+    }
+
+    /// Identifies the Prometheus or receiver that wrote the samples. It includes the labels that are never shown.
+    pub fn producer_labels(&self) -> Labels {
+        Labels::from_pairs(self.thanos.labels.iter().flatten())
+    }
+
+    /// False if the external labels rule out all series.
+    pub fn may_match(&self, matchers: &[Matcher]) -> bool {
+        let labels = Labels::from_pairs(self.external_labels());
+        matchers.iter().all(|matcher| labels.get(&matcher.name).is_none_or(|value| matcher.matches(value)))
+    }
+
+    /// The uncompacted blocks from which Thanos has made this one.
+    pub(crate) fn sources(&self) -> &[String] {
+        self.compaction.sources.as_deref().unwrap_or_default()
     }
 
     /// The labels that Thanos adds to each series. Those of Mimir, such as `__org_id__`, are never shown.
