@@ -320,7 +320,7 @@ fn drop_expired_receipts(job: &MergeJob, kept_since: i64, outputs: &mut [BlockEn
     }
 
     let old_inputs = inputs.iter().filter(|block| block.min < kept_since);
-    let expired: BTreeSet<_> = old_inputs.flat_map(|block| &block.imports).compact_collect();
+    let expired: BTreeSet<_> = old_inputs.flat_map(|block| block.imports.iter().copied()).compact_collect();
     for block in outputs {
         block.imports.retain(|receipt| !expired.contains(receipt));
     }

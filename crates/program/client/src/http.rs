@@ -7,14 +7,15 @@ use bytes::Bytes;
 use encoding::base64::encode_base64;
 use futures::future::BoxFuture;
 use outbound::{parse_http_url, without_credentials};
-use reqwest::Method;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
+use reqwest::{Method, StatusCode};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 
 /// Maximum duration of a request.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(150);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(150);
 
+#[derive(Clone)]
 pub struct ApiClient {
     http: reqwest::Client,
     address: String,
@@ -26,6 +27,8 @@ pub struct ApiClient {
 /// Why a request failed.
 pub struct RequestError {
     pub source: anyhow::Error,
+    /// Of the response, if the server has refused the request.
+    pub status: Option<StatusCode>,
     /// Whether a retry may succeed.
     pub is_retryable: bool,
     /// Whether a smaller request may succeed: a limit was exceeded, or the time was too short.
@@ -35,12 +38,12 @@ pub struct RequestError {
 impl RequestError {
     /// A failure that a retry cannot help.
     pub fn permanent(source: anyhow::Error) -> RequestError {
-        RequestError { source, is_retryable: false, is_too_large: false }
+        RequestError { source, status: None, is_retryable: false, is_too_large: false }
     }
 
     /// An interrupted response.
     pub fn interrupted(source: anyhow::Error) -> RequestError {
-        RequestError { source, is_retryable: true, is_too_large: true }
+        RequestError { source, status: None, is_retryable: true, is_too_large: true }
     }
 }
 
@@ -117,6 +120,14 @@ impl ApiClient {
         ApiClient { http, address, tenant: "the tenant".to_owned(), is_ouro: false }
     }
 
+    pub(crate) fn is_ouro(&self) -> bool {
+        self.is_ouro
+    }
+
+    pub(crate) fn address(&self) -> &str {
+        &self.address
+    }
+
     pub fn describe_tenant(&self) -> &str {
         &self.tenant
     }
@@ -191,9 +202,11 @@ impl ApiClient {
             if let Some(text) = explain_tls_failure(&error, &self.address) {
                 return RequestError::permanent(if self.is_ouro { anyhow!(text) } else { error.into() });
             }
-            let is_too_large = error.is_timeout() && !error.is_connect();
+            // Loki closes the connection if it cannot pass on an answer.
+            let is_too_large = !error.is_connect() && (error.is_timeout() || !self.is_ouro);
             RequestError {
                 source: anyhow::Error::from(error).context(self.unreachable_message()),
+                status: None,
                 is_retryable: true,
                 is_too_large,
             }
@@ -216,9 +229,13 @@ impl ApiClient {
             _ => "",
         };
         let source = anyhow!("{} answered {}: {}{advice}", self.address, status.as_u16(), error_text(&text));
-        // Ouro's errors name the exceeded limit.
-        let is_too_large = status.as_u16() == 504 || text.contains("limits.");
-        Err(RequestError { source, is_retryable: status.is_server_error() || status.as_u16() == 429, is_too_large })
+        // Ouro's errors name the exceeded limit. Those of other systems and their proxies have only a status in common.
+        let is_too_large = match status.as_u16() {
+            400 | 413 | 422 | 500 | 502 if !self.is_ouro => true,
+            code => code == 504 || text.contains("limits."),
+        };
+        let is_retryable = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
+        Err(RequestError { source, status: Some(status), is_retryable, is_too_large })
     }
 
     fn unreachable_message(&self) -> String {

@@ -1,64 +1,80 @@
 //! `ouro import`: copies the history of another system into blocks.
 //!
-//! A source (`blocks`, `remote_read` or `loki`) is read in windows of time, each within one day. `sample_parts` and
-//! `line_parts` encode the rows of a window, and `upload` sends the parts to a compactor. The command keeps no state:
-//! the catalog's receipts tell which windows are complete.
+//! A source is read in windows of time, each within one day. Their rows are encoded as parts, which `server` sends to a
+//! compactor. The command keeps no state. For samples, the catalog's receipts tell which windows are complete. For
+//! lines, `logs` asks both systems.
 
 mod args;
+mod block_gaps;
 mod block_listing;
 mod blocks;
-mod line_parts;
-mod loki;
+mod logs;
 mod progress;
 mod remote_read;
 mod sample_parts;
+mod server;
 mod source;
+mod target;
 mod tenant_import;
 mod upload;
 
 pub use args::ImportArgs;
 
-use anyhow::ensure;
+use self::logs::LogImport;
 use model::Signal;
 use progress::ImportProgress;
-use source::TenantSources;
+use server::ImportServer;
+use source::connect_sources;
+use target::UploadTarget;
 use tenant_import::TenantImport;
-use upload::ImportServer;
 
 pub async fn import_rows(args: ImportArgs) -> anyhow::Result<()> {
     let progress = ImportProgress::new();
-    let (sources, signal) = match (&args.blocks, &args.remote_read, &args.loki) {
-        (Some(location), ..) => (blocks::open_sources(location, &args, &progress).await?, Signal::Metrics),
-        (_, Some(url), _) => (remote_read::open_sources(url, &args)?, Signal::Metrics),
-        (.., Some(url)) => (loki::open_sources(url, &args)?, Signal::Logs),
-        _ => return Ok(()),
-    };
-    import_tenants(sources, signal, &args, &progress).await?;
+    let server = ImportServer::new(&args)?;
+    match &args.loki {
+        Some(url) => import_lines(url, &args, &server, &progress).await?,
+        None => import_samples(&args, &server, &progress).await?,
+    }
+    server.finish().await?;
     progress.finish()
 }
 
-async fn import_tenants(
-    sources: TenantSources,
-    signal: Signal,
+async fn import_lines(
+    url: &str,
     args: &ImportArgs,
+    server: &ImportServer,
     progress: &ImportProgress,
 ) -> anyhow::Result<()> {
-    for (old, _) in &args.rename {
-        ensure!(sources.iter().any(|(name, _)| name == old), "--rename: {old:?} is not among the imported tenants");
-    }
-    ensure!(
-        args.server.tenant.is_none() || sources.len() == 1,
-        "the source has {} tenants; choose one with --source-tenant, or use --rename instead of --tenant",
-        sources.len()
-    );
+    let query = logs::parse_selector(args)?;
+    let sources = connect_sources(url, args)?;
+    args.check_tenants(&Vec::from_iter(sources.iter().map(|source| &source.tenant)))?;
 
-    let server = ImportServer::new(args)?;
     let mut imports = Vec::new();
-    for (name, source) in sources {
-        imports.push(TenantImport::plan(source, signal, args.target_tenant(&name)?, args, &server, progress).await?);
+    for source in sources {
+        let target = UploadTarget::open(&source.tenant, Signal::Logs, args, server, progress).await?;
+        imports.push(LogImport::plan(source, query.clone(), target).await?);
     }
     for import in imports {
         import.run().await?;
     }
-    server.finish().await
+    Ok(())
+}
+
+async fn import_samples(args: &ImportArgs, server: &ImportServer, progress: &ImportProgress) -> anyhow::Result<()> {
+    let sources = match (&args.blocks, &args.remote_read) {
+        (Some(location), _) => blocks::open_sources(location, args, progress).await?,
+        (_, Some(url)) => remote_read::open_sources(url, args)?,
+        _ => return Ok(()),
+    };
+    args.check_tenants(&Vec::from_iter(sources.iter().map(|(tenant, _)| tenant)))?;
+
+    let mut imports = Vec::new();
+    for (tenant, source) in sources {
+        let target = UploadTarget::open(&tenant, Signal::Metrics, args, server, progress).await?;
+        imports.push(TenantImport::plan(source, target));
+    }
+    for import in imports {
+        import.run().await?;
+    }
+    Ok(())
 }

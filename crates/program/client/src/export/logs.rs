@@ -1,38 +1,35 @@
-//! Exports log lines.
+//! Reads all lines of a query from Loki's API, whether Ouro or Loki serves it.
 //!
-//! A response has the oldest lines of its range, up to a limit. If it is full, lines with its last time may be
-//! missing, so the next request starts at that time. The order of lines with equal times may differ between responses.
+//! A page has the oldest lines of its range, up to a limit. If it is full, lines with its last time may be missing, so
+//! the next page starts at that time. The order of lines with equal times may differ between pages.
 
+mod count;
 mod line;
+mod page;
+mod page_size;
 mod same_time;
+pub mod split_filters;
 
+pub use count::{count_lines, fetch_vector};
 pub use line::{ByteArrayPairs, ExportedLine};
+pub use page::AcceptedLosses;
 
 use super::parquet_table::ParquetTable;
 use super::progress::ExportProgress;
 use super::windows::QueryWindows;
 use crate::http::{ApiClient, RequestError};
 use anyhow::{Context, bail};
-use futures::StreamExt;
+use eval::source::LogDirection;
 use futures::future::LocalBoxFuture;
-use futures::stream::FuturesOrdered;
 use logql::LogqlExpr;
 use logql::ast::LogExpr;
-use node::spawn_blocking;
+use page::PageFetcher;
+use std::collections::VecDeque;
 use std::ops::Range;
-use std::time::Duration;
-use tokio::time::Instant;
 
-const QUERY_PATH: &str = "/loki/api/v1/query_range";
-const LIMITS_PATH: &str = "/loki/api/v1/drilldown-limits";
-/// Lines per response, if the server does not return its limit.
-const DEFAULT_LINE_LIMIT: usize = 5000;
-/// Initial and minimum width of a window, in nanoseconds.
-const WINDOW_WIDTHS_NS: (i64, i64) = (60_000_000_000, 1_000_000);
-/// Windows are sized so that a response takes at most this long and has at most this many bytes of lines.
-const TARGET_DURATION: Duration = Duration::from_secs(5);
-const TARGET_BYTES: usize = 16 << 20;
-/// Number of concurrent requests. The server works on the next windows while lines are written.
+const FIRST_WINDOW_NS: i64 = 60_000_000_000;
+const MIN_WINDOW_NS: i64 = 1_000_000;
+/// The server works on the next windows while lines are written.
 const MAX_CONCURRENT_WINDOWS: usize = 4;
 
 /// Receives lines in time order.
@@ -60,99 +57,85 @@ pub async fn export_lines(
     sink: &mut dyn LineSink,
     progress: &mut ExportProgress,
 ) -> anyhow::Result<()> {
-    let source = LineFetcher::new(client, progress).await?;
-    let ask = |window: Range<i64>| async {
-        let started = Instant::now();
-        (source.fetch_lines(query, &window).await, window, started.elapsed())
-    };
-    let mut windows = QueryWindows::new(range, WINDOW_WIDTHS_NS.0, WINDOW_WIDTHS_NS.1);
-    let mut answers = FuturesOrdered::new();
-    loop {
-        while answers.len() < MAX_CONCURRENT_WINDOWS
-            && let Some(window) = windows.next()
-        {
-            answers.push_back(ask(window));
-        }
-        let Some((answer, window, took)) = answers.next().await else { return Ok(()) };
-        let mut lines = match answer {
-            Ok(lines) => lines,
-            Err(error) => {
-                for again in windows.plan_retry(window, error, progress).await? {
-                    answers.push_front(ask(again));
-                }
-                continue;
+    LinePager::new(client, AcceptedLosses::None, progress).await?.read(query, range, sink, progress).await
+}
+
+/// Reads ranges from one server, and remembers how large its pages can be.
+pub struct LinePager {
+    pages: PageFetcher,
+}
+
+impl LinePager {
+    pub async fn new(
+        client: &ApiClient,
+        losses: AcceptedLosses,
+        progress: &mut ExportProgress,
+    ) -> anyhow::Result<LinePager> {
+        Ok(LinePager { pages: PageFetcher::new(client, losses, progress).await? })
+    }
+
+    pub async fn read(
+        &mut self,
+        query: &LogExpr,
+        range: &Range<i64>,
+        sink: &mut dyn LineSink,
+        progress: &mut ExportProgress,
+    ) -> anyhow::Result<()> {
+        let mut windows = QueryWindows::new(range, FIRST_WINDOW_NS, MIN_WINDOW_NS);
+        let mut requests = VecDeque::new();
+        let mut concurrency = 1;
+        loop {
+            while requests.len() < concurrency
+                && let Some(window) = windows.next()
+            {
+                requests.push_back(self.pages.request(query, window, LogDirection::Forward));
             }
-        };
-        let share = source.response_share(&lines, took);
-        let mut until = window.end;
-        if lines.len() >= source.limit {
-            until = drop_last_time(&mut lines);
-            if lines.is_empty() {
-                same_time::write_lines_at(&source, query, until, sink, progress).await?;
+            let Some(request) = requests.pop_front() else { return Ok(()) };
+
+            let window = request.window.clone();
+            let mut page = match self.pages.receive(request).await {
+                Ok(page) => page,
+                Err(error) => {
+                    // The later requests are as large as the one that failed.
+                    requests.clear();
+                    concurrency = 1;
+                    self.prepare_retry(&mut windows, &window, error, progress).await?;
+                    continue;
+                }
+            };
+
+            let mut until = page.cut_time.unwrap_or(window.end);
+            page.lines.retain(|line| line.time < until);
+            if until == window.start {
+                same_time::write_lines_at(&mut self.pages, query, until, sink, progress).await?;
                 until += 1;
+            } else {
+                windows.adapt_width(until - window.start, page.share);
             }
             if until < window.end {
-                answers.push_front(ask(until..window.end));
+                requests.push_front(self.pages.request(query, until..window.end, LogDirection::Forward));
             }
+
+            sink.add_lines(page.lines).await?;
+            progress.advance_to(until, sink.line_count());
+            concurrency = MAX_CONCURRENT_WINDOWS.min(concurrency + 1);
         }
-        sink.add_lines(lines).await?;
-        windows.adapt_width(until - window.start, share);
-        progress.advance_to(until, sink.line_count());
-    }
-}
-
-/// Removes the lines with the last time from a full response, because some of them may be missing. Returns that time.
-fn drop_last_time(lines: &mut Vec<ExportedLine>) -> i64 {
-    let last = lines.last().map_or(i64::MAX, |line| line.time);
-    lines.truncate(lines.partition_point(|line| line.time < last));
-    last
-}
-
-struct LineFetcher<'a> {
-    client: &'a ApiClient,
-    /// Maximum number of lines in a response.
-    limit: usize,
-}
-
-impl LineFetcher<'_> {
-    /// Fetches the tenant's limit of lines per response.
-    async fn new<'a>(client: &'a ApiClient, progress: &mut ExportProgress) -> anyhow::Result<LineFetcher<'a>> {
-        let limits = loop {
-            match client.get_bytes(LIMITS_PATH, &[], ("Accept", "application/json")).await {
-                Ok(answer) => break serde_json::from_slice(&answer).unwrap_or_default(),
-                // A proxy may allow only queries.
-                Err(error) if !error.is_retryable => break serde_json::Value::Null,
-                Err(error) => progress.wait_to_retry(error).await?,
-            }
-        };
-        let limit = limits["limits"]["max_entries_limit_per_query"].as_u64().filter(|limit| *limit > 0);
-        Ok(LineFetcher {
-            client,
-            limit: limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(DEFAULT_LINE_LIMIT),
-        })
     }
 
-    /// Fetches the oldest lines of a window, in time order.
-    async fn fetch_lines(&self, query: &LogExpr, window: &Range<i64>) -> Result<Vec<ExportedLine>, RequestError> {
-        let params = [
-            ("query", format!("{query:#}")),
-            ("start", window.start.to_string()),
-            ("end", window.end.to_string()),
-            ("limit", self.limit.to_string()),
-            ("direction", "forward".to_owned()),
-            ("partial_response", "false".to_owned()),
-        ];
-        let flags = ("X-Loki-Response-Encoding-Flags", "categorize-labels");
-        let answer = self.client.get_bytes(QUERY_PATH, &params, flags).await?;
-        let read = spawn_blocking(move || line::parse_lines(&answer)).await;
-        read.map_err(anyhow::Error::from).flatten().map_err(RequestError::permanent)
-    }
-
-    /// Returns how much of the allowed lines, bytes and time a response has used. 1.0 is the target.
-    fn response_share(&self, lines: &[ExportedLine], took: Duration) -> f64 {
-        let bytes: usize = lines.iter().map(|line| line.text.len()).sum();
-        let of_lines = lines.len() as f64 / self.limit as f64;
-        of_lines.max(bytes as f64 / TARGET_BYTES as f64).max(took.as_secs_f64() / TARGET_DURATION.as_secs_f64())
+    /// Returns at once if the next request asks for less, and otherwise after a pause.
+    async fn prepare_retry(
+        &self,
+        windows: &mut QueryWindows,
+        window: &Range<i64>,
+        error: RequestError,
+        progress: &mut ExportProgress,
+    ) -> anyhow::Result<()> {
+        windows.rewind(window.start);
+        let is_narrower = error.is_too_large && windows.split_window(window).is_some();
+        if self.pages.has_shrunk() || (is_narrower && !progress.note_stall()) {
+            return Ok(());
+        }
+        progress.wait_to_retry(error).await
     }
 }
 

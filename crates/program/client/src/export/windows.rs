@@ -46,8 +46,13 @@ impl QueryWindows {
         }
     }
 
+    /// Lets the next window start at an earlier time.
+    pub fn rewind(&mut self, start: i64) {
+        self.next_start = start;
+    }
+
     /// Splits a window whose response was too large. Returns `None` if it cannot be narrower.
-    fn split_window(&mut self, window: &Range<i64>) -> Option<[Range<i64>; 2]> {
+    pub fn split_window(&mut self, window: &Range<i64>) -> Option<[Range<i64>; 2]> {
         let half = window.end.saturating_sub(window.start) / 2;
         if half < self.min_width {
             return None;

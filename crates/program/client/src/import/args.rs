@@ -90,9 +90,21 @@ impl ImportArgs {
         let convert = |nanos: i64| (nanos.clamp(0, latest) + unit - 1) / unit;
         let range = TimeRange::new(convert(self.from.unwrap_or(0)), convert(self.to.unwrap_or(latest)) - 1);
         ensure!(!range.is_empty(), "--from must be before --to, and not in the future");
-        // A window that is complete is never read again.
+        // A window that still receives rows cannot be complete.
         ensure!(self.blocks.is_some() || self.to <= Some(unix_nanos()), "--to must not be in the future");
         Ok(range)
+    }
+
+    pub(super) fn check_tenants(&self, source_tenants: &[&String]) -> anyhow::Result<()> {
+        for (old, _) in &self.rename {
+            ensure!(source_tenants.contains(&old), "--rename: {old:?} is not among the imported tenants");
+        }
+        ensure!(
+            self.server.tenant.is_none() || source_tenants.len() == 1,
+            "the source has {} tenants; choose one with --source-tenant, or use --rename instead of --tenant",
+            source_tenants.len()
+        );
+        Ok(())
     }
 
     pub(super) fn target_tenant(&self, source: &str) -> anyhow::Result<TenantId> {

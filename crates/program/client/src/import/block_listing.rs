@@ -6,7 +6,7 @@ use anyhow::{Context, anyhow, ensure};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::CompactCollect;
 use objects::{ForeignBucket, ListedObject, ObjectStorageSettings};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Write;
 use tsdb::{BlockFile, BlockFiles, TsdbBlock, TsdbMeta};
@@ -27,6 +27,13 @@ pub struct ListedBlock {
     files: ListedFiles,
 }
 
+pub struct BlockListing {
+    /// The blocks of each tenant, in the order of their creation.
+    pub tenants: BTreeMap<String, Vec<ListedBlock>>,
+    /// Those whose folder has a write-ahead log.
+    pub tenants_with_wal: BTreeSet<String>,
+}
+
 pub fn open_bucket(location: &str, args: &ImportArgs) -> anyhow::Result<ForeignBucket> {
     let options = args.bucket_option.iter().cloned().compact_collect();
     let settings = ObjectStorageSettings { url: location.to_owned(), options, ..ObjectStorageSettings::default() };
@@ -38,25 +45,37 @@ pub fn open_bucket(location: &str, args: &ImportArgs) -> anyhow::Result<ForeignB
     Ok(ForeignBucket::open(&settings)?)
 }
 
-/// Returns the blocks of each tenant, in the order of their creation.
+/// Leaves out the blocks that are marked for deletion: they were compacted into others, or have expired.
 pub async fn list_blocks(
     bucket: &ForeignBucket,
     args: &ImportArgs,
     progress: &ImportProgress,
-) -> anyhow::Result<BTreeMap<String, Vec<ListedBlock>>> {
+) -> anyhow::Result<BlockListing> {
     let mut objects = if args.source_tenant.is_empty() { bucket.list("").await? } else { Vec::new() };
     for tenant in &args.source_tenant {
         objects.extend(bucket.list(tenant).await?);
     }
-    if objects.iter().any(|object| object.name.starts_with("wal/")) {
-        progress.print("warning: the last hours of a data folder are in no block yet; a snapshot includes them");
-    }
 
     let mut folders: BTreeMap<String, ListedFiles> = BTreeMap::new();
+    let mut tenants_with_wal = BTreeSet::new();
+    let mut misplaced = BTreeSet::new();
     for object in objects {
-        if let Some((block, file)) = split_key(&object.key()) {
+        let key = object.key();
+        if let Some((block, file)) = split_key(&key) {
             folders.entry(block.to_owned()).or_default().insert(file.to_owned(), object);
+        } else if let Some(tenant) = find_wal_tenant(&key)
+            && object.bytes > 0
+        {
+            tenants_with_wal.insert(tenant.to_owned());
+        } else if let Some(block) = find_misplaced_block(&key) {
+            misplaced.insert(block.to_owned());
         }
+    }
+    if let Some(first) = misplaced.first() {
+        progress.print(&format!(
+            "warning: skipping blocks that are not at ULID or TENANT/ULID ({}), such as {first}; import them separately",
+            misplaced.len()
+        ));
     }
     folders.retain(|_, files| !files.contains_key("deletion-mark.json"));
 
@@ -74,7 +93,23 @@ pub async fn list_blocks(
             Err(error) => progress.report_error(format!("cannot read {name}: {error}")),
         }
     }
-    Ok(tenants)
+    Ok(BlockListing { tenants, tenants_with_wal })
+}
+
+fn find_wal_tenant(key: &str) -> Option<&str> {
+    if key.starts_with("wal/") {
+        return Some("");
+    }
+    let (tenant, rest) = key.split_once('/')?;
+    if rest.starts_with("wal/") { Some(tenant) } else { None }
+}
+
+/// The snapshots and temporary blocks of a data folder are only copies.
+fn find_misplaced_block(key: &str) -> Option<&str> {
+    if key.starts_with("snapshots/") || key.contains(".tmp") {
+        return None;
+    }
+    key.strip_suffix("/meta.json")
 }
 
 /// Returns the block and the path within it. Deeper blocks, such as the snapshots in a data folder, are left out.

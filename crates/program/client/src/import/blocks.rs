@@ -1,14 +1,15 @@
 //! Reads the blocks of a tenant day by day.
 
 use super::args::ImportArgs;
-use super::block_listing::{ListedBlock, list_blocks, open_bucket};
+use super::block_gaps::GapReporter;
+use super::block_listing::{BlockListing, ListedBlock, list_blocks, open_bucket};
 use super::progress::ImportProgress;
 use super::sample_parts::SampleParts;
+use super::server::ImportServer;
 use super::source::{ImportSource, SourceWindow, TenantSources, WindowRead, cut_range};
 use super::upload::WindowUpload;
 use anyhow::{Context, ensure};
 use control::catalog::usage::DAY_MS;
-use futures::future::LocalBoxFuture;
 use model::{Matcher, Signal, TimeRange};
 use objects::ForeignBucket;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -31,13 +32,18 @@ pub async fn open_sources(
     progress: &ImportProgress,
 ) -> anyhow::Result<TenantSources> {
     let matchers = args.selector.as_deref().map(promql::parse_selector).transpose().context("invalid --match")?;
+    let matchers = matchers.unwrap_or_default();
     let range = args.time_range(Signal::Metrics)?;
     // All files of a day are open. If the limit stays too low, the errors say so.
     let files = getrlimit(Resource::Nofile);
     let _ = setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files });
 
     let bucket = Rc::new(open_bucket(location, args)?);
-    let tenants = list_blocks(&bucket, args, progress).await?;
+    let BlockListing { tenants, tenants_with_wal } = list_blocks(&bucket, args, progress).await?;
+    let gaps = GapReporter { args, progress, range, matchers: &matchers };
+    for tenant in &tenants_with_wal {
+        gaps.report_write_ahead_log(tenant, tenants.get(tenant).map_or(&[], Vec::as_slice));
+    }
     for tenant in &args.source_tenant {
         ensure!(
             tenants.contains_key(tenant),
@@ -49,12 +55,13 @@ pub async fn open_sources(
     let mut sources = TenantSources::new();
     for (tenant, listed) in tenants {
         let (downsampled, blocks): (Vec<_>, Vec<_>) = listed.into_iter().partition(|block| block.meta.is_downsampled());
-        let has_samples = |day| blocks.iter().any(|block| block.meta.times().overlaps(day));
-        for block in downsampled.iter().filter(|block| !days_of(block, range).all(has_samples)) {
-            progress
-                .report_error(format!("cannot read {}: it is downsampled, and its raw samples are gone", block.name));
+        gaps.report_unstorable_times(&blocks);
+        if !downsampled.is_empty() {
+            let status = ImportServer::new(args)?.fetch_status(&args.target_tenant(&tenant)?, Signal::Metrics).await?;
+            gaps.report_downsampled(&downsampled, &blocks, status.oldest_time);
         }
-        let matchers = matchers.clone().unwrap_or_default();
+
+        let matchers = matchers.clone();
         let source = BlockSource { bucket: bucket.clone(), matchers, blocks, opened: BTreeMap::new() };
         sources.push((tenant, Box::new(source)));
     }
@@ -108,13 +115,12 @@ impl ImportSource for BlockSource {
     }
 
     /// Only whole blocks have a count.
-    fn count_rows(&self, range: TimeRange) -> LocalBoxFuture<'_, Option<u64>> {
+    fn count_rows(&self, range: TimeRange) -> Option<u64> {
         let mut metas = self.blocks.iter().map(|block| &block.meta).filter(|meta| meta.times().overlaps(range));
-        let rows = metas.try_fold(0u64, |rows, meta| {
+        metas.try_fold(0u64, |rows, meta| {
             let is_whole = self.matchers.is_empty() && meta.times().intersect(range) == meta.times();
             rows.checked_add(meta.samples().filter(|_| is_whole)?)
-        });
-        Box::pin(std::future::ready(rows))
+        })
     }
 }
 

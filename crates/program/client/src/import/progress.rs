@@ -16,6 +16,7 @@ pub struct ImportProgress {
     bar: ProgressBar,
     rows: Cell<u64>,
     last_line: Cell<Instant>,
+    warnings: RefCell<BTreeSet<String>>,
     errors: RefCell<BTreeSet<String>>,
 }
 
@@ -29,7 +30,13 @@ impl ImportProgress {
         if let Ok(style) = ProgressStyle::with_template("{bar:30} {msg}") {
             bar.set_style(style);
         }
-        ImportProgress { bar, rows: Cell::new(0), last_line: Cell::new(Instant::now()), errors: RefCell::default() }
+        ImportProgress {
+            bar,
+            rows: Cell::new(0),
+            last_line: Cell::new(Instant::now()),
+            warnings: RefCell::default(),
+            errors: RefCell::default(),
+        }
     }
 
     pub fn add_work(&self, weight: u64) {
@@ -45,6 +52,11 @@ impl ImportProgress {
         if let Ok(left) = Duration::try_from_secs_f64(self.bar.elapsed().as_secs_f64() * (1.0 - share) / share) {
             text += &format!(", {} left", HumanDuration(left));
         }
+        self.show(text);
+    }
+
+    /// Replaces the text beside the bar.
+    pub fn show(&self, text: String) {
         if self.bar.is_hidden() && self.last_line.get().elapsed() >= LINE_INTERVAL {
             self.last_line.set(Instant::now());
             eprintln!("{text}");
@@ -55,6 +67,12 @@ impl ImportProgress {
     /// The text may have names from the source.
     pub fn print(&self, text: &str) {
         self.bar.suspend(|| eprintln!("{}", text.replace(char::is_control, " ")));
+    }
+
+    pub fn warn_once(&self, text: String) {
+        if self.warnings.borrow_mut().insert(text.clone()) {
+            self.print(&format!("warning: {text}"));
+        }
     }
 
     /// The import continues, and fails at its end.

@@ -2,12 +2,12 @@
 
 use super::args::ImportArgs;
 use super::sample_parts::SampleParts;
-use super::source::{ImportSource, SourceWindow, TenantSources, WindowRead, connect_sources, equal_windows};
-use super::upload::{WindowUpload, with_retries};
+use super::server::with_retries;
+use super::source::{ImportSource, SourceWindow, TenantSources, UrlSource, WindowRead, connect_sources, equal_windows};
+use super::upload::WindowUpload;
 use crate::http::{ApiClient, RequestError};
 use crate::remote_read::{ReadResponse, decode_failure};
 use anyhow::Context;
-use futures::future::LocalBoxFuture;
 use model::{Matcher, TimeRange};
 use tsdb::remote_read::{read_frame, read_response};
 
@@ -22,9 +22,12 @@ struct RemoteSource {
 
 pub fn open_sources(url: &str, args: &ImportArgs) -> anyhow::Result<TenantSources> {
     let matchers = promql::parse_selector(args.selector.as_deref().unwrap_or(ALL_SERIES)).context("invalid --match")?;
-    connect_sources(url, args, &|client, origin| {
-        Box::new(RemoteSource { client, origin, matchers: matchers.clone(), window_ms: args.window_ms })
-    })
+    let mut sources = TenantSources::new();
+    for UrlSource { tenant, client, origin } in connect_sources(url, args)? {
+        let source = RemoteSource { client, origin, matchers: matchers.clone(), window_ms: args.window_ms };
+        sources.push((tenant, Box::new(source)));
+    }
+    Ok(sources)
 }
 
 impl ImportSource for RemoteSource {
@@ -37,8 +40,8 @@ impl ImportSource for RemoteSource {
     }
 
     /// PromQL does not count staleness markers.
-    fn count_rows(&self, _: TimeRange) -> LocalBoxFuture<'_, Option<u64>> {
-        Box::pin(std::future::ready(None))
+    fn count_rows(&self, _: TimeRange) -> Option<u64> {
+        None
     }
 }
 

@@ -55,7 +55,8 @@ impl<'u, 'a> SampleParts<'u, 'a> {
         while rest.peek().is_some() {
             let mut encoder = MetricEncoder::new(&MetricStoreSettings::default())?;
             while let Some(copies) = rest.next_if(|_| encoder.encoded_bytes() < MAX_PART_BYTES) {
-                let series = self.decoder.decode(copies);
+                let mut series = self.decoder.decode(copies);
+                self.upload.target.expired.remove_from_series(&mut series);
                 if !series.is_empty() {
                     encoder.push(&series, &[])?;
                 }

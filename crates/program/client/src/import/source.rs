@@ -10,7 +10,7 @@ use model::TimeRange;
 pub type TenantSources = Vec<(String, Box<dyn ImportSource>)>;
 pub type WindowRead<'a> = LocalBoxFuture<'a, anyhow::Result<()>>;
 
-/// The rows of one tenant in another system.
+/// The samples of one tenant in another system.
 pub trait ImportSource {
     /// Divides the range, oldest first.
     fn windows(&self, range: TimeRange) -> Vec<SourceWindow>;
@@ -18,7 +18,7 @@ pub trait ImportSource {
     fn read<'a>(&'a mut self, range: TimeRange, upload: &'a mut WindowUpload<'_>) -> WindowRead<'a>;
 
     /// Returns how many rows the source says that it has in the range, if it can tell.
-    fn count_rows(&self, range: TimeRange) -> LocalBoxFuture<'_, Option<u64>>;
+    fn count_rows(&self, range: TimeRange) -> Option<u64>;
 }
 
 pub struct SourceWindow {
@@ -30,21 +30,26 @@ pub struct SourceWindow {
     pub weight: u64,
 }
 
-/// Calls `open` with a client and the origin for each tenant behind a URL. No client has Ouro's token.
-pub fn connect_sources(
-    url: &str,
-    args: &ImportArgs,
-    open: &dyn Fn(ApiClient, String) -> Box<dyn ImportSource>,
-) -> anyhow::Result<TenantSources> {
+/// One tenant behind a URL.
+pub struct UrlSource {
+    /// Empty if the source has no tenants.
+    pub tenant: String,
+    /// It does not have Ouro's token.
+    pub client: ApiClient,
+    pub origin: String,
+}
+
+pub fn connect_sources(url: &str, args: &ImportArgs) -> anyhow::Result<Vec<UrlSource>> {
     let mut tenants = if args.source_tenant.is_empty() { vec![String::new()] } else { args.source_tenant.clone() };
     tenants.sort_unstable();
     tenants.dedup();
 
-    let connect = |tenant: String| {
-        let source = open(args.source_access.connect(url, &tenant)?, format!("{url} {tenant}"));
-        Ok((tenant, source))
-    };
-    tenants.into_iter().map(connect).collect()
+    let mut sources = Vec::new();
+    for tenant in tenants {
+        let client = args.source_access.connect(url, &tenant)?;
+        sources.push(UrlSource { origin: format!("{url} {tenant}"), tenant, client });
+    }
+    Ok(sources)
 }
 
 /// Cuts a range at the multiples of `width`.

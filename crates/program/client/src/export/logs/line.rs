@@ -2,7 +2,8 @@
 
 use crate::export::parquet_table::{LeafColumn, TableRow};
 use crate::http::parse_response;
-use anyhow::{Context, bail};
+use anyhow::Context;
+use model::Labels;
 use parquet::data_type::ByteArray;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -20,7 +21,36 @@ pub struct ExportedLine {
     pub labels: ByteArrayPairs,
     pub structured_metadata: ByteArrayPairs,
     /// Labels that pipeline stages extracted.
-    parsed: ByteArrayPairs,
+    pub parsed: ByteArrayPairs,
+}
+
+impl ExportedLine {
+    pub fn text(&self) -> &str {
+        self.text.as_utf8().unwrap_or_default()
+    }
+
+    pub fn stream(&self) -> Labels {
+        to_labels(&self.labels)
+    }
+
+    pub fn metadata(&self) -> Labels {
+        to_labels(&self.structured_metadata)
+    }
+
+    /// Estimates its size between Loki's components. There, each line can be a stream, whose labels repeat its own.
+    pub fn message_bytes(&self) -> usize {
+        let own_bytes = pair_bytes(&self.structured_metadata) + pair_bytes(&self.parsed);
+        self.text.len() + pair_bytes(&self.labels) + 2 * own_bytes + 32
+    }
+}
+
+fn pair_bytes(pairs: &ByteArrayPairs) -> usize {
+    pairs.iter().map(|(name, value)| name.len() + value.len() + 6).sum()
+}
+
+fn to_labels(pairs: &ByteArrayPairs) -> Labels {
+    let texts = pairs.iter().filter_map(|(name, value)| Some((name.as_utf8().ok()?, value.as_utf8().ok()?)));
+    Labels::from_sorted(texts.clone()).unwrap_or_else(|| Labels::from_pairs(texts))
 }
 
 impl TableRow for ExportedLine {
@@ -96,12 +126,9 @@ struct EntryLabels {
     parsed: BTreeMap<String, String>,
 }
 
-/// Parses a response with `categorize-labels`. Returns the lines in time order. A partial response is an error.
-pub fn parse_lines(answer: &[u8]) -> anyhow::Result<Vec<ExportedLine>> {
+/// Parses a response with `categorize-labels`. Returns its lines, stream by stream, and its warnings.
+pub fn parse_lines(answer: &[u8]) -> anyhow::Result<(Vec<ExportedLine>, Vec<String>)> {
     let answer: LogsResponse = parse_response(answer)?;
-    if !answer.warnings.is_empty() {
-        bail!("the response is incomplete: {}", answer.warnings.join("; "));
-    }
     let mut lines = Vec::new();
     for stream in answer.data.result {
         let labels = to_pairs(stream.stream);
@@ -117,8 +144,7 @@ pub fn parse_lines(answer: &[u8]) -> anyhow::Result<Vec<ExportedLine>> {
             });
         }
     }
-    lines.sort_by_key(|line| line.time);
-    Ok(lines)
+    Ok((lines, answer.warnings))
 }
 
 fn to_pairs(names: BTreeMap<String, String>) -> ByteArrayPairs {
@@ -141,7 +167,9 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("lines.parquet");
         let mut table = ParquetTable::new(ExportTarget::new(&path, false).expect("a file"), Vec::new());
-        table.add_rows(parse_lines(answer.as_bytes()).expect("lines")).await.expect("added");
+        let (mut lines, _) = parse_lines(answer.as_bytes()).expect("lines");
+        lines.sort_by_key(|line| line.time);
+        table.add_rows(lines).await.expect("added");
         table.finish().await.expect("written").persist().expect("kept");
         let map = |text: &str| text.replace('\'', "\"");
         assert_eq!(
@@ -161,7 +189,6 @@ mod tests {
     fn incomplete_responses_are_errors() {
         for (answer, why) in [
             ("<html>", "cannot parse"),
-            (r#"{"data":{"result":[]},"warnings":["rows of shard logs-0 are missing"]}"#, "logs-0"),
             (r#"{"data":{"result":[{"stream":{},"values":[["soon","a"]]}]}}"#, "soon"),
             (r#"{"data":{"result":[{"stream":{},"values":[["1"]]}]}}"#, "cannot parse"),
         ] {

@@ -1,15 +1,20 @@
-//! Exports lines with the same time if there are more than fit into a response. They are requested in parts, with
-//! filters on the text.
+//! Reads the lines of one time, also if there are more than fit into a page. Filters then divide them.
 
-use super::{LineFetcher, LineSink};
+use super::page::PageFetcher;
+use super::split_filters::{split_by_label, split_by_text};
+use super::{ExportedLine, LineSink};
 use crate::export::progress::ExportProgress;
 use crate::export::range::format_time;
 use anyhow::bail;
-use logql::ast::{LineFilterExpr, LineMatch, LineOp, LogExpr, PipelineStage};
+use eval::source::LogDirection;
+use logql::ast::{LabelFilterExpr, LogExpr, PipelineStage};
+use model::Labels;
 
-/// Writes the lines of a query that have this time.
+/// Each filter removes lines, unless the server ignores it.
+const MAX_FILTERS: usize = 200;
+
 pub async fn write_lines_at(
-    source: &LineFetcher<'_>,
+    pages: &mut PageFetcher,
     query: &LogExpr,
     time: i64,
     sink: &mut dyn LineSink,
@@ -17,91 +22,63 @@ pub async fn write_lines_at(
 ) -> anyhow::Result<()> {
     let mut parts = vec![query.clone()];
     while let Some(part) = parts.pop() {
-        let lines = match source.fetch_lines(&part, &(time..time + 1)).await {
-            Ok(lines) => lines,
-            Err(error) => {
-                progress.wait_to_retry(error).await?;
-                parts.push(part);
-                continue;
-            }
-        };
-        if lines.len() < source.limit {
+        let (lines, is_whole) = fetch_largest_page(pages, &part, time, progress).await?;
+        if is_whole {
             sink.add_lines(lines).await?;
             progress.set_rows(sink.line_count());
             continue;
         }
-        let texts: Vec<&str> = lines.iter().filter_map(|line| line.text.as_utf8().ok()).collect();
-        let Some(test) = split_pattern(&texts) else {
+
+        let filters = if part.stages.len() < MAX_FILTERS { choose_filters(&lines) } else { None };
+        let Some(filters) = filters else {
             bail!(
-                "{} or more lines have the same time, {}, and the same text, but a response has at most {} lines \
-                 (limits.max_log_rows); use a selector with fewer streams",
+                "{} or more lines have the same time, {}, and no filter divides them; allow more lines in a response \
+                 (limits.max_log_rows, or Loki's max_entries_limit_per_query)",
                 lines.len(),
                 format_time(time),
-                source.limit,
             );
         };
-        for op in [LineOp::Matches, LineOp::NotMatches] {
-            let filter = LineFilterExpr { op, alternatives: vec![LineMatch::Text(test.clone())] };
+        for filter in filters.into_iter().rev() {
             let mut part = part.clone();
-            part.stages.push(PipelineStage::Line(filter));
+            part.stages.push(filter);
             parts.push(part);
         }
     }
     Ok(())
 }
 
-/// Returns a regular expression that matches some of the texts, but not all. `None` if all texts are equal.
-fn split_pattern<'t>(texts: &[&'t str]) -> Option<String> {
-    let first = texts.first()?;
-    let common = |a: &'t str, b: &str| {
-        let same = a.chars().zip(b.chars()).take_while(|(a, b)| a == b).map(|(a, _)| a.len_utf8()).sum();
-        &a[..same]
-    };
-    let common = texts.iter().fold(*first, |so_far, text| common(so_far, text));
-    // The character after the common prefix; `None` where a text ends.
-    let mut next: Vec<Option<char>> = texts.iter().map(|text| text[common.len()..].chars().next()).collect();
-    next.sort_unstable();
-    let last = next[next.len() - 1];
-    let below = next.partition_point(|next| *next < last);
-    let upto = next[..below].get((next.len() - 1) / 2).or(next[..below].last())?;
-    let begin = escape_text(common);
-    Some(match upto {
-        Some(upto) => format!(r"^{begin}[\x{{0}}-\x{{{:x}}}]", u32::from(*upto)),
-        None => format!(r"^{begin}$"),
-    })
-}
-
-/// Escapes a text for use in a regular expression.
-fn escape_text(text: &str) -> String {
-    let is_plain = |c: &char| c.is_alphanumeric() || *c == ' ' || *c == '_';
-    text.chars().map(|c| if is_plain(&c) { c.to_string() } else { format!(r"\x{{{:x}}}", u32::from(c)) }).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use logql::CompiledLineFilter;
-
-    fn matched(texts: &[&str]) -> Option<usize> {
-        let filter = LineFilterExpr { op: LineOp::Matches, alternatives: vec![LineMatch::Text(split_pattern(texts)?)] };
-        let test = CompiledLineFilter::new(&filter).expect("an expression");
-        Some(texts.iter().filter(|text| test.keeps(text)).count())
-    }
-
-    #[test]
-    fn texts_are_divided() {
-        for (texts, want) in [
-            (&["a", "b"][..], Some(1)),
-            (&["", "b"], Some(1)),
-            (&["a", "a", "a", "b"], Some(3)),
-            (&["a", "b", "b", "b"], Some(1)),
-            (&["GET /[1]", "GET /[2]", "GET /[3]", "GET /[4]"], Some(2)),
-            (&["{\"a\\\n.*é1", "{\"a\\\n.*é2", "{\"a\\\n.*é"], Some(1)),
-            (&["same", "same"], None),
-            (&["", ""], None),
-            (&[], None),
-        ] {
-            assert_eq!(matched(texts), want, "{texts:?}");
+/// Also returns whether these are all lines of the time.
+async fn fetch_largest_page(
+    pages: &mut PageFetcher,
+    query: &LogExpr,
+    time: i64,
+    progress: &mut ExportProgress,
+) -> anyhow::Result<(Vec<ExportedLine>, bool)> {
+    let mut may_grow = true;
+    loop {
+        // A request also covers the nanosecond before. Forward, its lines could fill the page.
+        let request = pages.request(query, time..time + 1, LogDirection::Backward);
+        let limit = request.limit;
+        match pages.receive(request).await {
+            Ok(page) if page.cut_time.is_some() && may_grow && pages.limit() > limit + limit / 8 => {}
+            Ok(page) => return Ok((page.lines, page.cut_time.is_none())),
+            Err(_) if pages.has_shrunk() => may_grow = false,
+            Err(error) => {
+                progress.wait_to_retry(error).await?;
+                may_grow = true;
+            }
         }
     }
+}
+
+/// Dividing by stream comes first, because it keeps the order within each stream.
+fn choose_filters(lines: &[ExportedLine]) -> Option<[PipelineStage; 2]> {
+    let by_label = |labels_of: fn(&ExportedLine) -> Labels| {
+        let matchers = split_by_label(&Vec::from_iter(lines.iter().map(labels_of)))?;
+        Some(matchers.map(|matcher| PipelineStage::Label(LabelFilterExpr::Text(matcher))))
+    };
+    let texts: Vec<&str> = lines.iter().map(ExportedLine::text).collect();
+    by_label(ExportedLine::stream)
+        .or_else(|| Some(split_by_text(&texts)?.map(PipelineStage::Line)))
+        .or_else(|| by_label(ExportedLine::metadata))
 }

@@ -1,5 +1,6 @@
 //! An export has each line once, whatever the limits of the server are and however often it fails.
 
+use super::page::{LIMITS_PATH, QUERY_PATH};
 use super::*;
 use crate::connection::ConnectionArgs;
 use crate::export::parquet_table::tests::read_rows;
@@ -17,6 +18,7 @@ use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -31,6 +33,7 @@ struct FakeLogStore {
     range: i64,
     /// Every nth request fails; 0 for none.
     fails: usize,
+    warnings: Vec<&'static str>,
     request_count: AtomicUsize,
 }
 
@@ -52,16 +55,23 @@ async fn answer_query(
     if end - start > store.range * SECOND {
         return (StatusCode::BAD_REQUEST, "the range is too long (limits.max_query_range)").into_response();
     }
-    assert_eq!((&*params["direction"], &*params["partial_response"]), ("forward", "false"));
+    assert_eq!((&*params["partial_response"], &*params["allow_gaps"]), ("false", "false"));
     let tests: Vec<CompiledLineFilter> =
         parse_log_query(&params["query"]).expect("a query").stages.iter().map(compile_filter).collect();
     let mut found: Vec<(i64, &String)> = store.lines.iter().map(|(time, text)| (time * SECOND, text)).collect();
     found.retain(|(time, text)| (start..end).contains(time) && tests.iter().all(|test| test.keeps(text)));
     // The order of lines with equal times changes between responses.
     found.sort_by_key(|(time, text)| (*time, text.len() * request % 7));
+    // As if each short line were the last of its chunk in Loki.
+    found.retain(|(time, text)| *time != start || start == 0 || text.len() > 4);
+    if params["direction"] == "backward" {
+        found.reverse();
+    }
     found.truncate(number("limit") as usize);
     let values: Vec<_> = found.iter().map(|(time, text)| json!([time.to_string(), text, {}])).collect();
-    json!({"data": {"result": [{"stream": {"app": "web"}, "values": values}]}}).to_string().into_response()
+    json!({"data": {"result": [{"stream": {"app": "web"}, "values": values}]}, "warnings": store.warnings})
+        .to_string()
+        .into_response()
 }
 
 fn compile_filter(stage: &PipelineStage) -> CompiledLineFilter {
@@ -132,6 +142,7 @@ async fn incomplete_exports_fail_and_leave_no_file() {
     std::fs::remove_file(&path).expect("removed");
     for (store, words) in [
         (same(5), &["5 or more lines have the same time, 1970-01-01T00:00:07Z", "limits.max_log_rows"][..]),
+        (FakeLogStore { warnings: vec!["rows are missing"], ..same(0) }, &["incomplete: rows are missing"]),
         (FakeLogStore { range: 0, ..same(0) }, &["400: the range is too long"]),
         (FakeLogStore { fails: 1, ..same(0) }, &["no progress for 0ns", "503: shard logs-0 has no leader"]),
     ] {

@@ -1,0 +1,158 @@
+//! Asks Ouro which lines it has, with the queries that its users send.
+
+use super::line::ImportedLine;
+use crate::connection::ConnectionArgs;
+use crate::export::logs::split_filters::escape_text;
+use crate::export::logs::{AcceptedLosses, ExportedLine, LinePager, LineSink, count_lines};
+use crate::export::progress::ExportProgress;
+use crate::http::{ApiClient, RequestError};
+use crate::import::args::ImportArgs;
+use crate::import::target::UploadTarget;
+use anyhow::Context;
+use futures::future::LocalBoxFuture;
+use logql::ast::LogExpr;
+use model::{Labels, MatchOp, Matcher, TimeRange};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use wire::discover::SERVICE_NAME;
+
+/// With longer alternatives, a selector takes all values of its label.
+const MAX_PATTERN_BYTES: usize = 2000;
+
+pub struct StoredLineFinder {
+    client: ApiClient,
+    pager: LinePager,
+}
+
+impl StoredLineFinder {
+    pub async fn connect(target: &UploadTarget<'_>) -> anyhow::Result<StoredLineFinder> {
+        let tenant = Some(target.tenant.to_string());
+        let client = ApiClient::new(&ConnectionArgs { tenant, ..target.args.server.clone() })?;
+        // An import brings lost lines back, but waits for a shard that has no leader.
+        let losses = if target.status.has_lost_rows { AcceptedLosses::All } else { AcceptedLosses::Gaps };
+        let pager = LinePager::new(&client, losses, &mut ExportProgress::without_bar()).await?;
+        Ok(StoredLineFinder { client, pager })
+    }
+
+    /// Counts the lines of a query of the source, under the labels that the import gives them.
+    pub async fn count(&self, query: &LogExpr, args: &ImportArgs, range: TimeRange) -> Result<u64, RequestError> {
+        let mut query = query.clone();
+        query.matchers.retain(|matcher| !args.drop_label.contains(&matcher.name));
+        query.matchers.extend(args.label.iter().map(|(name, value)| Matcher::equal(name, value)));
+        count_lines(&self.client, &query, range).await
+    }
+
+    /// The lines must differ from each other.
+    pub async fn find_missing<'l>(&mut self, lines: &'l [ImportedLine]) -> anyhow::Result<Vec<&'l ImportedLine>> {
+        let mut times = TimeRange::EMPTY;
+        for line in lines {
+            times.include(line.time);
+        }
+
+        let mut checklist = LineChecklist::new(lines);
+        let mut retries = ExportProgress::without_bar();
+        for query in choose_queries(lines)? {
+            let read = self.pager.read(&query, &(times.min..times.max + 1), &mut checklist, &mut retries).await;
+            read.context("cannot ask Ouro which lines it has")?;
+        }
+        Ok(checklist.into_missing(lines))
+    }
+}
+
+/// Returns selectors that cover the lines. `--match` may not, because the labels can be others in Ouro.
+fn choose_queries(lines: &[ImportedLine]) -> anyhow::Result<Vec<LogExpr>> {
+    let streams: HashSet<&Labels> = lines.iter().map(|line| &line.stream).collect();
+    let mut values_by_name: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for stream in streams {
+        let label = stream.iter().find(|(name, _)| *name == SERVICE_NAME).or(stream.iter().next());
+        let (name, value) = label.context("a stream has no labels; check --drop-label")?;
+        values_by_name.entry(name).or_default().insert(value);
+    }
+
+    let mut queries = Vec::new();
+    for (name, values) in values_by_name {
+        let alternatives = Vec::from_iter(values.into_iter().map(escape_text)).join("|");
+        let pattern = if alternatives.len() <= MAX_PATTERN_BYTES { &alternatives } else { "(?s).+" };
+        queries.push(LogExpr { matchers: vec![Matcher::new(name, MatchOp::Regex, pattern)?], stages: Vec::new() });
+    }
+    Ok(queries)
+}
+
+/// Checks off the wanted lines as Ouro returns them.
+struct LineChecklist {
+    /// By the id of each wanted line.
+    is_found: HashMap<u128, bool>,
+    text_ids: HashSet<u64>,
+    /// Stored lines that have the time and text of a wanted one, but other fields. By text id and id.
+    variants: BTreeMap<(u64, u128), ImportedLine>,
+    line_count: u64,
+}
+
+impl LineChecklist {
+    fn new(wanted: &[ImportedLine]) -> LineChecklist {
+        LineChecklist {
+            is_found: wanted.iter().map(|line| (line.id(), false)).collect(),
+            text_ids: wanted.iter().map(ImportedLine::text_id).collect(),
+            variants: BTreeMap::new(),
+            line_count: 0,
+        }
+    }
+
+    fn check_off(&mut self, stored: ImportedLine) {
+        self.line_count += 1;
+        if let Some(is_found) = self.is_found.get_mut(&stored.id()) {
+            *is_found = true;
+        } else if self.text_ids.contains(&stored.text_id()) {
+            self.variants.insert((stored.text_id(), stored.id()), stored);
+        }
+    }
+
+    fn into_missing(mut self, wanted: &[ImportedLine]) -> Vec<&ImportedLine> {
+        wanted.iter().filter(|line| !self.is_found[&line.id()] && !self.take_variant(line)).collect()
+    }
+
+    /// A stored line stands for only one wanted line.
+    fn take_variant(&mut self, line: &ImportedLine) -> bool {
+        let text_id = line.text_id();
+        let candidates = (text_id, 0)..=(text_id, u128::MAX);
+        self.variants.extract_if(candidates, |_, stored| stored.is_variant_of(line)).next().is_some()
+    }
+}
+
+impl LineSink for LineChecklist {
+    fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>> {
+        for line in ImportedLine::from_page(&lines) {
+            self.check_off(line);
+        }
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    fn line_count(&self) -> u64 {
+        self.line_count
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_is_missing_unless_ouro_has_its_record() {
+        for (wanted, stored, missing) in [
+            (&["app=a|detected_level=info|x"][..], &["app=a|detected_level=unknown|x"][..], 0),
+            (&["app=a pod=1||x"], &["app=a|pod=1|x"], 0),
+            (&["app=a|user=7 address=b|x"], &["app=a|user=7|x"], 0),
+            (&["app=a||x"], &["app=a||y"], 1),
+            (&["app=a pod=1||x"], &["app=a||x", "app=a pod=2||x", "app=a pod=1 zone=eu||x"], 1),
+            (&["app=a|user=7|x"], &["app=a|user=8|x", "app=a|order=7|x"], 1),
+            (&["app=a|user=7|x", "app=a||x"], &["app=a||x", "app=a|detected_level=info|x"], 1),
+            (&["app=a|user=7|x", "app=a|user=8|x"], &["app=a||x", "app=a||x"], 1),
+        ] {
+            let lines = Vec::from_iter(wanted.iter().copied().map(ImportedLine::parse));
+            let mut checklist = LineChecklist::new(&lines);
+            for line in stored {
+                checklist.check_off(ImportedLine::parse(line));
+            }
+            assert_eq!(checklist.into_missing(&lines).len(), missing, "{wanted:?} in {stored:?}");
+        }
+    }
+}
