@@ -18,7 +18,7 @@ mod variables;
 
 pub use file::ConfigFile;
 pub use finding::{ConfigFinding, FindingLevel};
-pub use positions::read_foreign_positions;
+pub use positions::{ForeignPosition, read_foreign_positions};
 pub use value::ConfigValue;
 pub use variables::expand_variables;
 

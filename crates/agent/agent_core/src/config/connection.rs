@@ -1,7 +1,7 @@
 //! Reads the keys of Prometheus's `http_config`, which stand among the other keys of a job, a discovery or a destination.
 
 use super::value::ConfigValue;
-use outbound::{ConfigOrigin, ConnectionConfig, HttpClientConfig, OutboundError};
+use outbound::{ConfigOrigin, ConnectionConfig, HIDDEN_SECRET, HttpClientConfig, OutboundError};
 use serde::de::value::{Error, MapDeserializer, SeqDeserializer};
 use serde::de::{IntoDeserializer, Visitor};
 use serde::{Deserialize, Deserializer, forward_to_deserialize_any};
@@ -67,6 +67,9 @@ impl<'de> Deserializer<'de> for KeyReader<'_> {
     }
 
     fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        if self.value.text() == Some(HIDDEN_SECRET) {
+            self.value.warn("this secret was hidden when the file was printed; set the real value if it is still used");
+        }
         match self.is_path {
             true => visitor.visit_str(&self.value.path().unwrap_or_default().to_string_lossy()),
             false => visitor.visit_str(self.value.text().unwrap_or_default()),

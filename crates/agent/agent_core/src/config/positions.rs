@@ -4,8 +4,15 @@ use settings::yaml::{self, YamlLimits, YamlNode};
 use std::io;
 use std::path::Path;
 
-/// Returns paths with offsets, and the names of cursors with their values. Alloy has a path once for each set of labels.
-pub fn read_foreign_positions(path: &Path) -> io::Result<Vec<(String, String)>> {
+pub struct ForeignPosition {
+    /// A path, or the name of a cursor.
+    pub name: String,
+    /// Such as `{job="app"}`. Alloy has a name once for each label set that it ever had. `None` for Promtail.
+    pub labels: Option<String>,
+    pub value: String,
+}
+
+pub fn read_foreign_positions(path: &Path) -> io::Result<Vec<ForeignPosition>> {
     let root = yaml::parse(&std::fs::read_to_string(path)?, YamlLimits::FILE).map_err(io::Error::other)?;
     let positions = match root.get("positions") {
         None if root.text.is_empty() && root.entries().is_empty() => return Ok(Vec::new()),
@@ -13,6 +20,10 @@ pub fn read_foreign_positions(path: &Path) -> io::Result<Vec<(String, String)>> 
         _ => return Err(io::Error::other("expected the section `positions`")),
     };
 
-    let entry = |(key, value): &(YamlNode, YamlNode)| (key.get("path").unwrap_or(key).text.clone(), value.text.clone());
+    let entry = |(key, value): &(YamlNode, YamlNode)| ForeignPosition {
+        name: key.get("path").unwrap_or(key).text.clone(),
+        labels: key.get("labels").map(|labels| labels.text.clone()),
+        value: value.text.clone(),
+    };
     Ok(positions.entries().iter().map(entry).collect())
 }

@@ -39,6 +39,8 @@ pub struct DeviceExclusions {
 pub struct ConfiguredCollectors {
     pub systemd: Option<SystemdCollector>,
     pub textfile: Option<TextfileCollector>,
+    /// The names of other collectors that are turned off.
+    pub disabled: Vec<String>,
 }
 
 pub struct HostCollectors {
@@ -93,6 +95,12 @@ const FILESYSTEM_COLLECTOR: (&str, Collector) =
     ("filesystem", |host, out| filesystems::collect(&host.files, &host.exclusions, &mut host.prober, out));
 
 impl HostCollectors {
+    /// Of the collectors without a section of their own.
+    pub fn names() -> Vec<&'static str> {
+        let all = ESSENTIAL_COLLECTORS.iter().chain(&OPTIONAL_COLLECTORS).chain([&FILESYSTEM_COLLECTOR]);
+        all.map(|(name, _)| *name).collect()
+    }
+
     pub fn new(files: HostFiles, exclusions: DeviceExclusions, configured: ConfiguredCollectors) -> HostCollectors {
         let prober = MountProber::new(read_usage, MOUNT_TIMEOUT);
         HostCollectors { files, exclusions, configured, cpu_times: CpuTimes::default(), prober }
@@ -117,6 +125,9 @@ impl HostCollectors {
     }
 
     fn run(&mut self, (name, collect): (&str, Collector), out: &mut SampleSet) -> Option<io::Error> {
+        if self.configured.disabled.iter().any(|disabled| disabled == name) {
+            return None;
+        }
         measure(name, out, |out| collect(self, out))
     }
 

@@ -45,6 +45,7 @@ impl HostMetrics {
         let root = section.get("root").path().unwrap_or_else(|| "/".into());
         let files = HostFiles::new(&root);
         let configured = ConfiguredCollectors {
+            disabled: read_disabled_collectors(&section.get("disable_collectors")),
             systemd: section.get("systemd").feature(true).as_ref().map(SystemdCollector::read),
             textfile: section.get("textfile").feature(true).map(|section| TextfileCollector::read(&section, &files)),
         };
@@ -63,6 +64,11 @@ impl HostMetrics {
             },
             rules: section.get("metric_relabel_configs").relabel_rules(),
         }
+    }
+
+    /// What `disable_collectors` can name.
+    pub fn collector_names() -> Vec<&'static str> {
+        HostCollectors::names()
     }
 
     /// Makes the name of the Kubernetes node the default of `instance`, in place of the host's name.
@@ -92,4 +98,13 @@ fn read_interval(value: &ConfigValue<'_>) -> Duration {
         value.error("expected a duration from 100ms to 1h");
     }
     interval.clamp(MIN_INTERVAL, MAX_INTERVAL)
+}
+
+fn read_disabled_collectors(list: &ConfigValue<'_>) -> Vec<String> {
+    let known = HostCollectors::names();
+    let names = list.texts();
+    if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
+        list.error(format!("expected some of {}, found {name:?}", known.join(", ")));
+    }
+    names
 }

@@ -207,3 +207,10 @@ proptest! {
         collect(&mut host);
     }
 }
+
+#[test]
+fn a_disabled_collector_has_no_series() {
+    let root = tempfile::tempdir().unwrap();
+    let samples = collect(&mut open_host_with(root.path(), "disable_collectors: [loadavg]"));
+    assert!(samples.contains_key("node_boot_time_seconds") && !samples.contains_key("node_load5"));
+}

@@ -1,6 +1,6 @@
 //! The agent's logs from files: Promtail's jobs with `__path__`, the pods of a node, and Docker's containers.
 //!
-//! - `job` reads a [`FileJob`], and has the rules and stages of the built-in ones.
+//! - `job` reads a [`FileJob`] with its `read_options`, and has the rules and stages of the built-in ones.
 //! - `finder` says which logs a job has now, and gives each its tenant and labels.
 //! - `reader` is the one thread that follows all logs and passes their lines through the stages.
 //! - `encoding`, `line_splitter` and `unfinished_lines` turn the bytes of files into lines.
@@ -14,6 +14,7 @@ mod foreign_positions;
 mod job;
 mod limits;
 mod line_splitter;
+mod read_options;
 mod reader;
 mod saved_log;
 mod start;

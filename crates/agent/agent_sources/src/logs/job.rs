@@ -34,8 +34,13 @@ pub struct SourceJobError {
 impl SourceJob {
     /// Returns `None` unless the job has a section `journal`, `syslog` or `bucket`.
     pub fn read(job: &ConfigValue<'_>) -> Option<SourceJob> {
-        let key = SOURCE_KEYS.into_iter().find(|key| job.get(key).is_written())?;
-        for other in SOURCE_KEYS.into_iter().filter(|other| *other != key) {
+        // A printed file has `null` for all sections that are off. Only `journal` works without settings.
+        let key = match SOURCE_KEYS.into_iter().find(|key| job.get(key).is_set()) {
+            Some(key) => key,
+            None if job.get("journal").is_written() && job.get("syslog").is_written() => return None,
+            None => SOURCE_KEYS.into_iter().find(|key| job.get(key).is_written())?,
+        };
+        for other in SOURCE_KEYS.into_iter().filter(|other| *other != key && job.get(other).is_set()) {
             job.get(other).refuse(format!("this job already has a section `{key}`; write a job for each"));
         }
         // Promtail passes over them too.

@@ -79,6 +79,11 @@ impl KubernetesDiscovery {
         let Some(role) = read_role(section) else { return Vec::new() };
         let attached = section.get("attach_metadata");
         let is_attached = |key| attached.get(key).boolean().unwrap_or(false);
+        for key in ["deployment", "job", "cronjob"] {
+            if is_attached(key) {
+                attached.get(key).error("this key is not supported");
+            }
+        }
         let mut discovery = KubernetesDiscovery {
             location: ApiLocation::read(section),
             attaches_node: is_attached("node") && (role == KubernetesRole::Pod || role.has_endpoints()),

@@ -8,13 +8,14 @@ pub use daemon_position::DaemonPosition;
 pub use followed_container::DockerJob;
 
 use crate::logs::files::finder::{ContainerFiles, LogDescription, LogStreams};
-use crate::logs::files::saved_log::decode;
+use crate::logs::files::saved_log::{decode, encode};
 use agent_core::outbox::OutboxCommit;
 use daemon_log::DaemonLog;
 use discovery::{ContainerDetails, TargetSet};
 use followed_container::{FollowedContainer, RETRY_PAUSE};
 use futures::FutureExt;
 use model::Labels;
+use model::clock::unix_time;
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -29,6 +30,8 @@ impl DockerJob {
         let mut stop = job.context.node.stop_signal();
         let mut containers = HashMap::new();
         let mut tasks = JoinSet::new();
+        let mut skips_stopped = job.skips_stopped;
+        let start = DaemonPosition::after_second(unix_time().as_secs());
         targets.mark_changed();
         loop {
             tokio::select! {
@@ -37,6 +40,10 @@ impl DockerJob {
                 Ok(()) = targets.changed() => {}
             }
             let set = targets.borrow_and_update().clone();
+            if skips_stopped {
+                job.skip_stopped_containers(&set, &start).await;
+                skips_stopped = !set.is_synced;
+            }
             containers = job.follow_targets(&set, containers, &mut tasks);
             let list = |files: &mut ContainerFiles| files.list_containers(containers.keys().cloned(), set.is_synced);
             job.files.send_modify(list);
@@ -81,7 +88,7 @@ impl DockerJob {
             let labels = target.with("__meta_docker_container_log_stream", output);
             self.log_job.stream_of(&labels, &self.context.tenants).ok().map(|(stream, _)| stream)
         });
-        let has_ended = matches!(target.value("__meta_docker_container_state"), "exited" | "dead" | "removing");
+        let has_ended = has_ended(target);
         Some(LogDescription { streams: LogStreams::by_output(stdout, stderr)?, is_traefik: false, has_ended })
     }
 
@@ -96,11 +103,36 @@ impl DockerJob {
         }
     }
 
-    fn find_position(&self, id: &str) -> Option<DaemonPosition> {
-        let load = |key: String| decode(&key, &self.context.outbox.position(&key)?);
-        let own = load(DaemonPosition::key(&self.name, id));
-        own.or_else(|| load(DaemonPosition::key("", id))).or_else(|| self.imported.get(id).cloned())
+    /// Alloy has sent their logs, and has dropped their positions when they stopped.
+    async fn skip_stopped_containers(&self, set: &TargetSet, start: &DaemonPosition) {
+        let mut positions = Vec::new();
+        for target in set.targets.iter() {
+            let id = target.value(ID_LABEL);
+            if has_ended(target) && self.find_position(id).is_none() {
+                positions.push((DaemonPosition::key(&self.name, id), Some(encode(start))));
+            }
+        }
+        if !positions.is_empty() {
+            // A closed queue ends the agent.
+            let _ = self.context.outbox.commit(OutboxCommit { bodies: Vec::new(), positions }).await;
+        }
     }
+
+    fn find_position(&self, id: &str) -> Option<DaemonPosition> {
+        let owners = [self.name.as_str(), self.foreign_owner.as_deref().unwrap_or_default(), ""];
+        owners.into_iter().find_map(|owner| self.load_position(&DaemonPosition::key(owner, id)))
+    }
+
+    fn load_position(&self, key: &str) -> Option<DaemonPosition> {
+        match self.context.outbox.position(key) {
+            Some(bytes) => decode(key, &bytes),
+            None => self.imported.get(key).cloned(),
+        }
+    }
+}
+
+fn has_ended(target: &Labels) -> bool {
+    matches!(target.value("__meta_docker_container_state"), "exited" | "dead" | "removing")
 }
 
 impl FollowedContainer {

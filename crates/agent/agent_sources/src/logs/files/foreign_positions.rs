@@ -1,11 +1,16 @@
 //! Takes over the positions of Promtail and Alloy, once.
 
 use crate::logs::files::docker::DaemonPosition;
-use crate::logs::files::saved_log::{SavedLog, encode};
-use agent_core::config::read_foreign_positions;
+use crate::logs::files::finder::{LogDescription, LogStreams};
+use crate::logs::files::saved_log::{SavedLog, encode, foreign_owner};
+use agent_core::config::{ForeignPosition, read_foreign_positions};
+use agent_core::context::LogStream;
 use agent_core::outbox::Outbox;
 use follow::LogPosition;
-use std::collections::{BTreeMap, HashMap};
+use model::clock::unix_nanos;
+use model::{CompactCollect, CompactSort};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -18,7 +23,7 @@ const CONTAINER_PREFIX: &str = "cursor-";
 #[derive(Default)]
 pub struct ImportedPositions {
     pub logs: Vec<SavedLog>,
-    /// By container id.
+    /// By key.
     pub containers: HashMap<String, DaemonPosition>,
     /// What has to be stored.
     pub changes: Vec<(String, Vec<u8>)>,
@@ -46,8 +51,9 @@ pub fn import_positions(paths: &[PathBuf], outbox: &Outbox) -> Result<ImportedPo
     imported.changes.push((DONE_KEY.to_owned(), Vec::new()));
 
     let mut numbers = SavedNumbers::new();
-    for path in paths {
-        match add_numbers(path, &mut numbers) {
+    // Several pipelines may name the same file.
+    for path in paths.iter().compact_collect::<BTreeSet<_>>() {
+        match imported.add_file(path, &mut numbers) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 tracing::warn!(file = %path.display(), "the positions do not exist; reading their files from the start");
             }
@@ -57,13 +63,9 @@ pub fn import_positions(paths: &[PathBuf], outbox: &Outbox) -> Result<ImportedPo
 
     for (name, (number, noted)) in numbers {
         if let Some(id) = name.strip_prefix(CONTAINER_PREFIX) {
-            let position = DaemonPosition::after_second(number);
-            imported.changes.push((DaemonPosition::key("", id), encode(&position)));
-            imported.containers.insert(id.to_owned(), position);
+            imported.add_container("", id, number);
         } else if let Some(position) = LogPosition::from_foreign_offset(Path::new(&name), number, noted) {
-            let log = SavedLog::new("", name.into(), position);
-            imported.changes.push((log.key(), log.clone().encode()));
-            imported.logs.push(log);
+            imported.add_log(SavedLog::new("", name.into(), position));
         } else if Path::new(&name).exists() {
             tracing::warn!(file = name, offset = number, "the position fits no file; reading from the start");
         }
@@ -72,13 +74,71 @@ pub fn import_positions(paths: &[PathBuf], outbox: &Outbox) -> Result<ImportedPo
     Ok(imported)
 }
 
-/// Leaves out the cursors of journals, which are no numbers. Of two positions in a log, the earlier one loses no line.
-fn add_numbers(path: &Path, numbers: &mut SavedNumbers) -> io::Result<()> {
-    let noted = path.metadata()?.modified()?;
-    for (name, value) in read_foreign_positions(path)? {
-        let Ok(number) = value.parse() else { continue };
-        let earliest = numbers.entry(name).or_insert((number, noted));
-        *earliest = (number, noted).min(*earliest);
+impl ImportedPositions {
+    /// What holds for all jobs goes to `numbers`. Leaves out the cursors of journals, which are no numbers.
+    fn add_file(&mut self, path: &Path, numbers: &mut SavedNumbers) -> io::Result<()> {
+        let noted = path.metadata()?.modified()?;
+        let owner = foreign_owner(path);
+        let mut by_name: BTreeMap<String, Vec<(u64, Option<String>)>> = BTreeMap::new();
+        for ForeignPosition { name, labels, value } in read_foreign_positions(path)? {
+            if let Ok(number) = value.parse() {
+                by_name.entry(name).or_default().push((number, labels));
+            }
+        }
+
+        for (name, mut entries) in by_name {
+            entries.compact_sort_by_key(|(number, _)| Reverse(*number));
+            let (highest, labels) = &entries[0];
+            if labels.is_some() {
+                let Some(id) = name.strip_prefix(CONTAINER_PREFIX) else {
+                    self.add_label_sets(&owner, Path::new(&name), &entries, noted);
+                    continue;
+                };
+                // Alloy reads a container under one label set at a time, so the latest entry is the current one.
+                self.add_container(&owner, id, *highest);
+            }
+            // Of the positions in two files, the earlier one loses no line.
+            let earliest = numbers.entry(name).or_insert((*highest, noted));
+            *earliest = (*highest, noted).min(*earliest);
+        }
+        Ok(())
     }
-    Ok(())
+
+    /// Keeps all of Alloy's entries for a path, since only its targets tell which are stale. The furthest gets slot 0.
+    fn add_label_sets(&mut self, owner: &str, path: &Path, entries: &[(u64, Option<String>)], noted: SystemTime) {
+        let mut positions = Vec::new();
+        let mut unfitting = Vec::new();
+        for (offset, labels) in entries {
+            match LogPosition::from_foreign_offset(path, *offset, noted) {
+                Some(position) => positions.push((position, labels)),
+                None if path.exists() => {
+                    tracing::warn!(file = %path.display(), offset, labels, "the position fits no file; ignored");
+                    unfitting.push((LogPosition::start(unix_nanos()), labels));
+                }
+                None => {}
+            }
+        }
+
+        for (slot, (position, labels)) in (0..).zip(positions.into_iter().chain(unfitting)) {
+            let description = labels.as_deref().and_then(describe_labels);
+            self.add_log(SavedLog { description, slot: Some(slot), ..SavedLog::new(owner, path.into(), position) });
+        }
+    }
+
+    fn add_log(&mut self, log: SavedLog) {
+        self.changes.push((log.key(), log.clone().encode()));
+        self.logs.push(log);
+    }
+
+    fn add_container(&mut self, owner: &str, id: &str, unix_seconds: u64) {
+        let key = DaemonPosition::key(owner, id);
+        let position = DaemonPosition::after_second(unix_seconds);
+        self.changes.push((key.clone(), encode(&position)));
+        self.containers.insert(key, position);
+    }
+}
+
+fn describe_labels(text: &str) -> Option<LogDescription> {
+    let stream = LogStream { tenant: None, labels: wire::loki::parse_labels(text).ok()? };
+    Some(LogDescription { streams: LogStreams::one(stream), is_traefik: false, has_ended: false })
 }

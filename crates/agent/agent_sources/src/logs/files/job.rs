@@ -6,10 +6,13 @@ pub use built_in::service_name_of;
 
 use crate::logs::files::encoding::parse_encoding;
 use crate::logs::files::finder::{FolderScan, FolderWatch, PATH_EXCLUDE_LABEL, PATH_LABEL, PathGlob, PodJob};
+use crate::logs::files::read_options::ReadOptions;
+use crate::logs::files::saved_log::foreign_owner;
 use agent_core::config::ConfigValue;
 use discovery::{DiscoveryConfig, DockerClient};
 use encoding_rs::Encoding;
 use log_stages::LogJob;
+use std::path::Path;
 use tenancy::{RelabelAction, RelabelSettings};
 
 const DEFAULT_POD_FOLDER: &str = "/var/log/pods";
@@ -20,6 +23,7 @@ pub struct FileJob {
     pub(crate) discovery: DiscoveryConfig,
     pub(crate) kind: JobKind,
     pub(crate) encoding: Option<&'static Encoding>,
+    pub(crate) options: ReadOptions,
 }
 
 #[derive(Debug, Clone)]
@@ -44,7 +48,7 @@ impl FileJob {
         check_paths(job, &discovery, &log_job);
         let read_encoding = |name: &str| (!name.is_empty()).then(|| parse_encoding(name)).transpose();
         let encoding = job.get("encoding").convert(read_encoding).flatten();
-        FileJob { log_job, discovery, kind: JobKind::Targets, encoding }
+        FileJob { log_job, discovery, kind: JobKind::Targets, encoding, options: ReadOptions::of_files(job) }
     }
 
     /// Reads the section `kubernetes.logs`.
@@ -63,7 +67,13 @@ impl FileJob {
             || log_job.has_stage("tenant")
             || log_job.has_stage("match");
         let kind = JobKind::Pods(PodJob { folder, needs_pod, traefik_job });
-        FileJob { log_job, discovery: DiscoveryConfig::node_pods(), kind, encoding: None }
+        FileJob {
+            log_job,
+            discovery: DiscoveryConfig::node_pods(),
+            kind,
+            encoding: None,
+            options: ReadOptions::default(),
+        }
     }
 
     /// Reads the section `docker`.
@@ -71,6 +81,11 @@ impl FileJob {
         let discovery = DiscoveryConfig::docker(DockerClient::read_host(&section.get("host")));
         let rules = built_in::docker_rules();
         FileJob::of_docker(discovery, |stage| LogJob::built_in("docker", &built_in::job_text(&rules, stage), section))
+    }
+
+    /// Names the positions of the component of Alloy that this job replaces. Those of other components then do not count.
+    pub fn set_foreign_positions(&mut self, path: &Path) {
+        self.options.foreign_owner = Some(foreign_owner(path));
     }
 
     /// The rules and stages. Those of a Docker job begin with the stage `docker`.
@@ -96,12 +111,12 @@ impl FileJob {
         let has_stream = sets_label(job.get("relabel_configs").relabel_rules().settings(), "stream");
         let ending = if has_stream { "" } else { ", {labeldrop: [stream]}" };
         let build = |stage: &str| LogJob::built_in(name, &built_in::job_text(&[], &format!("{stage}{ending}")), job);
-        FileJob::of_docker(discovery, build)
+        FileJob { options: ReadOptions::of_containers(job), ..FileJob::of_docker(discovery, build) }
     }
 
     fn of_docker(discovery: DiscoveryConfig, build: impl Fn(&str) -> LogJob) -> FileJob {
         let kind = JobKind::Docker { daemon_job: build("{cri: {}}") };
-        FileJob { log_job: build("{docker: {}}"), discovery, kind, encoding: None }
+        FileJob { log_job: build("{docker: {}}"), discovery, kind, encoding: None, options: ReadOptions::default() }
     }
 }
 

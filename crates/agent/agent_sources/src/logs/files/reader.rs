@@ -7,6 +7,7 @@ mod followed_log;
 mod job_logs;
 mod log_context;
 mod log_lines;
+mod scope_logs;
 mod spare_positions;
 
 pub use job_logs::JobLogs;
@@ -160,7 +161,7 @@ impl ReaderThread {
             let total: u64 = sizes.iter().map(|(bytes, ..)| bytes).sum();
             let Some((_, index, id)) = sizes.into_iter().max() else { return };
             let is_over = total > self.resources.limits.max_deleted_size.0;
-            if !is_over || !self.jobs[index].logs.follower_mut(id).give_up_deleted_file() {
+            if !is_over || !self.jobs[index].logs.give_up_deleted_file(id) {
                 return;
             }
         }

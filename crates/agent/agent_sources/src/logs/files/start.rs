@@ -6,7 +6,7 @@ use crate::logs::files::foreign_positions::{ForeignPositionsError, ImportedPosit
 use crate::logs::files::job::{FileJob, JobKind};
 use crate::logs::files::limits::FileLimits;
 use crate::logs::files::reader::{JobLogs, ReaderInbox, ReaderThread, RunningJob, SparePositions};
-use crate::logs::files::saved_log::SavedLog;
+use crate::logs::files::saved_log::{SavedLog, first_start_key};
 use agent_core::context::SourceContext;
 use agent_core::outbox::OverflowPolicy;
 use discovery::DiscoveryHub;
@@ -108,7 +108,13 @@ fn start_finder(
     match job.kind.clone() {
         JobKind::Targets => {
             let has_pods = job.discovery.has_kubernetes();
-            LogFinder::Targets(TargetFinder::new(log_job, context.clone(), watch_targets(), has_pods))
+            LogFinder::Targets(TargetFinder::new(
+                log_job,
+                context.clone(),
+                watch_targets(),
+                has_pods,
+                job.options.is_per_label_set,
+            ))
         }
         JobKind::Pods(pods) => {
             let node_name = hub.node_name().unwrap_or_default();
@@ -122,6 +128,9 @@ fn start_finder(
                 discovery: job.discovery.clone(),
                 context: context.clone(),
                 imported: imported.containers.clone(),
+                foreign_owner: job.options.foreign_owner.clone(),
+                skips_stopped: job.options.skips_stopped_containers
+                    && context.outbox.position(&first_start_key(name)).is_none(),
                 files,
                 folders: Arc::clone(folders),
             };

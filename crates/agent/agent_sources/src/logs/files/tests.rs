@@ -4,6 +4,7 @@ mod agent;
 mod docker;
 mod files;
 mod findings;
+mod label_sets;
 mod limits;
 mod pods;
 mod upgrade;

@@ -17,6 +17,8 @@ pub struct JournalConfig {
     pub(super) folders: Vec<JournalFolder>,
     /// How far back the first start reads.
     pub(super) max_age: Duration,
+    /// The job of Promtail whose cursor counts if there is none under this job's name.
+    pub(super) legacy_job_name: Option<String>,
     /// Whether a line is all fields as JSON, instead of the message.
     pub(super) is_json: bool,
     pub(super) matches: FieldMatches,
@@ -27,10 +29,13 @@ pub struct JournalConfig {
 impl JournalConfig {
     pub fn read(section: &ConfigValue<'_>) -> JournalConfig {
         let folder = section.get("path").path().map(|path| vec![JournalFolder { path, is_volatile: false }]);
+        // Promtail prints an absent age as an empty text.
+        let max_age = section.get("max_age").non_empty_text().and_then(|_| section.get("max_age").duration());
         JournalConfig {
             labels: section.get("labels").labels(),
             folders: folder.unwrap_or_else(JournalFolder::defaults),
-            max_age: section.get("max_age").duration().filter(|age| !age.is_zero()).unwrap_or(DEFAULT_MAX_AGE),
+            legacy_job_name: section.get("legacy_job_name").non_empty_text().map(str::to_owned),
+            max_age: max_age.filter(|age| !age.is_zero()).unwrap_or(DEFAULT_MAX_AGE),
             is_json: section.get("json").boolean().unwrap_or(false),
             matches: section.get("matches").parse().unwrap_or_default(),
             is_built_in: false,

@@ -174,12 +174,19 @@ impl JournaldReader {
 }
 
 fn first_state(config: &JournalConfig, job: &LogJob, foreign_positions: &[PathBuf]) -> FileSetState {
-    let import = |path: &PathBuf| {
-        JournalCursor::import(path, job.name()).unwrap_or_else(|error| {
-            tracing::warn!(job = job.name(), file = %path.display(), %error, "cannot import the journal cursor");
-            None
-        })
-    };
     let min_realtime = unix_time().saturating_sub(config.max_age).as_micros() as u64;
-    FileSetState::new(JournalStart { min_realtime, cursor: foreign_positions.iter().find_map(import) })
+    let cursor = import_cursor(job.name(), foreign_positions)
+        .or_else(|| import_cursor(config.legacy_job_name.as_deref()?, foreign_positions));
+    FileSetState::new(JournalStart { min_realtime, cursor })
+}
+
+fn import_cursor(job: &str, foreign_positions: &[PathBuf]) -> Option<JournalCursor> {
+    for path in foreign_positions {
+        match JournalCursor::import(path, job) {
+            Ok(None) => {}
+            Ok(cursor) => return cursor,
+            Err(error) => tracing::warn!(job, file = %path.display(), %error, "cannot import the journal cursor"),
+        }
+    }
+    None
 }

@@ -54,7 +54,12 @@ impl JournalCursor {
         // Older versions of Promtail use the second key. Alloy uses its component, with which the job's name begins.
         let component = job.split('>').next().unwrap_or(job);
         let keys = [format!("cursor-{job}"), format!("journal-{job}"), format!("cursor-{component}")];
-        let cursor = keys.iter().find_map(|key| positions.iter().find(|(name, _)| name == key));
-        cursor.map(|(_, text)| JournalCursor::parse(text).ok_or_else(|| io::Error::other("invalid cursor"))).transpose()
+        // Alloy updates the entry with an empty text as labels. That with `{}` is a copy of Promtail's.
+        let entries_of = |key| positions.iter().filter(move |entry| entry.name == key);
+        let cursor =
+            keys.into_iter().find_map(|key: String| entries_of(key).min_by_key(|entry| entry.labels.as_deref()));
+        cursor
+            .map(|entry| JournalCursor::parse(&entry.value).ok_or_else(|| io::Error::other("invalid cursor")))
+            .transpose()
     }
 }

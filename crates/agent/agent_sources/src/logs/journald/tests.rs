@@ -281,3 +281,21 @@ async fn a_file_that_was_deleted_during_a_stop_is_counted_and_forgotten() {
     assert_eq!((0..3).map(|_| positions.retain_listed(&HashSet::new(), later)).sum::<usize>(), 0);
     assert_eq!(positions.get(1), None);
 }
+
+#[tokio::test]
+async fn alloys_own_cursor_wins_over_promtails() {
+    let time = now();
+    let entry = |key, seqnum| format!("  ? {key}\n  : s={SEQNUM_ID:032x};i={seqnum};b=1;m=1;t={time:x};x=1\n");
+    let of_alloy = entry("{path: cursor-j, labels: '{}'}", 1) + &entry("{path: cursor-j, labels: ''}", 2);
+    for entries in [entry("cursor-old", 1) + &of_alloy, entry("cursor-old", 2)] {
+        let fixture = AgentFixture::start().await;
+        fs::write(fixture.folder().join("positions.yaml"), format!("positions:\n{entries}")).unwrap();
+        let mut journal = TestJournal::create(&path(&fixture, "system.journal"), 1, true);
+        for number in 1..=3 {
+            journal.append(number, time, &[&format!("MESSAGE={number}")]);
+        }
+        start(&fixture, "legacy_job_name: old", "");
+        assert_eq!(texts(&fixture.wait_for_lines(1).await), ["3"]);
+        fixture.stop().await;
+    }
+}

@@ -37,6 +37,12 @@ impl ListenerTlsFiles {
         for name in ["server_name", "insecure_skip_verify"] {
             section.get(name).ignore("it is a setting of clients");
         }
+        // Promtail prints them even if they are empty.
+        for name in ["ca", "cert", "key", "ca_ref", "cert_ref", "key_ref"] {
+            if section.get(name).non_empty_text().is_some() {
+                section.get(name).refuse("this key is not supported; name a file instead");
+            }
+        }
         match (section.get("cert_file").path(), section.get("key_file").path(), section.get("ca_file").path()) {
             (Some(cert), Some(key), ca) => return Some(ListenerTlsFiles { cert, key, ca }),
             (None, None, None) => {}

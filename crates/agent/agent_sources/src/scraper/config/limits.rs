@@ -2,6 +2,7 @@
 
 use agent_core::config::ConfigValue;
 use model::ByteSize;
+use std::str::FromStr;
 
 /// A scrape that exceeds a limit fails. The fields have the names of their keys. "No limit" is written as 0 in a file,
 /// and is the largest number here.
@@ -67,9 +68,34 @@ impl ScrapeLimits {
 
 /// Reads a size as Prometheus does: `MB` is `MiB`, and 0 is no limit.
 pub(super) fn read_size(value: &ConfigValue<'_>) -> Option<ByteSize> {
-    let size = value.convert(|text| match text.strip_suffix('B') {
-        Some(number) if number.ends_with(['K', 'M', 'G', 'T']) => format!("{number}iB").parse::<ByteSize>(),
-        _ => text.parse(),
-    })?;
+    let size = value.convert(parse_size)?;
     Some(if size.0 == 0 { ByteSize(u64::MAX) } else { size })
+}
+
+/// Prometheus and Alloy print sizes as sums, such as `1MiB512KiB`.
+fn parse_size(text: &str) -> Result<ByteSize, <ByteSize as FromStr>::Err> {
+    if text.trim().is_empty() {
+        return text.parse();
+    }
+    let mut bytes: u64 = 0;
+    for part in text.trim().split_inclusive('B') {
+        let size: ByteSize = match part.strip_suffix('B') {
+            Some(number) if number.ends_with(['K', 'M', 'G', 'T']) => format!("{number}iB").parse()?,
+            _ => part.parse()?,
+        };
+        bytes = bytes.saturating_add(size.0);
+    }
+    Ok(ByteSize(bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_size_may_be_a_sum() {
+        for (text, bytes) in [("1MiB512KiB", Some(1536 << 10)), ("1KB", Some(1024)), ("0B", Some(0)), ("1KBx", None)] {
+            assert_eq!(parse_size(text).ok(), bytes.map(ByteSize), "{text}");
+        }
+    }
 }

@@ -20,8 +20,12 @@ pub struct DockerJob {
     pub log_job: LogJob,
     pub discovery: DiscoveryConfig,
     pub context: SourceContext,
-    /// Promtail's positions that are not stored yet, by container id.
+    /// The positions of Promtail and Alloy that are not stored yet, by key.
     pub imported: HashMap<String, DaemonPosition>,
+    /// Takes the job's place in the keys of Alloy's positions.
+    pub foreign_owner: Option<String>,
+    /// Whether to skip what the containers have written that are stopped when they are first listed.
+    pub skips_stopped: bool,
     /// The logs that the thread for files is to read.
     pub files: watch::Sender<ContainerFiles>,
     pub folders: Arc<FolderWatch>,

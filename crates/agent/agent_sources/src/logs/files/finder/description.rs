@@ -4,6 +4,19 @@ use agent_core::context::LogStream;
 use model::{Labels, TenantId};
 use serde::{Deserialize, Serialize};
 
+pub const FILE_LABEL: &str = "filename";
+
+/// The targets for which a log is read. A job reads a file at most once in each scope.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TargetScope {
+    /// The first target that matches gets the file.
+    All,
+    /// The targets with this tenant and these labels.
+    Stream(LogStream),
+    /// No target. It keeps the positions with this slot until one wants them.
+    Unclaimed(u32),
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LogVerdict {
     Read(LogDescription),
@@ -39,6 +52,14 @@ pub struct SavedStream(pub LogStream);
 
 #[derive(Serialize, Deserialize)]
 struct PackedStream(Option<TenantId>, Vec<u8>);
+
+impl LogDescription {
+    /// The stream without the label of the file.
+    pub fn target_stream(&self) -> Option<LogStream> {
+        let LogStream { tenant, labels } = self.streams.select(|| false)?;
+        Some(LogStream { tenant: tenant.clone(), labels: labels.without(|name| name == FILE_LABEL) })
+    }
+}
 
 impl LogStreams {
     pub fn one(stream: LogStream) -> LogStreams {

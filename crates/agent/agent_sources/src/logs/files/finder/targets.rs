@@ -1,6 +1,6 @@
 //! Finds the files that the targets of a Promtail job name in `__path__`.
 
-use super::description::{LogDescription, LogStreams, LogVerdict};
+use super::description::{FILE_LABEL, LogDescription, LogStreams, LogVerdict, TargetScope};
 use super::folder_scan::FolderScan;
 use super::glob::PathGlob;
 use agent_core::context::{LogStream, NAMESPACE_LABEL, SourceContext, TenantPolicyError};
@@ -22,8 +22,9 @@ pub struct TargetFinder {
     context: SourceContext,
     discovered: watch::Receiver<TargetSet>,
     has_pods: bool,
+    is_per_label_set: bool,
     is_synced: bool,
-    /// By their discovered labels. The first that matches a file gets it.
+    /// By their discovered labels.
     targets: BTreeMap<Labels, FileTarget>,
 }
 
@@ -35,6 +36,7 @@ struct FileTarget {
 }
 
 struct TargetPatterns {
+    scope: TargetScope,
     stream: LogStream,
     included: PathGlob,
     excluded: Option<PathGlob>,
@@ -48,9 +50,18 @@ impl TargetFinder {
         context: SourceContext,
         mut discovered: watch::Receiver<TargetSet>,
         has_pods: bool,
+        is_per_label_set: bool,
     ) -> TargetFinder {
         discovered.mark_changed();
-        TargetFinder { job, context, discovered, has_pods, is_synced: false, targets: BTreeMap::new() }
+        TargetFinder {
+            job,
+            context,
+            discovered,
+            has_pods,
+            is_per_label_set,
+            is_synced: false,
+            targets: BTreeMap::new(),
+        }
     }
 
     pub fn update(&mut self) -> bool {
@@ -64,8 +75,8 @@ impl TargetFinder {
         true
     }
 
-    pub fn find_paths(&self, scan: &mut FolderScan<'_>) -> BTreeSet<PathBuf> {
-        let mut paths = BTreeSet::new();
+    pub fn find_paths(&self, scan: &mut FolderScan<'_>) -> BTreeMap<TargetScope, BTreeSet<PathBuf>> {
+        let mut paths: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for FileTarget { files, status } in self.targets.values() {
             let Some(files) = files else { continue };
             let found = files.included.find_files(scan);
@@ -74,16 +85,30 @@ impl TargetFinder {
                 (Some(status), _) if !found.is_empty() => status.record_success(0),
                 (Some(status), failure) => status.record_error(failure.as_deref().unwrap_or("no file matches")),
             }
-            paths.extend(found.into_iter().filter(|path| files.allows(path)));
+            if !found.is_empty() {
+                paths
+                    .entry(files.scope.clone())
+                    .or_default()
+                    .extend(found.into_iter().filter(|path| files.allows(path)));
+            }
         }
         paths
     }
 
-    pub fn judge(&self, path: &Path) -> LogVerdict {
-        let mut targets = self.targets.values().filter_map(|target| target.files.as_ref());
-        match targets.find(|files| files.included.is_match(path) && files.allows(path)) {
+    pub fn find_scopes(&self, path: &Path) -> Vec<TargetScope> {
+        let mut scopes = Vec::new();
+        for files in self.targets.values().filter_map(|target| target.files.as_ref()) {
+            if files.is_match(path) && !scopes.contains(&files.scope) {
+                scopes.push(files.scope.clone());
+            }
+        }
+        scopes
+    }
+
+    pub fn judge(&self, scope: &TargetScope, path: &Path) -> LogVerdict {
+        match self.patterns_in(scope).find(|files| files.is_match(path)) {
             Some(TargetPatterns { stream, has_ended, .. }) => {
-                let labels = stream.labels.with("filename", &path.to_string_lossy());
+                let labels = stream.labels.with(FILE_LABEL, &path.to_string_lossy());
                 let streams = LogStreams::one(LogStream { tenant: stream.tenant.clone(), labels });
                 LogVerdict::Read(LogDescription { streams, is_traefik: false, has_ended: *has_ended })
             }
@@ -93,15 +118,18 @@ impl TargetFinder {
         }
     }
 
-    pub fn select(&self, path: &Path) -> PathSelection {
-        let targets = || self.targets.values().filter_map(|target| target.files.as_ref());
-        if targets().any(|files| files.included.is_match(path) && files.allows(path)) {
+    pub fn select(&self, scope: &TargetScope, path: &Path) -> PathSelection {
+        if self.patterns_in(scope).any(|files| files.is_match(path)) {
             PathSelection::Matching
-        } else if targets().any(|files| files.excludes(path)) {
+        } else if self.patterns_in(scope).any(|files| files.excludes(path)) {
             PathSelection::Excluded
         } else {
             PathSelection::Other
         }
+    }
+
+    fn patterns_in(&self, scope: &TargetScope) -> impl Iterator<Item = &TargetPatterns> {
+        self.targets.values().filter_map(|target| target.files.as_ref()).filter(move |files| files.scope == *scope)
     }
 
     fn build_target(&self, discovered: &Labels) -> FileTarget {
@@ -127,11 +155,17 @@ impl TargetFinder {
         // A pod has no file before it starts, and none on other nodes.
         let status = namespace.is_none().then(|| register(pattern, stream.tenant.clone()));
         let has_ended = matches!(discovered.value("__meta_kubernetes_pod_phase"), "Succeeded" | "Failed");
-        FileTarget { files: Some(TargetPatterns { stream, included, excluded, namespace, has_ended }), status }
+        let stream = LogStream { labels: stream.labels.without(|name| name == FILE_LABEL), ..stream };
+        let scope = if self.is_per_label_set { TargetScope::Stream(stream.clone()) } else { TargetScope::All };
+        FileTarget { files: Some(TargetPatterns { scope, stream, included, excluded, namespace, has_ended }), status }
     }
 }
 
 impl TargetPatterns {
+    fn is_match(&self, path: &Path) -> bool {
+        self.included.is_match(path) && self.allows(path)
+    }
+
     fn excludes(&self, path: &Path) -> bool {
         self.excluded.as_ref().is_some_and(|excluded| excluded.is_match(path))
     }

@@ -32,7 +32,9 @@ const INVALID_TEXT: &str =
 pub struct JobLog {
     pub path: PathBuf,
     pub id: LogId,
-    key: String,
+    pub key: String,
+    /// As in [`SavedLog`].
+    pub slot: Option<u32>,
     unfinished: UnfinishedLines,
     /// Of the file that was read last.
     encoding: Option<&'static Encoding>,
@@ -67,6 +69,7 @@ impl JobLog {
             path,
             id,
             key,
+            slot: saved.slot,
             unfinished: saved.unfinished,
             encoding: job.encoding,
             last_invalid_text: None,
@@ -126,14 +129,29 @@ impl JobLog {
     pub fn save(&mut self, follower: &mut LogFollower, job: &mut JobOutput) {
         self.is_changed |= follower.take_change();
         if std::mem::take(&mut self.is_changed) {
-            let saved = SavedLog {
-                description: self.lines.as_ref().map(|lines| lines.description.clone()),
-                unfinished: self.unfinished.clone(),
-                run: self.lines.as_ref().map(|lines| lines.run.save()).unwrap_or_default(),
-                ..SavedLog::new(&job.name, self.path.clone(), follower.position())
-            };
+            let saved = self.to_saved(follower, job);
             job.writer.set_position(&self.key, Some(saved.encode()));
         }
+    }
+
+    pub fn to_saved(&self, follower: &LogFollower, job: &JobOutput) -> SavedLog {
+        SavedLog {
+            description: self.lines.as_ref().map(|lines| lines.description.clone()),
+            unfinished: self.unfinished.clone(),
+            run: self.lines.as_ref().map(|lines| lines.run.save()).unwrap_or_default(),
+            slot: self.slot,
+            ..SavedLog::new(&job.name, self.path.clone(), follower.position())
+        }
+    }
+
+    /// Turns a position for all label sets into that of one. Its key stays.
+    pub fn take_first_slot(&mut self) {
+        self.slot = Some(0);
+        self.is_changed = true;
+    }
+
+    pub fn is_described(&self) -> bool {
+        self.lines.is_some()
     }
 
     /// Keeps the count of open files up to date, and within its limit.
@@ -203,7 +221,10 @@ impl JobLog {
         if !self.is_wanted || follower.is_gone() {
             self.status = None;
         } else if self.status.is_none() {
-            let name = self.path.to_string_lossy();
+            let name = match self.slot {
+                None | Some(0) => self.path.display().to_string(),
+                Some(slot) => format!("{} ({})", self.path.display(), slot + 1),
+            };
             self.status = Some(job.board.register("file", job.log_job.name(), &name, self.tenant().cloned()));
         }
     }

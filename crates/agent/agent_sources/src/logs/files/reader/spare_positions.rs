@@ -1,42 +1,64 @@
-//! Positions of no running job: those of Promtail, and of jobs that were renamed. A job that finds such a path
-//! continues there.
+//! Positions of no running job: those of Promtail and Alloy, and of jobs that were renamed. A job that finds such a
+//! path continues there.
 
 use crate::logs::files::saved_log::SavedLog;
 use agent_core::context::LogWriter;
 use agent_core::outbox::OutboxError;
 use follow::FolderCache;
+use model::Labels;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 pub struct SparePositions {
-    logs: HashMap<PathBuf, SavedLog>,
+    logs: HashMap<PathBuf, Vec<SavedLog>>,
     writer: LogWriter,
 }
 
 impl SparePositions {
-    pub fn new(logs: Vec<SavedLog>, mut writer: LogWriter) -> SparePositions {
-        let mut by_path = HashMap::new();
+    pub fn new(logs: Vec<SavedLog>, writer: LogWriter) -> SparePositions {
+        let mut by_path: HashMap<_, Vec<_>> = HashMap::new();
         for log in logs {
-            if let Some(replaced) = by_path.insert(log.path().to_owned(), log) {
-                writer.set_position(&replaced.key(), None);
-            }
+            by_path.entry(log.path().to_owned()).or_default().push(log);
         }
         SparePositions { logs: by_path, writer }
     }
 
     pub fn forget_missing_logs(&mut self) -> Result<(), OutboxError> {
         let folders = FolderCache::default();
-        for (_, log) in self.logs.extract_if(|path, _| !follow::has_files(path, &folders)) {
+        for log in self.logs.extract_if(|path, _| !follow::has_files(path, &folders)).flat_map(|(_, logs)| logs) {
             self.writer.set_position(&log.key(), None);
         }
         self.writer.commit_blocking()
     }
 
-    /// Its removal goes to the job's writer, which stores the new position with it. Other jobs can take it too.
-    pub fn take(&self, path: &Path, job_writer: &mut LogWriter) -> Option<SavedLog> {
-        let log = self.logs.get(path)?;
-        job_writer.set_position(&log.key(), None);
-        Some(SavedLog { description: None, run: Vec::new(), ..log.clone() })
+    /// Returns a position, if there is one, for each label set under which a job reads a path.
+    ///
+    /// Their removal goes to the job's writer, which stores the new positions with it. Other jobs can take them too.
+    pub fn take(
+        &self,
+        path: &Path,
+        label_sets: &[Labels],
+        foreign_owner: Option<&str>,
+        job_writer: &mut LogWriter,
+    ) -> Vec<Option<SavedLog>> {
+        let mut logs = Vec::from_iter(self.logs.get(path).into_iter().flatten());
+        if let Some(owner) = foreign_owner {
+            logs.retain(|log| !log.is_of_alloy() || log.job == owner);
+        }
+        for log in &logs {
+            job_writer.set_position(&log.key(), None);
+        }
+
+        let mut taken = Vec::new();
+        for labels in label_sets {
+            let own = logs.iter().copied().find(|log| has_labels(log, labels));
+            let log = own.or_else(|| find_substitute(&logs, label_sets));
+            if own.is_none() && log.is_some_and(SavedLog::is_of_alloy) {
+                tracing::warn!(file = %path.display(), "no position has the target's labels; taking the furthest");
+            }
+            taken.push(log.map(|log| SavedLog { description: None, run: Vec::new(), ..log.clone() }));
+        }
+        taken
     }
 
     pub fn contains(&self, path: &Path) -> bool {
@@ -47,4 +69,18 @@ impl SparePositions {
     pub fn forget(&mut self, path: &Path) {
         self.logs.remove(path);
     }
+}
+
+/// For a label set without a position. A target whose labels have changed continues, and an added one starts anew.
+fn find_substitute<'l>(logs: &[&'l SavedLog], label_sets: &[Labels]) -> Option<&'l SavedLog> {
+    let is_claimed = |log: &SavedLog| log.slot.is_some() && label_sets.iter().any(|labels| has_labels(log, labels));
+    // Alloy has run with these targets, so its other entries are stale.
+    if logs.iter().any(|log| log.is_of_alloy() && is_claimed(log)) {
+        return None;
+    }
+    logs.iter().copied().filter(|log| !is_claimed(log)).min_by_key(|log| (log.description.is_none(), log.slot))
+}
+
+fn has_labels(log: &SavedLog, labels: &Labels) -> bool {
+    log.target_stream().is_some_and(|stream| stream.labels == *labels)
 }

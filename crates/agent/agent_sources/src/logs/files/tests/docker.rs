@@ -14,9 +14,9 @@ const PROMTAIL_JOB: &str = "logs: [{job_name: d, docker_sd_configs: [{host: 'uni
      {source_labels: [__meta_docker_container_log_stream], target_label: logstream}]}]";
 
 /// Returns the frames that the daemon sends as the log, whatever time is asked for.
-fn serve_daemon(agent: &FileAgent) -> Arc<Mutex<Vec<u8>>> {
+fn serve_daemon(agent: &FileAgent, state: &str) -> Arc<Mutex<Vec<u8>>> {
     let labels = json!({"com.docker.compose.project": "shop", "com.docker.compose.service": "web"});
-    let list = json!([{"Id": "c1", "Names": ["/shop-web-1"], "Image": "web:1", "State": "running", "Labels": labels}]);
+    let list = json!([{"Id": "c1", "Names": ["/shop-web-1"], "Image": "web:1", "State": state, "Labels": labels}]);
     let details = json!({"LogPath": agent.path(LOG), "HostConfig": {"LogConfig": {"Type": "json-file"}}});
     let frames = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&frames);
@@ -38,7 +38,11 @@ fn record(output: &str, text: &str) -> String {
 }
 
 fn frame(output: u8, text: &str) -> Vec<u8> {
-    let message = format!("{TIME} {text}");
+    frame_at(TIME, output, text)
+}
+
+fn frame_at(time: &str, output: u8, text: &str) -> Vec<u8> {
+    let message = format!("{time} {text}");
     [&[output, 0, 0, 0][..], &(message.len() as u32).to_be_bytes(), message.as_bytes()].concat()
 }
 
@@ -49,7 +53,7 @@ async fn files_and_the_daemon_give_the_same_lines() {
     for (config, labels) in [(BUILT_IN, built_in), (PROMTAIL_JOB, "logstream")] {
         for has_file in [true, false] {
             let mut agent = FileAgent::new(config).await;
-            let frames = serve_daemon(&agent);
+            let frames = serve_daemon(&agent, "running");
             match has_file {
                 true => agent
                     .append(LOG, record("stdout", &piece) + &record("stderr", "oops\n") + &record("stdout", "line\n")),
@@ -67,7 +71,7 @@ async fn files_and_the_daemon_give_the_same_lines() {
 #[tokio::test]
 async fn what_the_daemon_repeats_is_stored_once_also_when_its_file_becomes_readable() {
     let mut agent = FileAgent::new(BUILT_IN).await;
-    let frames = serve_daemon(&agent);
+    let frames = serve_daemon(&agent, "running");
     frames.lock().unwrap().extend(frame(1, "0\n"));
     agent.start();
     agent.stop_with_numbers(1).await;
@@ -75,4 +79,18 @@ async fn what_the_daemon_repeats_is_stored_once_also_when_its_file_becomes_reada
     agent.append(LOG, record("stdout", "from the file\n"));
     agent.start();
     agent.stop_with_numbers(2).await;
+}
+
+#[tokio::test]
+async fn what_alloy_has_sent_is_not_sent_again() {
+    let entry = |labels, time| format!("  ? {{path: cursor-c1, labels: '{labels}'}}\n  : '{time}'\n");
+    for (state, entries) in [("running", entry("{}", 1) + &entry("{a=\"b\"}", 9)), ("exited", String::new())] {
+        let mut agent =
+            FileAgent::new(&PROMTAIL_JOB.replace("job_name", "skip_stopped_containers: true, job_name")).await;
+        let frames = [frame_at("1970-01-01T00:00:05Z", 1, "sent\n"), frame_at("2200-01-01T00:00:00Z", 1, "0\n")];
+        serve_daemon(&agent, state).lock().unwrap().extend(frames.concat());
+        agent.append("positions.yaml", format!("positions:\n{entries}"));
+        agent.start();
+        agent.stop_with_numbers(1).await;
+    }
 }
