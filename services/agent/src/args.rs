@@ -23,7 +23,7 @@ pub struct AgentArgs {
     /// Prometheus's configuration.
     #[arg(long, value_name = "FILE")]
     pub prometheus: Option<PathBuf>,
-    /// Alloy's configuration. Its positions are taken over.
+    /// Alloy's configuration: a file or a folder. Its positions are taken over.
     #[arg(long, value_name = "FILE")]
     pub alloy: Option<PathBuf>,
     /// Alloy's --storage.path, with its positions [default: data-alloy if that exists, else /var/lib/alloy/data].

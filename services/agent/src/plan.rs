@@ -4,6 +4,7 @@ mod destinations;
 mod file_text;
 mod fingerprint;
 mod job_group;
+mod label_limit;
 mod own_file;
 mod pipelines;
 mod prometheus_file;
@@ -14,7 +15,7 @@ pub use fingerprint::Fingerprinted;
 pub use job_group::JobGroup;
 pub use own_file::{BuiltinSources, StatusSettings};
 
-use crate::alloy::AlloyTranslation;
+use crate::alloy::{AlloyFiles, AlloyTranslation};
 use crate::args::{AgentArgs, VariableLookup};
 use agent_core::config::{ConfigFile, ConfigFinding, ConfigValue, FindingLevel};
 use agent_core::outbox::Destination;
@@ -65,6 +66,7 @@ impl AgentPlan {
         let global = own_file.root().get("global");
         let defaults = ScrapeDefaults::read(&global);
         let is_normalization_set = global.get("normalize_bounds").is_set();
+        let alloy_label_limit = own_file.root().get("alloy").get("max_label_values").parse();
         let mut plan = own_file::read(&own_file.root(), args, &server, &defaults);
         pipelines::read(&own_file.root().get("pipelines"), &server, &defaults, &mut plan);
         reader.findings.extend(own_file.finish());
@@ -75,8 +77,13 @@ impl AgentPlan {
         if let Some(path) = &args.prometheus {
             reader.read_file(path, |reader, root| prometheus_file::read(root, &server, &mut plan, reader));
         }
-        if let Some((path, text)) = args.alloy.as_ref().and_then(|path| Some((path, reader.read_text(path)?))) {
-            let translation = AlloyTranslation::new(&text, &args.alloy_storage_folder(), variable);
+        if let Some(path) = &args.alloy
+            && let Ok(files) = AlloyFiles::read(path).map_err(|(path, error)| reader.refuse_unreadable(&path, &error))
+        {
+            let mut translation = AlloyTranslation::of_files(files, args, variable);
+            if let Some(limit) = alloy_label_limit {
+                translation.limit_label_values(limit);
+            }
             plan.printed_translation = args.print.then(|| translation.to_yaml());
             reader.findings.extend(translation.read(path, args.check, |root| {
                 switch_notes::describe_alloy(&root.get("pipelines"), &server, is_normalization_set);
@@ -102,6 +109,15 @@ impl AgentPlan {
             format!("scrape jobs: {}", count(|group| group.scrape_jobs.len())),
         ];
         parts.extend(self.groups().any(|group| group.host_metrics.is_some()).then(|| "host metrics".to_owned()));
+        for (name, pipelines) in [
+            ("container metrics", count(|group| group.container_metrics.iter().len())),
+            ("probes", count(|group| group.probes.iter().len())),
+            ("receivers", count(|group| group.receiver.iter().len())),
+        ] {
+            if pipelines > 0 {
+                parts.push(format!("pipelines of {name}: {pipelines}"));
+            }
+        }
         parts.extend(self.builtin.names().map(str::to_owned));
         format!("valid; {}; sends to {}", parts.join(", "), self.used_addresses().join(", "))
     }
@@ -129,12 +145,14 @@ impl PlanReader<'_> {
         file_text::parse(path, &text, self.args, self.variable)
     }
 
+    fn refuse_unreadable(&mut self, path: &Path, error: &std::io::Error) {
+        let file = path.display().to_string();
+        let text = format!("cannot read the file: {error}");
+        self.findings.push(ConfigFinding { level: FindingLevel::Error, file, line: 1, key: String::new(), text });
+    }
+
     fn read_text(&mut self, path: &Path) -> Option<String> {
-        let bytes = std::fs::read(path).map_err(|error| {
-            let file = path.display().to_string();
-            let text = format!("cannot read the file: {error}");
-            self.findings.push(ConfigFinding { level: FindingLevel::Error, file, line: 1, key: String::new(), text });
-        });
+        let bytes = std::fs::read(path).map_err(|error| self.refuse_unreadable(path, &error));
         // Comments in other encodings do no harm.
         Some(settings::decode_text(&bytes.ok()?).unwrap_or_else(|error| error.lossy_text))
     }

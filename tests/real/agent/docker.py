@@ -35,6 +35,18 @@ scrape_configs:
   - {{source_labels: [__meta_docker_container_name], regex: '/(.*)', target_label: name}}
   - {{source_labels: [__meta_docker_container_log_stream], target_label: logstream}}
 """
+CADVISOR = """
+prometheus.exporter.cadvisor "all" { docker_host = sys.env("DAEMON") }
+prometheus.scrape "all" {
+  targets         = prometheus.exporter.cadvisor.all.targets
+  scrape_interval = "1s"
+  scrape_timeout  = "1s"
+  forward_to      = [prometheus.remote_write.main.receiver]
+}
+prometheus.remote_write "main" {
+  endpoint { url = sys.env("SERVER") + "/api/v1/push" }
+}
+"""
 
 
 class DockerDaemon:
@@ -121,6 +133,22 @@ def check_single_lines(story: Story, docker: DockerDaemon, ouro: Ouro) -> None:
                     len(streams) == 1 and wanted.items() <= streams[0]["stream"].items(), streams)
 
 
+def check_usage(story: Story, docker: DockerDaemon, ouro: Ouro) -> None:
+    def series(text: str) -> Any:
+        return ask(f"{ouro.url}/prometheus/api/v1/query", {"query": text}, {"X-Scope-OrgID": TENANT})["result"]
+
+    docker.run("measured", "until [ -e /stop ]; do usleep 100000; done", "--label=team.name=shop")
+    env = {"DAEMON": docker.host, "SERVER": ouro.url, "HOSTNAME": "here"}
+    Agent(story, "--alloy", story.write("config.alloy", CADVISOR), "--tenant", TENANT, name="cadvisor", env=env)
+    labels = '{job="integrations/cadvisor", instance="here", name="measured", image="tiny:1", container_label_team_name="shop"}'
+    for name in ["container_cpu_usage_seconds_total", "container_memory_working_set_bytes", "container_start_time_seconds"]:
+        found = wait_for(name, lambda name=name: series(f"{name}{labels} > 0"))
+        story.check(f"{name} has cAdvisor's labels", len(found) == 1, found)
+
+    docker.call("kill", "measured")
+    wait_for("the end of the container's series", lambda: not series(labels))
+
+
 def main() -> None:
     if os.geteuid() != 0 or subprocess.run(["unshare", "--net", "--mount", "true"], check=False).returncode != 0:
         print("agent_docker: SKIPPED: a Docker daemon needs root and namespaces", file=sys.stderr)
@@ -135,6 +163,7 @@ def main() -> None:
         agent = Agent(story, "--config", config, "--promtail", promtail, "--address", ouro.url, "--tenant", TENANT)
         check_counters(story, docker, ouro, agent)
         check_single_lines(story, docker, ouro)
+        check_usage(story, docker, ouro)
         story.check("no loss is counted", not agent.status()["losses"], agent.status()["losses"])
 
 

@@ -3,6 +3,7 @@
 use super::parser::AlloyBlock;
 use super::report::{AlloyResult, TranslationReport, fail};
 use super::schema::{ADVICE, BlockSchema, COMPONENTS, ComponentRole, KeyTreatment, PROCESS_BLOCKS, STAGES};
+use super::stage_settings::complete_stage;
 use super::value::{AlloyContent, AlloyValue};
 use model::CompactCollect;
 use std::collections::BTreeMap;
@@ -82,10 +83,16 @@ impl BlockConverter<'_> {
     ) -> AlloyResult<()> {
         use KeyTreatment::*;
         let line = value.line;
-        let Some(treatment) = find_treatment(schema, name) else { return refuse_name(name, line) };
+        let treatment = match find_treatment(schema, name) {
+            None => return refuse_name(name, line),
+            Some(UnlessDefault(default, _)) if value.as_text() == Some(default) => return Ok(()),
+            Some(UnlessDefault(_, treatment)) => *treatment,
+            Some(treatment) => treatment,
+        };
 
         match (treatment, &value.content) {
             (Link, _) | (_, AlloyContent::Null) => {}
+            (NestedLink, _) => settings.set(name, value.clone()),
             (Secret(key), AlloyContent::Reference(content)) if self.files.contains_key(content) => {
                 settings.set(&format!("{key}_file"), absolute_path(self.files[content])?);
             }
@@ -95,6 +102,13 @@ impl BlockConverter<'_> {
             (NonEmpty | FilePath | CommaList | BinarySize, _) if value.is_zero() => {}
             (Same | NonEmpty, _) => settings.set(name, value.clone()),
             (Renamed(key) | Secret(key), _) => settings.set(key, value.clone()),
+            (HeaderLists, AlloyContent::Object(lists)) => {
+                let mut headers = AlloyValue::object(line);
+                for (header, values) in lists {
+                    headers.set(header, AlloyValue::object(line).with("secrets", values.content.clone()));
+                }
+                settings.set(name, headers);
+            }
             (Whole, _) => *settings = value.clone(),
             (LabelMap, AlloyContent::Object(labels)) if labels.iter().all(|(_, value)| value.as_text().is_some()) => {
                 settings.set(name, value.clone());
@@ -134,11 +148,17 @@ impl BlockConverter<'_> {
                 let Some((_, key, schema)) = STAGES.iter().find(|(stage, ..)| *stage == name) else {
                     return refuse_name(name, block.line);
                 };
-                let stage = AlloyValue::object(block.line).with(key, self.convert_block(block, schema).content);
+                let stage = complete_stage(block, self.convert_block(block, schema), self.report);
+                let stage = AlloyValue::object(block.line).with(key, stage.content);
                 settings.append("stages", [stage]);
             }
             _ => {
-                let is_off = block.attributes.get("enabled").is_some_and(AlloyValue::is_zero);
+                let is_off = match block.attributes.get("enabled") {
+                    Some(enabled) => enabled.is_zero(),
+                    None => {
+                        block.blocks.is_empty() && block.attributes.entries().iter().all(|(_, value)| value.is_zero())
+                    }
+                };
                 return self.leave_out(name, block.line, treatment, is_off);
             }
         }

@@ -55,7 +55,7 @@ impl<'g> ComponentGraph<'g> {
             let (other, export) = self.resolve(link)?;
             match (other.role, export) {
                 (Refused, _) => {}
-                (Discovery(_) | HostExporter | OwnExporter, "targets") => {
+                (Discovery(_) | HostExporter | OwnExporter | ContainerExporter | ProbeExporter, "targets") => {
                     paths.push(TargetPath { origin: TargetOrigin::Component(other), steps: Vec::new() });
                 }
                 (TargetRules, "output") | (FileMatch, "targets") => {
@@ -76,7 +76,7 @@ impl<'g> ComponentGraph<'g> {
 
     pub fn forward_paths(&self, component: &'g AlloyComponent, depth: usize) -> AlloyResult<Vec<ForwardPath<'g>>> {
         let receivers: &[ComponentRole] = match component.role {
-            Scrape | SampleRules => &[SampleRules, SampleWriter],
+            Scrape | SampleRules | SeriesExporter => &[SampleRules, SampleWriter],
             _ => &[LogStages, LogRules, LogWriter],
         };
         let mut paths = Vec::new();
@@ -84,7 +84,7 @@ impl<'g> ComponentGraph<'g> {
         for link in self.required_links(component, "forward_to", depth)? {
             let (other, export) = self.resolve(link)?;
             match other.role {
-                Refused => {}
+                Refused | Unneeded(_) => {}
                 role if export != "receiver" || !receivers.contains(&role) => {
                     return fail(link.line, format!("{}.{export} does not receive these rows", other.id));
                 }
@@ -134,6 +134,23 @@ impl<'g> ComponentGraph<'g> {
         let Some(value) = component.links.get(key) else {
             return fail(component.links.line, format!("{key} is required"));
         };
+        self.follow_links(value, key, depth)
+    }
+
+    /// The components that get one signal from an `otelcol` component.
+    pub fn output_links(
+        &self,
+        component: &'g AlloyComponent,
+        signal: &str,
+        depth: usize,
+    ) -> AlloyResult<&'g [AlloyValue]> {
+        let Some(output) = component.settings.get("output") else {
+            return fail(component.settings.line, "output is required");
+        };
+        output.get(signal).map_or(Ok(&[]), |value| self.follow_links(value, signal, depth))
+    }
+
+    fn follow_links(&self, value: &'g AlloyValue, key: &str, depth: usize) -> AlloyResult<&'g [AlloyValue]> {
         if depth > MAX_PATH_LENGTH {
             return fail(
                 value.line,
@@ -145,7 +162,7 @@ impl<'g> ComponentGraph<'g> {
     }
 
     /// Returns the component, and the name of its export.
-    fn resolve<'l>(&self, link: &'l AlloyValue) -> AlloyResult<(&'g AlloyComponent, &'l str)> {
+    pub fn resolve<'l>(&self, link: &'l AlloyValue) -> AlloyResult<(&'g AlloyComponent, &'l str)> {
         let AlloyContent::Reference(path) = &link.content else {
             return fail(link.line, "expected the export of a component, or a target with fixed labels");
         };

@@ -1,15 +1,20 @@
 //! Makes the jobs of a source: one for each origin of its targets, or for each listener.
 
 use super::conversion::AlloyComponent;
+use super::differences::{describe_log_job, describe_scrape_job};
 use super::functions::AlloyEnvironment;
 use super::graph::{ComponentGraph, TargetOrigin, TargetPath, rules_of};
 use super::host_job::{host_labels, host_settings};
+use super::path_rules::move_rules_to_stage;
 use super::report::{AlloyResult, fail};
 use super::rules::{labels_of, replace_label, set_label};
 use super::schema::ComponentRole::*;
-use super::value::AlloyValue;
+use super::value::{AlloyContent, AlloyValue};
 use agent_core::context::TENANT_LABEL;
+use std::time::Duration;
 
+/// Longer than any journal.
+const UNLIMITED_AGE: &str = "876000h";
 const RULES: &str = "relabel_configs";
 const DOCKER_DISCOVERIES: &str = "docker_sd_configs";
 const DOCKER_STREAM_LABEL: &str = "__meta_docker_container_log_stream";
@@ -18,6 +23,8 @@ const DOCKER_STREAM_LABEL: &str = "__meta_docker_container_log_stream";
 pub enum TranslatedJob {
     Logs(AlloyValue),
     Scrape(AlloyValue),
+    /// A key of the pipeline, and its value.
+    Section(&'static str, AlloyValue),
     Host { settings: AlloyValue, labels: AlloyValue },
 }
 
@@ -32,14 +39,8 @@ impl JobBuilder<'_> {
         match self.source.role {
             JournalSource => Ok(vec![self.finish_log_job(self.journal_job())?]),
             SyslogSource => {
-                let job =
-                    |listener: &AlloyValue| AlloyValue::object(listener.line).with("syslog", listener.content.clone());
-                self.source
-                    .settings
-                    .items_of("listeners")
-                    .iter()
-                    .map(|listener| self.finish_log_job(job(listener)))
-                    .collect()
+                let listeners = self.source.settings.items_of("listeners");
+                listeners.iter().map(|listener| self.finish_log_job(self.syslog_job(listener))).collect()
             }
             _ => {
                 let paths = self.graph.target_paths(self.source, 0)?;
@@ -62,6 +63,8 @@ impl JobBuilder<'_> {
                 match (origin.role, self.source.role) {
                     (Discovery(key), _) => job.append(key, [origin.settings.clone()]),
                     (HostExporter, Scrape) => return self.host_job(origin, &job),
+                    (ContainerExporter, Scrape) => return self.container_job(origin, &job),
+                    (ProbeExporter, Scrape) => return self.probe_job(origin, &job),
                     (OwnExporter, Scrape) => {
                         self.environment
                             .report
@@ -75,6 +78,7 @@ impl JobBuilder<'_> {
 
         Ok(Some(match self.source.role {
             FileSource => self.finish_log_job(self.file_job(job, path)?)?,
+            PodSource => self.finish_log_job(self.pod_job(job))?,
             DockerSource => self.finish_log_job(self.docker_job(job)?)?,
             _ => TranslatedJob::Scrape(self.scrape_job(job)),
         }))
@@ -86,11 +90,24 @@ impl JobBuilder<'_> {
         }
         let match_step = path.steps.iter().position(|step| step.role == FileMatch);
         let later_rules = rules_of(&path.steps[match_step.unwrap_or(path.steps.len())..]);
-        if let Some(rule) = later_rules.iter().find(|rule| rule.mentions("__path__")) {
-            return fail(rule.line, "__path__ after local.file_match is not supported; use `filename` in loki.relabel");
+        if later_rules.iter().any(|rule| rule.mentions("__path__")) {
+            move_rules_to_stage(&mut job, later_rules)?;
         }
 
-        let expands_patterns = job.take("file_match").is_some_and(|enabled| !enabled.is_zero()) || match_step.is_some();
+        job.take("legacy_positions_file");
+        let has_own_match = job.take("file_match").is_some_and(|enabled| !enabled.is_zero());
+        let mut ages =
+            Vec::from_iter(path.steps.iter().filter_map(|step| step.settings.get("ignore_older_than").cloned()));
+        if let Some(age) = job.take("ignore_older_than")
+            && has_own_match
+        {
+            ages.push(age);
+        }
+        if let Some(age) = ages.into_iter().min_by_key(duration_of) {
+            job.set("ignore_older_than", age);
+        }
+
+        let expands_patterns = has_own_match || match_step.is_some();
         let has_pattern = |target: &AlloyValue| {
             labels_of(target, "labels").any(|(name, path)| name == "__path__" && path.contains(['*', '?', '[', '{']))
         };
@@ -101,7 +118,7 @@ impl JobBuilder<'_> {
                 .report
                 .warn(job.line, "the agent expands wildcards in __path__; Alloy needs file_match for that");
         }
-        Ok(job)
+        Ok(job.with("read_per_label_set", AlloyContent::Bool(true)))
     }
 
     fn docker_job(&self, mut job: AlloyValue) -> AlloyResult<AlloyValue> {
@@ -118,10 +135,24 @@ impl JobBuilder<'_> {
                 .warn(rule.line, "this rule now sees stdout or stderr; in Alloy, only relabel_rules do");
         }
 
+        // Only a filter makes Docker list stopped containers for Alloy.
+        if !discovery.and_then(|discovery| discovery.get("filters")).is_some_and(|filters| filters.mentions("exited")) {
+            job = job.with("skip_stopped_containers", AlloyContent::Bool(true));
+        }
         job.take("host");
         job.take("labels");
         job.append(RULES, labels_of(&self.source.settings, "labels").map(|(name, value)| set_label(line, name, value)));
         Ok(job)
+    }
+
+    fn syslog_job(&self, listener: &AlloyValue) -> AlloyValue {
+        let mut listener = listener.clone();
+        if listener.text_of("listen_protocol") == Some("udp")
+            && let Some(tls) = listener.take("tls_config")
+        {
+            self.environment.report.warn(tls.line, "tls_config is ignored: UDP is not encrypted");
+        }
+        AlloyValue::object(listener.line).with("syslog", listener.content)
     }
 
     fn journal_job(&self) -> AlloyValue {
@@ -135,11 +166,23 @@ impl JobBuilder<'_> {
             None => labels = labels.with("job", &*self.source.id),
         }
         journal.set("labels", labels);
+
+        if let Some(name) = journal.take("legacy_position").and_then(|mut legacy| legacy.take("name")) {
+            journal.set("legacy_job_name", name);
+        }
+        if journal.get("max_age").and_then(duration_of) == Some(Duration::ZERO) {
+            self.environment
+                .report
+                .notice(journal.line, "max_age of 0 reads the whole journal; some versions of Alloy read 7h");
+            journal = journal.with("max_age", UNLIMITED_AGE);
+        }
         AlloyValue::object(journal.line).with("journal", journal.content)
     }
 
     fn finish_log_job(&self, mut job: AlloyValue) -> AlloyResult<TranslatedJob> {
-        job.append(RULES, self.graph.source_rules(self.source)?);
+        let source_rules = self.graph.source_rules(self.source)?;
+        job.append(RULES, source_rules.iter().cloned());
+        describe_log_job(self.source, &job, &source_rules, self.environment.report);
         if job.mentions(TENANT_LABEL) {
             return fail(
                 job.line,
@@ -158,6 +201,11 @@ impl JobBuilder<'_> {
                 job = job.with(key, default);
             }
         }
+
+        if let Some(is_on) = job.take("enable_protobuf_negotiation") {
+            job.set("scrape_native_histograms", is_on);
+        }
+        describe_scrape_job(&job, self.environment.report);
 
         // Alloy gives targets these labels after the rules, the agent before them.
         let Some(rules) = job.take(RULES) else { return job };
@@ -204,4 +252,8 @@ fn static_config(target: &AlloyValue) -> AlloyValue {
     let mut labels = target.clone();
     let address = labels.take("__address__").unwrap_or(AlloyValue::new(target.line, ""));
     AlloyValue::object(target.line).with("targets", vec![address]).with("labels", labels.content)
+}
+
+fn duration_of(value: &AlloyValue) -> Option<Duration> {
+    settings::duration::parse(value.as_text()?).ok()
 }

@@ -2,7 +2,6 @@
 
 use super::report::{AlloyResult, fail};
 
-const MAX_FILE_BYTES: usize = 1 << 20;
 const MAX_NAME_BYTES: usize = 256;
 
 #[derive(Debug, Clone, PartialEq)]
@@ -16,19 +15,16 @@ pub enum AlloyToken<'t> {
 }
 
 /// Returns the tokens with their lines. The last one is `End`.
-pub fn tokenize(text: &str) -> AlloyResult<Vec<(AlloyToken<'_>, u32)>> {
-    if text.len() > MAX_FILE_BYTES {
-        return fail(1, format!("the file is larger than {} MiB", MAX_FILE_BYTES >> 20));
-    }
+pub fn tokenize(text: &str, first_line: u32) -> AlloyResult<Vec<(AlloyToken<'_>, u32)>> {
     if text.contains('\r') && !text.contains('\n') {
         return fail(
-            1,
+            first_line,
             "the lines end with carriage returns alone, so a comment would never end; save it with line feeds",
         );
     }
 
     let mut tokens = Vec::new();
-    let mut line = 1;
+    let mut line = first_line;
     let mut rest = text;
     while let Some(first) = rest.chars().next() {
         let (token, length) = read_token(first, rest).or_else(|why| fail(line, why))?;

@@ -1,13 +1,15 @@
 //! Parses Alloy's syntax. Expressions are evaluated at once, except for references to components.
 
+use super::files::AlloyFiles;
 use super::functions::AlloyEnvironment;
 use super::lexer::{AlloyToken, is_block_label, tokenize};
+use super::operators::{BINARY_OPERATORS, INDEX};
 use super::report::{AlloyResult, fail};
 use super::value::{AlloyContent, AlloyValue};
 
 const MAX_DEPTH: usize = 32;
 /// Of one block or object. Keys are found by a linear search.
-const MAX_KEYS: usize = 256;
+pub const MAX_KEYS: usize = 256;
 
 pub struct AlloyBlock {
     pub name: String,
@@ -31,12 +33,14 @@ struct AlloyParser<'t> {
     environment: &'t AlloyEnvironment<'t>,
 }
 
-pub fn parse(text: &str, environment: &AlloyEnvironment<'_>) -> AlloyResult<Vec<AlloyBlock>> {
-    let mut parser = AlloyParser { tokens: tokenize(text)?, next: 0, environment };
+pub fn parse(files: &AlloyFiles, environment: &AlloyEnvironment<'_>) -> AlloyResult<Vec<AlloyBlock>> {
     let mut blocks = Vec::new();
-    while *parser.peek() != AlloyToken::End {
-        let name = parser.read_name("a component")?;
-        blocks.push(parser.read_block(name, 0)?);
+    for file in files.all() {
+        let mut parser = AlloyParser { tokens: tokenize(&file.text, file.first_line)?, next: 0, environment };
+        while *parser.peek() != AlloyToken::End {
+            let name = parser.read_name("a component")?;
+            blocks.push(parser.read_block(name, 0)?);
+        }
     }
     Ok(blocks)
 }
@@ -76,20 +80,57 @@ impl<'t> AlloyParser<'t> {
     }
 
     fn read_expression(&mut self, depth: usize) -> AlloyResult<AlloyValue> {
+        self.read_operations(0, depth)
+    }
+
+    fn read_operations(&mut self, min_precedence: u8, depth: usize) -> AlloyResult<AlloyValue> {
+        let mut left = self.read_operand(depth)?;
+        while let Some((operator, precedence)) = self.peek_operator()
+            && precedence >= min_precedence
+        {
+            self.next += operator.len();
+            // Only powers are grouped from the right.
+            let right = self.read_operations(precedence + u8::from(operator != "^"), depth + 1)?;
+            left = self.apply(operator, vec![left, right]);
+        }
+        Ok(left)
+    }
+
+    fn peek_operator(&self) -> Option<(&'static str, u8)> {
+        let rest = &self.tokens[self.next..];
+        BINARY_OPERATORS.into_iter().find(|(operator, _)| {
+            operator.chars().zip(rest).all(|(symbol, (token, _))| *token == AlloyToken::Symbol(symbol))
+        })
+    }
+
+    fn read_operand(&mut self, depth: usize) -> AlloyResult<AlloyValue> {
         self.check_depth(depth)?;
-        let line = self.line();
-        let mut terms = vec![self.read_term(depth)?];
-        while self.accept('+') {
-            terms.push(self.read_term(depth)?);
+        for (symbol, operator) in [('-', "-"), ('!', "!")] {
+            if self.accept(symbol) {
+                let operand = self.read_operand(depth + 1)?;
+                return Ok(self.apply(operator, vec![operand]));
+            }
         }
 
-        match self.peek() {
-            AlloyToken::Symbol(symbol) if "-*/%^<>=!&|[.".contains(*symbol) => {
-                fail(self.line(), format!("the operator {symbol:?} is not supported; write its result"))
+        let mut value = self.read_term(depth)?;
+        loop {
+            if self.accept('[') {
+                let index = self.read_expression(depth + 1)?;
+                self.expect(']')?;
+                value = self.apply(INDEX, vec![value, index]);
+            } else if self.accept('.') {
+                for field in self.read_name("a field")?.split('.') {
+                    value = self.apply(INDEX, vec![value, AlloyValue::new(self.line(), field)]);
+                }
+            } else {
+                return Ok(value);
             }
-            _ if terms.len() == 1 => Ok(terms.remove(0)),
-            _ => Ok(AlloyValue::new(line, self.environment.call("+", terms, line))),
         }
+    }
+
+    fn apply(&self, operator: &str, operands: Vec<AlloyValue>) -> AlloyValue {
+        let line = operands[0].line;
+        AlloyValue::new(line, self.environment.call(operator, operands, line))
     }
 
     fn read_term(&mut self, depth: usize) -> AlloyResult<AlloyValue> {

@@ -1,9 +1,12 @@
 //! Makes a pipeline of each job of a source and each path to its writers.
 
 use super::conversion::{AlloyComponent, AlloyComponents};
+use super::differences::{describe_sample_endpoint, describe_unused_writers};
 use super::functions::AlloyEnvironment;
 use super::graph::{ComponentGraph, ForwardPath, rules_of};
 use super::jobs::{JobBuilder, TranslatedJob};
+use super::merged_jobs::merge_file_jobs;
+use super::receivers::add_receiver;
 use super::report::{AlloyResult, fail};
 use super::rules::{labels_of, replace_label};
 use super::schema::ComponentRole::*;
@@ -11,7 +14,7 @@ use super::value::AlloyValue;
 use agent_core::outbox::DestinationUrl;
 use std::path::Path;
 
-const MAX_PIPELINES: usize = 1000;
+pub const MAX_PIPELINES: usize = 1000;
 
 pub fn build_pipelines(
     components: &AlloyComponents,
@@ -21,7 +24,10 @@ pub fn build_pipelines(
     let graph = ComponentGraph::new(components);
     let mut pipelines = Vec::new();
     for source in components.values() {
-        if matches!(source.role, FileSource | DockerSource | JournalSource | SyslogSource | Scrape) {
+        if matches!(
+            source.role,
+            FileSource | DockerSource | JournalSource | SyslogSource | PodSource | PushSource | OtlpSource | Scrape
+        ) {
             let builder = JobBuilder { source, graph: &graph, environment };
             add_source(&builder, storage, &mut pipelines).unwrap_or_else(|error| environment.report.refuse(error));
         }
@@ -30,18 +36,24 @@ pub fn build_pipelines(
     if pipelines.is_empty() && !environment.report.has_errors() {
         fail(1, "no source of the file leads to a writer").unwrap_or_else(|error| environment.report.refuse(error));
     }
+    if !environment.report.has_errors() {
+        describe_unused_writers(components, &pipelines, environment.report);
+    }
     pipelines
 }
 
 fn add_source(builder: &JobBuilder<'_>, storage: &Path, pipelines: &mut Vec<AlloyValue>) -> AlloyResult<()> {
     let JobBuilder { source, graph, .. } = *builder;
+    if matches!(source.role, PushSource | OtlpSource) {
+        return add_receiver(builder, pipelines);
+    }
     let line = source.settings.line;
     let paths = graph.forward_paths(source, 0)?;
     if source.role == SyslogSource && paths.len() > 1 {
         return fail(line, "a listener can feed several writers, but only one chain of components; use stage.match");
     }
 
-    for (index, job) in builder.build_jobs()?.iter().enumerate() {
+    for (index, job) in merge_file_jobs(builder.build_jobs()?) {
         for path in &paths {
             // Positions are kept by this name.
             let mut name = numbered(&source.id, index);
@@ -51,12 +63,18 @@ fn add_source(builder: &JobBuilder<'_>, storage: &Path, pipelines: &mut Vec<Allo
 
             let mut pipeline = start_pipeline(&name, job.clone(), path, line);
             graph.charge(pipeline.memory_bytes(), line)?;
-            if !matches!(source.role, Scrape | SyslogSource) {
+            if !matches!(source.role, Scrape | SyslogSource | PodSource) {
                 pipeline =
                     pipeline.with("positions", &*storage.join(&source.id).join("positions.yml").to_string_lossy());
             }
+            if let Some(file) = find_legacy_positions(source) {
+                pipeline.set("legacy_positions", file.clone());
+            }
             for writer in &path.writers {
                 add_endpoints(&mut pipeline, writer, path, graph)?;
+            }
+            for endpoint in pipeline.items_of("remote_write") {
+                describe_sample_endpoint(&pipeline, endpoint, builder.environment.report);
             }
 
             if pipelines.len() == MAX_PIPELINES {
@@ -68,15 +86,32 @@ fn add_source(builder: &JobBuilder<'_>, storage: &Path, pipelines: &mut Vec<Allo
     Ok(())
 }
 
-fn start_pipeline(name: &str, job: TranslatedJob, path: &ForwardPath<'_>, line: u32) -> AlloyValue {
+pub fn with_label_limit(pipeline: &AlloyValue, limit: usize) -> AlloyValue {
+    let mut pipeline = pipeline.clone();
+    if let Some(jobs) = pipeline.take("logs") {
+        let limit = limit.to_string();
+        pipeline.append("logs", jobs.items().iter().map(|job| job.clone().with("max_label_values", &*limit)));
+    }
+    pipeline
+}
+
+fn find_legacy_positions(source: &AlloyComponent) -> Option<&AlloyValue> {
+    source.settings.get("legacy_positions_file").or_else(|| source.settings.get("legacy_position")?.get("file"))
+}
+
+pub fn start_pipeline(name: &str, job: TranslatedJob, path: &ForwardPath<'_>, line: u32) -> AlloyValue {
     let pipeline = AlloyValue::object(line).with("name", name);
     match job {
         TranslatedJob::Logs(job) => {
             let mut job = job.with("job_name", name);
             job.append("pipeline_stages", stages_of(path));
+            if job.get("pipeline_stages").is_some() {
+                job = job.with("stage_dialect", "alloy");
+            }
             pipeline.with("logs", vec![job])
         }
         TranslatedJob::Scrape(job) => pipeline.with("metrics", vec![job]),
+        TranslatedJob::Section(key, value) => pipeline.with(key, value.content),
         TranslatedJob::Host { settings, labels } => {
             pipeline.with("host_metrics", settings.content).with("external_labels", labels.content)
         }
@@ -97,7 +132,7 @@ fn stages_of(path: &ForwardPath<'_>) -> Vec<AlloyValue> {
     stages
 }
 
-fn add_endpoints(
+pub fn add_endpoints(
     pipeline: &mut AlloyValue,
     writer: &AlloyComponent,
     path: &ForwardPath<'_>,
@@ -111,6 +146,7 @@ fn add_endpoints(
 
     for endpoint in endpoints {
         let mut endpoint = endpoint.clone().with("name", &*name_endpoint(writer, endpoint));
+        move_tenant_header(&mut endpoint);
         if writer.role == SampleWriter {
             // Unlike `metric_relabel_configs`, `prometheus.relabel` also sees `up`. It sees no external labels.
             let mut rules = rules_of(&path.steps);
@@ -127,6 +163,21 @@ fn add_endpoints(
         pipeline.append(if writer.role == SampleWriter { "remote_write" } else { "clients" }, [endpoint]);
     }
     Ok(())
+}
+
+/// The agent looks for the tenant only in `headers`.
+fn move_tenant_header(endpoint: &mut AlloyValue) {
+    let Some(lists) = endpoint.take("http_headers") else { return };
+    let mut headers = endpoint.take("headers").unwrap_or(AlloyValue::object(lists.line));
+    let mut others = AlloyValue::object(lists.line);
+    for (name, list) in lists.entries() {
+        match list.items_of("secrets") {
+            [tenant] if name.eq_ignore_ascii_case(tenancy::TENANT_HEADER.as_str()) => headers.set(name, tenant.clone()),
+            _ => others.set(name, list.clone()),
+        }
+    }
+    endpoint.set("headers", headers);
+    endpoint.set("http_headers", others);
 }
 
 /// Rows wait under this name, so it must not pass to another endpoint when one is removed.

@@ -1,5 +1,7 @@
 //! The supported components, and what becomes of their attributes and blocks. All that is not listed is refused.
 
+mod collectors;
+mod otelcol;
 mod sources;
 mod stages;
 
@@ -31,6 +33,8 @@ pub enum KeyTreatment {
     Secret(&'static str),
     /// References that `graph` follows.
     Link,
+    /// References within a block, which stay among its keys.
+    NestedLink,
     /// A block that becomes a section of the same name.
     Section(BlockSchema),
     /// A block that becomes an empty section, which the agent ignores or refuses as a whole.
@@ -49,6 +53,10 @@ pub enum KeyTreatment {
     Differs(&'static str),
     /// Is refused, unless it is off.
     OnlyOff,
+    /// Is left out silently if it has this default, and else treated as the second field says.
+    UnlessDefault(&'static str, &'static KeyTreatment),
+    /// A map from the names of headers to lists of secrets.
+    HeaderLists,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +65,8 @@ pub enum ComponentRole {
     Discovery(&'static str),
     HostExporter,
     OwnExporter,
+    ContainerExporter,
+    ProbeExporter,
     TargetRules,
     FileMatch,
     LocalFile,
@@ -64,6 +74,19 @@ pub enum ComponentRole {
     DockerSource,
     JournalSource,
     SyslogSource,
+    PodSource,
+    PushSource,
+    OtlpSource,
+    OtlpProcessor,
+    OtlpExporter {
+        is_grpc: bool,
+    },
+    /// With the key that they have in an endpoint.
+    OtlpCredentials(&'static str),
+    LineExporter,
+    SeriesExporter,
+    /// Is left out with this warning.
+    Unneeded(&'static str),
     Scrape,
     LogStages,
     LogRules,
@@ -73,6 +96,10 @@ pub enum ComponentRole {
     /// Has been reported, so references to it are not.
     Refused,
 }
+
+const PRINTER: ComponentRole = ComponentRole::Unneeded("the agent prints no rows, and takes none only to print them");
+const HOST_COUNTER: ComponentRole =
+    ComponentRole::Unneeded("the agent makes no traces_host_info, by which Grafana Cloud counts hosts");
 
 pub const COMPONENTS: &[(&str, ComponentRole, BlockSchema)] = &[
     ("discovery.dns", ComponentRole::Discovery("dns_sd_configs"), &[("names port type refresh_interval", Same)]),
@@ -87,13 +114,33 @@ pub const COMPONENTS: &[(&str, ComponentRole, BlockSchema)] = &[
     ("discovery.relabel", ComponentRole::TargetRules, &[("targets", Link), ("rule", Items("rules", RULE))]),
     ("local.file", ComponentRole::LocalFile, &[("filename", FilePath), ("is_secret detector poll_frequency", Tuning)]),
     ("local.file_match", ComponentRole::FileMatch, &[("path_targets", Link), FILE_MATCH]),
+    ("loki.echo", PRINTER, &[]),
     ("loki.process", ComponentRole::LogStages, &[("forward_to", Link), ("", Stages)]),
     ("loki.relabel", ComponentRole::LogRules, RELABEL),
+    ("loki.source.api", ComponentRole::PushSource, collectors::PUSH_SOURCE),
     ("loki.source.docker", ComponentRole::DockerSource, DOCKER_SOURCE),
     ("loki.source.file", ComponentRole::FileSource, FILE_SOURCE),
     ("loki.source.journal", ComponentRole::JournalSource, JOURNAL_SOURCE),
+    ("loki.source.kubernetes", ComponentRole::PodSource, collectors::POD_SOURCE),
     ("loki.source.syslog", ComponentRole::SyslogSource, SYSLOG_SOURCE),
     ("loki.write", ComponentRole::LogWriter, LOG_WRITER),
+    ("otelcol.auth.basic", ComponentRole::OtlpCredentials("basic_auth"), otelcol::BASIC_CREDENTIALS),
+    ("otelcol.auth.bearer", ComponentRole::OtlpCredentials("authorization"), otelcol::BEARER_CREDENTIALS),
+    ("otelcol.auth.headers", ComponentRole::OtlpCredentials("headers"), otelcol::HEADER_CREDENTIALS),
+    ("otelcol.connector.host_info", HOST_COUNTER, otelcol::HOST_INFO),
+    ("otelcol.exporter.debug", PRINTER, otelcol::DEBUG_EXPORTER),
+    ("otelcol.exporter.loki", ComponentRole::LineExporter, &[("forward_to", Link)]),
+    ("otelcol.exporter.otlp", ComponentRole::OtlpExporter { is_grpc: true }, otelcol::GRPC_EXPORTER),
+    ("otelcol.exporter.otlphttp", ComponentRole::OtlpExporter { is_grpc: false }, otelcol::HTTP_EXPORTER),
+    ("otelcol.exporter.prometheus", ComponentRole::SeriesExporter, otelcol::SERIES_EXPORTER),
+    ("otelcol.processor.attributes", ComponentRole::OtlpProcessor, otelcol::ATTRIBUTES),
+    ("otelcol.processor.batch", ComponentRole::OtlpProcessor, otelcol::BATCH),
+    ("otelcol.processor.memory_limiter", ComponentRole::OtlpProcessor, otelcol::MEMORY_LIMITER),
+    ("otelcol.processor.resourcedetection", ComponentRole::OtlpProcessor, otelcol::RESOURCE_DETECTION),
+    ("otelcol.processor.transform", ComponentRole::OtlpProcessor, otelcol::TRANSFORM),
+    ("otelcol.receiver.otlp", ComponentRole::OtlpSource, otelcol::OTLP_RECEIVER),
+    ("prometheus.exporter.blackbox", ComponentRole::ProbeExporter, collectors::PROBE_EXPORTER),
+    ("prometheus.exporter.cadvisor", ComponentRole::ContainerExporter, collectors::CONTAINER_EXPORTER),
     ("prometheus.exporter.self", ComponentRole::OwnExporter, &[]),
     ("prometheus.exporter.unix", ComponentRole::HostExporter, HOST_EXPORTER),
     ("prometheus.relabel", ComponentRole::SampleRules, RELABEL),
@@ -106,11 +153,10 @@ pub const PROCESS_BLOCKS: [&str; 4] = ["logging", "tracing", "livedebugging", "h
 
 /// What to do about a refused name that begins like this. The first row that fits counts.
 pub const ADVICE: &[(&str, &str)] = &[
-    ("loki.source.api", "let its clients push to the server"),
-    ("loki.source.kubernetes_events", "keep Alloy for it"),
-    ("loki.source.kubernetes", "use `kubernetes.logs` in the agent's own file"),
+    ("import.", "the agent runs no modules"),
+    ("declare", "the agent runs no modules"),
+    ("loki.source.kubernetes_events", "use `kubernetes.events` in the agent's own file"),
     ("loki.source.podlogs", "use `kubernetes.logs` in the agent's own file"),
-    ("otelcol.", "use `otlp` in the agent's own file, or send OTLP to the server"),
     ("prometheus.operator.", "use `kubernetes` in the agent's own file"),
     ("prometheus.exporter.statsd", "use `statsd` in the agent's own file"),
     ("prometheus.exporter.", "run the exporter as a program, and scrape it"),

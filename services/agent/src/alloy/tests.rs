@@ -1,6 +1,8 @@
 //! Files become plans that treat rows as Alloy does, or findings with a component and a line.
 
+mod components;
 mod refusals;
+mod source_defaults;
 mod sources;
 mod stages;
 

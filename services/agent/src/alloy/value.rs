@@ -172,6 +172,7 @@ impl AlloyValue {
             AlloyContent::Object(entries) => {
                 for (key, value) in entries {
                     if key != "pipeline_stages"
+                        && key != "attributes"
                         && !key.ends_with("labels")
                         && !key.eq_ignore_ascii_case(tenancy::TENANT_HEADER.as_str())
                     {

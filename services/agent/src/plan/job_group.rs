@@ -3,9 +3,12 @@
 use super::fingerprint::Fingerprinted;
 use agent_core::config::ConfigValue;
 use agent_core::context::{OutputRoute, TenantPolicy};
+use agent_sources::container_metrics::ContainerMetrics;
 use agent_sources::host_metrics::HostMetrics;
 use agent_sources::logs::SourceJob;
 use agent_sources::logs::files::FileJob;
+use agent_sources::probes::ListedProbes;
+use agent_sources::receivers::{OtlpReceiver, ReceiverOutput};
 use agent_sources::scraper::{ScrapeDefaults, ScrapeJob};
 use discovery::{DiscoveryConfig, KubernetesAccess};
 use model::Labels;
@@ -20,6 +23,10 @@ pub struct JobGroup {
     pub source_jobs: Vec<Fingerprinted<SourceJob>>,
     pub scrape_jobs: Vec<Fingerprinted<ScrapeJob>>,
     pub host_metrics: Option<Fingerprinted<HostMetrics>>,
+    pub container_metrics: Option<Fingerprinted<ContainerMetrics>>,
+    pub probes: Option<Fingerprinted<ListedProbes>>,
+    /// Pipelines whose receivers have equal settings share one listener.
+    pub receiver: Option<(Fingerprinted<OtlpReceiver>, Fingerprinted<ReceiverOutput>)>,
 }
 
 impl JobGroup {
@@ -33,6 +40,9 @@ impl JobGroup {
             source_jobs: Vec::new(),
             scrape_jobs: Vec::new(),
             host_metrics: None,
+            container_metrics: None,
+            probes: None,
+            receiver: None,
         }
     }
 

@@ -120,6 +120,7 @@ impl CollectorSet {
                 source.start(context, &hub);
             }
             CollectorWork::HostMetrics(source) => source.on_node(hub.node_name()).start(context),
+            CollectorWork::ContainerMetrics(source) => source.start(context),
             CollectorWork::Events(source) => source.start(context, &hub),
             CollectorWork::ClusterProbes(source) => source.start(context, &hub),
             CollectorWork::ListedProbes(source) => source.start(context),

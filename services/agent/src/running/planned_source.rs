@@ -3,13 +3,14 @@
 use crate::plan::{BuiltinSources, Fingerprinted, JobGroup};
 use crate::status::{StatusServer, StatusSource};
 use agent_core::context::{OutputRoute, SourceContext, TenantPolicy};
+use agent_sources::container_metrics::ContainerMetrics;
 use agent_sources::events::ClusterEvents;
 use agent_sources::host_metrics::HostMetrics;
 use agent_sources::logs::SourceJob;
 use agent_sources::logs::files::FileJob;
 use agent_sources::pod_metrics::PodMetrics;
 use agent_sources::probes::{ClusterProbes, ListedProbes};
-use agent_sources::receivers::{OtlpReceiver, StatsdReceiver};
+use agent_sources::receivers::{OtlpReceiver, ReceiverOutput, StatsdReceiver};
 use agent_sources::scraper::ScrapeJob;
 use discovery::{DiscoveryHub, KubernetesAccess};
 use model::Labels;
@@ -52,6 +53,7 @@ pub enum ListenerWork {
     Syslog(Box<SourceJob>),
     Statsd { receiver: Box<StatsdReceiver>, knows_pods: bool },
     Otlp { receiver: OtlpReceiver, knows_pods: bool },
+    Pipelines { receiver: OtlpReceiver, outputs: Vec<(ReceiverOutput, SourceContext)> },
     StatusPage(StatusServer),
 }
 
@@ -62,6 +64,7 @@ pub enum CollectorWork {
     Scrape(Box<ScrapeJob>),
     PodMetrics(Box<PodMetrics>),
     HostMetrics(Box<HostMetrics>),
+    ContainerMetrics(Box<ContainerMetrics>),
     Events(Box<ClusterEvents>),
     ClusterProbes(Box<ClusterProbes>),
     ListedProbes(Box<ListedProbes>),
@@ -103,6 +106,19 @@ impl SourceList {
             let id = ("scrape", format!("{}/{}", group.name, source.name()));
             let inputs = self.sample_inputs(fingerprint, context);
             self.collectors.insert(id, self.plan(CollectorWork::Scrape(source.into()), inputs, context));
+        }
+        if let Some(Fingerprinted { source, fingerprint }) = group.container_metrics {
+            let inputs = self.sample_inputs(fingerprint, context);
+            let planned = self.plan(CollectorWork::ContainerMetrics(source.into()), inputs, context);
+            self.collectors.insert(("container_metrics", group.name.clone()), planned);
+        }
+        if let Some(Fingerprinted { source, fingerprint }) = group.probes {
+            let inputs = self.sample_inputs(fingerprint, context);
+            let planned = self.plan(CollectorWork::ListedProbes(source.into()), inputs, context);
+            self.collectors.insert(("probes", group.name.clone()), planned);
+        }
+        if let Some((receiver, output)) = group.receiver {
+            self.add_receiver_output(receiver, output, context);
         }
         if let Some(Fingerprinted { source, fingerprint }) = group.host_metrics {
             let inputs = self.sample_inputs(fingerprint, context);
@@ -169,6 +185,22 @@ impl SourceList {
         planned.inputs.extend(inputs);
         if let CollectorWork::Files(jobs) = &mut planned.work {
             jobs.push((job.source, context.clone()));
+        }
+    }
+
+    fn add_receiver_output(
+        &mut self,
+        receiver: Fingerprinted<OtlpReceiver>,
+        output: Fingerprinted<ReceiverOutput>,
+        context: &SourceContext,
+    ) {
+        let work = ListenerWork::Pipelines { receiver: receiver.source, outputs: Vec::new() };
+        let empty = self.plan(work, Vec::new(), context);
+        let planned = self.listeners.entry(("receiver", receiver.fingerprint.to_string())).or_insert(empty);
+        planned.inputs.extend(log_inputs(output.fingerprint, context));
+        planned.inputs.push(SourceInput::Labels(context.external_labels.clone()));
+        if let ListenerWork::Pipelines { outputs, .. } = &mut planned.work {
+            outputs.push((output.source, context.clone()));
         }
     }
 

@@ -11,7 +11,10 @@ fn what_is_not_translated_is_refused_by_component_and_line() {
     };
     let forks = String::from_iter((0..30).map(fork)) + "loki.process \"p30\" { forward_to = [] }";
     for (text, expected) in [
-        ("\notelcol.receiver.otlp \"a\" {}\n".into(), "2 otelcol.receiver.otlp.a: otelcol.receiver.otlp is not supp"),
+        (
+            "\notelcol.receiver.kafka \"a\" {}\n".into(),
+            "2 otelcol.receiver.kafka.a: otelcol.receiver.kafka is not supp",
+        ),
         (stage("stage.geoip {}"), "3 loki.process.p0: stage.geoip is not supported"),
         (stage("stage.cri { new = 1 }"), "3 loki.process.p0: new is not supported"),
         (stage("stage.regex { expression = `(` }"), "3 loki.process.p0: expression: "),
@@ -22,7 +25,15 @@ fn what_is_not_translated_is_refused_by_component_and_line() {
         (process("forward_to = [loki.write.x.receiver]"), "3 loki.process.p0: no component exports"),
         (process("forward_to = []"), "no source of the file leads to a writer"),
         (process(r#"a = "\d""#), "3 : invalid escape"),
-        (process("a = 2 * 3"), "3 : the operator '*'"),
+        (process("a = 2 * `3`"), "3 loki.process.p0: `*` is not supported"),
+        (process("a = [1][1]"), "3 loki.process.p0: `[]` is not supported"),
+        (process(&format!("a = {}1", "-".repeat(9999))), "nested more than 32"),
+        (process(&format!("a = {}1", "1^".repeat(9999))), "nested more than 32"),
+        (
+            process(&format!("a = string.replace(`{0}`, `a`, `{0}`)", "a".repeat(9999))),
+            "expressions take more than 16 MiB",
+        ),
+        (process(&format!("a = {}``", "`abc` + ".repeat(9999))), "expressions take more than 16 MiB"),
         (process("a = 1 a = 2"), "3 : a is set twice"),
         (process(&format!("a = {}", "[".repeat(9999))), "nested more than 32"),
         (" ".repeat(1 << 20), "larger than 1 MiB"),
@@ -31,5 +42,5 @@ fn what_is_not_translated_is_refused_by_component_and_line() {
         let (_, errors) = read(&text);
         assert!(errors.contains(expected), "{expected}: {errors}");
     }
-    assert!(crate::alloy::lexer::tokenize("// a\rlogging {}").is_err());
+    assert!(crate::alloy::lexer::tokenize("// a\rlogging {}", 1).is_err());
 }

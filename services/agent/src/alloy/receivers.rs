@@ -1,0 +1,184 @@
+//! Makes the pipelines of `otelcol.receiver.otlp` and `loki.source.api`: one for each signal and path.
+
+mod otlp_endpoint;
+mod processors;
+
+use super::conversion::AlloyComponent;
+use super::jobs::{JobBuilder, TranslatedJob};
+use super::pipelines::{MAX_PIPELINES, add_endpoints, start_pipeline};
+use super::report::{AlloyResult, fail};
+use super::schema::ComponentRole::*;
+use super::value::{AlloyContent, AlloyValue};
+use otlp_endpoint::build_endpoint;
+use processors::list_actions;
+
+const SIGNALS: [&str; 3] = ["logs", "metrics", "traces"];
+const SERIES_DIFFERENCES: &str = "unlike Alloy, the agent adds _ratio to an up-down counter with the unit 1, and sends \
+    exponential histograms without send_native_histograms";
+
+/// The way of one signal from its receiver to a component.
+#[derive(Clone)]
+struct SignalPath {
+    name: String,
+    signal: &'static str,
+    actions: Vec<AlloyValue>,
+    depth: usize,
+}
+
+struct ReceiverPipelines<'r> {
+    builder: &'r JobBuilder<'r>,
+    receiver: AlloyValue,
+    pipelines: &'r mut Vec<AlloyValue>,
+}
+
+pub fn add_receiver<'r>(builder: &'r JobBuilder<'r>, pipelines: &'r mut Vec<AlloyValue>) -> AlloyResult<()> {
+    let source = builder.source;
+    let start = |signal| SignalPath { name: format!("{} {signal}", source.id), signal, actions: Vec::new(), depth: 0 };
+    if source.role == OtlpSource {
+        let mut all = ReceiverPipelines { builder, receiver: otlp_listener(&source.settings)?, pipelines };
+        for signal in SIGNALS {
+            all.follow_outputs(source, &start(signal))?;
+        }
+        return Ok(());
+    }
+
+    let mut job = source.settings.clone();
+    builder
+        .environment
+        .report
+        .warn(job.line, "the agent takes pushes of up to 4 MiB, and has no /loki/api/v1/raw or /ready");
+    let receiver = push_listener(&job.take("http").unwrap_or(AlloyValue::object(job.line)));
+    job.append("relabel_configs", builder.graph.source_rules(source)?);
+    ReceiverPipelines { builder, receiver, pipelines }.add_forwarded(source, &TranslatedJob::Logs(job), &start("loki"))
+}
+
+impl<'r> ReceiverPipelines<'r> {
+    fn follow_outputs(&mut self, component: &'r AlloyComponent, path: &SignalPath) -> AlloyResult<()> {
+        let JobBuilder { graph, environment, .. } = *self.builder;
+        let mut pipeline = AlloyValue::object(component.settings.line).with("name", &*path.name);
+
+        for link in graph.output_links(component, path.signal, path.depth)? {
+            let (other, export) = graph.resolve(link)?;
+            let action_bytes: usize = path.actions.iter().map(AlloyValue::memory_bytes).sum();
+            graph.charge(other.settings.memory_bytes() + action_bytes + path.name.len(), link.line)?;
+            let mut next =
+                SignalPath { name: format!("{}>{}", path.name, other.id), depth: path.depth + 1, ..path.clone() };
+
+            match (other.role, export, path.signal) {
+                (Refused | Unneeded(_), ..) => {}
+                (OtlpProcessor, "input", _) => {
+                    next.actions.extend(list_actions(other, path.signal, environment)?);
+                    self.follow_outputs(other, &next)?;
+                }
+                (OtlpExporter { .. }, "input", _) => {
+                    pipeline.append("exporters", [build_endpoint(other, path.signal, self.builder)?]);
+                }
+                (LineExporter, "input", "logs") => {
+                    let line = other.settings.line;
+                    check_line_format(&path.actions)?;
+                    environment
+                        .report
+                        .notice(line, "a sender's hints cannot choose logfmt, or labels from nested maps");
+                    let job = AlloyValue::object(line).with("use_incoming_timestamp", AlloyContent::Bool(true));
+                    self.add_forwarded(other, &TranslatedJob::Logs(job), &next)?;
+                }
+                (SeriesExporter, "input", "metrics") => {
+                    environment.report.warn(other.settings.line, SERIES_DIFFERENCES);
+                    self.add_forwarded(other, &TranslatedJob::Section("series", other.settings.clone()), &next)?;
+                }
+                (LineExporter | SeriesExporter, "input", signal) => {
+                    environment.report.warn(link.line, format!("{} takes no {signal}, in Alloy as here", other.id));
+                }
+                _ => return fail(link.line, format!("{}.{export} does not receive OTLP", other.id)),
+            }
+        }
+
+        if pipeline.get("exporters").is_some() { self.add_pipeline(pipeline, path) } else { Ok(()) }
+    }
+
+    /// Follows the `forward_to` of a component that makes lines or series.
+    fn add_forwarded(
+        &mut self,
+        component: &'r AlloyComponent,
+        job: &TranslatedJob,
+        path: &SignalPath,
+    ) -> AlloyResult<()> {
+        let graph = self.builder.graph;
+        for forward in graph.forward_paths(component, 0)? {
+            let mut name = path.name.clone();
+            name.extend(forward.steps.iter().map(|step| format!(">{}", step.id)));
+
+            let mut pipeline = start_pipeline(&name, job.clone(), &forward, component.settings.line);
+            for writer in &forward.writers {
+                add_endpoints(&mut pipeline, writer, &forward, graph)?;
+            }
+            self.add_pipeline(pipeline, path)?;
+        }
+        Ok(())
+    }
+
+    fn add_pipeline(&mut self, pipeline: AlloyValue, path: &SignalPath) -> AlloyResult<()> {
+        let mut pipeline = pipeline.with("signal", path.signal);
+        pipeline.set("receiver", self.receiver.clone());
+        pipeline.append("attributes", path.actions.iter().cloned());
+
+        self.builder.graph.charge(pipeline.memory_bytes(), pipeline.line)?;
+        if self.pipelines.len() == MAX_PIPELINES {
+            return fail(
+                pipeline.line,
+                format!("the file has more than {MAX_PIPELINES} paths from a source to a writer"),
+            );
+        }
+        self.pipelines.push(pipeline);
+        Ok(())
+    }
+}
+
+fn otlp_listener(settings: &AlloyValue) -> AlloyResult<AlloyValue> {
+    let mut listener = AlloyValue::object(settings.line);
+    for (block, key, default) in [("http", "listen", "0.0.0.0:4318"), ("grpc", "grpc_listen", "0.0.0.0:4317")] {
+        let Some(server) = settings.get(block) else {
+            listener = listener.with(key, AlloyContent::Bool(false));
+            continue;
+        };
+        listener.set(key, server.get("endpoint").cloned().unwrap_or(AlloyValue::new(server.line, default)));
+        for origin in server.items_of("allowed_origins") {
+            let is_any = matches!(origin.as_text(), Some("http://*" | "https://*"));
+            if !is_any && origin.as_text().is_some_and(|text| text != "*" && text.contains('*')) {
+                return fail(origin.line, "a wildcard within an origin is not supported; list the origins");
+            }
+            listener
+                .append("allowed_origins", [if is_any { AlloyValue::new(origin.line, "*") } else { origin.clone() }]);
+        }
+
+        for (name, only) in [
+            ("transport", "tcp"),
+            ("logs_url_path", "/v1/logs"),
+            ("metrics_url_path", "/v1/metrics"),
+            ("traces_url_path", "/v1/traces"),
+        ] {
+            if let Some(value) = server.get(name).filter(|value| value.as_text() != Some(only)) {
+                return fail(value.line, format!("{name} is supported only as {only}"));
+            }
+        }
+    }
+    Ok(listener)
+}
+
+/// Alloy passes the tenant of a push on.
+fn push_listener(server: &AlloyValue) -> AlloyValue {
+    let host = server.text_of("listen_address").unwrap_or("0.0.0.0");
+    let port = server.get("listen_port").map_or("8080".to_owned(), |port| port.to_node().text);
+    let address = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
+    AlloyValue::object(server.line)
+        .with("listen", &*address)
+        .with("grpc_listen", AlloyContent::Bool(false))
+        .with("trust_tenant_header", AlloyContent::Bool(true))
+}
+
+fn check_line_format(actions: &[AlloyValue]) -> AlloyResult<()> {
+    match actions.iter().find(|action| action.mentions("loki.format") && action.mentions("logfmt")) {
+        Some(action) => fail(action.line, "loki.format is supported as json or raw"),
+        None => Ok(()),
+    }
+}
