@@ -3,7 +3,7 @@
 use super::old_limits::OldTenantLimits;
 use super::section::SettingsSection;
 use LimitUnit::*;
-use model::ByteSize;
+use model::{ByteSize, Signal};
 use serde_json::{Value, json};
 use settings::yaml::{YamlNode, parse_bool};
 use std::time::Duration;
@@ -75,7 +75,8 @@ const VALUES: &[(&str, [&str; 2], ValueReader)] = &[
 ];
 
 /// Further changes of meaning.
-const NOTES: [(&str, &str); 4] = [
+const NOTES: [(&str, &str); 5] = [
+    ("max_query_range", "It also applies to traces."),
     ("query_bytes", "Ouro counts stored bytes, which are compressed."),
     ("max_series", "Each of the tenant's shards enforces its share."),
     ("max_tails", "Ouro counts on each querier."),
@@ -138,7 +139,8 @@ fn convert_amount(
 ) -> anyhow::Result<()> {
     let mut amount = 0;
     let mut comments = Vec::new();
-    for (side, key) in sides.iter().zip(row.keys) {
+    let mut other_signal = None;
+    for ((side, key), signal) in sides.iter().zip(row.keys).zip([Signal::Logs, Signal::Metrics]) {
         match side.parse(key, |node| row.unit.parse(&node.text))? {
             Some(0) if row.zero > 0 => {
                 amount = amount.max(row.zero);
@@ -148,23 +150,26 @@ fn convert_amount(
                 amount = amount.max(own);
                 comments.push(side.describe(key));
             }
-            None if row.is_shared && !side.all.config.is_null() => {
-                amount = amount.max(default_amount(row.setting, row.unit))
-            }
-            None => {}
+            None => other_signal = Some(signal),
         }
+    }
+    if comments.is_empty() {
+        return Ok(());
     }
 
-    if !comments.is_empty() {
-        if row.is_shared {
-            comments.push(
-                "Logs and metrics share this: the larger value counts, and Ouro's default for a file without one."
-                    .into(),
-            );
+    // A signal without a file may come from another system, such as Prometheus, which had no such limit.
+    if row.is_shared {
+        let default = default_amount(row.setting, row.unit);
+        match other_signal {
+            Some(signal) if amount < default => {
+                comments.push(format!("That would also limit {signal}, so Ouro's default stays."));
+                amount = default;
+            }
+            _ => comments.push("Logs and metrics share this, so the larger value counts.".into()),
         }
-        comments.push(note_for(row.setting).into());
-        section.set(row.setting, row.unit.format(amount), comments.join("\n"));
     }
+    comments.push(note_for(row.setting).into());
+    section.set(row.setting, row.unit.format(amount), comments.join("\n"));
     Ok(())
 }
 

@@ -104,6 +104,34 @@ fn keys_keep_their_meaning_or_have_a_comment() {
 }
 
 #[test]
+fn the_file_of_one_system_does_not_limit_the_other_signal() {
+    let both = "max_label_names_per_series: 15, max_label_name_length: 9, max_label_value_length: 9, \
+                creation_grace_period: 1m";
+    let loki = format!(
+        "{{{both}, max_query_length: 721h, reject_old_samples_max_age: 1w, query_timeout: 1m, \
+         max_query_bytes_read: 1GB, ingestion_rate_mb: 4}}"
+    );
+    let mimir = format!(
+        "{{{both}, max_total_query_length: 1d, past_grace_period: 1h, max_fetched_chunk_bytes_per_query: 9, \
+         ingestion_rate: 9}}"
+    );
+
+    for (files, other) in [
+        ([&*format!("limits_config: {loki}"), "", "", ""], "metrics"),
+        (["limits_config: {}", &format!("overrides: {{t: {loki}}}"), "", ""], "metrics"),
+        (["", "", &format!("limits: {mimir}"), ""], "logs"),
+        (["", "", "limits: {}", &format!("overrides: {{t: {mimir}}}")], "logs"),
+    ] {
+        let text = convert(files).unwrap();
+        assert_eq!(json!(limits_of(&text, "t")), json!(TenantLimits::default()), "{text}");
+        assert!(text.contains(&format!("would also limit {other}")) && !text.contains("left out"), "{text}");
+    }
+
+    let text = convert(["limits_config: {max_label_names_per_series: 99}", "", "", ""]).unwrap();
+    assert_eq!(limits_of(&text, "t").max_label_names, 99);
+}
+
+#[test]
 fn files_that_may_hide_a_longer_retention_are_refused() {
     for (config, overrides, expected) in [
         ("loki: {limits_config: {}}", "", "has no `limits_config`"),
