@@ -7,6 +7,13 @@ tags:
 x-traits:
   rules:
     tags: [Rules]
+    parameters:
+      - name: X-Ouro-Rules
+        in: header
+        description: >-
+          For Grafana's data sources. States and alerts are limited to this signal, and the configuration API also lists
+          its rules from files and its shipped rules, which cannot be changed.
+        schema: {enum: [logs, metrics]}
   list-groups:
     responses:
       "200":

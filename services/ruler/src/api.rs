@@ -4,6 +4,7 @@
 mod alerts;
 mod answer;
 mod config_editing;
+mod data_source;
 mod notification_config;
 mod receiver_test;
 mod request;

@@ -7,7 +7,7 @@ mod format;
 pub mod yaml;
 
 pub use check::{GroupOrigin, MAX_GROUP_REGEX_SIZE, MAX_LOADED_REGEX_SIZE, MAX_NAME_BYTES};
-pub use format::{GroupText, NamespaceTexts};
+pub use format::{GroupText, NamespaceTexts, RuleText};
 
 use crate::error::RulerError;
 use crate::group::{GroupSource, RuleGroup, find_name_conflicts};

@@ -21,6 +21,7 @@ mod exact_rules;
 mod export;
 mod fault_reports;
 mod figures;
+mod grafana_alerting;
 mod grafana_explore;
 mod head_parts;
 mod ingester_failures;

@@ -3,6 +3,7 @@
 //! The gate polls handlers on a compute pool, so they may parse and serialize. Long loops must yield, for its deadline.
 
 use super::answer::JsonAnswer;
+use super::data_source::RULES_HEADER;
 use super::subscriber::{SUBSCRIBER_HEADER, SUBSCRIPTIONS_PATH, SubscriberIdentity};
 use crate::error::RulerError;
 use crate::ruler::Ruler;
@@ -146,9 +147,12 @@ async fn forward(
     subscriber: &SubscriberIdentity,
 ) -> RulerResponse {
     let tenant = HeaderValue::try_from(tenant.as_str()).map_err(RulerError::invalid)?;
-    let request = ForwardedRequest::new(&parts, body, actor, RULER_TIMEOUT)
+    let mut request = ForwardedRequest::new(&parts, body, actor, RULER_TIMEOUT)
         .with_header(TENANT_HEADER, tenant)
         .with_header(SUBSCRIBER_HEADER, subscriber.to_header()?);
+    if let Some(value) = parts.headers.get(RULES_HEADER) {
+        request = request.with_header(RULES_HEADER, value.clone());
+    }
     request.send_to_any(&mesh, Role::Ruler).await.map_err(|error| RulerError::Unavailable(error.to_string()))
 }
 

@@ -1,5 +1,6 @@
 //! The rule configuration API of Mimir and Loki, and `PUT`, with which `ouro rules sync` changes many groups at once.
 
+mod read_only;
 mod totals;
 
 use super::request::{RulerRequest, RulerResponse, yaml_response};
@@ -16,6 +17,7 @@ use control::alerting_store::{DocumentChange, DocumentKey};
 use control::state::FeatureVersion;
 use http::StatusCode;
 use model::{ByteSize, CompactSort, RuleLanguage};
+use read_only::find_read_only_groups;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use settings::yaml::{self, YamlLimits, YamlNode, YamlProblem};
@@ -42,10 +44,16 @@ struct NewGroups {
 
 pub async fn list(request: RulerRequest) -> RulerResponse {
     let saved = request.fetch_saved().await?;
+    let read_only = find_read_only_groups(&request)?;
+
     let mut namespaces: BTreeMap<&str, Vec<&GroupText>> = BTreeMap::new();
     for (_, saved) in saved.groups.iter().filter(|(key, _)| is_addressed(&request, key)) {
         namespaces.entry(&saved.group.file).or_default().push(&saved.written);
     }
+    for group in &read_only {
+        namespaces.entry(&group.namespace).or_default().push(&group.text);
+    }
+
     if namespaces.is_empty() && !request.path.is_empty() {
         return Err(not_found(&request));
     }
@@ -55,8 +63,11 @@ pub async fn list(request: RulerRequest) -> RulerResponse {
 /// Returns the group as it was sent, with its comments.
 pub async fn get_group(request: RulerRequest) -> RulerResponse {
     let documents = request.fetch_texts().await?;
-    let found = documents.texts.iter().find(|(key, _)| is_addressed(&request, key));
-    yaml_response(found.ok_or_else(|| not_found(&request))?.1.to_string())
+    let read_only = find_read_only_groups(&request)?;
+    match documents.texts.iter().find(|(key, _)| is_addressed(&request, key)) {
+        Some((_, text)) => yaml_response(text.to_string()),
+        None => yaml_response(read_only.first().ok_or_else(|| not_found(&request))?.text.to_yaml()),
+    }
 }
 
 pub async fn set_group(request: RulerRequest) -> RulerResponse {
@@ -67,8 +78,16 @@ pub async fn set_group(request: RulerRequest) -> RulerResponse {
     quota.check(RuleTotals { size_bytes: text.len(), ..RuleTotals::default() })?;
     let (written, document) =
         parse_body::<GroupText>(&text, &quota).map_err(|why| origin(&request, namespace).failure(why))?;
-    let sent = vec![SentGroup { namespace, path: Vec::new(), document, written }];
-    save(&request, &saved, &text, sent, &|_| false).await
+    let sent = SentGroup { namespace, path: Vec::new(), document, written };
+
+    // A saved copy would run beside the original.
+    let read_only = find_read_only_groups(&request)?;
+    if let Some(original) = read_only.iter().find(|group| group.text.name == sent.written.name)
+        && !saved.groups.contains_key(&sent.key(&request))
+    {
+        return Err(original.refuse_change());
+    }
+    save(&request, &saved, &text, vec![sent], &|_| false).await
 }
 
 /// Replaces each namespace in the body. One without groups is deleted.
@@ -98,9 +117,13 @@ pub async fn replace_namespaces(request: RulerRequest) -> RulerResponse {
 
 /// Deletes a group or a namespace.
 pub async fn delete(request: RulerRequest) -> RulerResponse {
+    let read_only = find_read_only_groups(&request)?;
     let deleted = request.ruler.inner.documents.delete(&request.tenant, &|key| is_addressed(&request, key)).await?;
     if deleted.is_empty() {
-        return Err(not_found(&request));
+        return Err(match read_only.first() {
+            Some(group) => group.refuse_change(),
+            None => not_found(&request),
+        });
     }
     accepted(&request, deleted.into_iter().map(|key| (key, None)).collect())
 }

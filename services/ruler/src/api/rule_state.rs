@@ -2,6 +2,7 @@
 
 mod params;
 
+use super::data_source::RuleSelection;
 use super::request::{RulerRequest, RulerResponse};
 use crate::backend::call_ruler;
 use crate::error::RulerError;
@@ -64,6 +65,7 @@ pub async fn list_own_groups(request: RulerRequest) -> RulerResponse {
 
 pub async fn list_rules(request: RulerRequest) -> RulerResponse {
     let params = RulesParams::parse(request.parts.uri.query().unwrap_or_default()).map_err(RulerError::Invalid)?;
+    let selection = RuleSelection::of_request(&request)?;
     let all = request.ruler.inner.sources.current();
     let tenant = &request.tenant;
     let exact = ExactStatuses::fetch(&request.ruler.inner.backend, &all, tenant);
@@ -76,14 +78,14 @@ pub async fn list_rules(request: RulerRequest) -> RulerResponse {
     let mut shown = Vec::new();
     let mut slice = TimeSlice::begin();
     for ((_, name), group) in all.groups_of(tenant) {
-        if !params.matches_group(group) {
+        if !selection.has_group(group) || !params.matches_group(group) {
             continue;
         }
         let view = views.get(name).map(|view| &**view);
         let mut rules = Vec::new();
         for (n, rule) in group.rules.iter().enumerate() {
             slice.yield_if_over().await;
-            if params.matches_rule(rule) {
+            if selection.has_rule(group, rule) && params.matches_rule(rule) {
                 rules.push(show_rule(
                     rule,
                     view.and_then(|view| view.rules.get(n)),
@@ -102,9 +104,27 @@ pub async fn list_rules(request: RulerRequest) -> RulerResponse {
 }
 
 pub async fn list_alerts(request: RulerRequest) -> RulerResponse {
+    let selection = RuleSelection::of_request(&request)?;
     let (views, warnings) = collect_views(&request).await?;
-    let alerts = views.values().flat_map(|group| &group.rules).flat_map(|rule| &rule.alerts).collect();
+    let alerts = match selection {
+        RuleSelection::All => views.values().flat_map(|group| &group.rules).flat_map(|rule| &rule.alerts).collect(),
+        RuleSelection::DataSource(_) => select_alerts(&request, &views, selection),
+    };
     request.answer(&SuccessAnswer { data: ShownAlerts { alerts }, status: "success", warnings })
+}
+
+fn select_alerts<'v>(request: &RulerRequest, views: &'v GroupViews, selection: RuleSelection) -> Vec<&'v AlertView> {
+    let all = request.ruler.inner.sources.current();
+    let mut alerts = Vec::new();
+    for ((_, name), group) in all.groups_of(&request.tenant) {
+        let Some(view) = views.get(name) else { continue };
+        for (rule, state) in group.rules.iter().zip(&view.rules) {
+            if selection.has_rule(group, rule) {
+                alerts.extend(&state.alerts);
+            }
+        }
+    }
+    alerts
 }
 
 /// Returns the state of all groups of a tenant from all rulers, and a warning for each ruler that did not answer.
