@@ -15,7 +15,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import Failed, Ouro, Story, ask, request, wait_for
-from imports.block_writer import STALE, Labels, Samples, Value, write_block
+from imports.block_gaps import check_block_gaps
+from imports.block_writer import STALE, XOR, XOR2, Labels, Samples, Value, write_block
 from imports.command import DAY_MS, check_output, delete_rows, iso_time, run_command
 from imports.url_sources import check_url_sources
 from senders.pushes import encode_series, push_series
@@ -58,7 +59,7 @@ def write_tenant(rng: random.Random, folder: Path) -> Model:
         series = {labels: {at: vary(truth[labels][at]) for at in rng.sample(times, 20)} for labels in rng.sample(SERIES, 8)}
         deleted = {labels: range(rng.choice(times[:10]), rng.choice(times[10:]) + 1) for labels in series if rng.random() < 0.3}
         block = folder / f"{number:026}"
-        write_block(block, series, deleted, {"labels": {"replica": rng.choice("ab"), "__org_id__": folder.name}})
+        write_block(block, series, deleted, {"labels": {"replica": rng.choice("ab"), "__org_id__": folder.name}}, XOR2 if number % 2 else XOR)
         if number > 0 and rng.random() < 0.2:
             (block / "deletion-mark.json").write_text("{}")
             continue
@@ -154,7 +155,7 @@ def check_damage(story: Story, ouro: Ouro) -> None:
     blocks = [folder / f"{number:026}" for number in range(7)]
     for number, block in enumerate(blocks):
         thanos = {"downsample": {"resolution": 300_000 if number == 6 else 0}}
-        write_block(block, {SERIES[number]: {TIMES[-1 if number == 6 else 0]: 1.0}}, thanos=thanos, encoding=4 if number == 5 else None)
+        write_block(block, {SERIES[number]: {TIMES[-1 if number == 6 else 0]: 1.0}}, thanos=thanos, encoding=9 if number == 5 else None)
     damaged = [blocks[1] / "index", blocks[2] / "chunks/000001", blocks[3] / "tombstones", blocks[4] / "meta.json"]
 
     def flip_and_import() -> tuple[str, int]:
@@ -165,7 +166,7 @@ def check_damage(story: Story, ouro: Ouro) -> None:
         return output, sum(map(bool, read_steps(ouro, "damaged").values()))
 
     output, series = flip_and_import()
-    check_output(story, "unreadable blocks are named", output, "XOR2", "downsampled", *(block.name for block in blocks[1:]))
+    check_output(story, "unreadable blocks are named", output, "encoding is unknown", "downsampled", *(block.name for block in blocks[1:]))
     story.check("the others are imported, and repaired ones by the next run", (series, flip_and_import()[1]) == (1, 5))
 
     stored = (story.folder / "data/objects" / list_blocks(ouro, "seed1")[0]).read_bytes()
@@ -182,6 +183,7 @@ def main() -> None:
         ouro = story.ouro("--config", story.write("ouro.toml", SETTINGS))
         check_model(story, ouro, args.seeds)
         check_damage(story, ouro)
+        check_block_gaps(story, ouro, START)
         check_url_sources(story, ouro)
 
 
