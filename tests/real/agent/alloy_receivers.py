@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """Runs a folder of Alloy's files. OpenTelemetry's SDK and a second agent send to its receivers, and it probes the server."""
 
+import gzip
 import json
 import subprocess
 import sys
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -126,6 +128,41 @@ loki.write "relay" {
   }
 }
 """
+CREDENTIALS = """
+otelcol.receiver.otlp "all" {
+  http { endpoint = sys.env("LISTEN") }
+  output { traces = [otelcol.processor.memory_limiter.all.input] }
+}
+otelcol.processor.memory_limiter "all" {
+  check_interval = "1s"
+  limit          = "1GiB"
+  output { traces = [otelcol.processor.resourcedetection.all.input] }
+}
+otelcol.processor.resourcedetection "all" {
+  detectors = ["system"]
+  output { traces = [otelcol.processor.transform.all.input] }
+}
+otelcol.processor.transform "all" {
+  trace_statements {
+    context    = "resource"
+    statements = [`delete_key(attributes, "os.type")`]
+  }
+  output { traces = [otelcol.exporter.otlphttp.basic.input, otelcol.exporter.otlphttp.bearer.input] }
+}
+otelcol.auth.basic "all" {
+  username = "u"
+  password = "p"
+}
+otelcol.auth.bearer "all" { token = "t" }
+"""
+EXPORTER = """
+otelcol.exporter.otlphttp "KIND" {
+  client {
+    endpoint = sys.env("STORE")
+    auth     = otelcol.auth.KIND.all.handler
+  }
+}
+"""
 MODULES = """
 modules:
   http_2xx: {prober: http, http: {headers: {Accept: text/plain}}}
@@ -155,6 +192,32 @@ def check_converted(story: Story, ouro: Ouro, kind: str) -> None:
     lines = wait_for_lines(ouro, f'{{exporter="OTLP", job="tests/shop"}} | json | attributes_via="{kind}"', "converted")
     found = [(record["body"], record["attributes"]) for record in map(json.loads, lines)]
     story.check("records are JSON, and pass the stages", found == [("it broke", {"order.id": 5, "via": kind})], lines)
+
+
+def check_credentials(story: Story, python: Path) -> None:
+    bodies: dict[str, bytes] = {}
+
+    class BusyStore(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            bodies[self.headers["Authorization"]] = gzip.decompress(self.rfile.read(int(self.headers["Content-Length"])))
+            self.send_response_only(503)
+            self.end_headers()
+
+    listen_port, store_port = free_ports(2)
+    config = story.write("credentials.alloy", CREDENTIALS + EXPORTER.replace("KIND", "basic") + EXPORTER.replace("KIND", "bearer"))
+    env = {"LISTEN": f"127.0.0.1:{listen_port}", "STORE": f"http://127.0.0.1:{store_port}"}
+    with HTTPServer(("127.0.0.1", store_port), BusyStore) as store:
+        def has_both() -> bool:
+            store.handle_request()
+            return len(bodies) == 2
+
+        store.timeout = 1
+        agent = Agent(story, "--alloy", config, name="credentials", env=env)
+        send_spans(story, python, "http", f"http://{env['LISTEN']}", "unused")
+        wait_for("both exporters", has_both)
+        agent.kill()
+    story.check("each exporter has its credentials", sorted(bodies) == ["Basic dTpw", "Bearer t"], list(bodies))
+    story.check("the processors run in order", all(b"host.name" in body and b"os.type" not in body for body in bodies.values()))
 
 
 def main() -> None:
@@ -197,6 +260,7 @@ def main() -> None:
         lines = wait_for_lines(ouro, f'{{via="relay", app="cart", filename="{log}"}}', "shop")
         story.check("a push keeps its tenant, and the label from its file's path", lines == ["relayed"], lines)
         agent.stop()
+        check_credentials(story, python)
 
 
 if __name__ == "__main__":
