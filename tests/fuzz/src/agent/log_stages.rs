@@ -41,6 +41,7 @@ static JOBS: LazyLock<Vec<LogJob>> = LazyLock::new(|| {
     let mut jobs = Vec::new();
     for dialect in ["agent", "alloy"] {
         for stages in PIPELINES {
+            let stages = if dialect == "alloy" { &stages.replace("keep_prefix: true", "") } else { stages };
             let text = format!("job_name: a\nstage_dialect: {dialect}\npipeline_stages: {stages}");
             let file = ConfigFile::parse("job.yaml", &text);
             jobs.push(LogJob::read(&file.root()));
