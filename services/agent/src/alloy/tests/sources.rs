@@ -25,7 +25,7 @@ fn a_line_takes_each_path_of_a_random_graph() {
             let body = match *kind {
                 "relabel" => r#"rule { source_labels = ["way"] target_label = "way" replacement = "${1}N" }"#,
                 _ => {
-                    r#"stage.template { source = "own" template = "{{.own}}{{.way}}N" } stage.labels { values = {way = "own"} }"#
+                    r#"stage.template { source = "own" template = "{{cat .own .way}}N" } stage.labels { values = {way = "own"} }"#
                 }
             };
             let receivers = String::from_iter(next.iter().map(receiver));
