@@ -31,8 +31,13 @@ pub enum LogTargetError {
 impl LogJob {
     /// Reads `job_name`, `relabel_configs`, `pipeline_stages`, `stage_dialect` and `max_label_values`.
     pub fn read(job: &ConfigValue<'_>) -> LogJob {
+        LogJob::read_with_defaults("", job)
+    }
+
+    /// Like `read`, with `defaults` as for [`built_in`](Self::built_in).
+    pub fn read_with_defaults(defaults: &str, job: &ConfigValue<'_>) -> LogJob {
         let name = job.get("job_name").required_text().unwrap_or_default();
-        LogJob::build(name, "", job, StageDialect::read(&job.get("stage_dialect")))
+        LogJob::build(name, defaults, job, StageDialect::read(&job.get("stage_dialect")))
     }
 
     /// A job of the agent itself. `defaults` is YAML with `relabel_configs` and `pipeline_stages`. Those of `section`,
@@ -44,8 +49,9 @@ impl LogJob {
     fn build(name: &str, defaults: &str, section: &ConfigValue<'_>, dialect: StageDialect) -> LogJob {
         let defaults = ConfigFile::parse(name, defaults);
         let limit = section.get("max_label_values").parse().unwrap_or(DEFAULT_MAX_LABEL_VALUES);
-        let mut pipeline = StagePipeline::new(name, dialect, LabelValueCap::new(limit));
+        let mut pipeline = StagePipeline::new(name, StageDialect::Agent, LabelValueCap::new(limit));
         pipeline.read_stages(&defaults.root().get("pipeline_stages"), "built-in pipeline_stages");
+        pipeline.dialect = dialect;
         pipeline.read_stages(&section.get("pipeline_stages"), "pipeline_stages");
         let read_rules = |job: &ConfigValue<'_>| job.get("relabel_configs").relabel_rules().settings().to_vec();
         let rules = [read_rules(&defaults.root()), read_rules(section)].concat();

@@ -106,11 +106,11 @@ impl FileJob {
         if discovery.has_kubernetes() || !discovery.static_log_targets().is_empty() {
             job.get("docker_sd_configs").warn("this job reads only containers; put its other targets into another job");
         }
-        let name = job.get("job_name").required_text().unwrap_or_default();
         // Promtail's streams have the output only where a rule asks for it.
         let has_stream = sets_label(job.get("relabel_configs").relabel_rules().settings(), "stream");
         let ending = if has_stream { "" } else { ", {labeldrop: [stream]}" };
-        let build = |stage: &str| LogJob::built_in(name, &built_in::job_text(&[], &format!("{stage}{ending}")), job);
+        let build =
+            |stage: &str| LogJob::read_with_defaults(&built_in::job_text(&[], &format!("{stage}{ending}")), job);
         FileJob { options: ReadOptions::of_containers(job), ..FileJob::of_docker(discovery, build) }
     }
 

@@ -50,7 +50,8 @@ fn frame_at(time: &str, output: u8, text: &str) -> Vec<u8> {
 async fn files_and_the_daemon_give_the_same_lines() {
     let built_in = "compose_project=shop compose_service=web container=shop-web-1 image=web:1 service_name=web stream";
     let piece = "x".repeat(16 << 10);
-    for (config, labels) in [(BUILT_IN, built_in), (PROMTAIL_JOB, "logstream")] {
+    let alloy_job = PROMTAIL_JOB.replace("job_name", "stage_dialect: alloy, job_name");
+    for (config, labels) in [(BUILT_IN, built_in), (PROMTAIL_JOB, "logstream"), (&alloy_job, "logstream")] {
         for has_file in [true, false] {
             let mut agent = FileAgent::new(config).await;
             let frames = serve_daemon(&agent, "running");
