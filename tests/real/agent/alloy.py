@@ -20,6 +20,10 @@ loki.source.file "app" {
   targets    = local.file_match.app.targets
   forward_to = [loki.process.app.receiver]
 }
+loki.source.file "added" {
+  targets    = [{__path__ = sys.env("LOGS") + "/app.txt", job = "added"}]
+  forward_to = [loki.process.app.receiver]
+}
 loki.process "app" {
   stage.logfmt { mapping = {team = ""} }
   stage.tenant { source = "team" }
@@ -76,8 +80,9 @@ def main() -> None:
         story.write("data-alloy/loki.source.file.app/positions.yml",
                     f'positions:\n  ? path: {log}\n    labels: \'{{job="app"}}\'\n  : "{log.stat().st_size}"\n')
 
-        def stored_lines() -> list[str]:
-            streams = ask(f"{ouro.url}/loki/api/v1/query_range", {"query": '{job="app", site="berlin"}'}, TENANT)["result"]
+        def stored_lines(job: str = "app") -> list[str]:
+            query = f'{{job="{job}", site="berlin"}}'
+            streams = ask(f"{ouro.url}/loki/api/v1/query_range", {"query": query}, TENANT)["result"]
             return sorted(line for stream in streams for _, line in stream["values"])
 
         def append_line(number: int, what: str) -> None:
@@ -94,6 +99,7 @@ def main() -> None:
         config = story.write("config.alloy", LOGS)
         agent = Agent(story, "--alloy", config, env=env)
         append_line(1, "the file continues at Alloy's position")
+        wait_for("the whole file from a source without positions", lambda: len(stored_lines("added")) == 2)
 
         config.write_text(LOGS + METRICS)
         story.check("a reload adds pipelines", request(f"{agent.url}/-/reload", method="POST")[0] == 200)

@@ -15,6 +15,8 @@ const DEFAULT_ADDRESS: &str = "http://127.0.0.1:3100";
 const MAX_ENDPOINTS: usize = 3;
 /// The agent cannot use these, but needs none of them if its address replaces the endpoint.
 const CLOUD_CREDENTIALS: [&str; 3] = ["sigv4", "azuread", "google_iam"];
+/// What Promtail and Prometheus print for the password of a URL.
+const HIDDEN_PASSWORDS: [&str; 3] = ["********", "%2A%2A%2A%2A%2A%2A%2A%2A", "xxxxx"];
 
 /// The Ouro of `--address`.
 pub struct MainServer {
@@ -90,7 +92,10 @@ impl MainServer {
         let is_single = sections.len() == 1 || self.is_given();
         for (index, section) in sections.into_iter().enumerate() {
             if index > 0 && self.is_given() {
-                section.ignore("the agent's address replaces all of these");
+                section.warn(
+                    "ignored: this destination gets nothing, as --address replaces all; omit that to send to each",
+                );
+                section.skip();
             } else if index >= MAX_ENDPOINTS {
                 section.refuse(format!("the agent sends to at most {MAX_ENDPOINTS} endpoints"));
             } else {
@@ -120,6 +125,11 @@ impl MainServer {
                 url.warn("the agent's token is not sent here; add --address, or credentials to this section");
             }
             let text = url.required_text().and_then(|_| url.convert(check_url)).unwrap_or_default();
+            if Url::parse(text)
+                .is_ok_and(|url| url.password().is_some_and(|password| HIDDEN_PASSWORDS.contains(&password)))
+            {
+                url.warn("the password was hidden when this file was printed; set the real value");
+            }
             Destination::new(name, DestinationUrl::Endpoint(text.to_owned()), tenant.or(self.tenant.clone()), http)
         };
         FileEndpoint { section, destination, names_tenant }

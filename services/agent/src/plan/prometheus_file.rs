@@ -16,7 +16,8 @@ const IGNORED_KEYS: [(&str, &str); 7] = [
     ("tracing", "the agent does not trace itself"),
     ("runtime", "these are settings of Go"),
 ];
-const IGNORED_WRITE_KEYS: [(&str, &str); 5] = [
+const IGNORED_WRITE_KEYS: [(&str, &str); 6] = [
+    ("failed_request_logging", "failures are in the agent's log and on its status page"),
     ("queue_config", "the agent has its own queue on disk"),
     ("metadata_config", "the agent sends metadata with the samples"),
     ("remote_timeout", "a request may take a minute"),

@@ -1,6 +1,7 @@
 //! Tells, for `--check`, what changes when the agent takes over a valid file of Promtail, Prometheus or Alloy.
 
 use super::destinations::MainServer;
+use super::label_limit;
 use agent_core::config::ConfigValue;
 use agent_core::context::{TENANT_LABEL, TenantPolicy};
 use std::path::Path;
@@ -13,8 +14,12 @@ pub fn describe_promtail(root: &ConfigValue<'_>, server: &MainServer, positions:
     if !root.is_checked() {
         return;
     }
-    describe_destination(&root.get(if root.get("client").is_set() { "client" } else { "clients" }), server);
+    describe_destination(
+        &root.get(if root.get("clients").is_set() || !root.get("client").is_set() { "clients" } else { "client" }),
+        server,
+    );
     describe_positions(&root.get("positions"), positions, "Promtail");
+    label_limit::describe_jobs(&root.get("scrape_configs"), "`max_label_values: 0` beside job_name");
 }
 
 pub fn describe_positions(key: &ConfigValue<'_>, path: &Path, program: &str) {
@@ -31,8 +36,16 @@ pub fn describe_alloy(pipelines: &ConfigValue<'_>, server: &MainServer, is_norma
         return;
     }
     let pipelines = pipelines.items();
-    let endpoints = pipelines.iter().flat_map(|pipeline| [pipeline.get("clients"), pipeline.get("remote_write")]);
+    let endpoints =
+        pipelines.iter().flat_map(|pipeline| ["clients", "remote_write", "exporters"].map(|key| pipeline.get(key)));
     endpoints.flat_map(|list| list.items()).for_each(|endpoint| describe_destination(&endpoint, server));
+    if server.is_given() {
+        describe_replaced_writers(&pipelines, "clients");
+        describe_replaced_writers(&pipelines, "remote_write");
+    }
+    for pipeline in &pipelines {
+        label_limit::describe_jobs(&pipeline.get("logs"), "`alloy: {max_label_values: 0}` in the file of --config");
+    }
 
     if !is_normalization_set && let Some(scrape) = pipelines.iter().find(|pipeline| pipeline.get("metrics").is_set()) {
         scrape.warn(
@@ -81,6 +94,19 @@ fn describe_destination(endpoints: &ConfigValue<'_>, server: &MainServer) {
         (false, false) => {
             endpoints.notice("the agent stores nothing, and sends to this machine unless --address names a server")
         }
+    }
+}
+
+/// Each pipeline sends to the agent's address in place of its first endpoint.
+fn describe_replaced_writers(pipelines: &[ConfigValue<'_>], key: &str) {
+    let endpoints =
+        Vec::from_iter(pipelines.iter().filter_map(|pipeline| pipeline.get(key).items().into_iter().next()));
+    if endpoints.windows(2).all(|pair| pair[0].get("url").text() == pair[1].get("url").text()) {
+        return;
+    }
+    for endpoint in endpoints {
+        endpoint
+            .warn("this URL gets nothing: --address takes the rows of all writers, also those that two of them share");
     }
 }
 

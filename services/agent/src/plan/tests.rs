@@ -190,3 +190,88 @@ fn the_examples_of_the_manual_are_valid() {
     }
     assert!(checked >= 10, "only {checked} examples were found");
 }
+
+/// In the form of `-print-config-stderr`.
+const PRINTED_PROMTAIL: &str = r#"---
+# Loki Config
+global: {file_watch_config: {min_poll_frequency: 250ms, max_poll_frequency: 250ms}}
+server: {http_listen_network: tcp, http_tls_config: {cert: "", key: null}, disable: false}
+client:
+  url: ""
+  batchwait: 1s
+  follow_redirects: false
+  external_labels: |
+    flag: f
+  tenant_id: ""
+clients:
+- url: http://loki.invalid/loki/api/v1/push
+  batchsize: 1048576
+  basic_auth: {username: me, password: <secret>}
+  proxy_url: null
+  tls_config: {insecure_skip_verify: false}
+  enable_http2: false
+  backoff_config: {min_period: 500ms, max_period: 5m0s, max_retries: 10}
+  external_labels: |
+    site: "1"
+  tenant_id: ""
+  drop_rate_limited_batches: false
+  stream_lag_labels: ""
+positions: {sync_period: 10s, filename: /none/positions.yaml, ignore_invalid_yaml: false}
+scrape_configs:
+- job_name: files
+  pipeline_stages: [{cri: {}}, {docker: null}, {labels: {level: null}}]
+  journal: null
+  syslog: null
+  kafka: null
+  consul_sd_configs: []
+  decompression: {enabled: false, initialdelay: 0s, format: ""}
+  encoding: ""
+  static_configs: []
+  relabel_configs: [{separator: ;, regex: null, target_label: __path__, replacement: $1, action: replace}]
+  kubernetes_sd_configs:
+  - {api_server: null, role: pod, kubeconfig_file: "", follow_redirects: true, enable_http2: true, http_headers: null,
+     namespaces: {own_namespace: false, names: []}, attach_metadata: {node: false, deployment: false}}
+- job_name: journal
+  journal: {max_age: "", json: false, labels: {}, path: "", matches: ""}
+  static_configs: []
+- job_name: syslog
+  syslog: {listen_address: "127.0.0.1:1", listen_protocol: "", idle_timeout: 0s, labels: {}, syslog_format: "",
+           max_message_length: 0, tls_config: {ca: "", key: null, ca_file: "", insecure_skip_verify: false}}
+  static_configs: []
+- job_name: docker
+  static_configs: []
+  docker_sd_configs: [{host: "unix:///none", port: 80, filters: [], host_networking_host: "", refresh_interval: 5s}]
+target_config: {sync_period: 10s, stdin: false}
+limits_config: {readline_rate: 10000, max_streams: 0, max_line_size: 0}
+options: {}
+tracing: {enabled: true}
+wal: {enabled: false, dir: "", cleanSegmentsOlderThan: 0s}
+"#;
+
+#[test]
+fn a_file_that_promtail_has_printed_is_taken() {
+    for args in [with_address(), AgentArgs::default()] {
+        let (plan, findings) = read(&[("promtail", PRINTED_PROMTAIL)], AgentArgs { check: true, ..args });
+        let findings = findings.join("\n");
+        assert!(!findings.contains(": error:") && !findings.contains("gets nothing"), "{findings}");
+        assert!(findings.contains("max_label_values: 0"), "{findings}");
+        assert!(findings.contains("set the real value"), "{findings}");
+
+        let group = &plan.imported[0];
+        assert_eq!((group.file_jobs.len(), group.source_jobs.len(), group.routes.len()), (2, 2, 1));
+        assert_eq!(group.routes[0].stream_labels, model::Labels::from_pairs([("flag", "f"), ("site", "1")]));
+    }
+    for (off, on) in [("kafka: null", "kafka: {}"), ("enabled: false, i", "enabled: true, i"), ("site:", "1site:")] {
+        let (_, findings) = read(&[("promtail", &PRINTED_PROMTAIL.replace(off, on))], with_address());
+        assert!(findings.concat().contains(": error:"), "{on}");
+    }
+}
+
+#[test]
+fn legacy_positions_count_only_without_newer_ones() {
+    let config = "pipelines: [{name: p, logs: [], clients: [{name: c}], positions: new, legacy_positions: old}]";
+    for (newer, expected) in [("", "old"), ("positions: {}", "new")] {
+        let (plan, _) = read(&[("config", config), ("old", "positions: {}"), ("new", newer)], with_address());
+        assert!(plan.foreign_positions[0].ends_with(expected));
+    }
+}

@@ -20,6 +20,7 @@ pub const AUTHORIZATION: BlockSchema =
     &[("type", Same), ("credentials", Secret("credentials")), ("credentials_file", FilePath)];
 pub const OAUTH2: BlockSchema = &[
     ("client_id token_url scopes endpoint_params", Same),
+    ("proxy_url no_proxy proxy_from_environment proxy_connect_header", Same),
     ("client_secret", Secret("client_secret")),
     ("client_secret_file", FilePath),
     ("tls_config", Section(TLS)),
@@ -33,6 +34,7 @@ pub const CONNECTION_KEYS: BlockSchema = &[
     ("authorization", Section(AUTHORIZATION)),
     ("oauth2", Section(OAUTH2)),
     ("tls_config", Section(TLS)),
+    ("http_headers", HeaderLists),
     ("enable_http2", Tuning),
 ];
 
@@ -51,24 +53,34 @@ pub const KUBERNETES_DISCOVERY: BlockSchema = &[
 ];
 
 pub const FILE_MATCH: (&str, KeyTreatment) =
-    ("", Include(&[("sync_period", Tuning), ("ignore_older_than", Differs("the agent reads old files too"))]));
+    ("", Include(&[("sync_period", Tuning), ("ignore_older_than", UnlessDefault("0s", &NonEmpty))]));
 pub const FILE_SOURCE: BlockSchema = &[
     ("targets forward_to", Link),
     ("encoding", NonEmpty),
     ("file_match", Inline(&[("enabled", Renamed("file_match")), FILE_MATCH])),
-    ("tail_from_end", Differs("the agent reads a file from its start, unless Alloy has a position for it")),
-    ("file_watch legacy_positions_file on_positions_file_error", Tuning),
+    ("tail_from_end", NonEmpty),
+    ("legacy_positions_file", FilePath),
+    ("file_watch", Tuning),
+    (
+        "on_positions_file_error",
+        UnlessDefault("restart_from_beginning", &Differs("a file with an invalid position is read from its start")),
+    ),
     ("decompression", OnlyOff),
 ];
-pub const DOCKER_SOURCE: BlockSchema =
-    &[("targets forward_to relabel_rules", Link), ("host", Same), ("labels", LabelMap), ("refresh_interval", Tuning)];
+pub const DOCKER_SOURCE: BlockSchema = &[
+    ("targets forward_to relabel_rules", Link),
+    ("host", Same),
+    ("labels", LabelMap),
+    ("refresh_interval", Tuning),
+    ("http_client_config", Differs("the agent reads the logs with the connection of discovery.docker")),
+];
 pub const JOURNAL_SOURCE: BlockSchema = &[
     ("forward_to relabel_rules", Link),
     ("matches max_age", NonEmpty),
     ("labels", LabelMap),
     ("path", FilePath),
     ("format_as_json", Renamed("json")),
-    ("legacy_position", Tuning),
+    ("legacy_position", Section(&[("file", FilePath), ("name", Same)])),
 ];
 pub const SYSLOG_SOURCE: BlockSchema =
     &[("forward_to relabel_rules", Link), ("listener", Items("listeners", LISTENER))];
@@ -76,10 +88,14 @@ pub const LISTENER: BlockSchema = &[
     ("address", Renamed("listen_address")),
     ("protocol", Renamed("listen_protocol")),
     ("labels idle_timeout label_structured_data syslog_format use_incoming_timestamp use_rfc5424_message", Same),
-    ("raw_format_options", Inline(&[("use_null_terminator_delimiter", OnlyOff)])),
+    (
+        "raw_format_options",
+        Inline(&[("use_null_terminator_delimiter", Differs("both NUL and a newline end a message"))]),
+    ),
+    ("rfc3164_cisco_components", OnlyOff),
     ("max_message_length", NonEmpty),
     ("tls_config", Section(TLS)),
-    ("rfc3164_default_to_current_year udp_queue_size udp_host_cache_size", Tuning),
+    ("rfc3164_default_to_current_year rfc5424_allow_empty_msg udp_queue_size udp_host_cache_size", Tuning),
 ];
 
 pub const SCRAPE: BlockSchema = &[
@@ -89,25 +105,41 @@ pub const SCRAPE: BlockSchema = &[
     ("body_size_limit sample_limit target_limit label_limit label_name_length_limit label_value_length_limit", Same),
     ("scrape_native_histograms scrape_classic_histograms", Same),
     ("native_histogram_bucket_limit native_histogram_min_bucket_factor", Same),
-    ("metric_name_validation_scheme metric_name_escaping_scheme", Same),
+    ("metric_name_validation_scheme metric_name_escaping_scheme enable_protobuf_negotiation", NonEmpty),
     ("extra_metrics", Renamed("extra_scrape_metrics")),
-    ("scrape_fallback_protocol", Renamed("fallback_scrape_protocol")),
+    ("scrape_fallback_protocol", UnlessDefault("", &Renamed("fallback_scrape_protocol"))),
     ("clustering", Differs("agents do not share targets; run one, or give each its `kubernetes.node`")),
-    ("enable_protobuf_negotiation convert_classic_histograms_to_nhcb", OnlyOff),
+    ("convert_classic_histograms_to_nhcb enable_type_and_unit_labels start_timestamp_zero_ingestion", OnlyOff),
     ("honor_metadata scrape_failure_log_file", Tuning),
     CONNECTION,
 ];
 pub const HOST_EXPORTER: BlockSchema = &[
     ("rootfs_path", Renamed("root")),
-    ("procfs_path sysfs_path udev_data_path", Differs("the agent reads /proc and /sys below rootfs_path")),
+    ("procfs_path sysfs_path", NonEmpty),
+    ("udev_data_path", UnlessDefault("/run/udev/data", &Differs("the agent reads no data of udev"))),
+    (
+        "bcache ethtool hwmon ipvs ntp perf powersupply runit supervisord sysctl tapestats",
+        Differs("the agent lacks this collector"),
+    ),
+    ("cpu netstat vmstat", Differs("this collector of the agent has fixed metrics")),
     ("set_collectors enable_collectors disable_collectors", Same),
     ("include_exporter_metrics", Differs("the agent has no metrics of Go")),
-    ("disk", Inline(&[("device_exclude", Renamed("exclude_disks"))])),
-    ("netdev", Inline(&[("device_exclude", Renamed("exclude_network_devices"))])),
-    ("netclass", Differs("the exclusions of netdev apply")),
+    ("disk", Inline(&[("device_exclude", Renamed("exclude_disks")), ("device_include", Renamed("include_disks"))])),
+    ("netdev", Inline(NETWORK_COLLECTOR)),
+    ("arp netclass", Differs("the exclusions of netdev apply")),
     ("filesystem", Inline(FILESYSTEM_COLLECTOR)),
-    ("systemd", Section(&[("unit_include unit_exclude", Same), ("enable_restarts", Tuning)])),
+    ("systemd", Section(SYSTEMD_COLLECTOR)),
     ("textfile", Section(&[("directory", FilePath)])),
+];
+const NETWORK_COLLECTOR: BlockSchema = &[
+    ("device_exclude", Renamed("exclude_network_devices")),
+    ("device_include", Renamed("include_network_devices")),
+    ("address_info", Differs("the agent lacks this metric")),
+];
+const SYSTEMD_COLLECTOR: BlockSchema = &[
+    ("unit_include unit_exclude", Same),
+    ("enable_restarts", Tuning),
+    ("start_time task_metrics", Differs("the agent lacks these metrics")),
 ];
 pub const FILESYSTEM_COLLECTOR: BlockSchema = &[
     ("fs_types_exclude", Renamed("exclude_fs_types")),
