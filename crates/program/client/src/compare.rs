@@ -1,12 +1,16 @@
 //! `ouro compare`: asks the old system and Ouro the same queries.
 //!
 //! `queries` collects them from files, and `dashboard` fills in their variables. `systems` asks for an `answer` of
-//! each side. `verdict` judges the two, and tries the `version_probes` on a difference.
+//! each side, and `lines` reads those of log queries. `verdict` judges the two, and tries the `version_probes` or the
+//! `split_probes` on a difference. It then compares the `counts` of the rows that the query reads.
 
 mod answer;
 mod args;
+mod counts;
 mod dashboard;
+mod lines;
 mod queries;
+mod split_probes;
 mod systems;
 mod verdict;
 mod version_probes;
@@ -25,9 +29,10 @@ pub async fn compare_answers(args: CompareArgs) -> anyhow::Result<ExitCode> {
     println!("Comparing {}", systems.range);
     let queries = queries::collect_queries(&args, &systems).await?;
 
+    let mut counter = counts::RowCounter::new(&systems);
     let mut verdicts = Vec::new();
     for query in &queries {
-        let (verdict, detail) = verdict::judge_query(query, &systems).await;
+        let (verdict, detail) = verdict::judge_query(query, &systems, &mut counter).await;
         println!("{:<9} {}: {}", verdict.word(), one_line(&query.origin), one_line(&query.text));
         detail.iter().for_each(|line| println!("          {}", one_line(line)));
         verdicts.push(verdict);
@@ -45,7 +50,7 @@ fn conclude(verdicts: &[QueryVerdict]) -> (u8, &'static str) {
     let has = |verdict| verdicts.contains(&verdict);
     if has(QueryVerdict::Different) {
         (1, "The systems differ.")
-    } else if has(QueryVerdict::Failed) {
+    } else if has(QueryVerdict::Failed) || has(QueryVerdict::Truncated) {
         (EXIT_UNPROVEN, "Some queries could not be compared.")
     } else if !has(QueryVerdict::Same) && !has(QueryVerdict::Version { has_data: true }) {
         (EXIT_UNPROVEN, "No query had data in both systems; check the range, the tenants and the variables.")

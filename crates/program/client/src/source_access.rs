@@ -4,7 +4,7 @@ use crate::connection::ConnectionArgs;
 use crate::http::ApiClient;
 use anyhow::{Context, ensure};
 use encoding::base64::encode_base64;
-use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
+use reqwest::header::{AUTHORIZATION, CACHE_CONTROL, HeaderMap, HeaderValue};
 use std::path::PathBuf;
 
 #[derive(Debug, clap::Args)]
@@ -43,6 +43,8 @@ impl SourceAccessArgs {
 
     fn headers(&self, tenant: &str) -> anyhow::Result<HeaderMap> {
         let mut headers = HeaderMap::new();
+        // Loki's cached answers lack the lines that arrived late.
+        headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
         if !tenant.is_empty() {
             headers.insert(tenancy::TENANT_HEADER, tenant.parse().context("invalid --source-tenant")?);
         }

@@ -1,7 +1,7 @@
 //! An answer as sorted rows, and the first difference of two.
 
 use crate::export::range::format_time;
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use model::Labels;
 use serde::Deserialize;
 use serde_json::Value;
@@ -11,12 +11,14 @@ use std::collections::BTreeMap;
 const ADDED_LABELS: [&str; 3] = ["detected_level", "__stream_shard__", "__time_shard__"];
 const MAX_SHOWN_BYTES: usize = 300;
 
+/// The labels that are left out of both answers to a query.
+pub struct IgnoredLabels(Vec<String>);
+
 pub struct ComparedAnswer {
     /// By time, labels and value.
     rows: Vec<AnswerRow>,
     has_lines: bool,
-    /// Lines from this time on are left out.
-    cut_time: Option<i64>,
+    warnings: Vec<String>,
 }
 
 struct AnswerRow {
@@ -30,6 +32,7 @@ struct AnswerRow {
 #[derive(Deserialize)]
 struct ResponseBody {
     data: ResponseData,
+    warnings: Option<Vec<String>>,
 }
 
 #[derive(Deserialize)]
@@ -44,23 +47,41 @@ struct ResponseData {
 struct ResponseSeries {
     #[serde(alias = "stream")]
     metric: BTreeMap<String, String>,
+    value: Option<(Value, Value)>,
     values: Vec<(Value, Value)>,
     histograms: Vec<(Value, Value)>,
 }
 
-impl ComparedAnswer {
-    pub fn parse(body: &[u8], query: &str, ignored_labels: &[String]) -> anyhow::Result<ComparedAnswer> {
-        let ResponseBody { data } =
-            serde_json::from_slice(body).context("this is no answer to a query; check the URL")?;
-        let is_ignored = |name: &str| {
-            ignored_labels.iter().any(|ignored| ignored == name)
-                || ADDED_LABELS.contains(&name) && !query.contains(name)
-        };
+impl IgnoredLabels {
+    pub fn new(query: &str, given: &[String]) -> IgnoredLabels {
+        let mut names = given.to_vec();
+        for name in ADDED_LABELS {
+            if !query.contains(name) {
+                names.push(name.to_owned());
+            }
+        }
+        IgnoredLabels(names)
+    }
 
-        let mut answer = ComparedAnswer { rows: Vec::new(), has_lines: data.result_type == "streams", cut_time: None };
+    pub fn names(&self) -> &[String] {
+        &self.0
+    }
+
+    pub fn contains(&self, name: &str) -> bool {
+        self.0.iter().any(|ignored| ignored == name)
+    }
+}
+
+impl ComparedAnswer {
+    pub fn parse(body: &[u8], ignored: &IgnoredLabels) -> anyhow::Result<ComparedAnswer> {
+        let ResponseBody { data, warnings } =
+            serde_json::from_slice(body).context("this is no answer to a query; check the URL")?;
+
+        let has_lines = data.result_type == "streams";
+        let mut answer = ComparedAnswer { rows: Vec::new(), has_lines, warnings: warnings.unwrap_or_default() };
         for series in data.result {
-            let labels = Labels::from_pairs(series.metric).without(is_ignored);
-            for (time, value) in series.values.into_iter().chain(series.histograms) {
+            let labels = Labels::from_pairs(series.metric).without(|name| ignored.contains(name));
+            for (time, value) in series.values.into_iter().chain(series.histograms).chain(series.value) {
                 answer.rows.push(AnswerRow {
                     time: parse_time(&time).context("invalid time")?,
                     labels: labels.clone(),
@@ -76,9 +97,24 @@ impl ComparedAnswer {
         self.rows.is_empty()
     }
 
-    pub fn describe_cut(&self) -> Option<String> {
-        let time = format_time(self.cut_time?);
-        Some(format!("only the {} lines before {time} were compared (--limit)", self.rows.len()))
+    /// Loki and Thanos mark a partial answer only by a warning. PromQL's own annotations are about the query.
+    pub fn require_whole(self) -> anyhow::Result<ComparedAnswer> {
+        for warning in &self.warnings {
+            ensure!(warning.starts_with("PromQL "), "the answer may be incomplete: {warning}");
+        }
+        Ok(self)
+    }
+
+    /// Returns the values by time and labels. Series that differed only in ignored labels add up.
+    pub fn into_counts(self) -> anyhow::Result<BTreeMap<i64, BTreeMap<Labels, u64>>> {
+        ensure!(!self.has_lines, "the answer has lines instead of counts");
+        let mut counts: BTreeMap<i64, BTreeMap<Labels, u64>> = BTreeMap::new();
+        for row in self.rows {
+            let count: f64 = row.value.as_str().unwrap_or_default().parse().context("invalid count")?;
+            let sum = counts.entry(row.time).or_default().entry(row.labels).or_default();
+            *sum = sum.saturating_add(count as u64);
+        }
+        Ok(counts)
     }
 
     /// Spells the values of `le` and `quantile` in one way.
@@ -102,10 +138,11 @@ impl ComparedAnswer {
 
         let rows = [self.rows.get(index), ouro.rows.get(index)];
         let (time, labels) = rows.into_iter().flatten().map(AnswerRow::place).min()?;
-        let [old, own] = rows
-            .map(|row| row.filter(|row| row.place() == (time, labels)).map_or("nothing".into(), AnswerRow::show_value));
-        let labels = wire::loki::label_text(labels.iter());
-        Some(format!("{labels} at {}: the old system has {old}, Ouro has {own}", format_time(time)))
+        let shown = rows.map(|row| match row {
+            Some(row) if row.place() == (time, labels) => show_value(&row.value),
+            _ => "nothing".to_owned(),
+        });
+        Some(describe_difference(labels, time, shown))
     }
 
     fn sort(&mut self) {
@@ -117,29 +154,19 @@ impl AnswerRow {
     fn place(&self) -> (i64, &Labels) {
         (self.time, &self.labels)
     }
-
-    fn show_value(&self) -> String {
-        let text = self.value.to_string();
-        if text.len() <= MAX_SHOWN_BYTES {
-            text
-        } else {
-            format!("{}…", &text[..text.floor_char_boundary(MAX_SHOWN_BYTES)])
-        }
-    }
 }
 
-/// If both answers end at the limit, each may have chosen other lines of the last time.
-pub fn cut_at_limit(answers: [&mut ComparedAnswer; 2], limit: usize) {
-    let last_times = answers.each_ref().map(|answer| {
-        answer.rows.last().filter(|_| answer.has_lines && answer.rows.len() >= limit).map(|row| row.time)
-    });
-    if let [Some(time), Some(other)] = last_times
-        && time == other
-    {
-        for answer in answers {
-            answer.rows.retain(|row| row.time < time);
-            answer.cut_time = Some(time);
-        }
+pub fn describe_difference(labels: &Labels, time: i64, [old, own]: [String; 2]) -> String {
+    let labels = wire::loki::label_text(labels.iter());
+    format!("{labels} at {}: the old system has {old}, Ouro has {own}", format_time(time))
+}
+
+pub fn show_value(value: &Value) -> String {
+    let text = value.to_string();
+    if text.len() <= MAX_SHOWN_BYTES {
+        text
+    } else {
+        format!("{}…", &text[..text.floor_char_boundary(MAX_SHOWN_BYTES)])
     }
 }
 
@@ -178,7 +205,7 @@ mod tests {
     fn answer(kind: &str, rows: &[(u8, u8, usize)], level: &str) -> ComparedAnswer {
         let series = |&(time, app, value): &(u8, u8, usize)| json!({"stream": {"app": app.to_string(), "detected_level": level, "cluster": level}, "values": [[time, VALUES[value]]]});
         let body = json!({"data": {"resultType": kind, "result": Vec::from_iter(rows.iter().map(series))}});
-        ComparedAnswer::parse(body.to_string().as_bytes(), "", &["cluster".into()]).unwrap()
+        ComparedAnswer::parse(body.to_string().as_bytes(), &IgnoredLabels::new("", &["cluster".into()])).unwrap()
     }
 
     proptest! {
@@ -199,14 +226,11 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_hides_only_the_choice_among_the_last_lines() {
-        for (rows, differs) in
-            [(&[(0, 0, 0), (1, 1, 0)][..], false), (&[(0, 0, 1), (1, 0, 0)], true), (&[(0, 0, 0)], true)]
-        {
-            let mut old = answer("streams", &[(0, 0, 0), (1, 0, 0)], "");
-            let mut own = answer("streams", rows, "");
-            cut_at_limit([&mut old, &mut own], 2);
-            assert_eq!(old.first_difference(&own, 0.1).is_some(), differs, "{rows:?}");
+    fn a_partial_answer_is_refused() {
+        for (warning, is_whole) in [("returning partial results", false), ("PromQL info: not a counter", true)] {
+            let body = json!({"data": {"resultType": "matrix", "result": []}, "warnings": [warning]});
+            let answer = ComparedAnswer::parse(body.to_string().as_bytes(), &IgnoredLabels::new("", &[])).unwrap();
+            assert_eq!(answer.require_whole().is_ok(), is_whole);
         }
     }
 }

@@ -37,7 +37,7 @@ pub struct CompareArgs {
     /// A query in PromQL or LogQL; may be repeated.
     #[arg(long, group = "input", allow_hyphen_values = true)]
     pub query: Vec<String>,
-    /// The value of a variable of the dashboards; may be repeated [default: what Grafana would select].
+    /// The value of a variable of the dashboards; may be repeated [default: what Grafana would select, and others].
     #[arg(long = "var", value_name = "NAME=VALUE", value_parser = parse_variable)]
     pub variables: Vec<(String, String)>,
     /// Start of the range, relative to its end.
@@ -52,9 +52,9 @@ pub struct CompareArgs {
     /// Time between points [default: enough for 240 points, and at least 15s].
     #[arg(long, value_parser = settings::duration::parse)]
     pub step: Option<Duration>,
-    /// How many lines of a log query are compared, from the start of the range.
-    #[arg(long, default_value_t = 5000)]
-    pub limit: usize,
+    /// Stop a log query after about this many lines; it then counts as failed [default: compare all lines].
+    #[arg(long)]
+    pub limit: Option<usize>,
     /// A label that only one system has, such as an external label of Prometheus; may be repeated.
     #[arg(long = "ignore-label", value_name = "NAME")]
     pub ignored_labels: Vec<String>,

@@ -1,12 +1,16 @@
 //! Finds the queries of a Grafana dashboard, and fills in its variables as Grafana does when it opens the dashboard.
 
+mod variants;
+
+pub use variants::DashboardVariants;
+
 use super::systems::{ComparedRange, ComparedSystems, SCRAPE_SECONDS};
 use crate::language::{QueryLanguage, choose_language};
 use anyhow::{Context, ensure};
 use model::{CompactCollect, RuleLanguage};
 use regex::Regex;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::LazyLock;
 
 const MAX_QUERY_BYTES: usize = 256 << 10;
@@ -16,8 +20,14 @@ const ALL: &str = "$__all";
 static REFERENCE: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"\$(\w+)|\$\{(\w+(?::\w+)?)\}|\[\[(\w+(?::\w+)?)\]\]").expect("valid"));
 
-/// The selection of each variable, or why it has none.
-pub struct DashboardVariables(BTreeMap<String, Result<VariableSelection, String>>);
+pub struct DashboardVariables {
+    /// The selection of each variable, or why it has none.
+    selections: BTreeMap<String, Result<VariableSelection, String>>,
+    /// The options that a reader could choose instead, for each variable with a list.
+    unselected: BTreeMap<String, Vec<String>>,
+    /// Whether the options of some variable could not be listed.
+    has_unknown_options: bool,
+}
 
 enum VariableSelection {
     /// Is inserted as it is.
@@ -47,25 +57,31 @@ pub fn language_of(data_source: &Value, query: &str) -> RuleLanguage {
 }
 
 impl DashboardVariables {
-    pub async fn select(
+    /// `choice` is the name of a variable, and the option that a reader picks for it.
+    async fn select(
         dashboard: &Value,
         given: &[(String, String)],
+        choice: Option<(&str, &str)>,
         systems: &ComparedSystems,
     ) -> DashboardVariables {
         let mut variables = DashboardVariables::new(systems.range, given);
         for variable in dashboard["templating"]["list"].as_array().into_iter().flatten() {
             let name = text_of(&variable["name"]);
-            if !variables.0.contains_key(name) && variable["type"] != "datasource" {
-                let selection = variables.select_one(variable, systems).await;
-                variables.0.insert(name.to_owned(), selection.map_err(|error| format!("{error:#}")));
+            if !variables.selections.contains_key(name) && variable["type"] != "datasource" {
+                let saved = match choice {
+                    Some((chosen, option)) if chosen == name => &Value::from(option),
+                    _ => &variable["current"]["value"],
+                };
+                let selection = variables.select_one(variable, saved, systems).await;
+                variables.selections.insert(name.to_owned(), selection.map_err(|error| format!("{error:#}")));
             }
         }
         variables
     }
 
     /// The names and values of the dashboard's own variables.
-    pub fn describe(&self) -> impl Iterator<Item = (&String, String)> {
-        let own = self.0.iter().filter(|(name, _)| !name.starts_with("__"));
+    fn describe(&self) -> impl Iterator<Item = (&String, String)> {
+        let own = self.selections.iter().filter(|(name, _)| !name.starts_with("__"));
         own.filter_map(|(name, selection)| Some((name, selection.as_ref().ok()?.format("pipe")?)))
     }
 
@@ -76,7 +92,7 @@ impl DashboardVariables {
         for captures in REFERENCE.captures_iter(query) {
             let (_, [reference]) = captures.extract();
             let (name, format) = reference.split_once(':').unwrap_or((reference, ""));
-            let (Some(selection), Some(whole)) = (self.0.get(name), captures.get(0)) else { continue };
+            let (Some(selection), Some(whole)) = (self.selections.get(name), captures.get(0)) else { continue };
             let selection =
                 selection.as_ref().map_err(|why| format!("${name} needs --var {name}=VALUE: {why:.300}"))?;
 
@@ -102,12 +118,20 @@ impl DashboardVariables {
         }
         texts.extend_from_slice(given);
         let selections = texts.into_iter().map(|(name, text)| (name, Ok(VariableSelection::Text(text))));
-        DashboardVariables(selections.compact_collect())
+        DashboardVariables {
+            selections: selections.compact_collect(),
+            unselected: BTreeMap::new(),
+            has_unknown_options: false,
+        }
     }
 
     /// The saved selection counts while it is among the options. Else it is "All" or the first option.
-    async fn select_one(&self, variable: &Value, systems: &ComparedSystems) -> anyhow::Result<VariableSelection> {
-        let saved = &variable["current"]["value"];
+    async fn select_one(
+        &mut self,
+        variable: &Value,
+        saved: &Value,
+        systems: &ComparedSystems,
+    ) -> anyhow::Result<VariableSelection> {
         let saved = saved.as_array().map_or(std::slice::from_ref(saved), Vec::as_slice);
         let mut selected = Vec::from_iter(saved.iter().filter_map(Value::as_str).map(str::to_owned));
         if selected.first().is_some_and(|value| value.starts_with("$__auto")) {
@@ -117,6 +141,8 @@ impl DashboardVariables {
         let options = self.list_options(variable, systems).await;
         let is_offered = |value: &String| options.as_ref().map_or(!value.is_empty(), |options| options.contains(value));
         selected.retain(|value| value != ALL && is_offered(value));
+        self.has_unknown_options |= options.is_err() && variable["type"] == "query";
+        let mut unselected = options.as_ref().cloned().unwrap_or_default();
         let has_all = variable["includeAll"] == true;
         if selected.is_empty() {
             if has_all && !text_of(&variable["allValue"]).is_empty() {
@@ -125,6 +151,12 @@ impl DashboardVariables {
             selected = options?;
             ensure!(!selected.is_empty(), "the old system has no value for it");
             selected.truncate(if has_all { usize::MAX } else { 1 });
+        }
+
+        if variable["type"] == "query" || variable["type"] == "custom" {
+            let selected: HashSet<&String> = selected.iter().collect();
+            unselected.retain(|option| !selected.contains(option));
+            self.unselected.insert(text_of(&variable["name"]).to_owned(), unselected);
         }
 
         let is_pattern = has_all || variable["multi"] == true;
@@ -154,8 +186,8 @@ impl DashboardVariables {
         let arguments = text.trim().strip_prefix("label_values(").and_then(|rest| rest.strip_suffix(')'));
         let arguments = arguments.context("only label_values() is evaluated")?;
         let (selector, label) = arguments.rsplit_once(',').unwrap_or(("", arguments));
-        let values =
-            systems.label_values(label.trim(), selector.trim(), language_of(&variable["datasource"], selector)).await?;
+        let language = language_of(&variable["datasource"], selector);
+        let values = systems.label_values(label.trim(), selector.trim(), language, systems.range).await?;
         filter_options(values, &self.interpolate(text_of(&variable["regex"])).map_err(anyhow::Error::msg)?)
     }
 }
@@ -208,8 +240,8 @@ mod tests {
     fn variables_are_written_as_in_grafana() {
         let mut variables =
             DashboardVariables::new(ComparedRange { start: 0, end: 600, step: 60 }, &[("a".into(), "x".into())]);
-        variables.0.insert("hosts".into(), Ok(VariableSelection::Choices(vec!["a.b".into(), "c-d".into()])));
-        variables.0.insert("unset".into(), Err(String::new()));
+        variables.selections.insert("hosts".into(), Ok(VariableSelection::Choices(vec!["a.b".into(), "c-d".into()])));
+        variables.selections.insert("unset".into(), Err(String::new()));
         for (query, expected) in [
             ("$a ${a}b [[a]] $ab $1 é$", Some("x xb x $ab $1 é$")),
             ("$__rate_interval $__interval_ms ${__range_s}", Some("75s 60000 600")),

@@ -1,7 +1,7 @@
 //! Collects the queries of rule files, dashboards and lists.
 
 use super::args::CompareArgs;
-use super::dashboard::{DashboardVariables, find_targets, language_of};
+use super::dashboard::{DashboardVariants, find_targets, language_of};
 use super::systems::ComparedSystems;
 use anyhow::{Context, ensure};
 use model::RuleLanguage;
@@ -17,6 +17,8 @@ pub struct ComparedQuery {
     /// The file, with a line or a panel.
     pub origin: String,
     pub text: String,
+    /// The query for all values of its variables, if only some are tried. Its rows are counted too.
+    pub widened_text: Option<String>,
     pub language: RuleLanguage,
     /// Why it cannot be asked.
     pub problem: Option<String>,
@@ -24,7 +26,8 @@ pub struct ComparedQuery {
 
 impl ComparedQuery {
     fn new(origin: String, text: &str) -> ComparedQuery {
-        ComparedQuery { origin, text: text.trim().to_owned(), language: language_of(&Value::Null, text), problem: None }
+        let language = language_of(&Value::Null, text);
+        ComparedQuery { origin, text: text.trim().to_owned(), widened_text: None, language, problem: None }
     }
 }
 
@@ -44,7 +47,7 @@ pub async fn collect_queries(args: &CompareArgs, systems: &ComparedSystems) -> a
     }
 
     let mut seen = HashSet::new();
-    queries.retain(|query| seen.insert((query.text.clone(), query.language)));
+    queries.retain(|query| seen.insert((query.text.clone(), query.widened_text.clone(), query.language)));
     Ok(queries)
 }
 
@@ -81,21 +84,29 @@ async fn read_dashboard(
     let json: Value = serde_json::from_str(&read_text(path)?)?;
     let dashboard = json.get("dashboard").unwrap_or(&json);
     ensure!(dashboard.get("spec").or(dashboard.get("elements")).is_none(), "export it in Grafana's classic format");
-    let variables = DashboardVariables::select(dashboard, &args.variables, systems).await;
-    for (name, value) in variables.describe() {
-        println!("{}: ${} is {value:?}", path.display(), name.escape_debug());
+    let variants = DashboardVariants::select(dashboard, &args.variables, systems).await;
+    for line in variants.describe() {
+        println!("{}: {line}", path.display());
     }
 
     let mut queries = Vec::new();
     for (panel, target) in find_targets(dashboard, dashboard) {
         let expr = target["expr"].as_str().unwrap_or_default();
-        let (text, problem) = match variables.interpolate(expr) {
+        let (text, problem) = match variants.initial.interpolate(expr) {
             Ok(text) => (text, None),
             Err(problem) => (expr.to_owned(), Some(problem)),
         };
         let data_source = if target["datasource"].is_null() { &panel["datasource"] } else { &target["datasource"] };
+        let language = language_of(data_source, &text);
         let origin = format!("{} {}", path.display(), panel["title"]);
-        queries.push(ComparedQuery { origin, language: language_of(data_source, &text), text, problem });
+
+        let mut other_texts = variants.interpolate_others(expr);
+        other_texts.retain(|other| *other != text);
+        let widened_text = variants.widen(expr);
+        queries.push(ComparedQuery { origin: origin.clone(), text, widened_text, language, problem });
+        for text in other_texts {
+            queries.push(ComparedQuery { origin: origin.clone(), text, widened_text: None, language, problem: None });
+        }
     }
     Ok(queries)
 }

@@ -1,14 +1,17 @@
 //! The requests to the old system and to Ouro.
 
-use super::answer::{ComparedAnswer, cut_at_limit};
+use super::answer::{ComparedAnswer, IgnoredLabels};
 use super::args::CompareArgs;
 use crate::export::range::format_time;
 use crate::http::{ApiClient, normalize_address};
 use anyhow::{Context, ensure};
 use model::RuleLanguage;
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
+use tokio::sync::OnceCell;
 
+pub const MILLI_NANOS: i64 = 1_000_000;
 const SECOND_NANOS: i64 = 1_000_000_000;
 /// Newer rows may have reached only one of the systems.
 const SETTLING_SECONDS: i64 = 120;
@@ -29,10 +32,11 @@ pub struct ComparedRange {
 pub struct ComparedSystems {
     old_metrics: Option<ApiClient>,
     old_logs: Option<ApiClient>,
-    ouro: ApiClient,
+    has_closed_windows: OnceCell<bool>,
+    pub ouro: ApiClient,
     ignored_labels: Vec<String>,
     pub range: ComparedRange,
-    pub line_limit: usize,
+    pub line_limit: Option<usize>,
     pub tolerance: f64,
 }
 
@@ -50,14 +54,22 @@ impl ComparedRange {
     }
 
     /// Moves both ends inwards to multiples of the step, so that a frontend which aligns them changes nothing.
-    fn aligned(self) -> ComparedRange {
+    pub fn aligned(self) -> ComparedRange {
         let ComparedRange { start, end, step } = self;
         ComparedRange { start: (start + step - 1) / step * step, end: end / step * step, step }
     }
 
-    fn to_params(self, shift_nanos: i64) -> Vec<(&'static str, String)> {
+    pub fn to_millis(self) -> Range<i64> {
+        self.start * 1000..self.end * 1000
+    }
+
+    pub fn to_nanos(self) -> Range<i64> {
+        self.start * SECOND_NANOS..self.end * SECOND_NANOS
+    }
+
+    pub fn to_params(self, shift_nanos: i64) -> Vec<(&'static str, String)> {
         let time = |seconds| format_time(seconds * SECOND_NANOS + shift_nanos);
-        vec![("start", time(self.start)), ("end", time(self.end))]
+        vec![("start", time(self.start)), ("end", time(self.end)), ("step", self.step.to_string())]
     }
 }
 
@@ -81,12 +93,17 @@ impl ComparedSystems {
         Ok(ComparedSystems {
             old_metrics: args.old_metrics_url.as_ref().map(connect).transpose()?,
             old_logs: args.old_logs_url.as_ref().map(connect).transpose()?,
+            has_closed_windows: OnceCell::new(),
             ouro: ApiClient::new(&args.server)?,
             ignored_labels: args.ignored_labels.clone(),
             range: ComparedRange::new(args)?,
             line_limit: args.limit,
             tolerance: args.tolerance,
         })
+    }
+
+    pub fn ignored_labels(&self, query: &str) -> IgnoredLabels {
+        IgnoredLabels::new(query, &self.ignored_labels)
     }
 
     /// Returns the answers of the old system and of Ouro. All points are `shift_nanos` later than those of the range.
@@ -96,30 +113,44 @@ impl ComparedSystems {
         language: RuleLanguage,
         shift_nanos: i64,
     ) -> [anyhow::Result<ComparedAnswer>; 2] {
-        let has_lines = language == RuleLanguage::LogQl && matches!(logql::parse(query), Ok(logql::LogqlExpr::Log(_)));
-        let range = if has_lines { self.range } else { self.range.aligned() };
-        let mut params = range.to_params(shift_nanos);
-        params.extend([
-            ("query", query.into()),
-            ("step", self.range.step.to_string()),
-            ("partial_response", "false".into()),
-        ]);
+        let points = self.range.aligned().to_params(shift_nanos);
+        self.ask_each([query, query], language, points, &self.ignored_labels(query)).await
+    }
+
+    /// Asks the old system the first query, and Ouro the second. A log query returns only one line.
+    pub async fn ask_each(
+        &self,
+        queries: [&str; 2],
+        language: RuleLanguage,
+        mut params: Vec<(&'static str, String)>,
+        ignored: &IgnoredLabels,
+    ) -> [anyhow::Result<ComparedAnswer>; 2] {
+        params.push(("partial_response", "false".into()));
         let mut own_path = "/prometheus/api/v1/query_range";
         if language == RuleLanguage::LogQl {
             own_path = "/loki/api/v1/query_range";
-            params.extend([("limit", self.line_limit.to_string()), ("direction", "forward".into())]);
+            params.extend([("limit", "1".into()), ("direction", "forward".into())]);
         }
+        let [old_params, own_params] = queries.map(|query| [&params[..], &[("query", query.into())]].concat());
 
         let old = async {
             let (client, prefix) = self.old_system(language)?;
-            fetch(client, &format!("{prefix}/query_range"), &params).await
+            let body = fetch(client, &format!("{prefix}/query_range"), &old_params).await?;
+            ComparedAnswer::parse(&body, ignored)?.require_whole()
         };
-        let (old, own) = tokio::join!(old, fetch(&self.ouro, own_path, &params));
-        let mut answers = [old, own].map(|body| ComparedAnswer::parse(&body?, query, &self.ignored_labels));
-        if let [Ok(old), Ok(own)] = &mut answers {
-            cut_at_limit([old, own], self.line_limit);
-        }
-        answers
+        let own = async { ComparedAnswer::parse(&fetch(&self.ouro, own_path, &own_params).await?, ignored) };
+        Box::pin(futures::future::join(old, own)).await.into()
+    }
+
+    /// Whether a window of the old system's PromQL includes its start, as in Prometheus 2.
+    pub async fn has_closed_windows(&self) -> bool {
+        let ask = async || {
+            let query = "count_over_time(vector(1)[1s:1s]) == 2";
+            let point = ComparedRange { start: self.range.end, end: self.range.end, step: 1 }.to_params(0);
+            let [old, _] = self.ask_each([query, query], RuleLanguage::PromQl, point, &self.ignored_labels("")).await;
+            old.is_ok_and(|answer| !answer.is_empty())
+        };
+        *self.has_closed_windows.get_or_init(ask).await
     }
 
     /// Asks the old system, so that a value which Ouro lacks is not overlooked.
@@ -128,18 +159,17 @@ impl ComparedSystems {
         label: &str,
         selector: &str,
         language: RuleLanguage,
+        range: ComparedRange,
     ) -> anyhow::Result<Vec<String>> {
-        let mut params = self.range.to_params(0);
+        let mut params = range.to_params(0);
         if !selector.is_empty() {
             params.push((if language == RuleLanguage::LogQl { "query" } else { "match[]" }, selector.into()));
         }
         let (client, prefix) = self.old_system(language)?;
-        let body = fetch(client, &format!("{prefix}/label/{}/values", model::percent::encode(label)), &params).await?;
-        let json: serde_json::Value = serde_json::from_slice(&body)?;
-        Ok(json["data"].as_array().into_iter().flatten().filter_map(|value| Some(value.as_str()?.into())).collect())
+        fetch_strings(client, &format!("{prefix}/label/{}/values", model::percent::encode(label)), &params).await
     }
 
-    fn old_system(&self, language: RuleLanguage) -> anyhow::Result<(&ApiClient, &'static str)> {
+    pub fn old_system(&self, language: RuleLanguage) -> anyhow::Result<(&ApiClient, &'static str)> {
         Ok(match language {
             RuleLanguage::PromQl => (self.old_metrics.as_ref().context("PromQL needs --old-metrics-url")?, "/api/v1"),
             RuleLanguage::LogQl => (self.old_logs.as_ref().context("LogQL needs --old-logs-url")?, "/loki/api/v1"),
@@ -147,7 +177,13 @@ impl ComparedSystems {
     }
 }
 
-async fn fetch(client: &ApiClient, path: &str, params: &[(&str, String)]) -> anyhow::Result<Vec<u8>> {
+/// Fetches a list of label names or values.
+pub async fn fetch_strings(client: &ApiClient, path: &str, params: &[(&str, String)]) -> anyhow::Result<Vec<String>> {
+    let json: serde_json::Value = serde_json::from_slice(&fetch(client, path, params).await?)?;
+    Ok(json["data"].as_array().into_iter().flatten().filter_map(|value| Some(value.as_str()?.into())).collect())
+}
+
+pub async fn fetch(client: &ApiClient, path: &str, params: &[(&str, String)]) -> anyhow::Result<Vec<u8>> {
     let read = async {
         let mut response = client.open_stream(path, params, "application/json").await?;
         let mut body = Vec::new();
