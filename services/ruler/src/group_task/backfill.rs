@@ -114,7 +114,8 @@ async fn find_evaluations(
     let tenants = QueryTenants { owner: &group.tenant, sources: &[] };
     let offset = saturating_millis(group.query_offset);
     let interval = schedule.interval_ms;
-    let end = schedule.latest(before) - offset;
+    // Imported samples can be newer than the last due time. Steps beside the due times need a lookback that reaches these.
+    let end = if interval <= LOOKBACK_MS { before } else { schedule.latest(before) } - offset;
     let selectors = recorded_selectors(group);
     let find = async |query: String, steps| {
         let memory = &mut evaluator.result_memory(group);
