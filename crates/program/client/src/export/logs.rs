@@ -10,7 +10,7 @@ mod page_size;
 mod same_time;
 pub mod split_filters;
 
-pub use count::{count_lines, fetch_vector};
+pub use count::{MILLISECOND_NS, count_lines, fetch_vector};
 pub use line::{ByteArrayPairs, ExportedLine};
 pub use page::AcceptedLosses;
 

@@ -27,8 +27,10 @@ pub struct UploadTarget<'a> {
 }
 
 /// Numbers of lines or samples.
-#[derive(Default, Clone, Copy)]
+#[derive(Clone, Copy)]
 pub struct ImportTally {
+    /// The source's own count, if it has one.
+    pub stated: Option<u64>,
     pub read: u64,
     /// Repeated, deleted or expired.
     pub skipped: u64,
@@ -38,7 +40,10 @@ pub struct ImportTally {
 }
 
 impl ImportTally {
+    pub const EMPTY: ImportTally = ImportTally { stated: Some(0), read: 0, skipped: 0, added: 0, stored: 0 };
+
     pub fn add(&mut self, other: ImportTally) {
+        self.stated = self.stated.zip(other.stated).map(|(own, other)| own.saturating_add(other));
         self.read += other.read;
         self.skipped += other.skipped;
         self.added += other.added;
@@ -112,10 +117,9 @@ impl<'a> UploadTarget<'a> {
         }
     }
 
-    /// `stated` is the source's own count.
-    pub fn print_tally(&self, range: TimeRange, tally: ImportTally, stated: Option<u64>) {
+    pub fn print_tally(&self, range: TimeRange, tally: ImportTally) {
         let read = format_rows(tally.read, self.signal);
-        let of_stated = stated.map(|rows| format!(" of {} in the source", HumanCount(rows))).unwrap_or_default();
+        let of_stated = tally.stated.map(|rows| format!(" of {} in the source", HumanCount(rows))).unwrap_or_default();
         let reasons = if self.has_expired_rows(range) { "expired, repeated or deleted" } else { "repeated or deleted" };
         let verb = if self.server.is_dry_run { "would add" } else { "added" };
         let [skipped, added, stored] = [tally.skipped, tally.added, tally.stored].map(HumanCount);

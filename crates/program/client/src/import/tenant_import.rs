@@ -70,8 +70,8 @@ impl<'a> TenantImport<'a> {
         let read = self.read_rows;
         let added = unique - self.count_stored(status);
         let stated = self.source.count_rows(self.range);
-        let tally = ImportTally { read, skipped: read.saturating_sub(unique), added, stored };
-        self.target.print_tally(self.range, tally, stated);
+        let tally = ImportTally { stated, read, skipped: read.saturating_sub(unique), added, stored };
+        self.target.print_tally(self.range, tally);
 
         if stated.is_some_and(|rows| rows != read) {
             progress.report_error(format!("{tenant}: the source counts another number than was read"));

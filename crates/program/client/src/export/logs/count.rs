@@ -10,7 +10,7 @@ use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const MILLISECOND_NS: i64 = 1_000_000;
+pub const MILLISECOND_NS: i64 = 1_000_000;
 const MIN_WINDOW_MS: i64 = 60_000;
 const MAX_FAILURES_IN_A_ROW: u32 = 8;
 const RETRY_PAUSE: Duration = Duration::from_millis(250);

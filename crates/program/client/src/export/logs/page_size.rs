@@ -19,7 +19,7 @@ pub struct PageSize {
     lines: usize,
     max_lines: usize,
     target_bytes: usize,
-    /// Falls with each failure, and doubles with each success.
+    /// Falls with each failure, and rises to twice the lines of a page.
     safe_lines: usize,
     has_failed: bool,
     min_timeout: Duration,
@@ -61,7 +61,7 @@ impl PageSize {
         if let Some(line_bytes) = bytes.checked_div(lines) {
             self.lines = self.target_bytes / line_bytes.max(1);
         }
-        self.safe_lines = self.safe_lines.saturating_mul(2).min(self.max_lines);
+        self.safe_lines = self.safe_lines.max(2 * lines);
         self.has_failed = false;
         self.timeout = (took * 8).max(self.timeout * 3 / 4).clamp(self.min_timeout, REQUEST_TIMEOUT);
 
@@ -72,8 +72,11 @@ impl PageSize {
     pub fn shrink(&mut self, limit: usize, took: Duration) -> bool {
         let was_slow = took >= self.min_timeout;
         if was_slow {
-            self.timeout = (self.timeout * 2).min(REQUEST_TIMEOUT);
             self.target_bytes = (self.target_bytes * 3 / 4).max(MIN_TARGET_BYTES);
+        }
+        if was_slow && limit <= MIN_LINES {
+            // So the server is slow, whatever the size.
+            self.timeout = (self.timeout * 2).min(REQUEST_TIMEOUT);
         }
 
         // A single quick failure may have another cause, and costs little.
@@ -108,12 +111,26 @@ mod tests {
     }
 
     #[test]
+    fn a_slow_server_gets_more_time() {
+        let needed = Duration::from_secs(35);
+        let mut size = PageSize::for_loki(5000);
+        for _ in 0..4 {
+            size.shrink(size.lines(), size.timeout());
+        }
+        for _ in 0..12 {
+            assert!(size.timeout() > needed);
+            size.adapt(size.lines(), size.lines() * 100, needed);
+        }
+        assert_eq!(size.lines(), 5000);
+    }
+
+    #[test]
     fn pages_stay_large_and_rarely_fail() {
         for (first_line_bytes, line_bytes, max_bytes, max_pages, max_wait) in [
             (100, 100, 4 << 20, 200, 0),
             (1200, 1200, 4 << 20, 500, 0),
             (100, 1200, 4 << 20, 650, 10),
-            (100, 256 << 10, 4 << 20, 250_000, 70),
+            (100, 256 << 10, 4 << 20, 250_000, 30),
             (1200, 1200, 1 << 20, 1500, 50),
         ] {
             let (pages, waited) = read_million(first_line_bytes, line_bytes, max_bytes);

@@ -60,7 +60,7 @@ impl ImportedLine {
             && (self.has_fields(&other.metadata) || other.has_fields(&self.metadata))
     }
 
-    fn has_fields(&self, fields: &Labels) -> bool {
+    pub fn has_fields(&self, fields: &Labels) -> bool {
         fields.iter().all(|(name, value)| self.stream.value(name) == value || self.metadata.value(name) == value)
     }
 

@@ -1,140 +1,176 @@
 //! Copies the lines of one window that Ouro lacks, in batches that fit into memory.
 
-use super::hidden_lines::{HiddenLineFinder, split_times};
 use super::line::ImportedLine;
 use super::part::encode_part;
+use super::source_audit::SourceAudit;
 use super::stored_lines::StoredLineFinder;
-use crate::export::logs::{ExportedLine, LineSink};
+use crate::export::logs::{ExportedLine, LineSink, MILLISECOND_NS, count_lines};
 use crate::export::range::format_time;
-use crate::http::ApiClient;
+use crate::http::{ApiClient, RequestError};
 use crate::import::source::SourceWindow;
 use crate::import::target::{ImportTally, UploadTarget, expired_rows};
 use control::catalog::imports::ImportReceipt;
 use futures::future::LocalBoxFuture;
+use indicatif::HumanCount;
 use logql::ast::LogExpr;
 use model::{Labels, TimeRange};
+use reqwest::StatusCode;
 use std::collections::{HashMap, HashSet};
 use tenancy::DiscoverySettings;
 
-/// Twice this still fits into an upload.
+/// A batch ends with the millisecond in which it reaches this size, so that the source can count it.
 const BATCH_BYTES: usize = 60 << 20;
+const MAX_PART_BYTES: usize = 100 << 20;
 /// Loki adds these when it divides a stream.
 const SHARD_LABELS: [&str; 2] = ["__stream_shard__", "__time_shard__"];
 
+/// The streams of `--match`, in one tenant of Loki.
+pub struct LokiSource {
+    pub client: ApiClient,
+    pub query: LogExpr,
+}
+
 pub struct WindowCopy<'a> {
+    source: &'a LokiSource,
     target: &'a UploadTarget<'a>,
     stored: &'a mut StoredLineFinder,
     window_id: u64,
-    range: TimeRange,
-    hidden: HiddenLineFinder,
-    batch: LineBatch,
+    /// From the start of the batch to the end of the window.
+    remaining: TimeRange,
+    /// With the labels of the source.
+    batch: Vec<ImportedLine>,
+    batch_bytes: usize,
     tally: ImportTally,
-}
-
-#[derive(Default)]
-struct LineBatch {
-    lines: Vec<ImportedLine>,
-    ids: HashSet<u128>,
-    bytes: usize,
-    /// The labels in Ouro, by those in the source.
-    streams: HashMap<Labels, Labels>,
+    /// Whether the source's counts have confirmed each batch so far.
+    is_confirmed: bool,
 }
 
 impl LineSink for WindowCopy<'_> {
     fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>> {
-        Box::pin(self.add_source_lines(ImportedLine::from_page(&lines)))
+        self.target.progress.advance(0, lines.len() as u64, self.target.signal);
+        Box::pin(async move {
+            for line in ImportedLine::from_page(&lines) {
+                let millisecond = line.time - line.time % MILLISECOND_NS;
+                if self.batch_bytes >= BATCH_BYTES && self.batch.last().is_some_and(|last| last.time < millisecond) {
+                    self.copy_batch(millisecond - 1).await?;
+                }
+                self.batch_bytes += line.memory_bytes();
+                self.batch.push(line);
+            }
+            Ok(())
+        })
     }
 
     fn line_count(&self) -> u64 {
-        self.tally.read
+        self.tally.read + self.batch.len() as u64
     }
 }
 
 impl<'a> WindowCopy<'a> {
-    pub fn new(target: &'a UploadTarget<'a>, stored: &'a mut StoredLineFinder, window: &SourceWindow) -> Self {
+    pub fn new(
+        source: &'a LokiSource,
+        target: &'a UploadTarget<'a>,
+        stored: &'a mut StoredLineFinder,
+        window: &SourceWindow,
+    ) -> WindowCopy<'a> {
         WindowCopy {
+            source,
             target,
             stored,
             window_id: target.window_id(window),
-            range: window.range,
-            hidden: HiddenLineFinder::default(),
-            batch: LineBatch::default(),
-            tally: ImportTally::default(),
+            remaining: window.range,
+            batch: Vec::new(),
+            batch_bytes: 0,
+            tally: ImportTally::EMPTY,
+            is_confirmed: true,
         }
-    }
-
-    /// Looks for more lines until as many are read as the source has counted.
-    pub async fn add_hidden_lines(&mut self, source: &ApiClient, query: &LogExpr, stated: u64) -> anyhow::Result<()> {
-        for time in split_times(self.range) {
-            if self.tally.read == stated {
-                break;
-            }
-            let mut lines = Vec::new();
-            let result = self.hidden.fetch_lines(source, query, time, &mut lines).await;
-            self.add_source_lines(lines).await?;
-            if let Err(error) = result {
-                let place = format!("{}: {}", self.target.tenant, format_time(time));
-                self.target.progress.report_error(format!(
-                    "{place}: cannot read the lines that Loki omits there; set its split_queries_by_interval to 0: {error:#}"
-                ));
-                break;
-            }
-        }
-        Ok(())
     }
 
     pub async fn finish(mut self) -> anyhow::Result<ImportTally> {
-        let ImportTally { read, skipped, .. } = self.tally;
-        self.store_batch(ImportReceipt { read, total: read - skipped, ..self.empty_receipt() }).await?;
+        self.copy_batch(self.remaining.max).await?;
         Ok(self.tally)
     }
 
-    async fn add_source_lines(&mut self, lines: Vec<ImportedLine>) -> anyhow::Result<()> {
-        self.target.progress.advance(0, lines.len() as u64, self.target.signal);
-        for line in lines {
-            // The lines of one time stay together, so that repeated ones are found.
-            let has_same_time = self.batch.lines.last().is_some_and(|last| last.time == line.time);
-            if self.batch.bytes >= if has_same_time { 2 * BATCH_BYTES } else { BATCH_BYTES } {
-                self.store_batch(self.empty_receipt()).await?;
-            }
-            self.hidden.remember(&line);
-            self.add_line(line);
+    async fn copy_batch(&mut self, last_time: i64) -> anyhow::Result<()> {
+        let range = TimeRange::new(self.remaining.min, last_time);
+        self.remaining.min = last_time + 1;
+
+        let stated = self.count_in_source(range).await;
+        let is_confirmed = match stated {
+            Some(stated) => stated == self.batch.len() as u64 || self.audit_source(range, stated).await,
+            None => false,
+        };
+        self.is_confirmed &= is_confirmed;
+
+        let mut read = self.batch.len() as u64;
+        if is_confirmed {
+            // The audit has read the copies that only the count includes.
+            read = read.max(stated.unwrap_or(0));
         }
-        Ok(())
+        let lines = self.take_wanted_lines();
+        self.tally.add(ImportTally { stated, read, skipped: read - lines.len() as u64, added: 0, stored: 0 });
+        self.store_lines(&lines).await
     }
 
-    fn add_line(&mut self, mut line: ImportedLine) {
-        let batch = &mut self.batch;
-        line.stream = batch.streams.entry(line.stream).or_insert_with_key(|old| relabel(old, self.target)).clone();
-
-        self.tally.read += 1;
-        if line.is_among(&self.target.expired) || !batch.ids.insert(line.id()) {
-            self.tally.skipped += 1;
-            return;
+    async fn count_in_source(&self, range: TimeRange) -> Option<u64> {
+        match count_lines(&self.source.client, &self.source.query, range).await {
+            Ok(count) => return Some(count),
+            Err(RequestError { status: Some(StatusCode::NOT_FOUND), .. }) => self.target.progress.warn_once(
+                "the source has no route /loki/api/v1/query, so no count shows whether it returned all lines".into(),
+            ),
+            Err(error) => self.report_error(range, &format!("cannot count the source's lines: {:#}", error.source)),
         }
-        batch.bytes += line.memory_bytes();
-        batch.lines.push(line);
+        None
     }
 
-    fn empty_receipt(&self) -> ImportReceipt {
-        ImportReceipt { id: 0, window: self.window_id, rows: 0, total: 0, read: 0 }
+    /// Adds the lines that the pages have omitted. Returns whether the batch is then complete.
+    async fn audit_source(&mut self, range: TimeRange, stated: u64) -> bool {
+        let mut audit = SourceAudit::new(&self.source.client, self.target.progress);
+        let result = audit.run(&self.source.query, range, &self.batch).await;
+        self.batch.extend(audit.omitted);
+        if let Err(error) = &result {
+            let [stated, read] = [stated, self.batch.len() as u64].map(HumanCount);
+            self.report_error(range, &format!("the source counts {stated} lines, but returned {read}: {error:#}"));
+        }
+        result.is_ok()
     }
 
-    async fn store_batch(&mut self, receipt: ImportReceipt) -> anyhow::Result<()> {
-        let lines = std::mem::take(&mut self.batch).lines;
-        let mut missing = self.stored.find_missing(&lines).await?;
+    fn report_error(&self, range: TimeRange, text: &str) {
+        let UploadTarget { progress, tenant, .. } = self.target;
+        progress.report_error(format!("{tenant}: {}: {text}", self.target.format_range(range)));
+    }
+
+    /// Returns the batch with Ouro's labels, and without repeated and expired lines.
+    fn take_wanted_lines(&mut self) -> Vec<ImportedLine> {
+        let mut lines = std::mem::take(&mut self.batch);
+        self.batch_bytes = 0;
+
+        let mut streams = HashMap::new();
+        for ImportedLine { stream, .. } in &mut lines {
+            *stream = streams.entry(stream.clone()).or_insert_with(|| relabel(stream, self.target)).clone();
+        }
+        let mut ids = HashSet::with_capacity(lines.len());
+        lines.retain(|line| !line.is_among(&self.target.expired) && ids.insert(line.id()));
+        lines
+    }
+
+    async fn store_lines(&mut self, lines: &[ImportedLine]) -> anyhow::Result<()> {
+        let mut missing = self.stored.find_missing(lines).await?;
         self.tally.added += missing.len() as u64;
 
         if !missing.is_empty() && !self.target.server.is_dry_run {
-            self.upload(&missing, receipt).await?;
-            missing = self.stored.find_missing(&lines).await?;
+            let bytes: usize = missing.iter().map(|line| line.memory_bytes()).sum();
+            for part in missing.chunks(missing.len().div_ceil(bytes.div_ceil(MAX_PART_BYTES))) {
+                self.upload(part).await?;
+            }
+            missing = self.stored.find_missing(lines).await?;
             self.report_missing(&missing).await?;
         }
         self.tally.stored += (lines.len() - missing.len()) as u64;
         Ok(())
     }
 
-    async fn upload(&self, lines: &[&ImportedLine], receipt: ImportReceipt) -> anyhow::Result<()> {
+    async fn upload(&self, lines: &[&ImportedLine]) -> anyhow::Result<()> {
         let UploadTarget { server, tenant, signal, status, .. } = self.target;
         let mut id = lines.iter().fold(0u64, |sum, line| sum.wrapping_add(line.id() as u64));
         // These lines are gone, whatever a receipt says. The catalog would ignore an upload with the same id.
@@ -143,7 +179,11 @@ impl<'a> WindowCopy<'a> {
         }
 
         let part = encode_part(lines, tenant, status)?;
-        let receipt = ImportReceipt { id, rows: part.rows, ..receipt };
+        let mut receipt = ImportReceipt { id, window: self.window_id, rows: part.rows, total: 0, read: 0 };
+        if self.remaining.is_empty() && self.is_confirmed {
+            receipt.total = self.tally.read - self.tally.skipped;
+            receipt.read = self.tally.stated.unwrap_or(0);
+        }
         server.upload(*signal, part, receipt).await
     }
 
