@@ -17,6 +17,7 @@ pub mod language;
 mod push;
 mod remote_read;
 mod source_access;
+mod source_lines;
 mod tls;
 
 pub use compare::{CompareArgs, EXIT_UNPROVEN};

@@ -2,16 +2,20 @@
 
 use super::answer::{IgnoredLabels, describe_difference, show_value};
 use super::systems::ComparedSystems;
-use crate::export::logs::{ExportedLine, LineSink, export_lines};
+use crate::export::logs::{ExportedLine, LineSink, count_lines, export_lines};
 use crate::export::progress::ExportProgress;
 use crate::http::ApiClient;
+use crate::source_lines::{CountableBatch, LineBatcher, OBSERVED_TIME, ReturnedLine, audit_batch, normalize_text};
 use anyhow::Context;
 use futures::future::LocalBoxFuture;
-use logql::ast::LogExpr;
-use model::{Labels, RuleLanguage};
+use logql::ast::{LogExpr, PipelineStage};
+use model::{Labels, RuleLanguage, TimeRange};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use tokio::sync::mpsc;
+use wire::discover::DETECTED_LEVEL;
+
+const BATCH_BYTES: usize = 16 << 20;
 
 #[derive(Debug, PartialEq)]
 pub enum LineComparison {
@@ -33,12 +37,16 @@ struct ComparedLine {
     text: String,
 }
 
+/// How often the old system and Ouro have each line of one time.
+type LineCopies = BTreeMap<(Labels, String), [usize; 2]>;
 type LinePage = anyhow::Result<VecDeque<ComparedLine>>;
 
 struct PageSender<'a> {
     pages: mpsc::Sender<LinePage>,
     ignored: &'a IgnoredLabels,
-    line_count: u64,
+    client: &'a ApiClient,
+    query: &'a LogExpr,
+    batcher: LineBatcher,
 }
 
 struct LineReader {
@@ -55,22 +63,21 @@ pub async fn compare_lines(
 ) -> anyhow::Result<LineComparison> {
     let ignored = systems.ignored_labels(&query.to_string());
     let (old_client, _) = systems.old_system(RuleLanguage::LogQl)?;
-    let (old_sender, old) = open_channel(&ignored);
-    let (own_sender, own) = open_channel(&ignored);
+    let [(old_sender, old), (own_sender, own)] = [old_client, &systems.ouro].map(|client| {
+        let (sender, receiver) = mpsc::channel(1);
+        let batcher = LineBatcher::new(TimeRange::new(range.start, range.end - 1), BATCH_BYTES);
+        let reader = LineReader { pages: receiver, page: VecDeque::new() };
+        (PageSender { pages: sender, ignored: &ignored, client, query, batcher }, reader)
+    });
 
     let send = async {
-        tokio::join!(old_sender.send_all(old_client, query, range), own_sender.send_all(&systems.ouro, query, range));
+        tokio::join!(old_sender.send_all(range), own_sender.send_all(range));
         std::future::pending().await
     };
     tokio::select! {
         comparison = compare_readers([old, own], limit) => comparison,
         never = Box::pin(send) => never,
     }
-}
-
-fn open_channel(ignored: &IgnoredLabels) -> (PageSender<'_>, LineReader) {
-    let (sender, receiver) = mpsc::channel(1);
-    (PageSender { pages: sender, ignored, line_count: 0 }, LineReader { pages: receiver, page: VecDeque::new() })
 }
 
 async fn compare_readers(mut readers: [LineReader; 2], limit: Option<usize>) -> anyhow::Result<LineComparison> {
@@ -80,7 +87,7 @@ async fn compare_readers(mut readers: [LineReader; 2], limit: Option<usize>) -> 
         let Some(time) = times.into_iter().flatten().min() else { return Ok(LineComparison::Equal { lines }) };
 
         // The order of lines with one time is open.
-        let mut copies: BTreeMap<(Labels, String), [usize; 2]> = BTreeMap::new();
+        let mut copies: LineCopies = BTreeMap::new();
         for (side, reader) in readers.iter_mut().enumerate() {
             while reader.next_time().await? == Some(time)
                 && let Some(line) = reader.page.pop_front()
@@ -89,18 +96,32 @@ async fn compare_readers(mut readers: [LineReader; 2], limit: Option<usize>) -> 
             }
         }
 
-        for ((labels, text), &[old, own]) in &copies {
-            // Loki keeps a resent line twice if it reaches another shard of its stream.
-            if own == 0 || own > old {
-                let shown = [old, own].map(|count| show_copies(text, count));
-                return Ok(LineComparison::Different(describe_difference(labels, time, shown)));
-            }
+        if let Some(((labels, text), counts)) = copies.iter().find(|(_, counts)| is_unequal(**counts))
+            && !differs_only_in_form(&copies)
+        {
+            let shown = counts.map(|count| show_copies(text, count));
+            return Ok(LineComparison::Different(describe_difference(labels, time, shown)));
         }
         if limit.is_some_and(|limit| lines >= limit) {
             return Ok(LineComparison::Truncated { lines, time });
         }
         lines += copies.len();
     }
+}
+
+/// Loki keeps a resent line twice if it reaches another shard of its stream.
+fn is_unequal([old, own]: [usize; 2]) -> bool {
+    own == 0 || own > old
+}
+
+/// The systems write the structured bodies of OTLP differently.
+fn differs_only_in_form(copies: &LineCopies) -> bool {
+    let mut joined = LineCopies::new();
+    for ((labels, text), [old, own]) in copies.iter().filter(|(_, counts)| is_unequal(**counts)) {
+        let sums = joined.entry((labels.clone(), normalize_text(text))).or_default();
+        *sums = [sums[0] + old, sums[1] + own];
+    }
+    !joined.into_values().any(is_unequal)
 }
 
 fn show_copies(text: &str, count: usize) -> String {
@@ -124,31 +145,58 @@ impl LineReader {
 
 impl PageSender<'_> {
     /// An error is sent too, so that the reader does not take it for the end of the lines.
-    async fn send_all(mut self, client: &ApiClient, query: &LogExpr, range: &Range<i64>) {
-        if let Err(error) = export_lines(client, query, range, &mut self, &mut ExportProgress::without_bar()).await {
+    async fn send_all(mut self, range: &Range<i64>) {
+        if let Err(error) = self.send_range(range).await {
             let _ = self.pages.send(Err(error)).await;
         }
     }
 
-    fn convert_line(&self, line: &ExportedLine) -> ComparedLine {
-        let mut pairs = Vec::new();
-        for (name, value) in line.labels.iter().chain(&*line.structured_metadata).chain(&*line.parsed) {
-            pairs.push((String::from_utf8_lossy(name.data()), String::from_utf8_lossy(value.data())));
+    async fn send_range(&mut self, range: &Range<i64>) -> anyhow::Result<()> {
+        export_lines(self.client, self.query, range, self, &mut ExportProgress::without_bar()).await?;
+        let batch = self.batcher.take_last();
+        self.send_batch(batch).await
+    }
+
+    /// If the old system cannot count, its pages alone decide.
+    async fn send_batch(&self, mut batch: CountableBatch) -> anyhow::Result<()> {
+        let mut audited = Ok(());
+        if !self.client.is_ouro()
+            && self.query.stages.iter().all(|stage| matches!(stage, PipelineStage::Line(_)))
+            && let Ok(stated) = count_lines(self.client, self.query, batch.range).await
+        {
+            audited = audit_batch(self.client, self.query, &mut batch, stated, &drop).await;
         }
-        let labels = Labels::from_pairs(pairs).without(|name| self.ignored.contains(name));
-        ComparedLine { time: line.time, labels, text: String::from_utf8_lossy(line.text.data()).into_owned() }
+
+        let page = batch.lines.into_iter().map(|line| self.convert_line(line)).collect();
+        self.pages.send(Ok(page)).await.ok().context("the comparison has ended")?;
+        audited
+    }
+
+    fn convert_line(&self, line: ReturnedLine) -> ComparedLine {
+        // Only Ouro keeps the observed time of a record that has no other.
+        let is_redundant = |name, value: &str| name == OBSERVED_TIME && value.parse() == Ok(line.time);
+        let pairs = [(DETECTED_LEVEL, line.level.as_str())].into_iter().chain(&line.stream).chain(&line.metadata);
+        let labels = Labels::from_pairs(
+            pairs.filter(|&(name, value)| !self.ignored.contains(name) && !is_redundant(name, value)),
+        );
+        ComparedLine { time: line.time, labels, text: line.text }
     }
 }
 
 impl LineSink for PageSender<'_> {
     fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>> {
-        self.line_count += lines.len() as u64;
-        let page = lines.iter().map(|line| self.convert_line(line)).collect();
-        Box::pin(async move { self.pages.send(Ok(page)).await.ok().context("the comparison has ended") })
+        Box::pin(async move {
+            for line in ReturnedLine::from_page(&lines) {
+                if let Some(batch) = self.batcher.push(line) {
+                    self.send_batch(batch).await?;
+                }
+            }
+            Ok(())
+        })
     }
 
     fn line_count(&self) -> u64 {
-        self.line_count
+        self.batcher.line_count
     }
 }
 
@@ -171,6 +219,7 @@ mod tests {
         for (old, own, limit, expected) in [
             ("1a 1b 2c", "1b 1a 2c", None, "Equal { lines: 3 }"),
             ("1a 1a", "1a", None, "Equal"),
+            ("1e+21", "1e21", None, "Equal"),
             ("1a", "1a 1a", None, "2 times"),
             ("1a 2b", "1a", None, "Ouro has nothing"),
             ("2b", "1a 2b", None, "the old system has nothing"),

@@ -103,6 +103,17 @@ impl ExportProgress {
     }
 }
 
+/// Repeats a request while its server restarts or is overloaded.
+pub async fn with_retries<T>(mut request: impl AsyncFnMut() -> Result<T, RequestError>) -> anyhow::Result<T> {
+    let mut retries = ExportProgress::without_bar();
+    loop {
+        match request().await {
+            Ok(answer) => return Ok(answer),
+            Err(error) => retries.wait_to_retry(error).await?,
+        }
+    }
+}
+
 /// Removes the bar from the terminal.
 impl Drop for ExportProgress {
     fn drop(&mut self) {

@@ -114,6 +114,10 @@ impl ImportSource for BlockSource {
         })
     }
 
+    fn can_change(&self) -> bool {
+        false
+    }
+
     /// Only whole blocks have a count.
     fn count_rows(&self, range: TimeRange) -> Option<u64> {
         let mut metas = self.blocks.iter().map(|block| &block.meta).filter(|meta| meta.times().overlaps(range));

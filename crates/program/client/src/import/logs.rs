@@ -2,11 +2,9 @@
 //!
 //! `window_copy` reads a window from the source, uploads the lines that Ouro's queries do not return, and reads them
 //! back. So one procedure serves a first import, a resumed one, the overlap with pushed lines, and every repair. The
-//! source's own count shows whether its pages had all lines, and `source_audit` explains a difference.
+//! source's own count shows whether its pages had all lines (`source_lines`).
 
-mod line;
 mod part;
-mod source_audit;
 mod stored_lines;
 mod window_copy;
 

@@ -2,9 +2,9 @@
 
 use super::args::ImportArgs;
 use super::sample_parts::SampleParts;
-use super::server::with_retries;
 use super::source::{ImportSource, SourceWindow, TenantSources, UrlSource, WindowRead, connect_sources, equal_windows};
 use super::upload::WindowUpload;
+use crate::export::progress::with_retries;
 use crate::http::{ApiClient, RequestError};
 use crate::remote_read::{ReadResponse, decode_failure};
 use anyhow::Context;
@@ -37,6 +37,10 @@ impl ImportSource for RemoteSource {
 
     fn read<'a>(&'a mut self, range: TimeRange, upload: &'a mut WindowUpload<'_>) -> WindowRead<'a> {
         Box::pin(with_retries(async move || self.read_once(range, upload).await))
+    }
+
+    fn can_change(&self) -> bool {
+        true
     }
 
     /// PromQL does not count staleness markers.

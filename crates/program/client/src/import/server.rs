@@ -2,7 +2,7 @@
 
 use super::args::ImportArgs;
 use crate::connection::ConnectionArgs;
-use crate::export::progress::ExportProgress;
+use crate::export::progress::with_retries;
 use crate::http::{ApiClient, RequestError};
 use anyhow::Context;
 use block::{BlockMeta, TenantPart};
@@ -16,17 +16,6 @@ const UPLOAD_TIMEOUT: Duration = Duration::from_secs(600);
 pub struct ImportServer {
     client: ApiClient,
     pub is_dry_run: bool,
-}
-
-/// Repeats a request while its server restarts or is overloaded.
-pub async fn with_retries<T>(mut request: impl AsyncFnMut() -> Result<T, RequestError>) -> anyhow::Result<T> {
-    let mut retries = ExportProgress::without_bar();
-    loop {
-        match request().await {
-            Ok(answer) => return Ok(answer),
-            Err(error) => retries.wait_to_retry(error).await?,
-        }
-    }
 }
 
 impl ImportServer {

@@ -17,6 +17,9 @@ pub trait ImportSource {
 
     fn read<'a>(&'a mut self, range: TimeRange, upload: &'a mut WindowUpload<'_>) -> WindowRead<'a>;
 
+    /// Whether a window can get more rows while its origin stays the same.
+    fn can_change(&self) -> bool;
+
     /// Returns how many rows the source says that it has in the range, if it can tell.
     fn count_rows(&self, range: TimeRange) -> Option<u64>;
 }

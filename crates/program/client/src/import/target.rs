@@ -83,6 +83,10 @@ impl<'a> UploadTarget<'a> {
         self.retentions_within(range).next().is_some()
     }
 
+    pub fn is_cut_by_retention(&self, range: TimeRange) -> bool {
+        self.retentions_within(range).any(|request| request.end < range.max)
+    }
+
     fn retentions_within(&self, range: TimeRange) -> impl Iterator<Item = &DeleteRequest> {
         self.expired.requests().iter().filter(move |request| request.end >= range.min)
     }

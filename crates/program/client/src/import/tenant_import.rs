@@ -13,7 +13,14 @@ pub struct TenantImport<'a> {
     /// Covers all windows within the retention.
     range: TimeRange,
     missing: Vec<SourceWindow>,
-    /// Of the windows that are done, also by earlier runs.
+    /// By earlier runs.
+    completed: Vec<CompletedWindow>,
+    receipts: Vec<ImportReceipt>,
+    read_rows: u64,
+}
+
+struct CompletedWindow {
+    window: SourceWindow,
     receipts: Vec<ImportReceipt>,
     read_rows: u64,
 }
@@ -24,8 +31,15 @@ impl<'a> TenantImport<'a> {
         target.skip_expired(&mut windows);
 
         let range = total_range(&windows);
-        let mut import =
-            TenantImport { source, target, range, missing: Vec::new(), receipts: Vec::new(), read_rows: 0 };
+        let mut import = TenantImport {
+            source,
+            target,
+            range,
+            missing: Vec::new(),
+            completed: Vec::new(),
+            receipts: Vec::new(),
+            read_rows: 0,
+        };
         import.find_missing(windows);
         import
     }
@@ -37,8 +51,7 @@ impl<'a> TenantImport<'a> {
             let receipts = by_window.remove(&self.target.window_id(&window)).unwrap_or_default();
             let rows: u64 = receipts.iter().map(|receipt| receipt.rows).sum();
             if let Some(last) = receipts.iter().find(|receipt| receipt.total == rows) {
-                self.read_rows += last.read;
-                self.receipts.extend(receipts);
+                self.completed.push(CompletedWindow { window, read_rows: last.read, receipts });
             } else {
                 self.missing.push(window);
             }
@@ -47,14 +60,40 @@ impl<'a> TenantImport<'a> {
     }
 
     pub async fn run(mut self) -> anyhow::Result<()> {
-        for window in &self.missing {
-            let place = || self.target.describe_stop(window);
-            let mut upload = WindowUpload::new(&self.target, self.target.window_id(window), window.weight);
-            self.source.read(window.range, &mut upload).await.with_context(place)?;
-            self.read_rows += upload.read_rows;
-            self.receipts.extend(upload.finish().await.with_context(place)?);
+        let mut has_resumed = false;
+        for window in std::mem::take(&mut self.missing) {
+            let first = self.receipts.len();
+            self.copy_window(&window).await?;
+            let has_added = self.receipts[first..].iter().any(|receipt| !self.target.status.has_upload(receipt.id));
+            has_resumed |= has_added && !self.target.is_cut_by_retention(window.range);
+        }
+
+        // A run that had nothing to resume was started to find late samples.
+        let UploadTarget { progress, tenant, .. } = &self.target;
+        let reads_again = self.source.can_change() && !has_resumed && !self.completed.is_empty();
+        if reads_again {
+            progress.print(&format!("{tenant}: reading the other windows again, for samples that came late"));
+            progress.add_work(self.completed.iter().map(|completed| completed.window.weight).sum());
+        }
+
+        for CompletedWindow { window, receipts, read_rows } in std::mem::take(&mut self.completed) {
+            if reads_again {
+                self.copy_window(&window).await?;
+            } else {
+                self.read_rows += read_rows;
+                self.receipts.extend(receipts);
+            }
         }
         self.compare_counts().await
+    }
+
+    async fn copy_window(&mut self, window: &SourceWindow) -> anyhow::Result<()> {
+        let place = || self.target.describe_stop(window);
+        let mut upload = WindowUpload::new(&self.target, self.target.window_id(window), window.weight);
+        self.source.read(window.range, &mut upload).await.with_context(place)?;
+        self.read_rows += upload.read_rows;
+        self.receipts.extend(upload.finish().await.with_context(place)?);
+        Ok(())
     }
 
     async fn compare_counts(&self) -> anyhow::Result<()> {

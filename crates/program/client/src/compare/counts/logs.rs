@@ -6,10 +6,10 @@ use super::{RowCounts, find_unequal_count, format_selector};
 use crate::compare::answer::ComparedAnswer;
 use crate::compare::lines::{LineComparison, compare_lines};
 use crate::compare::systems::{ComparedSystems, MILLI_NANOS, fetch, fetch_strings};
+use crate::export::logs::split_filters::split_by_label;
 use crate::http::ApiClient;
 use logql::ast::LogExpr;
-use model::{Labels, MatchOp, Matcher, RuleLanguage};
-use std::collections::{BTreeMap, BTreeSet};
+use model::{Matcher, RuleLanguage};
 use std::ops::Range;
 
 /// Loki's default for `max_query_series` is 500. It may have streams that Ouro lacks.
@@ -114,7 +114,7 @@ fn divide_streams(all: StreamGroup) -> Vec<StreamGroup> {
     let mut pending = vec![all];
     while let Some(group) = pending.pop() {
         if group.counts.len() > MAX_STREAMS_PER_COUNT
-            && let Some(halves) = choose_halves(&group.counts)
+            && let Some(halves) = split_by_label(&Vec::from_iter(group.counts.keys().cloned()))
         {
             for matcher in halves {
                 let mut counts = group.counts.clone();
@@ -128,22 +128,10 @@ fn divide_streams(all: StreamGroup) -> Vec<StreamGroup> {
     groups
 }
 
-/// Returns a matcher for some of the streams, and its opposite. The label with the fewest values keeps them short.
-fn choose_halves(counts: &RowCounts) -> Option<[Matcher; 2]> {
-    let mut values_by_name: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for (name, value) in counts.keys().flat_map(Labels::iter) {
-        values_by_name.entry(name).or_default().insert(value);
-    }
-    values_by_name.retain(|_, values| values.len() > 1);
-    let (name, values) = values_by_name.into_iter().min_by_key(|(_, values)| values.len())?;
-
-    let pattern = Vec::from_iter(values.iter().take(values.len() / 2).map(|value| regex::escape(value))).join("|");
-    Some([Matcher::new(name, MatchOp::Regex, &pattern).ok()?, Matcher::new(name, MatchOp::NotRegex, &pattern).ok()?])
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::Labels;
 
     #[test]
     fn each_stream_is_in_one_small_group() {

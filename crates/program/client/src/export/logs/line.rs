@@ -16,12 +16,12 @@ pub type ByteArrayPairs = Arc<[(ByteArray, ByteArray)]>;
 pub struct ExportedLine {
     /// Unix nanoseconds.
     pub time: i64,
-    pub text: ByteArray,
+    text: ByteArray,
     /// Stream labels.
     pub labels: ByteArrayPairs,
-    pub structured_metadata: ByteArrayPairs,
+    structured_metadata: ByteArrayPairs,
     /// Labels that pipeline stages extracted.
-    pub parsed: ByteArrayPairs,
+    parsed: ByteArrayPairs,
 }
 
 impl ExportedLine {
@@ -30,11 +30,12 @@ impl ExportedLine {
     }
 
     pub fn stream(&self) -> Labels {
-        to_labels(&self.labels)
+        to_labels(self.labels.iter())
     }
 
+    /// Includes the parsed labels.
     pub fn metadata(&self) -> Labels {
-        to_labels(&self.structured_metadata)
+        to_labels(self.structured_metadata.iter().chain(&*self.parsed))
     }
 
     /// Estimates its size between Loki's components. There, each line can be a stream, whose labels repeat its own.
@@ -48,8 +49,8 @@ fn pair_bytes(pairs: &ByteArrayPairs) -> usize {
     pairs.iter().map(|(name, value)| name.len() + value.len() + 6).sum()
 }
 
-fn to_labels(pairs: &ByteArrayPairs) -> Labels {
-    let texts = pairs.iter().filter_map(|(name, value)| Some((name.as_utf8().ok()?, value.as_utf8().ok()?)));
+fn to_labels<'p>(pairs: impl Iterator<Item = &'p (ByteArray, ByteArray)> + Clone) -> Labels {
+    let texts = pairs.filter_map(|(name, value)| Some((name.as_utf8().ok()?, value.as_utf8().ok()?)));
     Labels::from_sorted(texts.clone()).unwrap_or_else(|| Labels::from_pairs(texts))
 }
 

@@ -1,7 +1,7 @@
 //! Reads the lines of one time, also if there are more than fit into a page. Filters then divide them.
 
 use super::page::PageFetcher;
-use super::split_filters::{split_by_label, split_by_text};
+use super::split_filters::{MAX_FILTERS, split_by_label, split_by_text};
 use super::{ExportedLine, LineSink};
 use crate::export::progress::ExportProgress;
 use crate::export::range::format_time;
@@ -9,9 +9,6 @@ use anyhow::bail;
 use eval::source::LogDirection;
 use logql::ast::{LabelFilterExpr, LogExpr, PipelineStage};
 use model::Labels;
-
-/// Each filter removes lines, unless the server ignores it.
-const MAX_FILTERS: usize = 200;
 
 pub async fn write_lines_at(
     pages: &mut PageFetcher,

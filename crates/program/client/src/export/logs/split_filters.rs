@@ -5,6 +5,8 @@ use model::{Labels, MatchOp, Matcher};
 use regex::Regex;
 use std::collections::BTreeSet;
 
+/// Each filter removes lines, unless the server ignores it.
+pub const MAX_FILTERS: usize = 200;
 /// A pattern repeats this many characters before the first difference, if that is enough. Proxies refuse long URLs.
 const CONTEXT_CHARS: [usize; 3] = [16, 128, usize::MAX];
 

@@ -1,6 +1,6 @@
 //! Encodes lines as a part of a block, with a head of its own.
 
-use super::line::ImportedLine;
+use crate::source_lines::{OBSERVED_TIME, ReturnedLine};
 use anyhow::Context;
 use block::TenantPart;
 use bytes::Bytes;
@@ -16,7 +16,7 @@ use wire::loki;
 
 const BATCH_LINES: usize = 4096;
 /// A line with one of these came by OTLP.
-const OTLP_METADATA: [&str; 4] = ["observed_timestamp", "scope_name", "severity_number", "severity_text"];
+const OTLP_METADATA: [&str; 4] = [OBSERVED_TIME, "scope_name", "severity_number", "severity_text"];
 
 struct MemoryPayload(Bytes);
 
@@ -26,7 +26,7 @@ impl StoredPayload for MemoryPayload {
     }
 }
 
-pub fn encode_part(lines: &[&ImportedLine], tenant: &TenantId, status: &ImportStatus) -> anyhow::Result<TenantPart> {
+pub fn encode_part(lines: &[&ReturnedLine], tenant: &TenantId, status: &ImportStatus) -> anyhow::Result<TenantPart> {
     let format = if status.reads_log_columns { LogFormat::Columns } else { LogFormat::Pages };
     let head = LogHead::new(LogStoreSettings::default()).with_annotator(stored_logs::new_annotator);
     let head = head.with_format(Arc::new(move || format));
@@ -50,8 +50,8 @@ pub fn encode_part(lines: &[&ImportedLine], tenant: &TenantId, status: &ImportSt
     Ok(head.freeze(index).encode().next().context("no line could be encoded")??)
 }
 
-fn encode_push(lines: &[&ImportedLine], levels: &LevelDiscovery) -> (Vec<StreamHeader>, Vec<u8>) {
-    let mut by_stream: BTreeMap<&Labels, Vec<&ImportedLine>> = BTreeMap::new();
+fn encode_push(lines: &[&ReturnedLine], levels: &LevelDiscovery) -> (Vec<StreamHeader>, Vec<u8>) {
+    let mut by_stream: BTreeMap<&Labels, Vec<&ReturnedLine>> = BTreeMap::new();
     for line in lines {
         by_stream.entry(&line.stream).or_default().push(line);
     }
@@ -78,7 +78,7 @@ fn encode_push(lines: &[&ImportedLine], levels: &LevelDiscovery) -> (Vec<StreamH
 
 /// Stores a line as a distributor would, so that a copy which an agent delivers later is a duplicate. A level that Ouro
 /// would not detect stays, because the sender may have set it.
-fn choose_level(line: &ImportedLine, levels: &LevelDiscovery) -> Option<String> {
+fn choose_level(line: &ReturnedLine, levels: &LevelDiscovery) -> Option<String> {
     let mut detector = LevelDetector::new(&levels.fields);
     for (name, value) in line.stream.iter().chain(&line.metadata) {
         detector.add_field(name, value);
@@ -109,7 +109,7 @@ mod tests {
             ("app=a detected_level=info|scope_name=cart|opened", true, None),
         ] {
             let levels = LevelDiscovery { is_stored_for_pushes, ..LevelDiscovery::default() };
-            assert_eq!(choose_level(&ImportedLine::parse(line), &levels).as_deref(), want, "{line}");
+            assert_eq!(choose_level(&ReturnedLine::parse(line), &levels).as_deref(), want, "{line}");
         }
     }
 }

@@ -1,6 +1,5 @@
 //! Asks Ouro which lines it has, with the queries that its users send.
 
-use super::line::ImportedLine;
 use crate::connection::ConnectionArgs;
 use crate::export::logs::split_filters::escape_text;
 use crate::export::logs::{AcceptedLosses, ExportedLine, LinePager, LineSink, count_lines};
@@ -8,6 +7,7 @@ use crate::export::progress::ExportProgress;
 use crate::http::{ApiClient, RequestError};
 use crate::import::args::ImportArgs;
 use crate::import::target::UploadTarget;
+use crate::source_lines::ReturnedLine;
 use anyhow::Context;
 use futures::future::LocalBoxFuture;
 use logql::ast::LogExpr;
@@ -42,7 +42,7 @@ impl StoredLineFinder {
     }
 
     /// The lines must differ from each other.
-    pub async fn find_missing<'l>(&mut self, lines: &'l [ImportedLine]) -> anyhow::Result<Vec<&'l ImportedLine>> {
+    pub async fn find_missing<'l>(&mut self, lines: &'l [ReturnedLine]) -> anyhow::Result<Vec<&'l ReturnedLine>> {
         let mut times = TimeRange::EMPTY;
         for line in lines {
             times.include(line.time);
@@ -54,12 +54,12 @@ impl StoredLineFinder {
             let read = self.pager.read(&query, &(times.min..times.max + 1), &mut checklist, &mut retries).await;
             read.context("cannot ask Ouro which lines it has")?;
         }
-        Ok(checklist.into_missing(lines))
+        Ok(checklist.into_missing())
     }
 }
 
 /// Returns selectors that cover the lines. `--match` may not, because the labels can be others in Ouro.
-fn choose_queries(lines: &[ImportedLine]) -> anyhow::Result<Vec<LogExpr>> {
+fn choose_queries(lines: &[ReturnedLine]) -> anyhow::Result<Vec<LogExpr>> {
     let streams: HashSet<&Labels> = lines.iter().map(|line| &line.stream).collect();
     let mut values_by_name: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for stream in streams {
@@ -78,49 +78,60 @@ fn choose_queries(lines: &[ImportedLine]) -> anyhow::Result<Vec<LogExpr>> {
 }
 
 /// Checks off the wanted lines as Ouro returns them.
-struct LineChecklist {
+struct LineChecklist<'l> {
+    wanted: &'l [ReturnedLine],
     /// By the id of each wanted line.
     is_found: HashMap<u128, bool>,
-    text_ids: HashSet<u64>,
+    /// Of the wanted lines. Most imports meet no other line, and need not compute them.
+    text_ids: Option<HashSet<u64>>,
     /// Stored lines that have the time and text of a wanted one, but other fields. By text id and id.
-    variants: BTreeMap<(u64, u128), ImportedLine>,
+    variants: BTreeMap<(u64, u128), ReturnedLine>,
     line_count: u64,
 }
 
-impl LineChecklist {
-    fn new(wanted: &[ImportedLine]) -> LineChecklist {
+impl<'l> LineChecklist<'l> {
+    fn new(wanted: &'l [ReturnedLine]) -> LineChecklist<'l> {
         LineChecklist {
+            wanted,
             is_found: wanted.iter().map(|line| (line.id(), false)).collect(),
-            text_ids: wanted.iter().map(ImportedLine::text_id).collect(),
+            text_ids: None,
             variants: BTreeMap::new(),
             line_count: 0,
         }
     }
 
-    fn check_off(&mut self, stored: ImportedLine) {
+    fn check_off(&mut self, stored: ReturnedLine) {
         self.line_count += 1;
         if let Some(is_found) = self.is_found.get_mut(&stored.id()) {
             *is_found = true;
-        } else if self.text_ids.contains(&stored.text_id()) {
-            self.variants.insert((stored.text_id(), stored.id()), stored);
+            return;
+        }
+
+        let text_ids = self.text_ids.get_or_insert_with(|| self.wanted.iter().map(ReturnedLine::text_id).collect());
+        let text_id = stored.text_id();
+        if text_ids.contains(&text_id) {
+            self.variants.insert((text_id, stored.id()), stored);
         }
     }
 
-    fn into_missing(mut self, wanted: &[ImportedLine]) -> Vec<&ImportedLine> {
-        wanted.iter().filter(|line| !self.is_found[&line.id()] && !self.take_variant(line)).collect()
+    fn into_missing(mut self) -> Vec<&'l ReturnedLine> {
+        self.wanted.iter().filter(|line| !self.is_found[&line.id()] && !self.take_variant(line)).collect()
     }
 
     /// A stored line stands for only one wanted line.
-    fn take_variant(&mut self, line: &ImportedLine) -> bool {
+    fn take_variant(&mut self, line: &ReturnedLine) -> bool {
+        if self.variants.is_empty() {
+            return false;
+        }
         let text_id = line.text_id();
         let candidates = (text_id, 0)..=(text_id, u128::MAX);
         self.variants.extract_if(candidates, |_, stored| stored.is_variant_of(line)).next().is_some()
     }
 }
 
-impl LineSink for LineChecklist {
+impl LineSink for LineChecklist<'_> {
     fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>> {
-        for line in ImportedLine::from_page(&lines) {
+        for line in ReturnedLine::from_page(&lines) {
             self.check_off(line);
         }
         Box::pin(std::future::ready(Ok(())))
@@ -141,18 +152,22 @@ mod tests {
             (&["app=a|detected_level=info|x"][..], &["app=a|detected_level=unknown|x"][..], 0),
             (&["app=a pod=1||x"], &["app=a|pod=1|x"], 0),
             (&["app=a|user=7 address=b|x"], &["app=a|user=7|x"], 0),
+            (&[r#"app=a|a_b=1e+21 _c=1|{"a":1,"z":2}"#], &[r#"app=a|a__b=1e21 key_c=1|{"z":2,"a":1}"#], 0),
+            (&["app=a||x\u{fffd}\u{fffd}"], &["app=a||x\u{fffd}"], 0),
+            (&["app=a|observed_timestamp=5 host=a|x"], &["app=a|observed_timestamp=5 host=b|x"], 0),
+            (&["app=a|observed_timestamp=5|x"], &["app=a|observed_timestamp=6|x"], 1),
             (&["app=a||x"], &["app=a||y"], 1),
             (&["app=a pod=1||x"], &["app=a||x", "app=a pod=2||x", "app=a pod=1 zone=eu||x"], 1),
             (&["app=a|user=7|x"], &["app=a|user=8|x", "app=a|order=7|x"], 1),
             (&["app=a|user=7|x", "app=a||x"], &["app=a||x", "app=a|detected_level=info|x"], 1),
             (&["app=a|user=7|x", "app=a|user=8|x"], &["app=a||x", "app=a||x"], 1),
         ] {
-            let lines = Vec::from_iter(wanted.iter().copied().map(ImportedLine::parse));
+            let lines = Vec::from_iter(wanted.iter().copied().map(ReturnedLine::parse));
             let mut checklist = LineChecklist::new(&lines);
             for line in stored {
-                checklist.check_off(ImportedLine::parse(line));
+                checklist.check_off(ReturnedLine::parse(line));
             }
-            assert_eq!(checklist.into_missing(&lines).len(), missing, "{wanted:?} in {stored:?}");
+            assert_eq!(checklist.into_missing().len(), missing, "{wanted:?} in {stored:?}");
         }
     }
 }

@@ -1,24 +1,21 @@
 //! Copies the lines of one window that Ouro lacks, in batches that fit into memory.
 
-use super::line::ImportedLine;
 use super::part::encode_part;
-use super::source_audit::SourceAudit;
 use super::stored_lines::StoredLineFinder;
-use crate::export::logs::{ExportedLine, LineSink, MILLISECOND_NS, count_lines};
+use crate::export::logs::{ExportedLine, LineSink, count_lines};
 use crate::export::range::format_time;
 use crate::http::{ApiClient, RequestError};
 use crate::import::source::SourceWindow;
 use crate::import::target::{ImportTally, UploadTarget, expired_rows};
+use crate::source_lines::{CountableBatch, LineBatcher, ReturnedLine, audit_batch};
 use control::catalog::imports::ImportReceipt;
 use futures::future::LocalBoxFuture;
-use indicatif::HumanCount;
 use logql::ast::LogExpr;
 use model::{Labels, TimeRange};
 use reqwest::StatusCode;
 use std::collections::{HashMap, HashSet};
 use tenancy::DiscoverySettings;
 
-/// A batch ends with the millisecond in which it reaches this size, so that the source can count it.
 const BATCH_BYTES: usize = 60 << 20;
 const MAX_PART_BYTES: usize = 100 << 20;
 /// Loki adds these when it divides a stream.
@@ -35,11 +32,7 @@ pub struct WindowCopy<'a> {
     target: &'a UploadTarget<'a>,
     stored: &'a mut StoredLineFinder,
     window_id: u64,
-    /// From the start of the batch to the end of the window.
-    remaining: TimeRange,
-    /// With the labels of the source.
-    batch: Vec<ImportedLine>,
-    batch_bytes: usize,
+    batcher: LineBatcher,
     tally: ImportTally,
     /// Whether the source's counts have confirmed each batch so far.
     is_confirmed: bool,
@@ -49,20 +42,17 @@ impl LineSink for WindowCopy<'_> {
     fn add_lines(&mut self, lines: Vec<ExportedLine>) -> LocalBoxFuture<'_, anyhow::Result<()>> {
         self.target.progress.advance(0, lines.len() as u64, self.target.signal);
         Box::pin(async move {
-            for line in ImportedLine::from_page(&lines) {
-                let millisecond = line.time - line.time % MILLISECOND_NS;
-                if self.batch_bytes >= BATCH_BYTES && self.batch.last().is_some_and(|last| last.time < millisecond) {
-                    self.copy_batch(millisecond - 1).await?;
+            for line in ReturnedLine::from_page(&lines) {
+                if let Some(batch) = self.batcher.push(line) {
+                    self.copy_batch(batch).await?;
                 }
-                self.batch_bytes += line.memory_bytes();
-                self.batch.push(line);
             }
             Ok(())
         })
     }
 
     fn line_count(&self) -> u64 {
-        self.tally.read + self.batch.len() as u64
+        self.batcher.line_count
     }
 }
 
@@ -78,36 +68,32 @@ impl<'a> WindowCopy<'a> {
             target,
             stored,
             window_id: target.window_id(window),
-            remaining: window.range,
-            batch: Vec::new(),
-            batch_bytes: 0,
+            batcher: LineBatcher::new(window.range, BATCH_BYTES),
             tally: ImportTally::EMPTY,
             is_confirmed: true,
         }
     }
 
     pub async fn finish(mut self) -> anyhow::Result<ImportTally> {
-        self.copy_batch(self.remaining.max).await?;
+        let batch = self.batcher.take_last();
+        self.copy_batch(batch).await?;
         Ok(self.tally)
     }
 
-    async fn copy_batch(&mut self, last_time: i64) -> anyhow::Result<()> {
-        let range = TimeRange::new(self.remaining.min, last_time);
-        self.remaining.min = last_time + 1;
-
-        let stated = self.count_in_source(range).await;
+    async fn copy_batch(&mut self, mut batch: CountableBatch) -> anyhow::Result<()> {
+        let stated = self.count_in_source(batch.range).await;
         let is_confirmed = match stated {
-            Some(stated) => stated == self.batch.len() as u64 || self.audit_source(range, stated).await,
+            Some(stated) => self.complete_batch(&mut batch, stated).await,
             None => false,
         };
         self.is_confirmed &= is_confirmed;
 
-        let mut read = self.batch.len() as u64;
+        let mut read = batch.lines.len() as u64;
         if is_confirmed {
             // The audit has read the copies that only the count includes.
             read = read.max(stated.unwrap_or(0));
         }
-        let lines = self.take_wanted_lines();
+        let lines = self.keep_wanted(batch.lines);
         self.tally.add(ImportTally { stated, read, skipped: read - lines.len() as u64, added: 0, stored: 0 });
         self.store_lines(&lines).await
     }
@@ -123,14 +109,12 @@ impl<'a> WindowCopy<'a> {
         None
     }
 
-    /// Adds the lines that the pages have omitted. Returns whether the batch is then complete.
-    async fn audit_source(&mut self, range: TimeRange, stated: u64) -> bool {
-        let mut audit = SourceAudit::new(&self.source.client, self.target.progress);
-        let result = audit.run(&self.source.query, range, &self.batch).await;
-        self.batch.extend(audit.omitted);
+    async fn complete_batch(&self, batch: &mut CountableBatch, stated: u64) -> bool {
+        let show_time =
+            |time| self.target.progress.show(format!("checking the source's count at {}", format_time(time)));
+        let result = audit_batch(&self.source.client, &self.source.query, batch, stated, &show_time).await;
         if let Err(error) = &result {
-            let [stated, read] = [stated, self.batch.len() as u64].map(HumanCount);
-            self.report_error(range, &format!("the source counts {stated} lines, but returned {read}: {error:#}"));
+            self.report_error(batch.range, &format!("{error:#}"));
         }
         result.is_ok()
     }
@@ -140,13 +124,10 @@ impl<'a> WindowCopy<'a> {
         progress.report_error(format!("{tenant}: {}: {text}", self.target.format_range(range)));
     }
 
-    /// Returns the batch with Ouro's labels, and without repeated and expired lines.
-    fn take_wanted_lines(&mut self) -> Vec<ImportedLine> {
-        let mut lines = std::mem::take(&mut self.batch);
-        self.batch_bytes = 0;
-
+    /// Gives the lines Ouro's labels, and removes repeated and expired ones.
+    fn keep_wanted(&self, mut lines: Vec<ReturnedLine>) -> Vec<ReturnedLine> {
         let mut streams = HashMap::new();
-        for ImportedLine { stream, .. } in &mut lines {
+        for ReturnedLine { stream, .. } in &mut lines {
             *stream = streams.entry(stream.clone()).or_insert_with(|| relabel(stream, self.target)).clone();
         }
         let mut ids = HashSet::with_capacity(lines.len());
@@ -154,7 +135,7 @@ impl<'a> WindowCopy<'a> {
         lines
     }
 
-    async fn store_lines(&mut self, lines: &[ImportedLine]) -> anyhow::Result<()> {
+    async fn store_lines(&mut self, lines: &[ReturnedLine]) -> anyhow::Result<()> {
         let mut missing = self.stored.find_missing(lines).await?;
         self.tally.added += missing.len() as u64;
 
@@ -170,7 +151,7 @@ impl<'a> WindowCopy<'a> {
         Ok(())
     }
 
-    async fn upload(&self, lines: &[&ImportedLine]) -> anyhow::Result<()> {
+    async fn upload(&self, lines: &[&ReturnedLine]) -> anyhow::Result<()> {
         let UploadTarget { server, tenant, signal, status, .. } = self.target;
         let mut id = lines.iter().fold(0u64, |sum, line| sum.wrapping_add(line.id() as u64));
         // These lines are gone, whatever a receipt says. The catalog would ignore an upload with the same id.
@@ -180,7 +161,7 @@ impl<'a> WindowCopy<'a> {
 
         let part = encode_part(lines, tenant, status)?;
         let mut receipt = ImportReceipt { id, window: self.window_id, rows: part.rows, total: 0, read: 0 };
-        if self.remaining.is_empty() && self.is_confirmed {
+        if self.batcher.is_finished() && self.is_confirmed {
             receipt.total = self.tally.read - self.tally.skipped;
             receipt.read = self.tally.stated.unwrap_or(0);
         }
@@ -188,14 +169,14 @@ impl<'a> WindowCopy<'a> {
     }
 
     /// Lines that have expired since the import began are no error.
-    async fn report_missing(&self, lines: &[&ImportedLine]) -> anyhow::Result<()> {
+    async fn report_missing(&self, lines: &[&ReturnedLine]) -> anyhow::Result<()> {
         if lines.is_empty() {
             return Ok(());
         }
         let UploadTarget { server, progress, tenant, signal, .. } = self.target;
         let expired = expired_rows(&server.fetch_status(tenant, *signal).await?, *signal)?;
         let lost: Vec<_> = lines.iter().filter(|line| !line.is_among(&expired)).collect();
-        if let Some(ImportedLine { stream, time, .. }) = lost.first() {
+        if let Some(ReturnedLine { stream, time, .. }) = lost.first() {
             progress.report_error(format!(
                 "{tenant}: Ouro does not return {} of the uploaded lines, first in {stream} at {}; run the import again",
                 lost.len(),

@@ -4,17 +4,18 @@
 //! splits queries, by default on the hour, whatever the client asks for. So the audit halves a selection whose numbers
 //! differ until a metric query can return each of its lines as a series, with the text as a label.
 
-use super::line::ImportedLine;
-use crate::export::logs::split_filters::{split_by_label, split_by_text};
+use super::batches::CountableBatch;
+use super::line::ReturnedLine;
+use super::selection::AuditedSelection;
+use crate::export::logs::split_filters::{MAX_FILTERS, split_by_label};
 use crate::export::logs::{MILLISECOND_NS, count_lines, fetch_vector};
+use crate::export::progress::with_retries;
 use crate::export::range::format_time;
 use crate::http::{ApiClient, RequestError, parse_response};
-use crate::import::progress::ImportProgress;
-use crate::import::server::with_retries;
 use anyhow::{Context, ensure};
 use encoding::base64::decode_base64;
-use logql::CompiledLineFilter;
-use logql::ast::{LabelFilterExpr, LogExpr, PipelineStage};
+use indicatif::HumanCount;
+use logql::ast::LogExpr;
 use model::{Labels, Matcher, TimeRange};
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashSet};
@@ -22,23 +23,14 @@ use std::collections::{BTreeMap, HashSet};
 /// By default, an answer of Loki has at most 500 series and 4 MiB.
 const MAX_SERIES: u64 = 500;
 const MAX_SERIES_BYTES: usize = 2 << 20;
+const MAX_PREFIX_BYTES: usize = 256 << 10;
 const TEXT_LABEL: &str = "ouro_text";
 const TIME_LABEL: &str = "ouro_time";
 
-pub struct SourceAudit<'a> {
+struct SourceAudit<'a> {
     source: &'a ApiClient,
-    progress: &'a ImportProgress,
     /// The lines that no page had.
-    pub omitted: Vec<ImportedLine>,
-}
-
-#[derive(Clone)]
-struct AuditedSelection<'l> {
-    query: LogExpr,
-    /// Its length is whole milliseconds.
-    range: TimeRange,
-    /// From the pages, oldest first.
-    known: Vec<&'l ImportedLine>,
+    omitted: Vec<ReturnedLine>,
 }
 
 #[derive(Deserialize)]
@@ -46,18 +38,37 @@ struct SeriesResponse {
     data: Vec<BTreeMap<String, String>>,
 }
 
-impl<'a> SourceAudit<'a> {
-    pub fn new(source: &'a ApiClient, progress: &'a ImportProgress) -> SourceAudit<'a> {
-        SourceAudit { source, progress, omitted: Vec::new() }
+/// Adds the lines that the pages have omitted, also those before an error. Without one, the batch is then complete.
+///
+/// `stated` is the source's count. The query may have line filters, but no other stages.
+pub async fn audit_batch(
+    source: &ApiClient,
+    query: &LogExpr,
+    batch: &mut CountableBatch,
+    stated: u64,
+    show_time: &dyn Fn(i64),
+) -> anyhow::Result<()> {
+    if stated == batch.lines.len() as u64 {
+        return Ok(());
     }
 
-    /// If it succeeds, the source has no other lines in the range than `known` and `omitted`.
-    pub async fn run(&mut self, query: &LogExpr, range: TimeRange, known: &[ImportedLine]) -> anyhow::Result<()> {
-        let whole = AuditedSelection { query: query.clone(), range, known: known.iter().collect() };
-        let countable = TimeRange::new(range.max + 1 - whole.milliseconds() * MILLISECOND_NS, range.max);
-        let mut parts = vec![whole.within(countable)];
+    let range = batch.range;
+    let whole = AuditedSelection { query: query.clone(), range, known: batch.lines.iter().collect() };
+    let countable = TimeRange::new(range.max + 1 - whole.milliseconds() * MILLISECOND_NS, range.max);
+    let mut audit = SourceAudit { source, omitted: Vec::new() };
+    let result = audit.run(whole.within(countable), show_time).await;
+
+    batch.lines.extend(audit.omitted);
+    batch.lines.sort_by_key(|line| line.time);
+    let [stated, returned] = [stated, batch.lines.len() as u64].map(HumanCount);
+    result.with_context(|| format!("the source counts {stated} lines, but returned {returned}"))
+}
+
+impl SourceAudit<'_> {
+    async fn run(&mut self, whole: AuditedSelection<'_>, show_time: &dyn Fn(i64)) -> anyhow::Result<()> {
+        let mut parts = vec![whole];
         while let Some(part) = parts.pop() {
-            self.progress.show(format!("the source's count differs; checking {}", format_time(part.range.min)));
+            show_time(part.range.min);
             let count = count_lines(self.source, &part.query, part.range).await?;
             if count == part.known.len() as u64 {
                 continue;
@@ -76,13 +87,17 @@ impl<'a> SourceAudit<'a> {
         Ok(())
     }
 
-    /// Returns `None` if the source refuses that many.
     async fn fetch_as_series(&self, part: &AuditedSelection<'_>) -> anyhow::Result<Option<Vec<(Labels, u64)>>> {
         // Loki drops a series whose label has invalid UTF-8.
         let [text, time] = ["{{__line__ | b64enc}}", "{{__timestamp__ | unixEpochNanos}}"];
         let stage = format!(r#"label_format {TEXT_LABEL}="{text}", {TIME_LABEL}="{time}""#);
         let query = format!("count_over_time({:#} | {stage} [{}ms])", part.query, part.milliseconds());
-        with_retries(async || match fetch_vector(self.source, query.clone(), part.range.max).await {
+        self.fetch_unless_refused(query, part.range.max).await
+    }
+
+    /// Returns `None` if the answer would have too many series.
+    async fn fetch_unless_refused(&self, query: String, time: i64) -> anyhow::Result<Option<Vec<(Labels, u64)>>> {
+        with_retries(async || match fetch_vector(self.source, query.clone(), time).await {
             Err(RequestError { is_too_large: true, is_retryable: false, .. }) => Ok(None),
             other => other.map(Some),
         })
@@ -126,10 +141,40 @@ impl<'a> SourceAudit<'a> {
         if let Some(matchers) = split_by_label(&self.list_streams(part).await?) {
             return Ok(matchers.map(|matcher| part.of_streams(matcher)));
         }
-        part.halve_by_content().with_context(|| {
-            let time = format_time(part.range.min);
-            format!("Loki omits too many lines of one stream at {time}; set its split_queries_by_interval to 0")
-        })
+
+        let failure = || format!("no filter divides the lines of one stream at {}", format_time(part.range.min));
+        ensure!(part.query.stages.len() < MAX_FILTERS, failure());
+        let texts: Vec<&str> = part.known.iter().map(|line| line.text.as_str()).collect();
+        if let Some(halves) = part.halve_by_text(&texts).or_else(|| part.halve_by_metadata()) {
+            return Ok(halves);
+        }
+        self.halve_by_prefixes(part).await?.with_context(failure)
+    }
+
+    /// For lines of which no page had one. Searches for a length at which their beginnings differ, but are still few.
+    async fn halve_by_prefixes<'l>(
+        &self,
+        part: &AuditedSelection<'l>,
+    ) -> anyhow::Result<Option<[AuditedSelection<'l>; 2]>> {
+        let mut lengths = 1..MAX_PREFIX_BYTES;
+        while !lengths.is_empty() {
+            let length = lengths.start.midpoint(lengths.end).min(lengths.start * 8);
+            let stage = format!(r#"label_format {TEXT_LABEL}="{{{{__line__ | trunc {length} | b64enc}}}}""#);
+            let query = format!("sum by ({TEXT_LABEL}) (count_over_time({:#} | {stage} [1ms]))", part.query);
+            let Some(series) = self.fetch_unless_refused(query, part.range.max).await? else {
+                lengths.end = length;
+                continue;
+            };
+
+            let texts: Vec<String> = series.iter().filter_map(|(labels, _)| decode_text(labels)).collect();
+            // A prefix can end within a character.
+            let whole = texts.iter().filter(|text| !text.ends_with(char::REPLACEMENT_CHARACTER));
+            if let Some(halves) = part.halve_by_text(&Vec::from_iter(whole.map(String::as_str))) {
+                return Ok(Some(halves));
+            }
+            lengths.start = length + 1;
+        }
+        Ok(None)
     }
 
     async fn list_streams(&self, part: &AuditedSelection<'_>) -> anyhow::Result<Vec<Labels>> {
@@ -147,65 +192,25 @@ impl<'a> SourceAudit<'a> {
     }
 }
 
-impl AuditedSelection<'_> {
-    fn milliseconds(&self) -> i64 {
-        (self.range.max + 1 - self.range.min) / MILLISECOND_NS
-    }
-
-    fn halve_range(&self) -> [Self; 2] {
-        let TimeRange { min, max } = self.range;
-        let median = self.known.get(self.known.len() / 2).map_or(min.midpoint(max), |line| line.time);
-        let middle = min + ((median - min) / MILLISECOND_NS).max(1) * MILLISECOND_NS;
-        [TimeRange::new(min, middle - 1), TimeRange::new(middle, max)].map(|range| self.within(range))
-    }
-
-    fn halve_by_content(&self) -> Option<[Self; 2]> {
-        let texts: Vec<&str> = self.known.iter().map(|line| line.text.as_str()).collect();
-        if let Some([first, second]) = split_by_text(&texts) {
-            let filter = CompiledLineFilter::new(&first).ok()?;
-            let stages = [first, second].map(PipelineStage::Line);
-            return Some(self.divide(stages, &|line| filter.keeps(&line.text)));
-        }
-
-        let matchers = split_by_label(&Vec::from_iter(self.known.iter().map(|line| line.metadata.clone())))?;
-        let stages = matchers.clone().map(|matcher| PipelineStage::Label(LabelFilterExpr::Text(matcher)));
-        Some(self.divide(stages, &|line| Matcher::all_match(&matchers[..1], &line.metadata)))
-    }
-
-    fn divide(&self, stages: [PipelineStage; 2], passes_first: &dyn Fn(&ImportedLine) -> bool) -> [Self; 2] {
-        let mut halves = stages.map(|stage| {
-            let mut half = self.clone();
-            half.query.stages.push(stage);
-            half
-        });
-        halves[0].known.retain(|line| passes_first(line));
-        halves[1].known.retain(|line| !passes_first(line));
-        halves
-    }
-
-    fn within(&self, range: TimeRange) -> Self {
-        let mut part = AuditedSelection { range, ..self.clone() };
-        part.known.retain(|line| range.contains(line.time));
-        part
-    }
-
-    fn of_streams(&self, matcher: Matcher) -> Self {
-        let mut part = self.clone();
-        part.known.retain(|line| matcher.matches(line.stream.value(&matcher.name)));
-        part.query.matchers.push(matcher);
-        part
-    }
-}
-
 /// A series does not tell the labels of its stream from metadata.
-fn flat_id(line: &ImportedLine) -> (u64, Labels) {
-    (line.text_id(), Labels::from_pairs(line.stream.iter().chain(&line.metadata)))
+fn flat_id(line: &ReturnedLine) -> (i64, String, Labels) {
+    (line.time, line.text.clone(), Labels::from_pairs(line.stream.iter().chain(&line.metadata)))
 }
 
 /// The line has all fields as metadata.
-fn parse_line(series: &Labels) -> Option<ImportedLine> {
+fn parse_line(series: &Labels) -> Option<ReturnedLine> {
     let time = series.get(TIME_LABEL)?.parse().ok()?;
-    let text = String::from_utf8_lossy(&decode_base64(series.value(TEXT_LABEL))?).into_owned();
+    let text = decode_text(series)?;
     let fields = series.without(|name| [TEXT_LABEL, TIME_LABEL].contains(&name));
-    Some(ImportedLine::new(time, text, Labels::empty(), &fields))
+    Some(ReturnedLine::new(time, text, Labels::empty(), &fields))
+}
+
+/// Replaces each invalid byte, as Loki does in pages.
+fn decode_text(series: &Labels) -> Option<String> {
+    let mut text = String::new();
+    for chunk in decode_base64(series.value(TEXT_LABEL))?.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(std::iter::repeat_n(char::REPLACEMENT_CHARACTER, chunk.invalid().len()));
+    }
+    Some(text)
 }

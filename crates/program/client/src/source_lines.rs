@@ -1,0 +1,12 @@
+//! Finds out exactly which lines a Loki has, for `import` and `compare`.
+//!
+//! `batches` collects the lines of pages into ranges that Loki can count. `audit` explains a count that differs.
+
+mod audit;
+mod batches;
+mod line;
+mod selection;
+
+pub use audit::audit_batch;
+pub use batches::{CountableBatch, LineBatcher};
+pub use line::{OBSERVED_TIME, ReturnedLine, normalize_text};
