@@ -1,0 +1,251 @@
+#!/usr/bin/env python3
+"""Imports seeded logs from a mock of Loki, through failures, kills, pushed copies, deletions and changed retentions.
+
+After each import that succeeds, Ouro must return every line of the source once. With a real Loki, the test also imports
+from it, and checks that it answers each request of an import as the mock does:
+
+    LOKI=/path/to/loki tests/real/imports/logs.py --seeds 20
+"""
+
+import argparse
+import json
+import os
+import random
+import signal
+import sys
+import threading
+import time
+import urllib.parse
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from harness import Ouro, Story, ask, request, wait_for
+from imports.command import check_output, delete_rows, iso_time, run_command
+from imports.log_history import END, HOUR, SECOND, START, Line, generate_lines, send_lines, stream_of
+from imports.loki_mock import Form, LokiLimits, MockLoki, Reply
+from queries.loki_comparison.servers import flush_loki, start_loki
+
+SELECTOR = '{service_name=~".+"}'
+TIME_FLAGS = ["--from", iso_time(START // 10**6), "--to", iso_time(END // 10**6)]
+CATEGORIZED = {"X-Loki-Response-Encoding-Flags": "categorize-labels"}
+SETTINGS = {
+    "observe": {"enabled": False},
+    "limits": {"deletion": True, "max_log_rows": 100_000},
+    "querier": {"catalog_age": "500ms"},
+    "compactor": {"interval": "200ms", "grace": "3s", "segment_age": "0s", "delete_delay": "0s", "fan_in": 2},
+}
+
+
+@dataclass
+class TenantMove:
+    story: Story
+    ouro: Ouro
+    tenant: str
+    source: str
+
+    def arguments(self) -> list[str]:
+        return ["--loki", self.source, "--source-tenant", self.tenant, "--match", SELECTOR, "--window", "3h", *TIME_FLAGS]
+
+    def run(self, *args: str, code: int = 0) -> str:
+        return run_command(self.story, "import", self.ouro.url, *self.arguments(), *args, code=code)
+
+    def compare(self, text: str, code: int = 0) -> None:
+        output = run_command(self.story, "compare", self.ouro.url, "--old-logs-url", self.source, "--tenant", self.tenant,
+                             "--query", SELECTOR, *TIME_FLAGS, code=code)
+        check_output(self.story, f"{self.tenant}: the comparison says: {text}", output, text)
+
+    def check_lines(self, when: str, lines: list[Line]) -> None:
+        headers = {"X-Scope-OrgID": self.tenant, **CATEGORIZED}
+        form = {"query": SELECTOR, "start": START, "end": END, "limit": 100_000}
+        surplus = Counter(read_lines(ask(f"{self.ouro.url}/loki/api/v1/query_range", form, headers)["result"]))
+        surplus.subtract(lines)
+        wrong = [item for item in surplus.items() if item[1]]
+        count = ask(f"{self.ouro.url}/loki/api/v1/query", {"query": f"sum(count_over_time({SELECTOR}[1d]))", "time": END}, headers)
+        is_right = not wrong and count["result"][0]["value"][1] == str(len(lines))
+        self.story.check(f"{self.tenant}: each line once {when}", is_right, (count["result"], len(wrong), wrong[:3]))
+
+    def run_and_check(self, when: str, lines: list[Line], *texts: str) -> None:
+        check_output(self.story, f"{self.tenant}: the report {when}", self.run(), f"Ouro has {len(lines)}\n", *texts)
+        self.check_lines(when, lines)
+
+
+def read_lines(streams: list[Any]) -> Iterable[Line]:
+    for stream in streams:
+        labels = tuple(sorted(stream["stream"].items()))
+        for at, text, others in stream["values"]:
+            metadata = dict(others["structuredMetadata"])
+            level = metadata.pop("detected_level")
+            yield Line(int(at), text, labels, tuple(sorted(metadata.items())), level)
+
+
+def kill_in_the_middle(move: TenantMove, loki: MockLoki, request_count: int) -> None:
+    is_due = threading.Event()
+    is_killed = threading.Event()
+
+    def hold(_: str) -> None:
+        if len(loki.requests) >= request_count:
+            is_due.set()
+            is_killed.wait()
+
+    loki.requests.clear()
+    loki.intercept = hold
+    child = move.story.start("import", move.story.ouro_path, "import", "--address", move.ouro.url, *move.arguments())
+    wait_for("the middle of the import", is_due.is_set)
+    child.end(signal.SIGKILL)
+    is_killed.set()
+
+
+def check_seed(story: Story, ouro: Ouro, seed: int) -> None:
+    rng = random.Random(seed)
+    limits = LokiLimits(rng.randint(30, 150), rng.randint(10_000, 40_000), rng.randint(5, 20), HOUR // rng.choice([1, 4]), seed % 2 == 0)
+    lines = generate_lines(rng, limits.lines, limits.series)
+    loki = MockLoki(limits)
+    loki.flush(lines)
+    # Resent lines can reach another shard of their stream.
+    loki.flush(line._replace(stream=(("__stream_shard__", "1"), *line.stream)) for line in rng.sample(lines, 5))
+    loki.resent.update(rng.sample(lines, 4))
+    move = TenantMove(story, ouro, f"seed{seed}", loki.url)
+
+    pushed = rng.sample(lines, len(lines) // 3)
+    send_lines(ouro.url, move.tenant, pushed)
+    if rng.random() < 0.5:
+        ouro.flush()
+    check_output(story, "a dry run counts what is missing", move.run("--dry-run"), f"would add {len(lines) - len(pushed)};")
+    move.check_lines("before the import", pushed)
+
+    kill_in_the_middle(move, loki, int(len(loki.requests) * rng.uniform(0.3, 0.7)))
+    faults = random.Random(seed)
+    loki.intercept = lambda route: (faults.choice([0, 500, 502]), "") if route == "query_range" and faults.random() < 0.02 else None
+    move.run_and_check("after a kill", lines, f"of {len(lines) + 9} in the source; 9 were")
+    loki.intercept = lambda _: None
+    move.compare("The answers agree.")
+
+    # Nothing tells that a record without any metadata came by OTLP.
+    send_lines(ouro.url, move.tenant, [line for line in lines if line.text != "cart opened"])
+    move.run_and_check("after an agent has emptied its queue", lines, "added 0;")
+
+    late = [Line(rng.randrange(START, END), "late", stream_of("build")) for _ in range(3)]
+    loki.flush(late)
+    move.run_and_check("after late lines in the source", lines + late, "added 3;")
+
+    ouro.flush()
+    # No page of Loki has the lines with "done".
+    deleted = "card|1" if seed % 2 else "done"
+    delete_rows(f"{ouro.url}/loki/api/v1/delete", move.tenant, {"query": f'{SELECTOR} |~ "{deleted}"', "start": START // SECOND})
+    move.compare("Ouro has nothing", code=1)
+    move.run_and_check("after a deletion", lines + late)
+
+
+def hourly_source() -> MockLoki:
+    loki = MockLoki(LokiLimits())
+    loki.flush(Line(at + SECOND, text, stream_of("shop")) for at in range(START, END, HOUR) for text in ("order", "probe"))
+    return loki
+
+
+def check_unproven_imports(story: Story, ouro: Ouro) -> None:
+    loki = hourly_source()
+    move = TenantMove(story, ouro, "unproven", loki.url)
+    cases: list[tuple[dict[str, Reply], str]] = [
+        ({"query": (200, {"data": {"result": [{"value": [0, "7"]}]}})}, "counts 7 lines but returned 6"),
+        ({"query": (400, "")}, "cannot count"),
+    ]
+    for faults, text in cases:
+        loki.intercept = faults.get
+        check_output(story, f"the import fails: {text}", move.run(code=1), text)
+    loki.intercept = lambda _: None
+    move.run_and_check("when the source has recovered", loki.lines, "4 of 4 windows to read")
+
+
+def check_retentions(story: Story, ouro: Ouro) -> None:
+    def restart(retention: object) -> None:
+        ouro.child.end(signal.SIGKILL)
+        story.write("ouro.yaml", json.dumps({**SETTINGS, "tenants": {"aging": {"retention": retention}}}))
+        ouro.start()
+
+    def reach_back_to(hour: int) -> str:
+        return f"{(time.time_ns() - START - hour * HOUR + HOUR * 9 // 10) // SECOND}s"
+
+    loki = hourly_source()
+    move = TenantMove(story, ouro, "aging", loki.url)
+    restart({"logs": reach_back_to(4), "shorter": [{"logs": '{service_name="shop"} |= "probe"', "keep": reach_back_to(10)}]})
+    kept = [line for line in loki.lines if line.time > START + (10 if line.text == "probe" else 4) * HOUR]
+    move.run_and_check("within the retentions", kept, "limits.retention.logs", "limits.retention.shorter")
+    restart({})
+    move.run_and_check("after they were lifted", loki.lines, f"added {len(loki.lines) - len(kept)};")
+    move.run_and_check("after a repeat", loki.lines, "0 of 4 windows to read")
+
+
+def summarize(route: str, form: Form, reply: Reply) -> object:
+    """Leaves out what Loki may choose freely, and how it divides streams."""
+    status, body = reply
+    if status != 200:
+        return status
+    if route == "drilldown-limits":
+        return body["limits"]["max_entries_limit_per_query"]
+    if route == "series":
+        return sorted(sorted(labels.items()) for labels in body["data"])
+    if route == "query":
+        return sorted((sorted(series["metric"].items()), series["value"][1]) for series in body["data"]["result"])
+
+    lines = [line._replace(stream=tuple(pair for pair in line.stream if pair[0] != "__stream_shard__"))
+             for line in read_lines(body["data"]["result"])]
+    lines.sort(reverse=form["direction"] == "backward")
+    is_full = len(lines) == int(form["limit"])
+    return [line.time if is_full and line.time == lines[-1].time else line for line in lines]
+
+
+def ask_real_loki(url: str, route: str, form: Form) -> Reply:
+    try:
+        status, text = request(f"{url}/loki/api/v1/{route}?{urllib.parse.urlencode(form)}", headers={"X-Scope-OrgID": "real", **CATEGORIZED})
+    except OSError:
+        return 0, None
+    return status, json.loads(text) if status == 200 else text
+
+
+def check_real_loki(story: Story, ouro: Ouro, program: str, seed: int) -> None:
+    url = start_loki(story, program, default_limits=True)
+    mock = MockLoki(LokiLimits())
+    lines = generate_lines(random.Random(seed), mock.limits.lines, mock.limits.series)
+    mock.flush(lines)
+    send_lines(url, "real", lines)
+    flush_loki(url)
+
+    send_lines(ouro.url, "real", lines[::7])
+    move = TenantMove(story, ouro, "real", url)
+    move.run_and_check("from a real Loki", lines)
+    move.compare("The answers agree.")
+    TenantMove(story, ouro, "mock", mock.url).run_and_check("from its mock", lines)
+
+    # The import avoids these: a start at the end of a chunk, too many lines, and too many bytes.
+    page = {"query": SELECTOR, "start": str(START), "end": str(END), "limit": "1000", "direction": "forward"}
+    changes = [{"start": str(at)} for at in sorted({line.time for line in mock.chunk_ends})]
+    changes += [{"limit": "5001"}, {"limit": "5000", "query": '{service_name="long"}'}]
+    requests = mock.requests + [("query_range", page | change) for change in changes]
+    different = [(route, form) for route, form in requests
+                 if summarize(route, form, mock.answer(route, form)) != summarize(route, form, ask_real_loki(url, route, form))]
+    story.check(f"the mock answers {len(requests)} requests as Loki does", not different, (len(different), different[:5]))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(add_help=False)
+    parser.add_argument("--seeds", type=int, default=2)
+    args, rest = parser.parse_known_args()
+    with Story("import-logs", __doc__, rest) as story:
+        ouro = story.ouro("--config", story.write("ouro.yaml", json.dumps(SETTINGS)))
+        for seed in range(args.seeds):
+            check_seed(story, ouro, seed)
+        check_unproven_imports(story, ouro)
+        check_retentions(story, ouro)
+        if program := os.environ.get("LOKI"):
+            check_real_loki(story, ouro, program, args.seeds)
+        else:
+            print("skipped: the comparison with a real Loki needs LOKI")
+
+
+if __name__ == "__main__":
+    main()
