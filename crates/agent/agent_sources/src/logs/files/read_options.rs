@@ -27,7 +27,7 @@ impl ReadOptions {
         ReadOptions {
             is_per_label_set: job.get("read_per_label_set").boolean().unwrap_or(false),
             tails_from_end: job.get("tail_from_end").boolean().unwrap_or(false),
-            ignore_older_than: job.get("ignore_older_than").duration().filter(|age| !age.is_zero()),
+            ignore_older_than: read_age_limit(&job.get("ignore_older_than")),
             ..ReadOptions::default()
         }
     }
@@ -55,6 +55,14 @@ impl ReadOptions {
         let offset = find_last_line_end(path, about.len()).unwrap_or(about.len());
         LogPosition::from_foreign_offset(path, offset, SystemTime::now())
     }
+}
+
+fn read_age_limit(value: &ConfigValue<'_>) -> Option<Duration> {
+    if value.text()?.starts_with('-') {
+        value.warn("a negative age is ignored");
+        return None;
+    }
+    value.duration().filter(|age| !age.is_zero())
 }
 
 fn find_last_line_end(path: &Path, length: u64) -> Option<u64> {

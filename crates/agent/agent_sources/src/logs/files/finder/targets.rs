@@ -113,7 +113,8 @@ impl TargetFinder {
                 LogVerdict::Read(LogDescription { streams, is_traefik: false, has_ended: *has_ended })
             }
             None if !self.is_synced => LogVerdict::Unknown(None),
-            None if self.has_pods => LogVerdict::Gone,
+            // The file of a pod that has gone is read to its end. Under other labels, the pod is still there.
+            None if self.has_pods && self.find_scopes(path).is_empty() => LogVerdict::Gone,
             None => LogVerdict::Unwanted,
         }
     }

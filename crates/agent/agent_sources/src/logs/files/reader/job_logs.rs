@@ -7,7 +7,7 @@ use crate::logs::files::finder::{FolderScan, LogFinder, LogVerdict, TargetScope}
 use crate::logs::files::job::{FileJob, JobKind};
 use crate::logs::files::limits::FileLimits;
 use crate::logs::files::saved_log::{SavedLog, decode, encode, first_start_key};
-use agent_core::context::SourceContext;
+use agent_core::context::{LogStream, SourceContext};
 use agent_core::outbox::{OutboxError, OverflowPolicy};
 use follow::{FolderCache, FollowOptions, LogId, LogKind};
 use model::clock::unix_nanos;
@@ -205,9 +205,9 @@ impl JobLogs {
 
     fn take_spare_positions(&mut self, path: &Path, spare: &SparePositions) {
         let scopes = self.finder.find_scopes(path);
-        let label_sets = Vec::from_iter(scopes.iter().map(|scope| self.find_target_labels(scope, path)));
+        let streams = Vec::from_iter(scopes.iter().map(|scope| self.find_target_stream(scope, path)));
         let owner = self.output.options.foreign_owner.as_deref();
-        let taken = spare.take(path, &label_sets, owner, &mut self.output.writer);
+        let taken = spare.take(path, &streams, owner, &mut self.output.writer);
 
         for (scope, saved) in scopes.iter().zip(taken) {
             if let Some(saved) = saved
@@ -219,9 +219,13 @@ impl JobLogs {
         }
     }
 
-    fn find_target_labels(&self, scope: &TargetScope, path: &Path) -> Labels {
-        let LogVerdict::Read(description) = self.finder.judge(scope, path) else { return Labels::empty() };
-        description.target_stream().map_or_else(Labels::empty, |stream| stream.labels)
+    fn find_target_stream(&self, scope: &TargetScope, path: &Path) -> LogStream {
+        if let LogVerdict::Read(description) = self.finder.judge(scope, path)
+            && let Some(stream) = description.target_stream()
+        {
+            return stream;
+        }
+        LogStream { tenant: None, labels: Labels::empty() }
     }
 
     fn judge_all(&mut self) {
@@ -264,12 +268,12 @@ impl JobLogs {
         }
         let shared = logs.iter().find(|log| log.is_for_all_label_sets).and_then(|log| self.split_log(&log.scope, path));
         logs.retain(|log| !wanted.contains(&log.scope));
-        logs.compact_sort_by_key(|log| log.is_described);
 
         for scope in &wanted {
             if self.has_log(scope, path) {
                 continue;
             }
+            logs.compact_sort_by_key(|log| (log.is_described, measure_likeness(&log.scope, scope)));
             let unwanted = logs.pop().and_then(|log| self.scopes.get_mut(&log.scope)?.remove(path, &self.output));
             if let Some((saved, counted_files)) = unwanted {
                 self.add_log(scope, saved, counted_files);
@@ -288,6 +292,13 @@ impl JobLogs {
         log.save(&mut followers[log.id], &mut self.output);
         Some(SavedLog { description: None, run: Vec::new(), ..log.to_saved(&followers[log.id], &self.output) })
     }
+}
+
+/// Whether two scopes have the same tenant, and how many labels they share.
+fn measure_likeness(old: &TargetScope, new: &TargetScope) -> (bool, usize) {
+    let (TargetScope::Stream(old), TargetScope::Stream(new)) = (old, new) else { return (false, 0) };
+    let shared = old.labels.iter().filter(|(name, value)| new.labels.value(name) == *value);
+    (old.tenant == new.tenant, shared.count())
 }
 
 fn open_scope<'s>(

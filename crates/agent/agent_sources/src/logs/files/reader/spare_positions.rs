@@ -2,10 +2,9 @@
 //! path continues there.
 
 use crate::logs::files::saved_log::SavedLog;
-use agent_core::context::LogWriter;
+use agent_core::context::{LogStream, LogWriter};
 use agent_core::outbox::OutboxError;
 use follow::FolderCache;
-use model::Labels;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
@@ -37,7 +36,7 @@ impl SparePositions {
     pub fn take(
         &self,
         path: &Path,
-        label_sets: &[Labels],
+        streams: &[LogStream],
         foreign_owner: Option<&str>,
         job_writer: &mut LogWriter,
     ) -> Vec<Option<SavedLog>> {
@@ -50,9 +49,11 @@ impl SparePositions {
         }
 
         let mut taken = Vec::new();
-        for labels in label_sets {
-            let own = logs.iter().copied().find(|log| has_labels(log, labels));
-            let log = own.or_else(|| find_substitute(&logs, label_sets));
+        for stream in streams {
+            // Alloy's positions have no tenant.
+            let own = logs.iter().copied().find(|log| log.target_stream().as_ref() == Some(stream));
+            let own = own.or_else(|| logs.iter().copied().find(|log| has_labels(log, stream)));
+            let log = own.or_else(|| find_substitute(&logs, streams));
             if own.is_none() && log.is_some_and(SavedLog::is_of_alloy) {
                 tracing::warn!(file = %path.display(), "no position has the target's labels; taking the furthest");
             }
@@ -72,8 +73,8 @@ impl SparePositions {
 }
 
 /// For a label set without a position. A target whose labels have changed continues, and an added one starts anew.
-fn find_substitute<'l>(logs: &[&'l SavedLog], label_sets: &[Labels]) -> Option<&'l SavedLog> {
-    let is_claimed = |log: &SavedLog| log.slot.is_some() && label_sets.iter().any(|labels| has_labels(log, labels));
+fn find_substitute<'l>(logs: &[&'l SavedLog], streams: &[LogStream]) -> Option<&'l SavedLog> {
+    let is_claimed = |log: &SavedLog| log.slot.is_some() && streams.iter().any(|stream| has_labels(log, stream));
     // Alloy has run with these targets, so its other entries are stale.
     if logs.iter().any(|log| log.is_of_alloy() && is_claimed(log)) {
         return None;
@@ -81,6 +82,6 @@ fn find_substitute<'l>(logs: &[&'l SavedLog], label_sets: &[Labels]) -> Option<&
     logs.iter().copied().filter(|log| !is_claimed(log)).min_by_key(|log| (log.description.is_none(), log.slot))
 }
 
-fn has_labels(log: &SavedLog, labels: &Labels) -> bool {
-    log.target_stream().is_some_and(|stream| stream.labels == *labels)
+fn has_labels(log: &SavedLog, stream: &LogStream) -> bool {
+    log.target_stream().is_some_and(|own| own.labels == stream.labels)
 }

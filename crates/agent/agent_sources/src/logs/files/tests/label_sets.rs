@@ -1,6 +1,12 @@
 //! Jobs that read files as Alloy does.
 
 use super::agent::{FileAgent, job};
+use crate::logs::files::finder::LogStreams;
+use crate::logs::files::saved_log::SavedLog;
+use agent_core::context::LogStream;
+use agent_core::outbox::OverflowPolicy;
+use follow::LogPosition;
+use model::TenantId;
 use std::ops::Range;
 use std::time::{Duration, SystemTime};
 
@@ -121,4 +127,33 @@ async fn an_old_file_is_ignored_until_it_is_written() {
     agent.write("old.log", 2..3);
     agent.start();
     agent.stop_with_numbers(3).await;
+}
+
+#[tokio::test]
+async fn each_tenant_keeps_its_position_when_labels_or_the_name_change() {
+    for (name, job) in [("app", "new"), ("renamed", "old")] {
+        let [a, b] = ["old, __tenant_id__: a", "old, __tenant_id__: b"].map(|labels| (labels, "x.log"));
+        let mut agent = FileAgent::new(&config("app", &[a])).await;
+        agent.write("x.log", 0..2);
+        agent.start();
+        stop_with(&agent, &[("old", 0..2)]).await;
+
+        // The second tenant is behind, as after a full queue.
+        agent.fixture.reopen();
+        let mut behind = SavedLog::load_all(&agent.fixture.context.outbox).remove(0);
+        let stream = LogStream { tenant: TenantId::new("b").ok(), ..behind.target_stream().unwrap() };
+        behind.description.as_mut().unwrap().streams = LogStreams::one(stream);
+        behind.position = LogPosition::start(0);
+        behind.slot = Some(1);
+        let mut writer = agent.fixture.context.log_writer(OverflowPolicy::PauseSource);
+        writer.set_position(&behind.key(), Some(behind.encode()));
+        tokio::task::spawn_blocking(move || writer.commit_blocking()).await.unwrap().unwrap();
+        agent.fixture.stop().await;
+
+        agent.config = config(name, &[a, b]).replace("old", job);
+        agent.start();
+        let lines = agent.fixture.wait_for_lines(4).await;
+        assert_eq!(Vec::from_iter(lines.iter().map(|line| line.tenant.as_str())), ["a", "a", "b", "b"]);
+        agent.fixture.stop().await;
+    }
 }

@@ -171,3 +171,31 @@ async fn an_annotation_in_promtails_rules_leads_to_no_other_namespace() {
     agent.stop_with_numbers(1).await;
     assert_eq!(agent.find_line("0").await.tenant, "shop");
 }
+
+#[tokio::test]
+async fn a_label_set_that_a_pod_has_lost_gets_no_more_lines() {
+    let config = |label: &str| {
+        format!(
+            "logs: [{{job_name: pods, read_per_label_set: true, kubernetes_sd_configs: [{{role: pod}}], relabel_configs: [
+               {{target_label: __path__, replacement: 'DIR{LOG}'}},
+               {{source_labels: [__meta_kubernetes_pod_container_{label}], target_label: app}}]}}]"
+        )
+    };
+    let mut pod = pod("a", json!({}));
+    pod["spec"]["containers"] = json!([{"name": "a", "image": "c"}, {"name": "b", "image": "c"}]);
+    let mut agent = FileAgent::new(&config("name")).await;
+    agent.api_url = serve_pods(&[pod]).await;
+    agent.write(LOG, 0..1);
+    agent.start();
+    agent.wait_for_texts(2).await;
+    agent.fixture.stop().await;
+
+    agent.config = config("image");
+    agent.start();
+    let count_files = || agent.fixture.context.status.sources().iter().filter(|source| source.kind == "file").count();
+    source_fixture::wait_for("one log", || (count_files() == 1).then_some(())).await;
+    agent.write(LOG, 1..2);
+    assert_eq!(agent.find_line("1").await.labels.value("app"), "c");
+    agent.fixture.stop().await;
+    assert_eq!(agent.fixture.server.lines().len(), 3);
+}
