@@ -1,12 +1,14 @@
 //! Whose rules the stages of a job follow.
 
-use agent_core::config::ConfigValue;
+use agent_core::config::{ConfigOrigin, ConfigValue};
 
-/// The two differ in edge cases, such as absent values and invalid input.
+/// They differ in edge cases, such as absent values and invalid input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StageDialect {
     /// Promtail's documentation. Where it is silent, a stage keeps as much of the line as it can.
     Agent,
+    /// Like `Agent`, but `drop`, `match`, `logfmt` and the function `duration` behave as in Promtail 3.1 and Alloy.
+    Promtail,
     /// The behavior of Alloy 1.18.
     Alloy,
 }
@@ -15,10 +17,18 @@ impl StageDialect {
     pub fn read(value: &ConfigValue<'_>) -> StageDialect {
         let dialect = value.convert(|name| match name {
             "agent" => Ok(StageDialect::Agent),
+            "promtail" => Ok(StageDialect::Promtail),
             "alloy" => Ok(StageDialect::Alloy),
-            _ => Err(format!("expected agent or alloy, found {name:?}")),
+            _ => Err(format!("expected agent, promtail or alloy, found {name:?}")),
         });
-        dialect.unwrap_or(StageDialect::Agent)
+        dialect.unwrap_or(match value.origin() {
+            ConfigOrigin::Other => StageDialect::Agent,
+            ConfigOrigin::Promtail | ConfigOrigin::PrintedByPromtail => StageDialect::Promtail,
+        })
+    }
+
+    pub fn is_promtail_or_alloy(self) -> bool {
+        self != StageDialect::Agent
     }
 
     pub fn is_alloy(self) -> bool {

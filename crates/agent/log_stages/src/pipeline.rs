@@ -1,11 +1,12 @@
 //! Reads `pipeline_stages` into one flat list. The stages inside a `match` follow it, so a held line can continue at
-//! any index.
+//! any index. That index is saved, so the same configuration must give the same list in every release.
 
 use crate::dialect::StageDialect;
 use crate::label_cap::LabelValueCap;
 use crate::source_offsets::SourceOffsets;
 use crate::stages::{LineSelector, StageAction};
 use agent_core::config::ConfigValue;
+use agent_core::context::TENANT_LABEL;
 
 #[derive(Debug)]
 pub(crate) struct StagePipeline {
@@ -56,6 +57,9 @@ impl StagePipeline {
             match *name {
                 "match" => self.read_match(config, key),
                 _ => {
+                    if *name == "labelallow" && self.dialect.is_alloy() && self.find_stage("tenant").is_some() {
+                        warn_of_lost_tenant(config);
+                    }
                     let action = StageAction::read(name, config, self.dialect, &key);
                     self.push(name, key, action);
                 }
@@ -83,13 +87,11 @@ impl StagePipeline {
             config.error("`stages` or `action: drop` is required");
         }
         let start = self.stages.len();
-        if self.dialect.is_alloy() {
-            self.push("match", key.clone(), Some(StageAction::ExtractLabels));
-        }
         self.read_stages(&nested, &format!("{key}.stages"));
         match selector {
             Some(selector) => {
-                let action = StageAction::Match { selector, nested_stages: self.stages.len() - start };
+                let action =
+                    StageAction::Match { selector, nested_stages: self.stages.len() - start, dialect: self.dialect };
                 self.stages.insert(start, NamedStage { name: "match".into(), key, action });
             }
             None => self.stages.truncate(start),
@@ -98,5 +100,11 @@ impl StagePipeline {
 
     fn push(&mut self, name: &str, key: String, action: Option<StageAction>) {
         self.stages.extend(action.map(|action| NamedStage { name: name.to_owned(), key, action }));
+    }
+}
+
+fn warn_of_lost_tenant(allowed_labels: &ConfigValue<'_>) {
+    if !allowed_labels.texts().iter().any(|name| name == TENANT_LABEL) {
+        allowed_labels.warn(format!("as in Alloy, this removes the tenant of an earlier stage; list {TENANT_LABEL}"));
     }
 }

@@ -60,9 +60,8 @@ pub(crate) enum StageAction {
     Relabel(tenancy::RelabelRules),
     Metadata(metadata::MetadataStage),
     ResetExtracted,
-    ExtractLabels,
     Pack(pack::PackStage),
-    Match { selector: LineSelector, nested_stages: usize },
+    Match { selector: LineSelector, nested_stages: usize, dialect: StageDialect },
     DropMatching(LineSelector),
     Drop(filter::DropStage),
     Sampling { rate: f64 },
@@ -142,10 +141,13 @@ impl StageAction {
             StageAction::Labels(stage) => stage.apply(entry, buffers),
             StageAction::Relabel(rules) => return drop_if(!relabel::apply_rules(rules, entry)),
             StageAction::ResetExtracted => relabel::reset_extracted(entry),
-            StageAction::ExtractLabels => relabel::extract_labels(entry),
             StageAction::Metadata(stage) => stage.apply(entry),
             StageAction::Pack(stage) => stage.apply(entry),
-            StageAction::Match { selector, .. } if selector.matches(entry) => {}
+            StageAction::Match { selector, dialect, .. } if selector.matches(entry) => {
+                if dialect.is_promtail_or_alloy() {
+                    relabel::extract_labels(entry);
+                }
+            }
             StageAction::Match { nested_stages, .. } => return StageOutcome::Skip { stages: *nested_stages },
             StageAction::DropMatching(selector) => return drop_if(selector.matches(entry)),
             StageAction::Drop(stage) => return drop_if(stage.drops(entry, buffers)),

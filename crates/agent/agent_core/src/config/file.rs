@@ -12,11 +12,20 @@ use std::path::{Path, PathBuf};
 /// A key is suggested for an unknown one that is at most this many edits away.
 const MAX_SUGGESTION_DISTANCE: usize = 2;
 
+/// Decides what absent keys mean.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum ConfigOrigin {
+    Other,
+    Promtail,
+    PrintedByPromtail,
+}
+
 pub struct ConfigFile {
     pub(crate) path: PathBuf,
     root: ConfigNode,
     is_parsed: bool,
     pub(crate) is_checked: bool,
+    pub(crate) origin: ConfigOrigin,
     findings: RefCell<Vec<ConfigFinding>>,
 }
 
@@ -64,6 +73,10 @@ impl ConfigFile {
         ConfigFile { is_checked: true, ..self }
     }
 
+    pub fn with_origin(self, origin: ConfigOrigin) -> ConfigFile {
+        ConfigFile { origin, ..self }
+    }
+
     pub fn root(&self) -> ConfigValue<'_> {
         ConfigValue::new(self, Some(&self.root), String::new(), 1)
     }
@@ -87,7 +100,14 @@ impl ConfigFile {
     }
 
     fn with_root(path: &Path, root: ConfigNode) -> ConfigFile {
-        ConfigFile { path: path.into(), root, is_parsed: true, is_checked: false, findings: RefCell::default() }
+        ConfigFile {
+            path: path.into(),
+            root,
+            is_parsed: true,
+            is_checked: false,
+            origin: ConfigOrigin::Other,
+            findings: RefCell::default(),
+        }
     }
 
     fn report_unread_keys(&self, node: &ConfigNode, key: &str) {

@@ -1,5 +1,6 @@
 //! Reads `relabel_configs` and the lists like it.
 
+use crate::config::file::ConfigOrigin;
 use crate::config::value::ConfigValue;
 use serde::Deserialize;
 use serde::de::value::{Error as NameError, StrDeserializer};
@@ -16,14 +17,32 @@ impl ConfigValue<'_> {
         let rules: Vec<RelabelSettings> = self.items().iter().filter_map(read_valid).collect();
         RelabelRules::try_from(rules).unwrap_or_default()
     }
+
+    /// Returns the key that was empty, if this rule was printed by Promtail or Prometheus. They print `separator` and
+    /// `replacement` unless empty, and `action` last. A rule with neither was more likely added by hand.
+    pub fn find_omitted_rule_key(&self) -> Option<&'static str> {
+        if self.last_key() != Some("action") {
+            return None;
+        }
+        match (self.get("separator").is_written(), self.get("replacement").is_written()) {
+            (true, false) if self.get("action").text() == Some("replace") => Some("replacement"),
+            (false, true) if self.get("source_labels").items().len() > 1 => Some("separator"),
+            _ => None,
+        }
+    }
 }
 
 fn read_rule(rule: &ConfigValue<'_>) -> RelabelSettings {
     let defaults = RelabelSettings::default();
+    let omitted = if rule.origin() == ConfigOrigin::PrintedByPromtail { rule.find_omitted_rule_key() } else { None };
+    if let Some(key) = omitted {
+        rule.warn(format!("`{key}` counts as empty, because Promtail prints every other value"));
+    }
+
     // A key without a value is an empty text, which is how `replacement:` removes a label.
     let text = |name: &str, default: String| {
         let value = rule.get(name);
-        if value.is_written() { value.text().unwrap_or_default().to_owned() } else { default }
+        if value.is_written() || omitted == Some(name) { value.text().unwrap_or_default().to_owned() } else { default }
     };
     let parse_action = |name: &str| RelabelAction::deserialize(StrDeserializer::<NameError>::new(&name.to_lowercase()));
     RelabelSettings {

@@ -1,6 +1,6 @@
 //! One value of a configuration file, which may be absent.
 
-use crate::config::file::ConfigFile;
+use crate::config::file::{ConfigFile, ConfigOrigin};
 use crate::config::finding::FindingLevel;
 use crate::config::node::{ConfigNode, NodeContent, NodeReading};
 use model::{ByteSize, Labels, TenantId};
@@ -44,6 +44,10 @@ impl<'f> ConfigValue<'f> {
         self.section().iter().map(|(name, node)| (name.as_str(), value(name, node))).collect()
     }
 
+    pub(crate) fn last_key(&self) -> Option<&'f str> {
+        self.section().last().map(|(name, _)| name.as_str())
+    }
+
     /// The items of this list.
     pub fn items(&self) -> Vec<ConfigValue<'f>> {
         let items: &[ConfigNode] = match self.content() {
@@ -69,7 +73,7 @@ impl<'f> ConfigValue<'f> {
     /// A hash of the content and of the file's path, valid within this process. It marks nothing as read.
     pub fn fingerprint(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
-        (&self.file.path, self.content()).hash(&mut hasher);
+        (&self.file.path, self.file.origin, self.content()).hash(&mut hasher);
         hasher.finish()
     }
 
@@ -143,6 +147,10 @@ impl<'f> ConfigValue<'f> {
     pub fn tenant(&self) -> Option<TenantId> {
         self.non_empty_text()?;
         self.convert(TenantId::new)
+    }
+
+    pub fn origin(&self) -> ConfigOrigin {
+        self.file.origin
     }
 
     /// Whether the file is read for `--check`.

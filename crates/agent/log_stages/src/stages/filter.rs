@@ -75,22 +75,28 @@ impl DropStage {
             longer_than: config.get("longer_than").size().map(|size| size.as_usize()),
             dialect,
         };
-        if dialect.is_alloy() {
-            stage.older_than = stage.older_than.filter(|age| !age.is_zero());
-            stage.longer_than = stage.longer_than.filter(|bytes| *bytes > 0);
-        }
 
         let is_set = |key| config.get(key).is_set();
-        let has_limit = match dialect {
-            StageDialect::Agent => is_set("older_than") || is_set("longer_than"),
-            StageDialect::Alloy => stage.older_than.is_some() || stage.longer_than.is_some(),
-        };
+        let has_limit = is_set("older_than") || is_set("longer_than");
+        if dialect.is_alloy() && has_limit {
+            stage.ignore_zero_limits(config);
+        }
         if stage.value.is_some() && (stage.sources.is_empty() || is_set("expression")) {
             config.get("value").error("this needs `source`, and cannot be used with `expression`");
         } else if stage.sources.is_empty() && !is_set("expression") && !has_limit {
             config.error("one of `source`, `expression`, `older_than` and `longer_than` is required");
         }
         stage
+    }
+
+    fn ignore_zero_limits(&mut self, config: &ConfigValue<'_>) {
+        let older_than = self.older_than.filter(|age| !age.is_zero());
+        let longer_than = self.longer_than.filter(|bytes| *bytes > 0);
+        if older_than.is_none() && longer_than.is_none() && self.sources.is_empty() && self.expression.is_none() {
+            return config.warn("with only a limit of 0, this drops nearly all lines; Alloy refuses it");
+        }
+        self.older_than = older_than;
+        self.longer_than = longer_than;
     }
 
     pub fn drops(&self, entry: &StageEntry, buffers: &mut StageBuffers) -> bool {
@@ -107,11 +113,11 @@ impl DropStage {
     /// Whether enough of the sources were extracted to test them.
     fn has_sources(&self, entry: &StageEntry) -> bool {
         let mut names = self.sources.iter();
-        if !self.dialect.is_alloy() {
+        if !self.dialect.is_promtail_or_alloy() {
             return names.any(|name| entry.extracted_value(name).is_some());
         }
 
-        // For Alloy, a member that `json` has not found exists, but has no text.
+        // A member that `json` has not found exists, but has no text.
         if self.value.is_none() && self.expression.is_none() {
             return names.all(|name| entry.extracted_value(name).is_some() || entry.extracted.is_null(name));
         }

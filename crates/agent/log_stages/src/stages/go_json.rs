@@ -7,8 +7,7 @@ use std::fmt::Write;
 /// Finds what the search for members lets pass: invalid escapes such as nginx's `\x22`, and control characters.
 pub(super) fn has_valid_strings(document: &str) -> bool {
     let mut rest = document.as_bytes().trim_ascii_end();
-    // Without an early exit, this loop is vectorized.
-    if rest.iter().fold(false, |found, byte| found | (*byte < b' ')) && has_control_character(rest) {
+    if has_byte_below_space(rest) && has_control_character(rest) {
         return false;
     }
 
@@ -17,6 +16,20 @@ pub(super) fn has_valid_strings(document: &str) -> bool {
         rest = rest.get(offset + length..).unwrap_or_default();
     }
     true
+}
+
+/// Tests eight bytes at once: subtracting a space sets the top bit of an ASCII byte only if a byte was below it.
+fn has_byte_below_space(text: &[u8]) -> bool {
+    const SPACES: u64 = u64::from_le_bytes([b' '; 8]);
+    const TOP_BITS: u64 = u64::from_le_bytes([0x80; 8]);
+
+    let (words, rest) = text.as_chunks();
+    let mut found = 0;
+    for word in words {
+        let word = u64::from_le_bytes(*word);
+        found |= word.wrapping_sub(SPACES) & !word;
+    }
+    found & TOP_BITS != 0 || rest.iter().any(|byte| *byte < b' ')
 }
 
 /// Alloy looks at each string only up to its first escape.
@@ -34,11 +47,24 @@ fn has_control_character(mut rest: &[u8]) -> bool {
 
 /// Such as `007`, `1.` or `10.0.0.1`.
 pub(super) fn is_invalid_number(value: &str) -> bool {
-    match value.trim_start_matches('-').as_bytes() {
+    let ([b'-', unsigned @ ..] | unsigned) = value.as_bytes();
+    match unsigned {
         [b'0', b'0'..=b'9', ..] | [.., b'.'] => true,
-        [b'0'..=b'9', rest @ ..] => !rest.iter().all(u8::is_ascii_digit) && !value.parse().is_ok_and(f64::is_finite),
+        [b'0'..=b'9', rest @ ..] => !is_plain_decimal(rest) && !value.parse().is_ok_and(f64::is_finite),
         _ => false,
     }
+}
+
+fn is_plain_decimal(text: &[u8]) -> bool {
+    let mut has_point = false;
+    for byte in text {
+        match byte {
+            b'0'..=b'9' => {}
+            b'.' if !has_point => has_point = true,
+            _ => return false,
+        }
+    }
+    true
 }
 
 /// Also escapes the characters that are special in HTML and JavaScript.

@@ -90,7 +90,9 @@ impl JsonStage {
 
         let mut has_invalid_number = false;
         let visited = visit_members(document, |name, range| {
-            has_invalid_number |= document.get(range.clone()).is_some_and(go_json::is_invalid_number);
+            if matches!(document.as_bytes()[range.start], b'-' | b'0'..=b'9') {
+                has_invalid_number |= document.get(range.clone()).is_some_and(go_json::is_invalid_number);
+            }
             if let Some(index) = self.top_fields.iter().position(|field| field == name) {
                 found[index] = Some(range);
             }

@@ -34,8 +34,8 @@ impl LogfmtStage {
         let mut mapping: Vec<(String, String)> = Vec::new();
         for (name, value) in entries {
             let key = value.non_empty_text().unwrap_or(name);
-            if dialect.is_alloy() {
-                if mapping.iter().any(|(_, known)| known == key) {
+            if dialect.is_promtail_or_alloy() {
+                if dialect.is_alloy() && mapping.iter().any(|(_, known)| known == key) {
                     value.warn("another name has the same key; the agent extracts both, Alloy only one");
                 }
                 mapping.push((name.to_owned(), key.to_owned()));
@@ -50,7 +50,7 @@ impl LogfmtStage {
     pub fn apply(&self, entry: &mut StageEntry, buffers: &mut StageBuffers) {
         let Some(input) = entry.copy_input(self.source.as_deref(), &mut buffers.input) else { return };
         let mut matched = 0;
-        if self.dialect.is_alloy() {
+        if self.dialect.is_promtail_or_alloy() {
             visit_exact_pairs(input, &mut buffers.output, |key, value| self.extract(key, value, entry, &mut matched));
         } else {
             // Only the strict mode fails.

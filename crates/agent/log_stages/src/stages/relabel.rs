@@ -35,7 +35,7 @@ pub(super) fn reset_extracted(entry: &mut StageEntry) {
     }
 }
 
-/// Adds the current labels to the extracted data, as Alloy does for the stages inside a `match`.
+/// Adds the current labels to the extracted data, as Promtail and Alloy do for the stages inside a `match`.
 pub(super) fn extract_labels(entry: &mut StageEntry) {
     for (name, value) in entry.source.labels.iter() {
         if entry.extracted.get(name).is_some() && entry.label_changes.get(name).is_none() {

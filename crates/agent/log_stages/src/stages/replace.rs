@@ -30,6 +30,10 @@ impl ReplaceStage {
         let source = read_source(config);
         let replacement = config.get("replace").convert(|text| EntryTemplate::parse(text, dialect));
         let replacement = replacement.unwrap_or(EntryTemplate::Literal(String::new()));
+        if dialect.is_alloy() && replacement.reads_extracted_values() {
+            config.notice("if this template fails, the agent removes the matched text; Alloy leaves it");
+        }
+
         let expression = config.get("expression");
         let stage = read_required(&expression, |pattern| ReplaceStage::new(pattern, replacement))?;
         if !stage.has_groups() {
@@ -55,7 +59,7 @@ impl ReplaceStage {
         let input = entry.copy_input(self.source.as_deref(), input);
         let Some(input) = input.filter(|input| self.regex.is_match(*input)) else { return false };
         output.clear();
-        let Some(named_groups) = self.replace_groups(entry, input, output) else { return true };
+        let named_groups = self.replace_groups(entry, input, output);
         match &self.source {
             Some(source) => entry.extracted.set(source, output),
             None => entry.set_line(output),
@@ -69,13 +73,8 @@ impl ReplaceStage {
     /// The stage often hides secrets. So a template that fails gives an empty text, and a result that grows too long
     /// is cut: neither leaves the original.
     ///
-    /// Alloy does leave it if the template fails, which gives `None`. It extracts named groups last, so they are returned.
-    fn replace_groups(
-        &self,
-        entry: &mut StageEntry,
-        input: &str,
-        output: &mut String,
-    ) -> Option<Vec<(&str, Cow<'_, str>)>> {
+    /// Alloy extracts named groups last, so they are returned.
+    fn replace_groups(&self, entry: &mut StageEntry, input: &str, output: &mut String) -> Vec<(&str, Cow<'_, str>)> {
         let is_alloy = self.dialect.is_alloy();
         let mut named_groups = Vec::new();
         let mut copied = 0;
@@ -83,8 +82,7 @@ impl ReplaceStage {
             for (number, name) in self.group_names.iter().enumerate().skip(1) {
                 let Some(group) = groups.get_group(number) else { continue };
                 let line = if is_alloy { None } else { Some(entry.line.as_str()) };
-                let text = self.replacement.render(entry, input.get(group.range()), line);
-                let text = if is_alloy { text? } else { text.unwrap_or_default() };
+                let text = self.replacement.render(entry, input.get(group.range()), line).unwrap_or_default();
                 if match_number == 0
                     && let Some(name) = name
                 {
@@ -102,12 +100,12 @@ impl ReplaceStage {
                 }
                 if output.len() > MAX_TEXT_BYTES {
                     output.truncate(output.floor_char_boundary(MAX_TEXT_BYTES));
-                    return Some(named_groups);
+                    return named_groups;
                 }
             }
         }
         output.push_str(input.get(copied..).unwrap_or_default());
-        Some(named_groups)
+        named_groups
     }
 }
 

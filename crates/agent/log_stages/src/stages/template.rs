@@ -30,6 +30,10 @@ impl EntryTemplate {
         }
     }
 
+    pub fn reads_extracted_values(&self) -> bool {
+        matches!(self, EntryTemplate::Parsed(template) if !template.reads_only("Value"))
+    }
+
     /// The template sees `value` as `.Value`, `line` as `.Entry`, and all extracted values. `None` if it fails.
     pub fn render(&self, entry: &StageEntry, value: Option<&str>, line: Option<&str>) -> Option<Cow<'_, str>> {
         let template = match self {

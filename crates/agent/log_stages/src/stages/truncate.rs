@@ -2,6 +2,7 @@
 
 use crate::entry::StageEntry;
 use agent_core::config::ConfigValue;
+use agent_core::context::TENANT_LABEL;
 use std::collections::BTreeSet;
 
 /// The extracted value that lists the source types in which something was cut.
@@ -103,7 +104,9 @@ impl TruncateRule {
     fn cut_values<'e>(&self, pairs: impl Iterator<Item = (&'e str, &'e str)>) -> Vec<(String, String)> {
         let mut cut_pairs = Vec::new();
         for (name, value) in pairs {
-            let is_selected = self.names.is_empty() || self.names.iter().any(|selected| selected == name);
+            // The start of one tenant's name may be the name of another.
+            let is_selected =
+                self.names.is_empty() && name != TENANT_LABEL || self.names.iter().any(|selected| selected == name);
             if is_selected && let Some(value) = self.cut_text(value) {
                 cut_pairs.push((name.to_owned(), value));
             }

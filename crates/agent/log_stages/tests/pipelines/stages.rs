@@ -267,3 +267,60 @@ fn only_alloys_labelallow_removes_the_tenant_of_a_target() {
         assert_eq!(push_all(&mut job.start_run(None), &stream, &["x"])[0].stream.tenant.is_some(), has_tenant);
     }
 }
+
+#[test]
+fn truncate_leaves_the_tenant() {
+    check("tenant: {value: shop}, truncate: {rules: [{limit: 2B, source_type: label}]}", &[("x", "shop{app=we} x")]);
+}
+
+#[test]
+fn alloys_rules_take_all_templates_and_leave_no_secret() {
+    for (template, expected) in [
+        ("{{ duration .Value }} {{ duration `1m` }} {{ add 1 2 | duration }}", "pin=1m35s 0s 3s"),
+        ("1{{ break }}2", "pin=1"),
+        ("{{ repeat 100000000 .Value }}", "pin="),
+        ("{{ div 1 0 }}", "pin="),
+    ] {
+        let stage = format!("replace: {{expression: '=(.*)', replace: '{template}'}}");
+        let mut run = read_job(&format!("stage_dialect: alloy\npipeline_stages: [{stage}]")).start_run(None);
+        assert_eq!(texts(&push_all(&mut run, &app_stream(), &["pin=95"])), [expected]);
+    }
+}
+
+#[test]
+fn a_held_line_stays_in_its_branch_when_the_dialect_changes() {
+    let stages = r#"pipeline_stages: [
+        match: {selector: '{app="other"}', stages: [multiline: {firstline: a}, tenant: {value: other}]},
+        match: {selector: '{app="web"}', stages: [multiline: {firstline: a}]}]"#;
+    let mut run = read_job(stages).start_run(None);
+    let mut output = push_all(&mut run, &app_stream(), &["a"]);
+    read_job(&format!("stage_dialect: alloy\n{stages}")).start_run(Some(&run.save())).finish(&mut output);
+    assert_eq!(output[0].stream, app_stream());
+}
+
+/// The results are those of `promtail -stdin -dry-run`.
+#[test]
+fn promtails_rules_give_promtails_lines() {
+    let logfmt = "logfmt: {mapping: {a: , b: x.y}}";
+    let json = "json: {expressions: {a: , b: }}";
+    for (parser, stages, line, expected) in [
+        (logfmt, "drop: {source: [a, b]}", "a=1", Some("a=1")),
+        (logfmt, "drop: {source: a, expression: '^$'}", "c=1", None),
+        (json, "drop: {source: a}", "{}", None),
+        (json, "drop: {source: [a, b], value: '1'}", r#"{"a":1}"#, Some(r#"{"a":1}"#)),
+        (logfmt, "output: {source: b}", "x.y=1 x_y=2", Some("1")),
+        (
+            logfmt,
+            r#"static_labels: {a: s}, match: {selector: '{a="s"}', stages: [output: {source: a}]}"#,
+            "a=1",
+            Some("s"),
+        ),
+        (logfmt, "template: {source: a, template: '{{ Hash `s` .a }}'}, output: {source: a}", "c=1", Some("c=1")),
+        (logfmt, "template: {source: a, template: '{{ duration .a }}'}, output: {source: a}", "a=1", Some("1s")),
+    ] {
+        let job = read_job(&format!("stage_dialect: promtail\npipeline_stages: [{parser}, {stages}]"));
+        let mut output = push_all(&mut job.start_run(None), &app_stream(), &[line]);
+        output.retain(|line| line.dropped_by.is_none());
+        assert_eq!(texts(&output), expected.as_slice(), "{stages}");
+    }
+}

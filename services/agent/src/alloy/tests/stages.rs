@@ -67,13 +67,15 @@ fn stages_give_alloys_lines() {
 fn differences_and_mistakes_are_reported() {
     for (stage, expected) in [
         ("stage.drop { source = `a, b` }", "spaces in source"),
-        ("stage.drop { older_than = `0s` }", "is required"),
+        ("stage.drop { older_than = `0s` }", "nearly all lines"),
         (r#"stage.json { expressions = {"a-b" = ""} }"#, "reads the name as JMESPath"),
         ("stage.logfmt { mapping = {a = `k`, b = `k`} }", "Alloy only one"),
         ("stage.limit { rate = 1 burst = 1 drop = true }", "its own limit"),
         ("stage.luhn { source = `a` }", "which Alloy skips"),
         ("stage.timestamp { source = `a` format = `Unix` action_on_duplicate_timestamp = `keep` }", "distinct"),
-        ("stage.template { source = `a` template = `{{ duration .a }}` }", "not defined"),
+        ("stage.replace { expression = `(a)` replace = `{{ Hash .salt .Value }}` }", "Alloy leaves it"),
+        ("stage.tenant { value = `a` } stage.label_keep { values = [`b`] }", "removes the tenant"),
+        ("stage.template { source = `a` template = `{{ unknown .a }}` }", "not defined"),
         ("stage.truncate { rule { limit = `2B` suffix = `...` } }", "above the length"),
         ("stage.labels { values = {a = ``} source_type = `line` }", "expected extracted"),
         ("stage.pattern { pattern = `<a><b>` }", "consecutive capture"),

@@ -2,7 +2,7 @@
 
 use super::functions::{format_date, join_values, to_text};
 use go_template::quote::quote;
-use go_template::time_layout::parse_time;
+use go_template::time_layout::{format_go_duration, parse_time};
 use go_template::{TemplateValue, ValueError};
 use jiff::tz::TimeZone;
 use std::borrow::Cow;
@@ -89,6 +89,14 @@ pub(super) fn call_function<'a>(
         ("slice", [other, ..]) => return Err(other.wrong_type("list")),
         ("b64dec", [Text(text)]) if let Some(offset) = find_base64_mistake(text) => {
             TemplateValue::text(format!("illegal base64 data at input byte {offset}"))
+        }
+        ("duration", [seconds]) => {
+            let seconds: i64 = match seconds {
+                Int(seconds) => *seconds,
+                Text(text) => text.parse().unwrap_or(0),
+                _ => 0,
+            };
+            TemplateValue::text(format_go_duration(seconds.wrapping_mul(1_000_000_000)))
         }
         ("now", _) => TemplateValue::zoned(jiff::Zoned::now()),
         ("date", [Text(layout), time]) => format_date(layout, time, TimeZone::system()),

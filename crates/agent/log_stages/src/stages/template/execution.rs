@@ -9,12 +9,13 @@ use go_template::{
 };
 use logql::{LineDialect, TemplateScope};
 use model::RegexBudget;
+use std::cell::Cell;
 use std::sync::LazyLock;
 
-/// Alloy has Go's own comparisons and `index`, and another `duration`.
+/// Alloy has Go's own comparisons and `index`.
 static SHARED_FUNCTIONS: LazyLock<Vec<FunctionSignature>> = LazyLock::new(|| {
     let mut functions = LineDialect::FUNCTIONS.to_vec();
-    functions.retain(|(name, ..)| !matches!(*name, "eq" | "ne" | "index" | "duration"));
+    functions.retain(|(name, ..)| !matches!(*name, "eq" | "ne" | "index"));
     functions
 });
 static ALLOY_FUNCTIONS: LazyLock<[&[FunctionSignature]; 2]> = LazyLock::new(|| [&SHARED_FUNCTIONS, STAGE_FUNCTIONS]);
@@ -31,25 +32,39 @@ struct StageTemplateRun<'a> {
     field: &'a dyn Fn(&str) -> Option<&'a str>,
     dialect: StageDialect,
     regexes: Option<RegexBudget>,
+    has_missing_field: Cell<bool>,
 }
 
 impl StageTemplate {
     pub fn parse(text: &str, dialect: StageDialect) -> Result<StageTemplate, String> {
         let (functions, strictness) = match dialect {
-            StageDialect::Agent => (&AGENT_FUNCTIONS, Strictness::Lenient),
+            StageDialect::Agent | StageDialect::Promtail => (&AGENT_FUNCTIONS, Strictness::Lenient),
             StageDialect::Alloy => (&*ALLOY_FUNCTIONS, Strictness::Strict),
         };
-        let parsed =
-            GoTemplate::parse(text, TemplateSyntax { functions, variables: &[], strictness }).map_err(|error| {
-                format!("template: stage:{}: {}", error.position.line, error.go_reason.unwrap_or(&error.reason))
-            })?;
-        Ok(StageTemplate { parsed, dialect })
+        match GoTemplate::parse(text, TemplateSyntax { functions, variables: &[], strictness }) {
+            Ok(parsed) => Ok(StageTemplate { parsed, dialect }),
+            // Alloy gives such a template no meaning, but earlier releases of the agent run it.
+            Err(_) if dialect.is_alloy() => StageTemplate::parse(text, StageDialect::Agent),
+            Err(error) => {
+                Err(format!("template: stage:{}: {}", error.position.line, error.go_reason.unwrap_or(&error.reason)))
+            }
+        }
+    }
+
+    pub fn reads_only(&self, field: &str) -> bool {
+        self.parsed.required_fields().is_some_and(|names| names.iter().all(|name| name == field))
     }
 
     /// Returns `None` if the template fails.
     pub fn run<'a>(&'a self, scope: TemplateScope<'a>) -> Option<String> {
         let field = scope.label;
-        let mut run = StageTemplateRun { logql: LineDialect::new(scope), field, dialect: self.dialect, regexes: None };
+        let mut run = StageTemplateRun {
+            logql: LineDialect::new(scope),
+            field,
+            dialect: self.dialect,
+            regexes: None,
+            has_missing_field: Cell::new(false),
+        };
         self.parsed.execute(&mut run, Vec::new()).ok()
     }
 }
@@ -78,14 +93,23 @@ impl<'a> TemplateDialect<'a> for StageTemplateRun<'a> {
     fn data_field(&self, name: &str) -> Option<TemplateValue<'a>> {
         Some(match (self.field)(name) {
             None if self.dialect.is_alloy() => TemplateValue::Nil,
-            value => TemplateValue::Text(value.unwrap_or_default().into()),
+            None => {
+                self.has_missing_field.set(true);
+                TemplateValue::text("")
+            }
+            Some(value) => TemplateValue::Text(value.into()),
         })
     }
 
     fn call_function(&mut self, name: &str, args: &[TemplateValue<'a>]) -> Result<TemplateValue<'a>, ValueError> {
+        // Otherwise all lines without the value would get the hash of the salt.
+        if self.has_missing_field.get() && matches!(name, "Hash" | "Sha2Hash") && !args[1].is_true() {
+            return Err("the value is missing".into());
+        }
+
         let args = if self.dialect.is_alloy() { &*alloy_calls::convert_numbers(name, args) } else { args };
         let mut result = None;
-        if self.dialect.is_alloy() {
+        if self.dialect.is_alloy() || self.dialect == StageDialect::Promtail && name == "duration" {
             alloy_calls::check_arguments(name, args)?;
             result = alloy_calls::call_function(name, args)?;
         }
