@@ -5,9 +5,11 @@ mod file_text;
 mod fingerprint;
 mod job_group;
 mod label_limit;
+mod multiline_notes;
 mod own_file;
 mod pipelines;
 mod prometheus_file;
+mod promtail_dump;
 mod promtail_file;
 mod switch_notes;
 

@@ -65,6 +65,9 @@ pub fn describe_unused_writers(components: &AlloyComponents, pipelines: &[AlloyV
 }
 
 fn describe_paths(job: &AlloyValue, report: &TranslationReport) {
+    if let Some(tail) = job.get("tail_from_end").filter(|tail| !tail.is_zero()) {
+        report.notice(tail.line, "a file created while the agent runs is read whole; Alloy skips its first lines");
+    }
     for target in job.items_of("static_configs") {
         let Some((_, path)) = labels_of(target, "labels").find(|(name, _)| *name == "__path__") else { continue };
         if !path.starts_with(['/', '{']) || path.contains("/../") {

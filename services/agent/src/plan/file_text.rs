@@ -1,7 +1,8 @@
 //! Turns the text of a configuration file into its tree, by the rules of the program that it was written for.
 
+use super::promtail_dump;
 use crate::args::{AgentArgs, VariableLookup};
-use agent_core::config::{ConfigFile, ConfigFinding, expand_variables};
+use agent_core::config::{ConfigFile, ConfigFinding, ConfigOrigin, expand_variables};
 use std::path::Path;
 
 /// How the names of Alloy's components begin.
@@ -12,18 +13,26 @@ pub fn parse(path: &Path, text: &str, args: &AgentArgs, variable: VariableLookup
     if let Some(index) = text.lines().position(opens_alloy_block) {
         return ConfigFile::invalid(path, index + 1, ALLOY_ADVICE.to_owned());
     }
+    let is_promtail = args.promtail.as_deref() == Some(path);
+    let printed = if is_promtail { promtail_dump::extract_yaml(text) } else { None };
+    let (text, origin) = match &printed {
+        Some(yaml) => (yaml.as_str(), ConfigOrigin::PrintedByPromtail),
+        None if is_promtail => (text, ConfigOrigin::Promtail),
+        None => (text, ConfigOrigin::Other),
+    };
+
     let file = match args.expand_env {
-        true if args.promtail.as_deref() == Some(path) => ConfigFile::parse_with_envsubst(path, text, variable),
+        true if is_promtail => ConfigFile::parse_with_envsubst(path, text, variable),
         true => ConfigFile::parse(path, &expand_variables(text, variable)),
         false => ConfigFile::parse(path, text),
     };
+    let file = file.with_origin(origin);
     if !args.check {
         return file;
     }
 
     // Prometheus expands external labels by itself, and nothing else.
-    let is_unexpanded =
-        !args.expand_env && (args.promtail.as_deref() == Some(path) || args.config.as_deref() == Some(path));
+    let is_unexpanded = !args.expand_env && (is_promtail || args.config.as_deref() == Some(path));
     if let Some(index) = text.lines().position(has_variable).filter(|_| is_unexpanded) {
         file.root().warn(format!("line {} has a variable, which only --expand-env replaces", index + 1));
     }

@@ -46,6 +46,9 @@ pub fn read(root: &ConfigValue<'_>, server: &MainServer, plan: &mut AgentPlan) {
         // Promtail prints its flags here. Only their labels apply to the other clients.
         own_labels = Labels::from_pairs(own_labels.iter().chain(&read_printed_labels(&client.get("external_labels"))));
         client.skip();
+    } else if clients.last().is_some_and(|last| last.fingerprint() == client.fingerprint()) {
+        // The page `/config` shows this client in the list too.
+        client.skip();
     } else if client.is_set() {
         clients.push(client);
     }

@@ -1,7 +1,7 @@
 //! Tells, for `--check`, what changes when the agent takes over a valid file of Promtail, Prometheus or Alloy.
 
 use super::destinations::MainServer;
-use super::label_limit;
+use super::{label_limit, multiline_notes};
 use agent_core::config::ConfigValue;
 use agent_core::context::{TENANT_LABEL, TenantPolicy};
 use std::path::Path;
@@ -20,6 +20,7 @@ pub fn describe_promtail(root: &ConfigValue<'_>, server: &MainServer, positions:
     );
     describe_positions(&root.get("positions"), positions, "Promtail");
     label_limit::describe_jobs(&root.get("scrape_configs"), "`max_label_values: 0` beside job_name");
+    multiline_notes::describe_jobs(&root.get("scrape_configs"));
 }
 
 pub fn describe_positions(key: &ConfigValue<'_>, path: &Path, program: &str) {
@@ -45,6 +46,7 @@ pub fn describe_alloy(pipelines: &ConfigValue<'_>, server: &MainServer, is_norma
     }
     for pipeline in &pipelines {
         label_limit::describe_jobs(&pipeline.get("logs"), "`alloy: {max_label_values: 0}` in the file of --config");
+        multiline_notes::describe_jobs(&pipeline.get("logs"));
     }
 
     if !is_normalization_set && let Some(scrape) = pipelines.iter().find(|pipeline| pipeline.get("metrics").is_set()) {
@@ -60,6 +62,7 @@ pub fn describe_prometheus(root: &ConfigValue<'_>, server: &MainServer) {
         return;
     }
     describe_destination(&root.get("remote_write"), server);
+    describe_printed_rules(root);
 
     let global = root.get("global");
     if !global.get("normalize_bounds").is_set() {
@@ -83,6 +86,25 @@ pub fn describe_jobs(list: &ConfigValue<'_>, tenants: &TenantPolicy) {
             |group: &&ConfigValue<'_>| !sets_label("__address__") && !group.get("labels").get("__path__").is_set();
         for group in job.get("static_configs").items().iter().filter(is_scraped) {
             describe_targets(&group.get("targets"), job.get("job_name").text().unwrap_or_default());
+        }
+    }
+}
+
+/// People also give Prometheus the jobs that it has printed. So the rules keep the meaning that it would give them.
+fn describe_printed_rules(root: &ConfigValue<'_>) {
+    let mut lists = Vec::new();
+    for job in root.get("scrape_configs").items() {
+        if ["honor_timestamps", "scrape_timeout", "metrics_path", "scheme"].iter().all(|key| job.get(key).is_set()) {
+            lists.extend([job.get("relabel_configs"), job.get("metric_relabel_configs")]);
+        }
+    }
+    if !lists.is_empty() {
+        lists.extend(root.get("remote_write").items().iter().map(|endpoint| endpoint.get("write_relabel_configs")));
+    }
+
+    for rule in lists.iter().flat_map(ConfigValue::items) {
+        if let Some(key) = rule.find_omitted_rule_key() {
+            rule.warn(format!("if Prometheus has printed this rule, it has left out `{key}: ''`; add that"));
         }
     }
 }

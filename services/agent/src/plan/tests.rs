@@ -3,7 +3,7 @@
 use super::*;
 use crate::args::PreviewArgs;
 use crate::dry_run::describe_preview;
-use model::TenantId;
+use model::{Labels, TenantId};
 
 const PROMTAIL: &str = "
 server: {http_listen_port: 9080}
@@ -259,7 +259,7 @@ fn a_file_that_promtail_has_printed_is_taken() {
 
         let group = &plan.imported[0];
         assert_eq!((group.file_jobs.len(), group.source_jobs.len(), group.routes.len()), (2, 2, 1));
-        assert_eq!(group.routes[0].stream_labels, model::Labels::from_pairs([("flag", "f"), ("site", "1")]));
+        assert_eq!(group.routes[0].stream_labels, Labels::from_pairs([("flag", "f"), ("site", "1")]));
     }
     for (off, on) in [("kafka: null", "kafka: {}"), ("enabled: false, i", "enabled: true, i"), ("site:", "1site:")] {
         let (_, findings) = read(&[("promtail", &PRINTED_PROMTAIL.replace(off, on))], with_address());
@@ -273,5 +273,53 @@ fn legacy_positions_count_only_without_newer_ones() {
     for (newer, expected) in [("", "old"), ("positions: {}", "new")] {
         let (plan, _) = read(&[("config", config), ("old", "positions: {}"), ("new", newer)], with_address());
         assert!(plan.foreign_positions[0].ends_with(expected));
+    }
+}
+
+/// From Promtail 3.1, without most keys. The first rule had `separator: ''`, the second `replacement: ''`.
+const PRINTED_RULES: &str = r#"server:
+  grpc_server_max_connection_idle: 2562047h47m16.854775807s
+client: {url: "http://loki.invalid/push"}
+clients: [{url: "http://loki.invalid/push"}]
+scrape_configs:
+- job_name: files
+  pipeline_stages: [drop: {source: [a, absent]}]
+  relabel_configs:
+  - {source_labels: [a, b], regex: (.+), target_label: c, replacement: $1, action: replace}
+  - {source_labels: [a], separator: ;, regex: (.*), target_label: b, action: replace}
+  - {source_labels: [a, c], target_label: manual, action: replace}
+  static_configs: [{targets: [], labels: {__path__: /none}}]
+"#;
+
+#[test]
+fn promtails_page_and_standard_error_mean_what_its_file_meant() {
+    let escaped = PRINTED_RULES.replace('"', "&#34;").replace('+', "&#43;");
+    for text in [
+        PRINTED_RULES.to_owned(),
+        format!("<!DOCTYPE html>\n<pre id=\"config_yaml\">{escaped}</pre>\n</html>"),
+        format!("---\n# Loki Config\n{PRINTED_RULES}\n\nW0101 15:14:39.5 failed: a: b\nlevel=info msg=a\n"),
+    ] {
+        let (plan, findings) = read(&[("promtail", &text)], AgentArgs::default());
+        assert!(!findings.concat().contains(": error:"), "{findings:?}");
+        let group = &plan.imported[0];
+        assert_eq!(group.routes.len(), 1);
+
+        let job = group.file_jobs[0].log_job();
+        let (stream, _) = job.stream_of(&Labels::from_pairs([("a", "x"), ("b", "y")]), &group.tenants).unwrap();
+        assert_eq!(stream.labels, Labels::from_pairs([("a", "x"), ("c", "xy"), ("manual", "x;xy")]));
+
+        let mut output: Vec<log_stages::PipelineLine> = Vec::new();
+        job.start_run(None).push(&stream, 0, "line", &[], &mut output);
+        assert_eq!(output[0].dropped_by, None);
+    }
+}
+
+#[test]
+fn a_check_names_the_key_that_prometheus_has_not_printed() {
+    let rules = "relabel_configs: [{separator: ;, target_label: a, action: replace}]";
+    for keys in ["", "honor_timestamps: true, scrape_timeout: 10s, metrics_path: /metrics, scheme: http"] {
+        let text = format!("scrape_configs: [{{job_name: a, {rules}, {keys}}}]");
+        let (_, findings) = read(&[("prometheus", &text)], AgentArgs { check: true, ..with_address() });
+        assert_eq!(findings.concat().contains("left out `replacement"), !keys.is_empty(), "{findings:?}");
     }
 }

@@ -21,6 +21,8 @@ const HOST: &str = r#"prometheus.exporter.unix "u" { @ }
     prometheus.scrape "s" { targets = prometheus.exporter.unix.u.targets forward_to = [prometheus.remote_write.w.receiver] }"#;
 const STAGES: &str = r#"loki.source.journal "s" { forward_to = [loki.process.p.receiver] }
     loki.process "p" { forward_to = [loki.write.w.receiver] @ }"#;
+const MULTILINE: &str = r#"loki.source.file "s" { targets = [{__path__ = "/a"}] forward_to = [loki.process.p.receiver] }
+    loki.process "p" { forward_to = [loki.write.w.receiver] @ stage.multiline { firstline = "a" } }"#;
 const SECOND_WRITER: &str = r#"loki.source.journal "s" { forward_to = [loki.write.w.receiver, @] }
     loki.process "p" { forward_to = [loki.write.second.receiver] }
     loki.write "second" { endpoint { url = "http://b.invalid/push" http_headers = {"X-Scope-OrgID" = ["shop"], A = ["b"]} } }"#;
@@ -59,8 +61,15 @@ fn attributes_are_translated_or_named() {
         (FILE, "file_match { enabled = true ignore_older_than = `1h` }", &["ignore_older_than: 1h"]),
         (FILE, "file_match { ignore_older_than = `1h` }", &["!ignore_older_than"]),
         (&FILE.replace("/a", "a"), "", &["absolute path"]),
-        (MATCHED_FILES, "", &["/*b", "!#2"]),
-        (MATCHED_FILES, "ignore_older_than = `2h`", &["ignore_older_than: 2h", "#2"]),
+        (MATCHED_FILES, "", &["/*b", "!#2", "!twice"]),
+        (MATCHED_FILES, "ignore_older_than = `2h`", &["ignore_older_than: 2h", "#2", "sends it twice"]),
+        (&MATCHED_FILES.replace("/*b", "/b*"), "ignore_older_than = `2h`", &["#2", "!twice"]),
+        (&MATCHED_FILES.replacen("job", "app", 1), "ignore_older_than = `2h`", &["#2", "!twice"]),
+        (MATCHED_FILES, "ignore_older_than = `-1h`", &["negative age"]),
+        (FILE, "tail_from_end = true", &["is read whole"]),
+        (MULTILINE, "stage.label_keep { values = [`filename`] }", &["!share a stream"]),
+        (MULTILINE, "stage.label_drop { values = [`filename`] }", &["share a stream"]),
+        (MULTILINE, "stage.structured_metadata { values = {filename = ``} }", &["share a stream"]),
         (JOURNAL, "", &["job: loki.source.journal.s"]),
         (JOURNAL, "max_age = `0s`", &["max_age: 876000h"]),
         (JOURNAL, "legacy_position { file = `/p` name = `old` }", &["legacy_positions: /p", "legacy_job_name: old"]),
