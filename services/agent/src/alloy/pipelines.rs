@@ -5,7 +5,7 @@ use super::differences::{describe_sample_endpoint, describe_unused_writers};
 use super::functions::AlloyEnvironment;
 use super::graph::{ComponentGraph, ForwardPath, rules_of};
 use super::jobs::{JobBuilder, TranslatedJob};
-use super::merged_jobs::merge_file_jobs;
+use super::merged_jobs::{describe_shared_files, merge_file_jobs};
 use super::receivers::add_receiver;
 use super::report::{AlloyResult, fail};
 use super::rules::{labels_of, replace_label};
@@ -53,7 +53,11 @@ fn add_source(builder: &JobBuilder<'_>, storage: &Path, pipelines: &mut Vec<Allo
         return fail(line, "a listener can feed several writers, but only one chain of components; use stage.match");
     }
 
-    for (index, job) in merge_file_jobs(builder.build_jobs()?) {
+    let jobs = merge_file_jobs(builder.build_jobs()?);
+    if source.role == FileSource {
+        describe_shared_files(&jobs, builder.environment.report);
+    }
+    for (index, job) in jobs {
         for path in &paths {
             // Positions are kept by this name.
             let mut name = numbered(&source.id, index);
