@@ -18,7 +18,7 @@ pub use statsd::StatsdReceiver;
 /// The parsers of outside input, for the fuzz targets.
 #[doc(hidden)]
 pub mod parsers {
-    pub use crate::receivers::otlp::{RequestFormat, RouteContent, check_body};
+    pub use crate::receivers::otlp::{ConvertedRows, RequestFormat, RouteContent, check_body};
     pub use crate::receivers::statsd::aggregate_datagram;
 }
 

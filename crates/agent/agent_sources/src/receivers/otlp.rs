@@ -18,5 +18,5 @@ mod series_format;
 mod settings;
 
 pub use body_check::{RequestFormat, RouteContent, check_body};
-pub use output::ReceiverOutput;
+pub use output::{ConvertedRows, ReceiverOutput};
 pub use settings::OtlpReceiver;

@@ -11,6 +11,9 @@ const BUDGET_BYTES: usize = 24 << 20;
 /// What a request counts as besides its body. This also limits the connections that one tenant can keep busy.
 const REQUEST_BYTES: usize = 64 << 10;
 
+/// The turns within the tenant and among tenants.
+pub type CheckTurn = [OwnedMutexGuard<()>; 2];
+
 #[derive(Default)]
 pub struct OtlpBudget {
     state: Mutex<BudgetState>,
@@ -59,7 +62,7 @@ impl BudgetClaim<'_> {
     }
 
     /// Only one body is decompressed at a time. Each tenant has one place in the queue for that.
-    pub async fn wait_for_check_turn(&self) -> [OwnedMutexGuard<()>; 2] {
+    pub async fn wait_for_check_turn(&self) -> CheckTurn {
         let own = Arc::clone(&lock(&self.budget.state).tenants.entry(self.tenant.clone()).or_default().check_turn);
         [own.lock_owned().await, Arc::clone(&self.budget.check_turn).lock_owned().await]
     }

@@ -14,6 +14,7 @@ use http::HeaderMap;
 use http_body_util::BodyExt;
 use model::clock::unix_seconds;
 use model::{ByteSize, TenantId};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -120,9 +121,16 @@ impl OtlpIntake {
             return Ok(rows);
         }
 
+        let mut turn = None;
+        if outputs.iter().any(|output| output.converts_requests()) {
+            turn = Some(Arc::new(claim.wait_for_check_turn().await));
+            // Small requests before this one may have grown enough to fill a queue.
+            self.find_outputs(tenant, format)?;
+        }
+
         let mut refused = 0;
         for (output, checked) in outputs.iter().zip(std::iter::repeat_n(checked, outputs.len())) {
-            refused = refused.max(output.store(tenant, checked, &claim).await?);
+            refused = refused.max(output.store(tenant, checked, turn.clone()).await?);
         }
         if refused > 0 {
             rows.invalid += refused;

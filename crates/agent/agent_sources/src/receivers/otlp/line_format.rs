@@ -20,6 +20,10 @@ const HINTS: [&str; 4] = [RESOURCE_HINT, RECORD_HINT, TENANT_HINT, FORMAT_HINT];
 /// Each has four severity numbers.
 const LEVELS: [&str; 6] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
 const LINE_OVERHEAD_BYTES: usize = 128;
+/// JSON writes a control character as `\u0001`.
+const MAX_ESCAPE_BYTES: usize = 6;
+/// Of a stream's labels, and of a line's metadata. Stages find both by a linear search.
+const MAX_PAIRS: usize = 1000;
 
 type AttributeMap<'a> = BTreeMap<&'a str, AttributeValue<'a>>;
 
@@ -47,10 +51,12 @@ pub fn lines_of_push(request: &[u8], max_bytes: usize) -> Result<Vec<PushedLine>
         let stream = stream?;
         let labels = wire::loki::parse_labels(stream.labels)
             .map_err(|_| DecodeError::Protobuf { why: "the labels of a stream are not valid" })?;
+        check_pairs(labels.len())?;
         for entry in stream.entries() {
             let entry = entry?;
             bytes += stream.labels.len() + entry.line.len() + LINE_OVERHEAD_BYTES;
             check_size(bytes, max_bytes)?;
+            check_pairs(entry.metadata().take(MAX_PAIRS + 1).count())?;
             let metadata = Labels::from_pairs(entry.metadata().collect::<Result<BTreeMap<_, _>, _>>()?);
             lines.push(PushedLine { labels: labels.clone(), time: entry.time, text: entry.line.to_owned(), metadata });
         }
@@ -64,13 +70,20 @@ pub fn lines_of_records(request: &[u8], max_bytes: usize) -> Result<Vec<PushedLi
     for of_resource in ProtobufFields::new(request).with_number(1) {
         let of_resource = of_resource?;
         let encoded_resource = find_field(of_resource.bytes()?, 1)?.unwrap_or_default();
+        check_size(encoded_resource.len() * MAX_ESCAPE_BYTES, max_bytes)?;
         let resource = read_attributes(encoded_resource, 1)?;
 
         for of_scope in of_resource.message()?.with_number(2) {
             let of_scope = of_scope?;
-            let scope = format_scope(find_field(of_scope.bytes()?, 1)?.unwrap_or_default())?;
+            let encoded_scope = find_field(of_scope.bytes()?, 1)?.unwrap_or_default();
+            let shared_bytes = encoded_resource.len() + encoded_scope.len();
+            check_size(shared_bytes * MAX_ESCAPE_BYTES, max_bytes)?;
+            let scope = format_scope(encoded_scope)?;
+
             for record in of_scope.message()?.with_number(2) {
-                let line = LogRecord::read(record?.bytes()?)?.to_line(&resource, &scope)?;
+                let record = record?.bytes()?;
+                check_size((shared_bytes + record.len()) * MAX_ESCAPE_BYTES, max_bytes)?;
+                let line = LogRecord::read(record)?.to_line(&resource, &scope)?;
                 // The resource takes time for each record, even if the line has none of it.
                 bytes += encoded_resource.len().max(line.text.len()) + line.labels.packed().len() + LINE_OVERHEAD_BYTES;
                 check_size(bytes, max_bytes)?;
@@ -79,6 +92,13 @@ pub fn lines_of_records(request: &[u8], max_bytes: usize) -> Result<Vec<PushedLi
         }
     }
     Ok(lines)
+}
+
+fn check_pairs(count: usize) -> Result<(), DecodeError> {
+    if count > MAX_PAIRS {
+        return Err(DecodeError::Protobuf { why: "a line has more than 1000 labels or pairs of metadata" });
+    }
+    Ok(())
 }
 
 impl<'a> LogRecord<'a> {
@@ -103,6 +123,7 @@ impl<'a> LogRecord<'a> {
 
     fn to_line(&self, resource: &AttributeMap<'a>, scope: &str) -> Result<PushedLine, DecodeError> {
         let labels = self.choose_labels(resource)?;
+        check_pairs(labels.len())?;
         let text = match resource.get(FORMAT_HINT).or(self.attributes.get(FORMAT_HINT)) {
             Some(AttributeValue::Text("raw")) => format_text(self.body.as_ref())?,
             _ => self.to_json(resource, scope, &|key| !HINTS.contains(&key) && !labels.contains_key(key))?,

@@ -2,18 +2,17 @@
 
 use super::attribute_action::AttributeAction;
 use super::body_check::{CheckedBody, compress_for_queue};
-use super::budget::BudgetClaim;
+use super::budget::CheckTurn;
 use super::error::OtlpError;
 use super::line_format::{lines_of_push, lines_of_records};
 use super::series_format::{ConvertedSeries, SeriesFormat};
-use crate::logs::pushed::{PushedBatch, PushedLine, PushedLogJob};
+use crate::logs::pushed::{PushedLine, PushedLogHandle, PushedLogJob};
 use agent_core::config::ConfigValue;
 use agent_core::context::SourceContext;
 use agent_core::outbox::{BodyFormat, OutboxCommit, OverflowPolicy, RequestBody, RequestEncoding};
 use encoding::error::DecodeError;
 use model::{ByteSize, Labels, TenantId};
 use std::sync::Arc;
-use tokio::sync::{mpsc, oneshot};
 use wire::otlp::OtlpSignal;
 
 /// Each line or series repeats the attributes of its resource.
@@ -36,7 +35,7 @@ enum OutputFormat {
     Series(SeriesFormat),
 }
 
-enum ConvertedRows {
+pub enum ConvertedRows {
     Otlp(Vec<u8>),
     Lines(Vec<PushedLine>),
     Series(ConvertedSeries),
@@ -45,7 +44,7 @@ enum ConvertedRows {
 pub struct RunningOutput {
     settings: Arc<ReceiverOutput>,
     context: SourceContext,
-    line_batches: Option<mpsc::Sender<PushedBatch>>,
+    log_task: Option<PushedLogHandle>,
 }
 
 impl ReceiverOutput {
@@ -86,8 +85,8 @@ impl ReceiverOutput {
     }
 
     pub(super) fn start(self, context: &SourceContext) -> RunningOutput {
-        let line_batches = if let OutputFormat::Lines(job) = &self.format { Some(job.start(context)) } else { None };
-        RunningOutput { settings: Arc::new(self), context: context.clone(), line_batches }
+        let log_task = if let OutputFormat::Lines(job) = &self.format { Some(job.start(context)) } else { None };
+        RunningOutput { settings: Arc::new(self), context: context.clone(), log_task }
     }
 
     fn convert(&self, checked: &CheckedBody, external_labels: &Labels) -> Result<ConvertedRows, OtlpError> {
@@ -101,7 +100,11 @@ impl ReceiverOutput {
         }
     }
 
-    fn convert_protobuf(&self, mut request: Vec<u8>, external_labels: &Labels) -> Result<ConvertedRows, DecodeError> {
+    pub fn convert_protobuf(
+        &self,
+        mut request: Vec<u8>,
+        external_labels: &Labels,
+    ) -> Result<ConvertedRows, DecodeError> {
         let max_bytes = MAX_CONVERTED_SIZE.as_usize();
         let Some(signal) = self.signal else { return Ok(ConvertedRows::Lines(lines_of_push(&request, max_bytes)?)) };
 
@@ -129,7 +132,20 @@ impl RunningOutput {
         }
     }
 
+    pub fn converts_requests(&self) -> bool {
+        !self.settings.actions.is_empty() || !matches!(self.settings.format, OutputFormat::Otlp)
+    }
+
     pub fn has_room(&self, tenant: Option<&TenantId>) -> bool {
+        if let Some(task) = &self.log_task
+            && !task.blocking_tenants(tenant).iter().all(|chosen| self.has_room_in_queues(chosen.as_ref()))
+        {
+            return false;
+        }
+        self.has_room_in_queues(tenant)
+    }
+
+    fn has_room_in_queues(&self, tenant: Option<&TenantId>) -> bool {
         let format = match self.settings.format {
             OutputFormat::Otlp => self.input_format(),
             OutputFormat::Lines(_) => BodyFormat::LokiPush,
@@ -145,16 +161,15 @@ impl RunningOutput {
         &self,
         tenant: Option<&TenantId>,
         checked: CheckedBody,
-        claim: &BudgetClaim<'_>,
+        turn: Option<Arc<CheckTurn>>,
     ) -> Result<u64, OtlpError> {
         let rows = checked.rows.valid;
-        if self.settings.actions.is_empty() && matches!(self.settings.format, OutputFormat::Otlp) {
+        if !self.converts_requests() {
             self.queue_body(tenant, checked.body, checked.encoding, rows).await?;
             return Ok(0);
         }
 
         // The turn lasts as long as the converted rows, which the budget does not count.
-        let turn = claim.wait_for_check_turn().await;
         let settings = Arc::clone(&self.settings);
         let external_labels = self.context.external_labels.clone();
         let converting = node::spawn_blocking(move || (settings.convert(&checked, &external_labels), turn));
@@ -188,14 +203,8 @@ impl RunningOutput {
     }
 
     async fn queue_lines(&self, tenant: Option<&TenantId>, lines: Vec<PushedLine>) -> Result<(), OtlpError> {
-        let (is_stored, reply) = oneshot::channel();
-        let batch = PushedBatch { tenant: tenant.cloned(), lines, is_stored };
-        self.line_batches.as_ref().ok_or(OtlpError::Stopping)?.send(batch).await.map_err(|_| OtlpError::Stopping)?;
-        match reply.await {
-            Ok(true) => Ok(()),
-            Ok(false) => Err(OtlpError::QueueFull),
-            Err(_) => Err(OtlpError::Stopping),
-        }
+        let task = self.log_task.as_ref().ok_or(OtlpError::Stopping)?;
+        task.store(tenant, lines).await.map_err(|_| OtlpError::Stopping)
     }
 
     async fn queue_series(&self, tenant: Option<&TenantId>, series: Vec<Vec<u8>>) -> Result<(), OtlpError> {

@@ -9,6 +9,9 @@ use model::clock::unix_millis;
 use tenancy::{DeltaPolicy, OtlpNaming, OtlpSettings};
 use wire::prometheus::write::put_labels;
 
+/// The headers of fields around a name or a value.
+const SYMBOL_OVERHEAD_BYTES: usize = 3;
+
 #[derive(Debug, Clone)]
 pub struct SeriesFormat {
     settings: OtlpSettings,
@@ -103,7 +106,7 @@ impl<'t> SymbolTable<'t> {
 
     fn read_symbol(&mut self, indexes: &mut &[u8]) -> Result<&'t str, DecodeError> {
         let symbol = *self.symbols.get(read_varint(indexes)? as usize).ok_or(DecodeError::Truncated)?;
-        self.expanded_bytes += symbol.len();
+        self.expanded_bytes += symbol.len() + SYMBOL_OVERHEAD_BYTES;
         check_size(self.expanded_bytes, self.max_bytes)?;
         Ok(symbol)
     }

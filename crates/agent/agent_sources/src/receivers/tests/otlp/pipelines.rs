@@ -3,6 +3,7 @@
 use super::*;
 use crate::receivers::ReceiverOutput;
 use serde_json::{Value, json};
+use std::time::Duration;
 use wire::loki::label_text;
 
 const LINES: &str = "{signal: logs, logs: [{job_name: a, use_incoming_timestamp: true}]}";
@@ -12,10 +13,20 @@ const PUSHES: &str =
 
 async fn start_pipelines(pipelines: &[&str]) -> AgentFixture {
     let agent = AgentFixture::start().await;
-    let outputs = pipelines.iter().map(|text| (read_settings(text, ReceiverOutput::read), agent.context.clone()));
-    let receiver = read_settings("{listen: '127.0.0.1:0', grpc_listen: false}", OtlpReceiver::read);
-    receiver.start_with_outputs(&agent.context, None, outputs.collect()).await.expect("it binds");
+    start_receiver(&agent, pipelines).await;
     agent
+}
+
+async fn start_receiver(agent: &AgentFixture, pipelines: &[&str]) {
+    let outputs = pipelines.iter().map(|text| (read_settings(text, ReceiverOutput::read), agent.context.clone()));
+    let receiver =
+        read_settings("{listen: '127.0.0.1:0', grpc_listen: false, trust_tenant_header: true}", OtlpReceiver::read);
+    receiver.start_with_outputs(&agent.context, None, outputs.collect()).await.expect("it binds");
+}
+
+async fn push_as(agent: &AgentFixture, tenant: &str, line: &str) -> String {
+    let push = json!({"streams": [{"stream": {"from": tenant}, "values": [["1700000000000000000", line]]}]});
+    post(agent, "/loki/api/v1/push", &format!("{JSON}x-scope-orgid: {tenant}\r\n"), push.to_string().as_bytes()).await
 }
 
 async fn post_json(agent: &AgentFixture, path: &str, body: Value) -> String {
@@ -94,10 +105,63 @@ async fn pushes_pass_the_stages_and_no_label_chooses_their_tenant() {
 }
 
 #[tokio::test]
+async fn a_repeated_push_keeps_its_time() {
+    let agent = start_pipelines(&[&LINES.replace("signal: logs", "signal: loki")]).await;
+    for line in ["same", "same", "last"] {
+        assert_has(push_as(&agent, "a", line).await, &["204 No"]);
+    }
+    for line in agent.wait_for_lines(2).await {
+        assert_eq!((&*line.tenant, line.time), ("a", 1_700_000_000_000_000_000));
+    }
+}
+
+#[tokio::test]
+async fn a_full_queue_stops_only_its_senders_and_before_any_output() {
+    let short = PUSHES.replace("drop: {expression: noise}", "drop: {longer_than: 1KB}");
+    let moved = r#"{signal: loki, logs: [{job_name: c, pipeline_stages: [
+        match: {selector: '{from="busy"}', stages: [tenant: {value: full}]}]}]}"#;
+    let agent = start_pipelines(&[&short, moved]).await;
+    agent.server.answer_with(|push| if push.tenant == "full" { 503 } else { 204 });
+    let noise: String = (0..15_000u64).map(|n| format!("{:x}", (n * n).wrapping_mul(0x9e37_79b9_7f4a_7c15))).collect();
+    for _ in 0..1000 {
+        if !push_as(&agent, "busy", &noise).await.contains("204 No") {
+            break;
+        }
+    }
+
+    assert_has(push_as(&agent, "busy", "refused").await, &["503", "queue.max_size"]);
+    assert_has(push_as(&agent, "calm", "taken").await, &["204 No"]);
+    for line in agent.wait_for_lines(2).await {
+        assert_eq!(line.line, "taken");
+    }
+}
+
+#[tokio::test]
+async fn a_held_line_is_sent_after_a_crash_without_another_push() {
+    let joining = PUSHES.replace("drop: {expression: noise}", "multiline: {firstline: a, max_wait_time: 1h}");
+    let mut agent = start_pipelines(&[&joining]).await;
+    assert_has(push_as(&agent, "a", "acknowledged").await, &["204 No"]);
+    agent.crash().await;
+    agent.reopen();
+    start_receiver(&agent, &[&joining.replace("1h", "10ms")]).await;
+
+    tokio::time::pause();
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    tokio::time::resume();
+    assert_eq!(agent.wait_for_lines(1).await[0].line, "acknowledged");
+}
+
+#[tokio::test]
 async fn invalid_unwanted_and_growing_requests_are_refused() {
     let agent = start_pipelines(&[LINES, SERIES, PUSHES]).await;
     assert_has(post_json(&agent, "/v1/traces", json!({})).await, &["404 Not", "no pipeline"]);
     assert_has(post(&agent, "/loki/api/v1/push", PROTOBUF, b"\x05\xff").await, &["400 Bad"]);
+
+    let pairs = Value::from_iter((0..1001).map(|number| (format!("a{number}"), "b")));
+    let push = json!({"streams": [{"stream": {"a": "b"}, "values": [["1", "a", pairs]]}]});
+    assert_has(post_json(&agent, "/loki/api/v1/push", push).await, &["400 Bad", "more than 1000"]);
+    let output = read_settings(LINES, ReceiverOutput::read);
+    assert!(output.convert_protobuf(protobuf_logs(&"x".repeat(6 << 20)), &model::Labels::empty()).is_err());
 
     let zone = "x".repeat(1 << 20);
     let raw = json!({"attributes": attributes(&[("loki.format", "raw")])});
