@@ -1,7 +1,7 @@
 //! Translates Alloy's configuration into the `pipelines` of the agent's own file.
 //!
 //! 1. `lexer` and `parser` turn the `files` into blocks with a `value` for each attribute, and evaluate `functions`
-//!    and `operators`.
+//!    and `operators`, which may read `local_files`.
 //! 2. `conversion` gives each component the agent's keys, by the tables in `schema`.
 //! 3. `graph` follows the references from each source back to its targets, and forward to its writers.
 //! 4. `jobs` and `host_job` make the jobs of a source, and `pipelines` joins them with its writers.
@@ -18,6 +18,7 @@ mod graph;
 mod host_job;
 mod jobs;
 mod lexer;
+mod local_files;
 mod merged_jobs;
 mod operators;
 mod parser;
@@ -61,7 +62,7 @@ impl AlloyTranslation {
         AlloyTranslation::translate(files, storage, variable, &|_| Ok(None))
     }
 
-    /// Also reads the files with the modules of probes.
+    /// Also reads the files that components name.
     pub(crate) fn of_files(files: AlloyFiles, args: &AgentArgs, variable: VariableLookup<'_>) -> AlloyTranslation {
         let read_file = |path: &Path| files::read_named_file(path, args.check);
         AlloyTranslation::translate(files, &args.alloy_storage_folder(), variable, &read_file)
@@ -74,9 +75,11 @@ impl AlloyTranslation {
         read_file: FileLookup<'_>,
     ) -> AlloyTranslation {
         let report = TranslationReport::default();
-        let environment = AlloyEnvironment { variable, read_file, report: &report, computed_bytes: 0.into() };
+        let local_files = local_files::find_local_files(&files, variable);
+        let environment =
+            AlloyEnvironment { variable, read_file, local_files, report: &report, computed_bytes: 0.into() };
         let blocks = parser::parse(&files, &environment).map_err(|error| report.refuse(error)).unwrap_or_default();
-        let components = conversion::convert_components(&blocks, &report);
+        let components = conversion::convert_components(&blocks, &environment);
         let pipelines = pipelines::build_pipelines(&components, storage, &environment);
 
         let mut refused_lines = HashSet::new();

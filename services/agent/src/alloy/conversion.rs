@@ -1,11 +1,11 @@
 //! Gives each component the agent's keys, by its schema.
 
+use super::functions::AlloyEnvironment;
 use super::parser::AlloyBlock;
 use super::report::{AlloyResult, TranslationReport, fail};
 use super::schema::{ADVICE, BlockSchema, COMPONENTS, ComponentRole, KeyTreatment, PROCESS_BLOCKS, STAGES};
 use super::stage_settings::complete_stage;
 use super::value::{AlloyContent, AlloyValue};
-use model::CompactCollect;
 use std::collections::BTreeMap;
 
 const MAX_PATH_BYTES: usize = 4096;
@@ -24,13 +24,12 @@ pub type AlloyComponents = BTreeMap<String, AlloyComponent>;
 
 struct BlockConverter<'c> {
     report: &'c TranslationReport,
-    /// The path of each `local.file`, by the reference to its content.
-    files: BTreeMap<String, &'c AlloyValue>,
+    environment: &'c AlloyEnvironment<'c>,
 }
 
-pub fn convert_components(blocks: &[AlloyBlock], report: &TranslationReport) -> AlloyComponents {
-    let files = blocks.iter().filter_map(|block| Some((block.id() + ".content", block.attributes.get("filename")?)));
-    let converter = BlockConverter { report, files: files.compact_collect() };
+pub fn convert_components(blocks: &[AlloyBlock], environment: &AlloyEnvironment<'_>) -> AlloyComponents {
+    let report = environment.report;
+    let converter = BlockConverter { report, environment };
 
     let mut components = AlloyComponents::new();
     for block in blocks {
@@ -54,10 +53,15 @@ impl BlockConverter<'_> {
             self.check(refuse_name(&block.name, block.line));
             return AlloyComponent { id: block.id(), role: ComponentRole::Refused, settings: links.clone(), links };
         };
+        if let ComponentRole::Unneeded(_) = role {
+            return AlloyComponent { id: block.id(), role, settings: links.clone(), links };
+        }
 
         for (name, value) in block.attributes.entries() {
             if let Some(KeyTreatment::Link) = find_treatment(schema, name) {
-                links.set(name, value.clone());
+                let mut value = value.clone();
+                self.check(self.environment.insert_files(&mut value));
+                links.set(name, value);
             }
         }
         AlloyComponent { id: block.id(), role, settings: self.convert_block(block, schema), links }
@@ -90,18 +94,25 @@ impl BlockConverter<'_> {
             Some(treatment) => treatment,
         };
 
+        let mut value = value.clone();
+        if !matches!(treatment, Link | Secret(_)) {
+            self.environment.insert_files(&mut value)?;
+        }
+
         match (treatment, &value.content) {
             (Link, _) | (_, AlloyContent::Null) => {}
-            (NestedLink, _) => settings.set(name, value.clone()),
-            (Secret(key), AlloyContent::Reference(content)) if self.files.contains_key(content) => {
-                settings.set(&format!("{key}_file"), absolute_path(self.files[content])?);
+            (NestedLink, _) => settings.set(name, value),
+            (Secret(key), AlloyContent::Reference(content))
+                if let Some(path) = self.environment.local_files.get(content) =>
+            {
+                settings.set(&format!("{key}_file"), absolute_path(path)?);
             }
             _ if let Some(path) = value.find_reference() => {
                 return fail(line, format!("{name} cannot refer to {path}; write the value"));
             }
             (NonEmpty | FilePath | CommaList | BinarySize, _) if value.is_zero() => {}
-            (Same | NonEmpty, _) => settings.set(name, value.clone()),
-            (Renamed(key) | Secret(key), _) => settings.set(key, value.clone()),
+            (Same | NonEmpty, _) => settings.set(name, value),
+            (Renamed(key) | Secret(key), _) => settings.set(key, value),
             (HeaderLists, AlloyContent::Object(lists)) => {
                 let mut headers = AlloyValue::object(line);
                 for (header, values) in lists {
@@ -109,14 +120,12 @@ impl BlockConverter<'_> {
                 }
                 settings.set(name, headers);
             }
-            (Whole, _) => *settings = value.clone(),
-            (LabelMap, AlloyContent::Object(labels)) if labels.iter().all(|(_, value)| value.as_text().is_some()) => {
-                settings.set(name, value.clone());
-            }
+            (Whole, _) => *settings = value,
+            (LabelMap, AlloyContent::Object(labels)) => settings.set(name, convert_labels(labels, line)?),
             (FilePath, AlloyContent::List(paths)) => {
                 settings.append(name, paths.iter().map(absolute_path).collect::<AlloyResult<Vec<_>>>()?);
             }
-            (FilePath, _) => settings.set(name, absolute_path(value)?),
+            (FilePath, _) => settings.set(name, absolute_path(&value)?),
             (CommaList, AlloyContent::Text(text)) => {
                 settings.append(name, text.split(',').map(|item| AlloyValue::new(line, item.trim())));
             }
@@ -192,6 +201,18 @@ fn find_treatment(schema: BlockSchema, name: &str) -> Option<KeyTreatment> {
 fn refuse_name(name: &str, line: u32) -> AlloyResult<()> {
     let advice = ADVICE.iter().find(|(prefix, _)| name.starts_with(prefix)).map_or("", |(_, advice)| advice);
     fail(line, format!("{name} is not supported; {advice}"))
+}
+
+/// Alloy takes a number where it expects a string.
+fn convert_labels(labels: &[(String, AlloyValue)], line: u32) -> AlloyResult<AlloyValue> {
+    let mut converted = AlloyValue::object(line);
+    for (name, value) in labels {
+        if !matches!(value.content, AlloyContent::Text(_) | AlloyContent::Number(_) | AlloyContent::Null) {
+            return fail(value.line, format!("{name} has the wrong type"));
+        }
+        converted.set(name, AlloyValue::new(value.line, &*value.to_node().text));
+    }
+    Ok(converted)
 }
 
 fn absolute_path(value: &AlloyValue) -> AlloyResult<AlloyValue> {

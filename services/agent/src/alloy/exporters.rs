@@ -22,14 +22,22 @@ const DEFAULT_TIMEOUT_OFFSET: Duration = Duration::from_millis(500);
 
 impl<'b> JobBuilder<'b> {
     /// `None` if the rules drop the exporter's target.
-    pub fn container_job(&self, exporter: &AlloyComponent, scrape: &AlloyValue) -> AlloyResult<Option<TranslatedJob>> {
-        let line = exporter.settings.line;
+    pub fn exporter_labels(
+        &self,
+        exporter: &AlloyComponent,
+        job: &str,
+        scrape: &AlloyValue,
+    ) -> AlloyResult<Option<AlloyValue>> {
         let instance =
             (self.environment.variable)("HOSTNAME").filter(|name| !name.is_empty()).unwrap_or_else(host_name);
-        let target = exporter_target(exporter, "integrations/cadvisor", &instance);
-        let Some(target) = self.relabel_all(&[target], scrape.items_of("relabel_configs"))?.pop() else {
-            return Ok(None);
-        };
+        let targets =
+            self.relabel_all(&[exporter_target(exporter, job, &instance)], scrape.items_of("relabel_configs"))?;
+        Ok(targets.first().map(|target| self.series_labels(target, scrape)))
+    }
+
+    pub fn container_job(&self, exporter: &AlloyComponent, scrape: &AlloyValue) -> AlloyResult<Option<TranslatedJob>> {
+        let line = exporter.settings.line;
+        let Some(labels) = self.exporter_labels(exporter, "integrations/cadvisor", scrape)? else { return Ok(None) };
 
         self.environment.report.warn(
             line,
@@ -38,7 +46,7 @@ impl<'b> JobBuilder<'b> {
         );
         let mut settings =
             exporter.settings.clone().with("interval", scrape.text_of("scrape_interval").unwrap_or("1m"));
-        settings.set("labels", self.series_labels(&target, scrape));
+        settings.set("labels", labels);
         Ok(Some(TranslatedJob::Section("container_metrics", settings)))
     }
 

@@ -1,5 +1,6 @@
 //! The constants and functions of Alloy's standard library.
 
+use super::local_files::LocalFiles;
 use super::operators::apply_operator;
 use super::parser::MAX_KEYS;
 use super::report::{AlloyResult, TranslationReport, fail};
@@ -22,6 +23,7 @@ pub type FileLookup<'f> = &'f dyn Fn(&Path) -> io::Result<Option<String>>;
 pub struct AlloyEnvironment<'e> {
     pub variable: VariableLookup<'e>,
     pub read_file: FileLookup<'e>,
+    pub local_files: LocalFiles,
     pub report: &'e TranslationReport,
     pub computed_bytes: Cell<usize>,
 }
@@ -46,15 +48,22 @@ impl AlloyEnvironment<'_> {
     }
 
     fn try_call(&self, name: &str, mut args: Vec<AlloyValue>, line: u32) -> AlloyResult<AlloyContent> {
+        let short_name = NAMESPACES.iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
+        if short_name == "nonsensitive" && args.len() == 1 {
+            return Ok(args.remove(0).content);
+        }
+
+        for arg in &mut args {
+            self.insert_files(arg)?;
+        }
         self.charge(args.iter().map(AlloyValue::memory_bytes).sum(), line)?;
         if let Some(result) = apply_operator(name, &args) {
             return Ok(result);
         }
 
-        let short_name = NAMESPACES.iter().find_map(|prefix| name.strip_prefix(prefix));
         let texts: Option<Vec<&str>> = args.iter().map(AlloyValue::as_text).collect();
 
-        Ok(match (short_name.unwrap_or(name), texts.as_deref()) {
+        Ok(match (short_name, texts.as_deref()) {
             ("env", Some([variable])) => AlloyContent::Text(self.read_variable(variable, line)),
             ("to_lower", Some([text])) => AlloyContent::Text(text.to_lowercase()),
             ("to_upper", Some([text])) => AlloyContent::Text(text.to_uppercase()),
@@ -81,7 +90,6 @@ impl AlloyEnvironment<'_> {
             ("from_json" | "json_decode" | "from_yaml" | "yaml_decode", Some([text])) => {
                 self.parse_yaml(text, line)?.content
             }
-            ("nonsensitive", _) if args.len() == 1 => args.remove(0).content,
             ("coalesce", _) if !args.is_empty() && args.iter().all(|arg| arg.find_reference().is_none()) => {
                 let index = args.iter().position(|arg| !arg.is_zero()).unwrap_or(args.len() - 1);
                 args.swap_remove(index).content
@@ -126,7 +134,7 @@ impl AlloyEnvironment<'_> {
         Ok(AlloyValue { line, content })
     }
 
-    fn charge(&self, bytes: usize, line: u32) -> AlloyResult<()> {
+    pub fn charge(&self, bytes: usize, line: u32) -> AlloyResult<()> {
         self.computed_bytes.update(|total| total.saturating_add(bytes));
         if self.computed_bytes.get() > MAX_COMPUTED_BYTES {
             return fail(line, format!("the expressions take more than {} MiB", MAX_COMPUTED_BYTES >> 20));

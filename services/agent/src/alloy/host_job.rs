@@ -1,14 +1,10 @@
 //! Turns `prometheus.exporter.unix` into `host_metrics`.
 
 use super::conversion::AlloyComponent;
-use super::functions::AlloyEnvironment;
 use super::report::{AlloyResult, TranslationReport, fail};
 use super::rules::set_label;
 use super::value::{AlloyContent, AlloyValue};
-use agent_core::config::ConfigFile;
 use agent_sources::host_metrics::HostMetrics;
-use agent_sources::host_name;
-use model::Labels;
 use std::path::Path;
 
 /// Alloy's defaults, which are those of an older node exporter than the agent's.
@@ -27,31 +23,6 @@ const DEVICE_INCLUSIONS: [(&str, &str, &str); 2] = [
     ("include_network_devices", "exclude_network_devices", "node_network_(receive|transmit)_.+_total"),
 ];
 const INCLUDED_LABEL: &str = "__tmp_included";
-
-/// The exporter has one fixed target, so its rules can run now. Returns `None` if they drop it.
-pub fn host_labels(
-    exporter: &AlloyComponent,
-    rules: &[AlloyValue],
-    environment: &AlloyEnvironment<'_>,
-) -> AlloyResult<Option<AlloyValue>> {
-    let line = exporter.settings.line;
-    let file = ConfigFile::from_tree(Path::new(""), &AlloyValue::new(line, rules.to_vec()).to_node());
-    let rules = file.root().relabel_rules();
-    if let Some(finding) = file.finish().pop() {
-        return fail(finding.line as u32, finding.text);
-    }
-
-    let instance = (environment.variable)("HOSTNAME").filter(|name| !name.is_empty()).unwrap_or_else(host_name);
-    let target = Labels::from_pairs([
-        ("job", "integrations/unix"),
-        ("instance", &instance),
-        ("__address__", "alloy.internal:12345"),
-        ("__meta_component_name", "prometheus.exporter.unix"),
-        ("__meta_component_id", &exporter.id),
-    ]);
-    let labels = rules.relabel(&target).map(|labels| labels.without(|name| name.starts_with("__")));
-    Ok(labels.map(|labels| labels.iter().fold(AlloyValue::object(line), |all, (name, value)| all.with(name, value))))
-}
 
 pub fn host_settings(exporter: &AlloyComponent, report: &TranslationReport) -> AlloyResult<AlloyValue> {
     let mut settings = exporter.settings.clone();

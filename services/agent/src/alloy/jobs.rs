@@ -4,7 +4,7 @@ use super::conversion::AlloyComponent;
 use super::differences::{describe_log_job, describe_scrape_job};
 use super::functions::AlloyEnvironment;
 use super::graph::{ComponentGraph, TargetOrigin, TargetPath, rules_of};
-use super::host_job::{host_labels, host_settings};
+use super::host_job::host_settings;
 use super::path_rules::move_rules_to_stage;
 use super::report::{AlloyResult, fail};
 use super::rules::{labels_of, replace_label, set_label};
@@ -17,6 +17,7 @@ use std::time::Duration;
 const UNLIMITED_AGE: &str = "876000h";
 const RULES: &str = "relabel_configs";
 const DOCKER_DISCOVERIES: &str = "docker_sd_configs";
+const DOCKER_ID_LABEL: &str = "__meta_docker_container_id";
 const DOCKER_STREAM_LABEL: &str = "__meta_docker_container_log_stream";
 
 #[derive(Clone)]
@@ -25,7 +26,10 @@ pub enum TranslatedJob {
     Scrape(AlloyValue),
     /// A key of the pipeline, and its value.
     Section(&'static str, AlloyValue),
-    Host { settings: AlloyValue, labels: AlloyValue },
+    Host {
+        settings: AlloyValue,
+        labels: AlloyValue,
+    },
 }
 
 pub struct JobBuilder<'b> {
@@ -79,6 +83,11 @@ impl JobBuilder<'_> {
         Ok(Some(match self.source.role {
             FileSource => self.finish_log_job(self.file_job(job, path)?)?,
             PodSource => self.finish_log_job(self.pod_job(job))?,
+            DockerSource if lacks_containers(&job) => {
+                let text = format!("ignored: Alloy too reads nothing from targets without {DOCKER_ID_LABEL}");
+                self.environment.report.warn(job.line, text);
+                return Ok(None);
+            }
             DockerSource => self.finish_log_job(self.docker_job(job)?)?,
             _ => TranslatedJob::Scrape(self.scrape_job(job)),
         }))
@@ -124,7 +133,7 @@ impl JobBuilder<'_> {
     fn docker_job(&self, mut job: AlloyValue) -> AlloyResult<AlloyValue> {
         let line = job.line;
         let discovery = job.items_of(DOCKER_DISCOVERIES).first();
-        if discovery.is_none_or(|discovery| discovery.text_of("host") != job.text_of("host")) {
+        if discovery.is_none_or(|discovery| docker_host(discovery) != docker_host(&job)) {
             return fail(line, "the targets must come from a discovery.docker with the same host");
         }
         if let Some(rule) = job.items_of(RULES).iter().find(|rule| rule.mentions(DOCKER_STREAM_LABEL))
@@ -232,12 +241,9 @@ impl JobBuilder<'_> {
 
     /// `None` if the rules drop the exporter's target.
     fn host_job(&self, exporter: &AlloyComponent, scrape: &AlloyValue) -> AlloyResult<Option<TranslatedJob>> {
-        let Some(mut labels) = host_labels(exporter, scrape.items_of(RULES), self.environment)? else {
-            return Ok(None);
-        };
+        let Some(mut labels) = self.exporter_labels(exporter, "integrations/unix", scrape)? else { return Ok(None) };
         let mut settings = host_settings(exporter, self.environment.report)?
-            .with("interval", scrape.text_of("scrape_interval").unwrap_or("1m"))
-            .with("job", scrape.text_of("job_name").unwrap_or(&self.source.id));
+            .with("interval", scrape.text_of("scrape_interval").unwrap_or("1m"));
         for name in ["job", "instance"] {
             if let Some(value) = labels.take(name) {
                 settings.set(name, value);
@@ -245,6 +251,16 @@ impl JobBuilder<'_> {
         }
         Ok(Some(TranslatedJob::Host { settings, labels }))
     }
+}
+
+/// Whether the targets are listed, and neither they nor a rule can name a container.
+fn lacks_containers(job: &AlloyValue) -> bool {
+    job.get("static_configs").is_some() && job.get(RULES).is_none() && !job.mentions(DOCKER_ID_LABEL)
+}
+
+/// Alloy's image runs in `/`, where a socket's path needs no first slash.
+fn docker_host(settings: &AlloyValue) -> Option<String> {
+    Some(settings.text_of("host")?.replace("unix:///", "unix://").replace("tcp://", "http://"))
 }
 
 /// A rule may supply the address.

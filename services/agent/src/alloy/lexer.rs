@@ -53,8 +53,8 @@ fn read_token(first: char, text: &str) -> Result<(Option<AlloyToken<'_>>, usize)
             let value = value.ok_or("invalid escape; double each backslash, or put the string in backticks")?;
             (Some(AlloyToken::Text(value)), inner.len() + 2)
         }
-        '0'..='9' => {
-            let digits = prefix(|c| c.is_ascii_alphanumeric() || c == '.');
+        '0'..='9' | '.' if text.strip_prefix('.').unwrap_or(text).starts_with(|c: char| c.is_ascii_digit()) => {
+            let digits = number_part(text);
             let number = digits.parse().map_err(|_| "invalid number; durations and sizes need quotes")?;
             (Some(AlloyToken::Number(number)), digits.len())
         }
@@ -72,6 +72,17 @@ pub fn is_block_label(text: &str) -> bool {
 
 fn is_name_character(c: char) -> bool {
     c.is_alphanumeric() || c == '_' || c == '.'
+}
+
+/// Includes a unit, for which the error has advice.
+fn number_part(text: &str) -> &str {
+    for (index, c) in text.char_indices() {
+        let is_exponent_sign = matches!(c, '+' | '-') && text[..index].ends_with(['e', 'E']);
+        if !(c.is_ascii_alphanumeric() || c == '.' || is_exponent_sign) {
+            return &text[..index];
+        }
+    }
+    text
 }
 
 fn quoted_part(text: &str) -> Option<&str> {

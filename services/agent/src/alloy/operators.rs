@@ -32,7 +32,10 @@ pub fn apply_operator(operator: &str, operands: &[AlloyValue]) -> Option<AlloyCo
         ("+", Text(left), Some(Text(right))) => Text(format!("{left}{right}")),
         ("&&", Bool(left), Some(Bool(right))) => Bool(*left && *right),
         ("||", Bool(left), Some(Bool(right))) => Bool(*left || *right),
-        (INDEX, List(items), Some(Number(index))) if *index >= 0.0 => items.get(*index as usize)?.content.clone(),
+        // After `concat`, a reference stands for any number of items.
+        (INDEX, List(items), Some(Number(index))) if *index >= 0.0 && first.find_reference().is_none() => {
+            items.get(*index as usize)?.content.clone()
+        }
         (INDEX, Object(_), Some(Text(key))) => first.get(key).map_or(Null, |value| value.content.clone()),
         (_, Text(left), Some(Text(right))) => compare(operator, left, right)?,
         (_, Bool(left), Some(Bool(right))) => compare(operator, left, right)?,

@@ -175,6 +175,9 @@ impl<'t> AlloyParser<'t> {
                 None => self.read_name("a key")?.to_owned(),
             };
             self.expect('=')?;
+            if let Some(earlier) = object.take(&key) {
+                self.environment.report.warn(earlier.line, format!("{key} is set twice; as in Alloy, the last counts"));
+            }
             self.read_entry(&mut object, &key, depth)?;
             self.expect_comma_or('}')?;
         }

@@ -14,7 +14,7 @@ use super::value::AlloyValue;
 use agent_core::outbox::DestinationUrl;
 use std::path::Path;
 
-pub const MAX_PIPELINES: usize = 1000;
+const MAX_PIPELINES: usize = 1000;
 
 pub fn build_pipelines(
     components: &AlloyComponents,
@@ -80,13 +80,17 @@ fn add_source(builder: &JobBuilder<'_>, storage: &Path, pipelines: &mut Vec<Allo
             for endpoint in pipeline.items_of("remote_write") {
                 describe_sample_endpoint(&pipeline, endpoint, builder.environment.report);
             }
-
-            if pipelines.len() == MAX_PIPELINES {
-                return fail(line, format!("the file has more than {MAX_PIPELINES} paths from a source to a writer"));
-            }
-            pipelines.push(pipeline);
+            push_pipeline(pipelines, pipeline)?;
         }
     }
+    Ok(())
+}
+
+pub fn push_pipeline(pipelines: &mut Vec<AlloyValue>, pipeline: AlloyValue) -> AlloyResult<()> {
+    if pipelines.len() == MAX_PIPELINES {
+        return fail(pipeline.line, format!("the file has more than {MAX_PIPELINES} paths from a source to a writer"));
+    }
+    pipelines.push(pipeline);
     Ok(())
 }
 

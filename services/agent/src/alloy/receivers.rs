@@ -5,8 +5,8 @@ mod processors;
 
 use super::conversion::AlloyComponent;
 use super::jobs::{JobBuilder, TranslatedJob};
-use super::pipelines::{MAX_PIPELINES, add_endpoints, start_pipeline};
-use super::report::{AlloyResult, fail};
+use super::pipelines::{add_endpoints, push_pipeline, start_pipeline};
+use super::report::{AlloyResult, TranslationReport, fail};
 use super::schema::ComponentRole::*;
 use super::value::{AlloyContent, AlloyValue};
 use otlp_endpoint::build_endpoint;
@@ -33,9 +33,10 @@ struct ReceiverPipelines<'r> {
 
 pub fn add_receiver<'r>(builder: &'r JobBuilder<'r>, pipelines: &'r mut Vec<AlloyValue>) -> AlloyResult<()> {
     let source = builder.source;
+    let report = builder.environment.report;
     let start = |signal| SignalPath { name: format!("{} {signal}", source.id), signal, actions: Vec::new(), depth: 0 };
     if source.role == OtlpSource {
-        let mut all = ReceiverPipelines { builder, receiver: otlp_listener(&source.settings)?, pipelines };
+        let mut all = ReceiverPipelines { builder, receiver: otlp_listener(&source.settings, report)?, pipelines };
         for signal in SIGNALS {
             all.follow_outputs(source, &start(signal))?;
         }
@@ -43,10 +44,8 @@ pub fn add_receiver<'r>(builder: &'r JobBuilder<'r>, pipelines: &'r mut Vec<Allo
     }
 
     let mut job = source.settings.clone();
-    builder
-        .environment
-        .report
-        .warn(job.line, "the agent takes pushes of up to 4 MiB, and has no /loki/api/v1/raw or /ready");
+    report.warn(job.line, "the agent takes pushes of up to 4 MiB, and has no /loki/api/v1/raw or /ready");
+    report.notice(job.line, "as in Alloy, any sender chooses its tenant with X-Scope-OrgID; each tenant gets a queue");
     let receiver = push_listener(&job.take("http").unwrap_or(AlloyValue::object(job.line)));
     job.append("relabel_configs", builder.graph.source_rules(source)?);
     ReceiverPipelines { builder, receiver, pipelines }.add_forwarded(source, &TranslatedJob::Logs(job), &start("loki"))
@@ -123,25 +122,26 @@ impl<'r> ReceiverPipelines<'r> {
         pipeline.append("attributes", path.actions.iter().cloned());
 
         self.builder.graph.charge(pipeline.memory_bytes(), pipeline.line)?;
-        if self.pipelines.len() == MAX_PIPELINES {
-            return fail(
-                pipeline.line,
-                format!("the file has more than {MAX_PIPELINES} paths from a source to a writer"),
-            );
-        }
-        self.pipelines.push(pipeline);
-        Ok(())
+        push_pipeline(self.pipelines, pipeline)
     }
 }
 
-fn otlp_listener(settings: &AlloyValue) -> AlloyResult<AlloyValue> {
+fn otlp_listener(settings: &AlloyValue, report: &TranslationReport) -> AlloyResult<AlloyValue> {
     let mut listener = AlloyValue::object(settings.line);
     for (block, key, default) in [("http", "listen", "0.0.0.0:4318"), ("grpc", "grpc_listen", "0.0.0.0:4317")] {
         let Some(server) = settings.get(block) else {
             listener = listener.with(key, AlloyContent::Bool(false));
             continue;
         };
-        listener.set(key, server.get("endpoint").cloned().unwrap_or(AlloyValue::new(server.line, default)));
+        let mut address = server.get("endpoint").cloned().unwrap_or(AlloyValue::new(server.line, default));
+        if let AlloyContent::Text(text) = &mut address.content
+            && text.ends_with(':')
+        {
+            report.warn(address.line, "the port is empty, so the system chooses one, as for Alloy");
+            text.push('0');
+        }
+        listener.set(key, address);
+
         for origin in server.items_of("allowed_origins") {
             let is_any = matches!(origin.as_text(), Some("http://*" | "https://*"));
             if !is_any && origin.as_text().is_some_and(|text| text != "*" && text.contains('*')) {

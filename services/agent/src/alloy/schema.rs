@@ -85,7 +85,7 @@ pub enum ComponentRole {
     OtlpCredentials(&'static str),
     LineExporter,
     SeriesExporter,
-    /// Is left out with this warning.
+    /// Is left out with this warning, whatever its keys.
     Unneeded(&'static str),
     Scrape,
     LogStages,
@@ -100,6 +100,10 @@ pub enum ComponentRole {
 const PRINTER: ComponentRole = ComponentRole::Unneeded("the agent prints no rows, and takes none only to print them");
 const HOST_COUNTER: ComponentRole =
     ComponentRole::Unneeded("the agent makes no traces_host_info, by which Grafana Cloud counts hosts");
+const SPAN_COUNTER: ComponentRole = ComponentRole::Unneeded(
+    "the agent makes no metrics of spans; Ouro computes them from the spans that it gets, with the names and \
+     labels in docs/reference/span-metrics.md",
+);
 
 pub const COMPONENTS: &[(&str, ComponentRole, BlockSchema)] = &[
     ("discovery.dns", ComponentRole::Discovery("dns_sd_configs"), &[("names port type refresh_interval", Same)]),
@@ -127,8 +131,10 @@ pub const COMPONENTS: &[(&str, ComponentRole, BlockSchema)] = &[
     ("otelcol.auth.basic", ComponentRole::OtlpCredentials("basic_auth"), otelcol::BASIC_CREDENTIALS),
     ("otelcol.auth.bearer", ComponentRole::OtlpCredentials("authorization"), otelcol::BEARER_CREDENTIALS),
     ("otelcol.auth.headers", ComponentRole::OtlpCredentials("headers"), otelcol::HEADER_CREDENTIALS),
-    ("otelcol.connector.host_info", HOST_COUNTER, otelcol::HOST_INFO),
-    ("otelcol.exporter.debug", PRINTER, otelcol::DEBUG_EXPORTER),
+    ("otelcol.connector.host_info", HOST_COUNTER, &[]),
+    ("otelcol.connector.servicegraph", SPAN_COUNTER, &[]),
+    ("otelcol.connector.spanmetrics", SPAN_COUNTER, &[]),
+    ("otelcol.exporter.debug", PRINTER, &[]),
     ("otelcol.exporter.loki", ComponentRole::LineExporter, &[("forward_to", Link)]),
     ("otelcol.exporter.otlp", ComponentRole::OtlpExporter { is_grpc: true }, otelcol::GRPC_EXPORTER),
     ("otelcol.exporter.otlphttp", ComponentRole::OtlpExporter { is_grpc: false }, otelcol::HTTP_EXPORTER),

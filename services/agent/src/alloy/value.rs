@@ -2,7 +2,7 @@
 
 use settings::yaml::{YamlContent, YamlNode, YamlPosition};
 
-const SECRET_KEYS: [&str; 8] = [
+const SECRET_KEYS: [&str; 9] = [
     "password",
     "bearer_token",
     "credentials",
@@ -11,6 +11,7 @@ const SECRET_KEYS: [&str; 8] = [
     "headers",
     "http_headers",
     "proxy_connect_header",
+    "endpoint_params",
 ];
 
 #[derive(Debug, Clone)]
@@ -171,11 +172,8 @@ impl AlloyValue {
             AlloyContent::List(items) => items.iter_mut().for_each(|item| item.hide_secrets(is_secret)),
             AlloyContent::Object(entries) => {
                 for (key, value) in entries {
-                    if key != "pipeline_stages"
-                        && key != "attributes"
-                        && !key.ends_with("labels")
-                        && !key.eq_ignore_ascii_case(tenancy::TENANT_HEADER.as_str())
-                    {
+                    let is_in_rows = key == "pipeline_stages" || key == "attributes" || key.ends_with("labels");
+                    if (is_secret || !is_in_rows) && !key.eq_ignore_ascii_case(tenancy::TENANT_HEADER.as_str()) {
                         value.hide_secrets(is_secret || SECRET_KEYS.contains(&key.as_str()));
                     }
                 }

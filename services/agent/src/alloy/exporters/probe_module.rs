@@ -3,21 +3,15 @@
 use crate::alloy::functions::AlloyEnvironment;
 use crate::alloy::report::{AlloyResult, TranslationReport, fail};
 use crate::alloy::value::{AlloyContent, AlloyValue};
-use std::path::Path;
 
 /// `None` if a check finds no file, which may be on another machine.
 pub fn read_modules(exporter: &AlloyValue, environment: &AlloyEnvironment<'_>) -> AlloyResult<Option<AlloyValue>> {
     let line = exporter.get("config_file").or(exporter.get("config")).unwrap_or(exporter).line;
-    let text = match exporter.text_of("config_file").map(|path| (path, (environment.read_file)(Path::new(path)))) {
-        None => exporter.text_of("config").unwrap_or_default().to_owned(),
-        Some((_, Ok(Some(text)))) => text,
-        Some((path, Ok(None))) => {
-            let effect = "its modules are not checked, and the agent does not start without it";
-            environment.report.warn(line, format!("{path} is missing on this machine; {effect}"));
-            return Ok(None);
-        }
-        Some((path, Err(error))) => return fail(line, format!("cannot read {path}: {error}")),
+    let text = match exporter.text_of("config_file") {
+        Some(path) => environment.read_text(path, line)?,
+        None => Some(exporter.text_of("config").unwrap_or_default().to_owned()),
     };
+    let Some(text) = text else { return Ok(None) };
 
     match environment.parse_yaml(&text, line)?.take("modules") {
         None => fail(line, "config or config_file must have `modules`"),

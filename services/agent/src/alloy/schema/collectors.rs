@@ -8,6 +8,8 @@ pub const CONTAINER_EXPORTER: BlockSchema = &[
     ("store_container_labels", Same),
     ("storage_duration docker_only disable_root_cgroup_stats", Tuning),
     ("containerd_host containerd_namespace raw_cgroup_prefix_allowlist", Differs("the agent asks only Docker")),
+    ("docker_tls_ca docker_tls_cert docker_tls_key", Tuning),
+    ("resctrl_interval", Differs("the agent lacks these metrics")),
     ("use_docker_tls env_metadata_allowlist perf_events_config", OnlyOff),
 ];
 

@@ -31,7 +31,6 @@ pub const TRANSFORM: BlockSchema = &[
 const STATEMENTS: BlockSchema = &[("context statements", Same), ("error_mode", Tuning)];
 pub const RESOURCE_DETECTION: BlockSchema =
     &[("detectors override", Same), ("system", Inline(&[("hostname_sources", Same)])), ("timeout", Tuning), OUTPUT];
-pub const HOST_INFO: BlockSchema = &[("host_identifiers metrics_flush_interval", Same), OUTPUT];
 
 pub const GRPC_EXPORTER: BlockSchema =
     &[("client", Inline(CLIENT)), ("timeout retry_on_failure sending_queue debug_metrics", Tuning)];
@@ -58,14 +57,16 @@ pub const SERIES_EXPORTER: BlockSchema = &[
     ("convert_classic_histograms_to_nhcb start_timestamp_zero_ingestion", OnlyOff),
     ("gc_frequency debug_metrics", Tuning),
 ];
-pub const DEBUG_EXPORTER: BlockSchema =
-    &[("verbosity sampling_initial sampling_thereafter use_internal_logger", Same), ("debug_metrics", Tuning)];
 
 const CREDENTIALS: BlockSchema =
     &[("username", Secret("username")), ("password", Secret("password")), ("username_file password_file", FilePath)];
 pub const BASIC_CREDENTIALS: BlockSchema =
     &[("client_auth", Inline(CREDENTIALS)), ("", Include(CREDENTIALS)), ("debug_metrics", Tuning)];
-pub const BEARER_CREDENTIALS: BlockSchema =
-    &[("token", Secret("credentials")), ("scheme", Renamed("type")), ("debug_metrics", Tuning)];
+pub const BEARER_CREDENTIALS: BlockSchema = &[
+    ("token", Secret("credentials")),
+    ("scheme", Renamed("type")),
+    ("header", UnlessDefault("Authorization", &OnlyOff)),
+    ("debug_metrics", Tuning),
+];
 pub const HEADER_CREDENTIALS: BlockSchema =
     &[("header", Items("headers", &[("key value action", Same)])), ("debug_metrics", Tuning)];

@@ -132,12 +132,68 @@ fn expressions_are_evaluated() {
         ("string.join(string.split(`a,b`, `,`), `-`) + [`x`, `y`][1]", "a-by"),
         ("string.trim_suffix(string.replace(string.trim(`.a.b!`, `.!`), `.`, `_`), `b`)", "a_"),
         (r#"encoding.from_json(`{"a": {"b": ["c"]}}`).a.b[0]"#, "c"),
+        ("{a = `first`, a = `last`}.a", "last"),
+        (".5 + 25e-2", "0.75"),
         ("coalesce(!(1 <= 2 && `a` != `b` || false), {}[`absent`], `last`)", "last"),
     ] {
         let text =
             format!("loki.source.api \"a\" {{ labels = {{a = {expression}}} forward_to = [loki.write.w.receiver] }}");
         assert_eq!(first_pipeline(&text)["logs"][0]["labels"]["a"], expected);
     }
+}
+
+#[test]
+fn a_local_file_is_a_value_and_a_password_stays_a_file() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "http://b.invalid").unwrap();
+    let with_url = |url: &str| {
+        let source = FILE_SOURCE.replace("process.p0", "write.b");
+        format!(
+            r#"{source} loki.write "b" {{ endpoint {{ url = {url} bearer_token = local.file.l.content }} }}
+            local.file "l" {{ filename = `{}` }}"#,
+            file.path().display()
+        )
+    };
+    for (url, expected) in
+        [("local.file.l.content", "http://b.invalid"), ("local.file.l.content + `/a`", "http://b.invalid/a")]
+    {
+        let client = &first_pipeline(&with_url(url))["clients"][0];
+        assert_eq!((&client["url"], &client["bearer_token_file"]), (&json!(expected), &json!(file.path())));
+    }
+
+    let many = format!("[{}]", "local.file.l.content,".repeat(2000));
+    assert!(read(&with_url(&many)).1.contains("more than 16 MiB"));
+    std::fs::remove_file(&file).unwrap();
+    assert!(read(&with_url("local.file.l.content")).1.contains("cannot read"));
+}
+
+#[test]
+fn all_headers_of_probes_are_hidden() {
+    read_valid(&PROBES.replace("timeout: 2s", "http: {headers: {x-labels: hush}}"));
+}
+
+#[test]
+fn what_alloy_tolerates_or_the_server_does_is_named() {
+    let batch = with_processor("batch", "");
+    let docker = |targets: &str| {
+        format!(
+            r#"{batch} discovery.docker "d" {{ host = "unix:///absent" }}
+            loki.source.docker "d" {{ host = "unix://absent" targets = {targets} forward_to = [loki.write.w.receiver] }}"#
+        )
+    };
+    let counted = batch.replace("e.input", "e.input, otelcol.connector.spanmetrics.s.input");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (text, expected) in [
+        (batch.replace("127.0.0.1:1", "127.0.0.1:"), "the port is empty"),
+        (counted + r#"otelcol.connector.spanmetrics "s" { histogram {} }"#, "makes no metrics of spans"),
+        (docker("[{job = `a`}]"), "Alloy too reads nothing"),
+    ] {
+        std::fs::write(&file, text + WRITERS).unwrap();
+        let findings = check_path(file.path());
+        assert!(findings.contains(expected) && !findings.contains("error:"), "{findings}");
+    }
+    read_valid(&docker("discovery.docker.d.targets"));
+    assert!(read(&docker("[{__meta_docker_container_id = `a`}]")).1.contains("must come from a discovery.docker"));
 }
 
 #[test]

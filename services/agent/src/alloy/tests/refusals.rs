@@ -26,6 +26,7 @@ fn what_is_not_translated_is_refused_by_component_and_line() {
         (process("forward_to = []"), "no source of the file leads to a writer"),
         (process(r#"a = "\d""#), "3 : invalid escape"),
         (process("a = 2 * `3`"), "3 loki.process.p0: `*` is not supported"),
+        (process("a = concat(a.b.targets, [1])[1]"), "3 loki.process.p0: `[]` is not supported"),
         (process("a = [1][1]"), "3 loki.process.p0: `[]` is not supported"),
         (process(&format!("a = {}1", "-".repeat(9999))), "nested more than 32"),
         (process(&format!("a = {}1", "1^".repeat(9999))), "nested more than 32"),
