@@ -10,6 +10,7 @@ mod line_splitter;
 mod log_stages;
 mod monitors;
 mod path_glob;
+mod request_conversion;
 mod statsd_datagram;
 mod syslog_framing;
 mod syslog_message;
@@ -29,6 +30,7 @@ pub const TARGETS: &[FuzzTarget] = targets![
     log_stages,
     monitors,
     path_glob,
+    request_conversion,
     statsd_datagram,
     syslog_framing,
     syslog_message,
