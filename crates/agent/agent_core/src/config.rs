@@ -16,7 +16,7 @@ mod relabel;
 mod value;
 mod variables;
 
-pub use file::{ConfigFile, ConfigOrigin};
+pub use file::{ConfigFile, ConfigProvenance};
 pub use finding::{ConfigFinding, FindingLevel};
 pub use positions::{ForeignPosition, read_foreign_positions};
 pub use value::ConfigValue;

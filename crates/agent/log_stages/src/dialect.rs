@@ -1,6 +1,6 @@
 //! Whose rules the stages of a job follow.
 
-use agent_core::config::{ConfigOrigin, ConfigValue};
+use agent_core::config::{ConfigProvenance, ConfigValue};
 
 /// They differ in edge cases, such as absent values and invalid input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,8 +22,8 @@ impl StageDialect {
             _ => Err(format!("expected agent, promtail or alloy, found {name:?}")),
         });
         dialect.unwrap_or(match value.origin() {
-            ConfigOrigin::Other => StageDialect::Agent,
-            ConfigOrigin::Promtail | ConfigOrigin::PrintedByPromtail => StageDialect::Promtail,
+            ConfigProvenance::Other => StageDialect::Agent,
+            ConfigProvenance::Promtail | ConfigProvenance::PrintedByPromtail => StageDialect::Promtail,
         })
     }
 

@@ -1,5 +1,7 @@
 //! Patterns such as `<ip> - <_> "<method>`: literals with captures between them.
 
+use crate::error::LogqlParseError;
+
 /// A parsed pattern. Two captures are never adjacent.
 #[derive(Debug, Clone, PartialEq)]
 pub struct CapturePattern {
@@ -15,7 +17,11 @@ enum PatternPart {
 
 impl CapturePattern {
     /// Parses the expression of the `pattern` stage.
-    pub fn for_parser(text: &str) -> Result<CapturePattern, String> {
+    pub fn parse(text: &str) -> Result<CapturePattern, LogqlParseError> {
+        CapturePattern::for_parser(text).map_err(LogqlParseError::without_position)
+    }
+
+    pub(crate) fn for_parser(text: &str) -> Result<CapturePattern, String> {
         if text.is_empty() {
             return Err(
                 "parse error at line 1, col 1: syntax error: unexpected $end, expecting IDENTIFIER or LITERAL".into()

@@ -2,7 +2,7 @@
 
 use super::promtail_dump;
 use crate::args::{AgentArgs, VariableLookup};
-use agent_core::config::{ConfigFile, ConfigFinding, ConfigOrigin, expand_variables};
+use agent_core::config::{ConfigFile, ConfigFinding, ConfigProvenance, expand_variables};
 use std::path::Path;
 
 /// How the names of Alloy's components begin.
@@ -16,9 +16,9 @@ pub fn parse(path: &Path, text: &str, args: &AgentArgs, variable: VariableLookup
     let is_promtail = args.promtail.as_deref() == Some(path);
     let printed = if is_promtail { promtail_dump::extract_yaml(text) } else { None };
     let (text, origin) = match &printed {
-        Some(yaml) => (yaml.as_str(), ConfigOrigin::PrintedByPromtail),
-        None if is_promtail => (text, ConfigOrigin::Promtail),
-        None => (text, ConfigOrigin::Other),
+        Some(yaml) => (yaml.as_str(), ConfigProvenance::PrintedByPromtail),
+        None if is_promtail => (text, ConfigProvenance::Promtail),
+        None => (text, ConfigProvenance::Other),
     };
 
     let file = match args.expand_env {

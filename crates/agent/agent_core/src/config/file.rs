@@ -14,7 +14,7 @@ const MAX_SUGGESTION_DISTANCE: usize = 2;
 
 /// Decides what absent keys mean.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum ConfigOrigin {
+pub enum ConfigProvenance {
     Other,
     Promtail,
     PrintedByPromtail,
@@ -25,7 +25,7 @@ pub struct ConfigFile {
     root: ConfigNode,
     is_parsed: bool,
     pub(crate) is_checked: bool,
-    pub(crate) origin: ConfigOrigin,
+    pub(crate) origin: ConfigProvenance,
     findings: RefCell<Vec<ConfigFinding>>,
 }
 
@@ -73,7 +73,7 @@ impl ConfigFile {
         ConfigFile { is_checked: true, ..self }
     }
 
-    pub fn with_origin(self, origin: ConfigOrigin) -> ConfigFile {
+    pub fn with_origin(self, origin: ConfigProvenance) -> ConfigFile {
         ConfigFile { origin, ..self }
     }
 
@@ -105,7 +105,7 @@ impl ConfigFile {
             root,
             is_parsed: true,
             is_checked: false,
-            origin: ConfigOrigin::Other,
+            origin: ConfigProvenance::Other,
             findings: RefCell::default(),
         }
     }

@@ -1,6 +1,6 @@
 //! Reads `relabel_configs` and the lists like it.
 
-use crate::config::file::ConfigOrigin;
+use crate::config::file::ConfigProvenance;
 use crate::config::value::ConfigValue;
 use serde::Deserialize;
 use serde::de::value::{Error as NameError, StrDeserializer};
@@ -34,7 +34,8 @@ impl ConfigValue<'_> {
 
 fn read_rule(rule: &ConfigValue<'_>) -> RelabelSettings {
     let defaults = RelabelSettings::default();
-    let omitted = if rule.origin() == ConfigOrigin::PrintedByPromtail { rule.find_omitted_rule_key() } else { None };
+    let omitted =
+        if rule.origin() == ConfigProvenance::PrintedByPromtail { rule.find_omitted_rule_key() } else { None };
     if let Some(key) = omitted {
         rule.warn(format!("`{key}` counts as empty, because Promtail prints every other value"));
     }

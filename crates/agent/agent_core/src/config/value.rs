@@ -1,6 +1,6 @@
 //! One value of a configuration file, which may be absent.
 
-use crate::config::file::{ConfigFile, ConfigOrigin};
+use crate::config::file::{ConfigFile, ConfigProvenance};
 use crate::config::finding::FindingLevel;
 use crate::config::node::{ConfigNode, NodeContent, NodeReading};
 use model::{ByteSize, Labels, TenantId};
@@ -149,7 +149,7 @@ impl<'f> ConfigValue<'f> {
         self.convert(TenantId::new)
     }
 
-    pub fn origin(&self) -> ConfigOrigin {
+    pub fn origin(&self) -> ConfigProvenance {
         self.file.origin
     }
 

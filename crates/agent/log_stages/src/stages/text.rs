@@ -48,7 +48,8 @@ impl PatternStage {
     pub fn read(config: &ConfigValue<'_>) -> Option<PatternStage> {
         let source = read_source(config);
         let sets_labels = config.get("labels_from_groups").boolean().unwrap_or(false);
-        let pattern = read_required(&config.get("pattern"), CapturePattern::for_parser)?;
+        let pattern =
+            read_required(&config.get("pattern"), |text| CapturePattern::parse(text).map_err(|error| error.text))?;
         Some(PatternStage { source, pattern, sets_labels })
     }
 

@@ -36,7 +36,7 @@ struct StageTemplateRun<'a> {
 }
 
 impl StageTemplate {
-    pub fn parse(text: &str, dialect: StageDialect) -> Result<StageTemplate, String> {
+    pub(crate) fn parse(text: &str, dialect: StageDialect) -> Result<StageTemplate, String> {
         let (functions, strictness) = match dialect {
             StageDialect::Agent | StageDialect::Promtail => (&AGENT_FUNCTIONS, Strictness::Lenient),
             StageDialect::Alloy => (&*ALLOY_FUNCTIONS, Strictness::Strict),
