@@ -116,14 +116,17 @@ impl<'b> JobBuilder<'b> {
         Ok(targets)
     }
 
+    /// Each rule can multiply the size of the labels, so it is charged before it runs.
     fn relabel_all(&self, targets: &[Labels], rules: &[AlloyValue]) -> AlloyResult<Vec<Labels>> {
-        let list = AlloyValue::new(self.source.settings.line, rules.to_vec());
-        let rules = read_value(&list, |list| list.relabel_rules())?;
-        let mut kept = Vec::new();
-        for target in targets {
-            let relabeled = rules.relabel(target);
-            self.graph.charge(list.memory_bytes() + relabeled.as_ref().unwrap_or(target).packed().len(), list.line)?;
-            kept.extend(relabeled);
+        let mut kept = targets.to_vec();
+        for rule in rules {
+            let compiled = read_value(&AlloyValue::new(rule.line, vec![rule.clone()]), |list| list.relabel_rules())?;
+            let templates = ["replacement", "target_label"].map(|key| rule.text_of(key).unwrap_or_default()).concat();
+            let copies = rule.items_of("source_labels").len().max(1) * templates.matches('$').count().max(1);
+            for target in &kept {
+                self.graph.charge((target.packed().len() + rule.memory_bytes()).saturating_mul(copies), rule.line)?;
+            }
+            kept = kept.iter().filter_map(|target| compiled.relabel(target)).collect();
         }
         Ok(kept)
     }

@@ -120,7 +120,7 @@ impl<'g> ComponentGraph<'g> {
 
     /// Counts memory or work against the limit for the whole file.
     pub fn charge(&self, bytes: usize, line: u32) -> AlloyResult<()> {
-        self.expanded_bytes.update(|total| total + bytes);
+        self.expanded_bytes.update(|total| total.saturating_add(bytes));
         if self.expanded_bytes.get() > MAX_EXPANDED_BYTES {
             return fail(
                 line,

@@ -143,12 +143,20 @@ fn otlp_listener(settings: &AlloyValue, report: &TranslationReport) -> AlloyResu
         listener.set(key, address);
 
         for origin in server.items_of("allowed_origins") {
-            let is_any = matches!(origin.as_text(), Some("http://*" | "https://*"));
-            if !is_any && origin.as_text().is_some_and(|text| text != "*" && text.contains('*')) {
-                return fail(origin.line, "a wildcard within an origin is not supported; list the origins");
+            match origin.as_text() {
+                Some("") => {}
+                Some("http://*" | "https://*") => {
+                    report.notice(origin.line, "this allows pages of both http and https");
+                    listener.append("allowed_origins", [AlloyValue::new(origin.line, "*")]);
+                }
+                Some(text) if text != "*" && text.contains('*') => {
+                    report.warn(
+                        origin.line,
+                        format!("{text} is ignored: the agent refuses these pages until you list their origins"),
+                    );
+                }
+                _ => listener.append("allowed_origins", [origin.clone()]),
             }
-            listener
-                .append("allowed_origins", [if is_any { AlloyValue::new(origin.line, "*") } else { origin.clone() }]);
         }
 
         for (name, only) in [

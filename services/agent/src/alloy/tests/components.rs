@@ -64,6 +64,7 @@ fn statements_become_actions() {
 
 #[test]
 fn what_would_filter_protect_or_probe_otherwise_is_refused() {
+    let doubling = "rule { source_labels = [`job`, `job`] target_label = `job` }".repeat(20);
     let batch = with_processor("batch", "");
     for (text, expected) in [
         (
@@ -79,6 +80,7 @@ fn what_would_filter_protect_or_probe_otherwise_is_refused() {
         (batch.replace("exporter.otlp.e.input", "processor.batch.p.input"), "leads in a circle"),
         (PROBES.replace("prober: tcp", "prober: icmp"), "2 prometheus.exporter.blackbox.b: the prober"),
         (PROBES.replace("timeout: 2s", "http: {fail_if_body_matches_regexp: [a]}"), "fail_if_body_matches_regexp"),
+        (PROBES.replace("rule {", &format!("{doubling} rule {{")), "more than 16 MiB"),
         (PROBES.replace("config =", "config_file ="), "cannot read"),
     ] {
         let (_, errors) = read(&text);
@@ -186,6 +188,7 @@ fn what_alloy_tolerates_or_the_server_does_is_named() {
     for (text, expected) in [
         (batch.replace("127.0.0.1:1", "127.0.0.1:"), "the port is empty"),
         (counted + r#"otelcol.connector.spanmetrics "s" { histogram {} }"#, "makes no metrics of spans"),
+        (batch.replace("http {", "http { cors { allowed_origins = [`http://a:*`] }"), "refuses these pages"),
         (docker("[{job = `a`}]"), "Alloy too reads nothing"),
     ] {
         std::fs::write(&file, text + WRITERS).unwrap();
