@@ -102,7 +102,8 @@ def kill_in_the_middle(move: TenantMove, loki: MockLoki, request_count: int) -> 
 
 def check_seed(story: Story, ouro: Ouro, seed: int) -> None:
     rng = random.Random(seed)
-    limits = LokiLimits(rng.randint(30, 150), rng.randint(10_000, 40_000), rng.randint(5, 20), HOUR // rng.choice([1, 4]), seed % 2 == 0)
+    # Omitted lines are divided at one character, so an answer must hold a series for each digit.
+    limits = LokiLimits(rng.randint(30, 150), rng.randint(10_000, 40_000), rng.randint(12, 20), HOUR // rng.choice([1, 4]), seed % 2 == 0)
     lines = generate_lines(rng, limits.lines, limits.series)
     loki = MockLoki(limits)
     loki.flush(lines)
@@ -151,14 +152,30 @@ def check_unproven_imports(story: Story, ouro: Ouro) -> None:
     loki = hourly_source()
     move = TenantMove(story, ouro, "unproven", loki.url)
     cases: list[tuple[dict[str, Reply], str]] = [
-        ({"query": (200, {"data": {"result": [{"value": [0, "7"]}]}})}, "counts 7 lines but returned 6"),
+        ({"query": (200, {"data": {"result": [{"value": [0, "7"]}]}})}, "counts 7 lines but returned"),
         ({"query": (400, "")}, "cannot count"),
     ]
     for faults, text in cases:
         loki.intercept = faults.get
         check_output(story, f"the import fails: {text}", move.run(code=1), text)
+        move.compare(text, code=2)
     loki.intercept = lambda _: None
     move.run_and_check("when the source has recovered", loki.lines, "4 of 4 windows to read")
+
+
+def check_odd_imports(story: Story, ouro: Ouro) -> None:
+    loki = MockLoki(LokiLimits(message_bytes=20_000))
+    hour = START + 9 * HOUR
+    lines = [Line(hour - SECOND, "begun", stream_of("odd"), (("env", "dev"),), level) for level in ("info", "error")]
+    lines += [Line(hour, f"{number} {'x' * 8000}", stream_of("odd")) for number in range(5)]
+    loki.flush([*lines, Line(hour + 500_000, "too late", stream_of("other"))])
+
+    end = iso_time(hour // 10**6).replace("+", ".0005+")
+    flags = ["--loki", loki.url, "--match", SELECTOR, "--from", iso_time(START // 10**6), "--to", end, "--window", "3h"]
+    run_command(story, "import", ouro.url, *flags, "--tenant", "odd")
+    TenantMove(story, ouro, "odd", loki.url).check_lines("if long ones end a chunk in the last millisecond", lines)
+    output = run_command(story, "import", ouro.url, *flags, "--tenant", "labeled", "--label", "env=prod")
+    check_output(story, "a label can have the name of metadata", output, "added 7; Ouro has 7")
 
 
 def check_retentions(story: Story, ouro: Ouro) -> None:
@@ -240,6 +257,7 @@ def main() -> None:
         for seed in range(args.seeds):
             check_seed(story, ouro, seed)
         check_unproven_imports(story, ouro)
+        check_odd_imports(story, ouro)
         check_retentions(story, ouro)
         if program := os.environ.get("LOKI"):
             check_real_loki(story, ouro, program, args.seeds)

@@ -120,6 +120,8 @@ class MockLoki:
 
         if len(counts) > self.limits.series:
             return 400, "too many series"
+        if sum(len(value) for labels in counts for _, value in labels) > self.limits.message_bytes:
+            return 0, None
         return to_reply("vector", [{"metric": dict(labels), "value": [end / SECOND, str(count)]} for labels, count in counts.items()])
 
     def answer_series(self, form: Form) -> Reply:

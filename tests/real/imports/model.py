@@ -34,7 +34,14 @@ SERIES: list[Labels] = [
     *((("__name__", "m"), ("le", bound), ("pod", pod)) for bound in ("+Inf", "10", "2") for pod in "ab"),
 ]
 SETTINGS = 'limits.deletion = true\nobserve.enabled = false\ntenants.short.retention.metrics = "30d"\n'
-QUICK_COMPACTOR = '[compactor]\ninterval = "200ms"\ngrace = "1s"\nsegment_age = "0s"\ndelete_delay = "0s"\nretention_delay = "0s"\nfan_in = 2\n'
+QUICK_COMPACTOR = """[compactor]
+interval = "200ms"
+grace = "1s"
+segment_age = "0s"
+delete_delay = "0s"
+retention_delay = "0s"
+fan_in = 2
+"""
 
 Model = dict[Labels, Samples]
 

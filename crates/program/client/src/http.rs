@@ -28,7 +28,7 @@ pub struct ApiClient {
 pub struct RequestError {
     pub source: anyhow::Error,
     /// Of the response, if the server has refused the request.
-    pub status: Option<StatusCode>,
+    status: Option<StatusCode>,
     /// Whether a retry may succeed.
     pub is_retryable: bool,
     /// Whether a smaller request may succeed: a limit was exceeded, or the time was too short.
@@ -39,6 +39,10 @@ impl RequestError {
     /// A failure that a retry cannot help.
     pub fn permanent(source: anyhow::Error) -> RequestError {
         RequestError { source, status: None, is_retryable: false, is_too_large: false }
+    }
+
+    pub fn is_not_found(&self) -> bool {
+        self.status == Some(StatusCode::NOT_FOUND)
     }
 
     /// An interrupted response.

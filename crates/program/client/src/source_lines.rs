@@ -8,5 +8,5 @@ mod line;
 mod selection;
 
 pub use audit::audit_batch;
-pub use batches::{CountableBatch, LineBatcher};
-pub use line::{OBSERVED_TIME, ReturnedLine, normalize_text};
+pub use batches::{CountableBatch, LineBatcher, widen_to_milliseconds};
+pub use line::{OBSERVED_TIME, ReturnedLine, SHARD_LABELS, normalize_text};

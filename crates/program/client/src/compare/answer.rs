@@ -1,14 +1,17 @@
 //! An answer as sorted rows, and the first difference of two.
 
 use crate::export::range::format_time;
+use crate::source_lines::SHARD_LABELS;
 use anyhow::{Context, ensure};
 use model::Labels;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use wire::discover::DETECTED_LEVEL;
 
 /// Each system adds these in its own way. They count only if the query names them.
-const ADDED_LABELS: [&str; 3] = ["detected_level", "__stream_shard__", "__time_shard__"];
+const ADDED_LABELS: [&str; 3] = [DETECTED_LEVEL, SHARD_LABELS[0], SHARD_LABELS[1]];
 const MAX_SHOWN_BYTES: usize = 300;
 
 /// The labels that are left out of both answers to a query.
@@ -47,10 +50,14 @@ struct ResponseData {
 struct ResponseSeries {
     #[serde(alias = "stream")]
     metric: BTreeMap<String, String>,
-    value: Option<(Value, Value)>,
-    values: Vec<(Value, Value)>,
-    histograms: Vec<(Value, Value)>,
+    value: Option<ResponseValue>,
+    values: Vec<ResponseValue>,
+    histograms: Vec<ResponseValue>,
 }
+
+/// A time and a value. A line can also have metadata.
+#[derive(Deserialize)]
+struct ResponseValue(Value, Value, #[serde(default)] IgnoredAny);
 
 impl IgnoredLabels {
     pub fn new(query: &str, given: &[String]) -> IgnoredLabels {
@@ -81,7 +88,8 @@ impl ComparedAnswer {
         let mut answer = ComparedAnswer { rows: Vec::new(), has_lines, warnings: warnings.unwrap_or_default() };
         for series in data.result {
             let labels = Labels::from_pairs(series.metric).without(|name| ignored.contains(name));
-            for (time, value) in series.values.into_iter().chain(series.histograms).chain(series.value) {
+            for ResponseValue(time, value, _) in series.values.into_iter().chain(series.histograms).chain(series.value)
+            {
                 answer.rows.push(AnswerRow {
                     time: parse_time(&time).context("invalid time")?,
                     labels: labels.clone(),

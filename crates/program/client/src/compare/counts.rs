@@ -4,15 +4,15 @@ mod logs;
 mod metrics;
 
 use super::split_probes::find_ranges;
-use super::systems::{ComparedSystems, MILLI_NANOS};
+use super::systems::ComparedSystems;
+use crate::export::logs::MILLISECOND_NS;
 use crate::export::range::format_time;
+use control::catalog::usage::DAY_MS;
 use logql::LogqlExpr;
 use model::{Labels, Matcher, RuleLanguage, TimeRange};
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::time::Duration;
-
-const DAY_MS: i64 = 86_400_000;
 
 /// The rows of each stream or series.
 type RowCounts = BTreeMap<Labels, u64>;
@@ -76,8 +76,8 @@ impl<'a> RowCounter<'a> {
         let first_point = self.systems.range.aligned().to_millis().start;
         let mut selectors = Vec::new();
         for read in find_ranges(&mut metric) {
-            let start = range.start.min(first_point - read.range / MILLI_NANOS + 1);
-            let offset = read.offset / MILLI_NANOS;
+            let start = range.start.min(first_point - read.range / MILLISECOND_NS + 1);
+            let offset = read.offset / MILLISECOND_NS;
             selectors.push((read.log.matchers.clone(), start - offset..range.end - offset.max(0)));
         }
         Ok(selectors)
@@ -127,7 +127,7 @@ fn format_selector(matchers: &[Matcher]) -> String {
 fn find_unequal_count(old: &RowCounts, own: &RowCounts, day: &Range<i64>, rows: &str) -> Option<(Labels, String)> {
     let labels = old.keys().chain(own.keys()).find(|labels| old.get(labels) != own.get(labels))?;
     let [old, own] = [old, own].map(|counts| counts.get(labels).copied().unwrap_or(0));
-    let [start, end] = [day.start, day.end].map(|time| format_time(time * MILLI_NANOS));
+    let [start, end] = [day.start, day.end].map(|time| format_time(time * MILLISECOND_NS));
     let shown = wire::loki::label_text(labels.iter());
     Some((labels.clone(), format!("{shown} from {start} to {end}: the old system has {old} {rows}, Ouro has {own}")))
 }

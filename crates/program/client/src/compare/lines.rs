@@ -13,7 +13,6 @@ use model::{Labels, RuleLanguage, TimeRange};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use tokio::sync::mpsc;
-use wire::discover::DETECTED_LEVEL;
 
 const BATCH_BYTES: usize = 16 << 20;
 
@@ -39,10 +38,10 @@ struct ComparedLine {
 
 /// How often the old system and Ouro have each line of one time.
 type LineCopies = BTreeMap<(Labels, String), [usize; 2]>;
-type LinePage = anyhow::Result<VecDeque<ComparedLine>>;
+type SentLines = anyhow::Result<VecDeque<ComparedLine>>;
 
 struct PageSender<'a> {
-    pages: mpsc::Sender<LinePage>,
+    pages: mpsc::Sender<SentLines>,
     ignored: &'a IgnoredLabels,
     client: &'a ApiClient,
     query: &'a LogExpr,
@@ -50,7 +49,7 @@ struct PageSender<'a> {
 }
 
 struct LineReader {
-    pages: mpsc::Receiver<LinePage>,
+    pages: mpsc::Receiver<SentLines>,
     page: VecDeque<ComparedLine>,
 }
 
@@ -157,27 +156,30 @@ impl PageSender<'_> {
         self.send_batch(batch).await
     }
 
-    /// If the old system cannot count, its pages alone decide.
     async fn send_batch(&self, mut batch: CountableBatch) -> anyhow::Result<()> {
-        let mut audited = Ok(());
-        if !self.client.is_ouro()
-            && self.query.stages.iter().all(|stage| matches!(stage, PipelineStage::Line(_)))
-            && let Ok(stated) = count_lines(self.client, self.query, batch.range).await
-        {
-            audited = audit_batch(self.client, self.query, &mut batch, stated, &drop).await;
-        }
-
+        // A difference in the lines tells more than a failed audit.
+        let audited = self.complete_batch(&mut batch).await;
         let page = batch.lines.into_iter().map(|line| self.convert_line(line)).collect();
         self.pages.send(Ok(page)).await.ok().context("the comparison has ended")?;
         audited
     }
 
+    async fn complete_batch(&self, batch: &mut CountableBatch) -> anyhow::Result<()> {
+        if self.client.is_ouro() || !self.query.stages.iter().all(|stage| matches!(stage, PipelineStage::Line(_))) {
+            return Ok(());
+        }
+        match count_lines(self.client, self.query, batch.range).await {
+            Ok(stated) => audit_batch(self.client, self.query, batch, stated, &drop).await,
+            Err(error) if error.is_not_found() => Ok(()),
+            Err(error) => Err(error.source.context("the old system cannot count them")),
+        }
+    }
+
     fn convert_line(&self, line: ReturnedLine) -> ComparedLine {
         // Only Ouro keeps the observed time of a record that has no other.
         let is_redundant = |name, value: &str| name == OBSERVED_TIME && value.parse() == Ok(line.time);
-        let pairs = [(DETECTED_LEVEL, line.level.as_str())].into_iter().chain(&line.stream).chain(&line.metadata);
         let labels = Labels::from_pairs(
-            pairs.filter(|&(name, value)| !self.ignored.contains(name) && !is_redundant(name, value)),
+            line.fields().filter(|&(name, value)| !self.ignored.contains(name) && !is_redundant(name, value)),
         );
         ComparedLine { time: line.time, labels, text: line.text }
     }

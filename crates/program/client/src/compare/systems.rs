@@ -2,6 +2,7 @@
 
 use super::answer::{ComparedAnswer, IgnoredLabels};
 use super::args::CompareArgs;
+use crate::export::logs::MILLISECOND_NS;
 use crate::export::range::format_time;
 use crate::http::{ApiClient, normalize_address};
 use anyhow::{Context, ensure};
@@ -11,7 +12,6 @@ use std::ops::Range;
 use std::time::Duration;
 use tokio::sync::OnceCell;
 
-pub const MILLI_NANOS: i64 = 1_000_000;
 const SECOND_NANOS: i64 = 1_000_000_000;
 /// Newer rows may have reached only one of the systems.
 const SETTLING_SECONDS: i64 = 120;

@@ -13,6 +13,7 @@ use super::source::{SourceWindow, UrlSource, equal_windows};
 use super::target::{ImportTally, UploadTarget, total_range};
 use crate::export::logs::{AcceptedLosses, LinePager, count_lines, parse_log_query};
 use crate::export::progress::ExportProgress;
+use crate::source_lines::widen_to_milliseconds;
 use anyhow::{Context, ensure};
 use control::catalog::imports::ImportReceipt;
 use logql::ast::LogExpr;
@@ -81,6 +82,7 @@ impl<'a> LogImport<'a> {
             return None;
         }
         self.target.progress.show(format!("counting {}", self.target.format_range(range)));
+        let range = widen_to_milliseconds(range);
         let stated = count_lines(&self.source.client, &self.source.query, range).await.ok()?;
         let stored = self.stored.count(&self.source.query, self.target.args, range).await.ok()?;
         receipts.into_iter().find(|receipt| receipt.read == stated && receipt.total == stored)
@@ -95,6 +97,11 @@ impl<'a> LogImport<'a> {
         }
 
         self.target.print_tally(self.range, self.tally);
+        if self.stored.has_met_variants {
+            self.target
+                .progress
+                .warn_once("Ouro already had some lines with other metadata or formatting; they stay so".into());
+        }
         if self.tally.read == 0 && !self.range.is_empty() {
             self.target.progress.warn_once("the source has no such lines; check --source-tenant and --match".into());
         }
@@ -103,7 +110,8 @@ impl<'a> LogImport<'a> {
 
     async fn copy_window(&mut self, pager: &mut LinePager, window: &SourceWindow) -> anyhow::Result<()> {
         let mut copy = WindowCopy::new(&self.source, &self.target, &mut self.stored, window);
-        let times = window.range.min..window.range.max + 1;
+        let TimeRange { min, max } = widen_to_milliseconds(window.range);
+        let times = min..max + 1;
         pager.read(&self.source.query, &times, &mut copy, &mut ExportProgress::without_bar()).await?;
         self.tally.add(copy.finish().await?);
         Ok(())

@@ -16,7 +16,7 @@ use anyhow::{Context, ensure};
 use encoding::base64::decode_base64;
 use indicatif::HumanCount;
 use logql::ast::LogExpr;
-use model::{Labels, Matcher, TimeRange};
+use model::{Labels, Matcher};
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashSet};
 
@@ -52,11 +52,9 @@ pub async fn audit_batch(
         return Ok(());
     }
 
-    let range = batch.range;
-    let whole = AuditedSelection { query: query.clone(), range, known: batch.lines.iter().collect() };
-    let countable = TimeRange::new(range.max + 1 - whole.milliseconds() * MILLISECOND_NS, range.max);
+    let whole = AuditedSelection { query: query.clone(), range: batch.range, known: batch.lines.iter().collect() };
     let mut audit = SourceAudit { source, omitted: Vec::new() };
-    let result = audit.run(whole.within(countable), show_time).await;
+    let result = audit.run(whole, show_time).await;
 
     batch.lines.extend(audit.omitted);
     batch.lines.sort_by_key(|line| line.time);
@@ -95,10 +93,10 @@ impl SourceAudit<'_> {
         self.fetch_unless_refused(query, part.range.max).await
     }
 
-    /// Returns `None` if the answer would have too many series.
+    /// Returns `None` if the answer may be too large.
     async fn fetch_unless_refused(&self, query: String, time: i64) -> anyhow::Result<Option<Vec<(Labels, u64)>>> {
         with_retries(async || match fetch_vector(self.source, query.clone(), time).await {
-            Err(RequestError { is_too_large: true, is_retryable: false, .. }) => Ok(None),
+            Err(RequestError { is_too_large: true, .. }) => Ok(None),
             other => other.map(Some),
         })
         .await
@@ -142,7 +140,9 @@ impl SourceAudit<'_> {
             return Ok(matchers.map(|matcher| part.of_streams(matcher)));
         }
 
-        let failure = || format!("no filter divides the lines of one stream at {}", format_time(part.range.min));
+        let time = format_time(part.range.min);
+        let failure =
+            || format!("it does not list those of one stream at {time}; try again, or raise its max_query_series");
         ensure!(part.query.stages.len() < MAX_FILTERS, failure());
         let texts: Vec<&str> = part.known.iter().map(|line| line.text.as_str()).collect();
         if let Some(halves) = part.halve_by_text(&texts).or_else(|| part.halve_by_metadata()) {
@@ -194,7 +194,7 @@ impl SourceAudit<'_> {
 
 /// A series does not tell the labels of its stream from metadata.
 fn flat_id(line: &ReturnedLine) -> (i64, String, Labels) {
-    (line.time, line.text.clone(), Labels::from_pairs(line.stream.iter().chain(&line.metadata)))
+    (line.time, line.text.clone(), Labels::from_pairs(line.fields()))
 }
 
 /// The line has all fields as metadata.

@@ -19,14 +19,23 @@ pub struct LineBatcher {
     pub line_count: u64,
 }
 
+pub fn widen_to_milliseconds(range: TimeRange) -> TimeRange {
+    TimeRange::new(start_of_millisecond(range.min), start_of_millisecond(range.max) + MILLISECOND_NS - 1)
+}
+
+fn start_of_millisecond(time: i64) -> i64 {
+    time - time.rem_euclid(MILLISECOND_NS)
+}
+
 impl LineBatcher {
+    /// The range must consist of whole milliseconds.
     pub fn new(range: TimeRange, max_bytes: usize) -> LineBatcher {
         LineBatcher { remaining: range, lines: Vec::new(), bytes: 0, max_bytes, line_count: 0 }
     }
 
     /// Returns the earlier lines if this one begins a batch.
     pub fn push(&mut self, line: ReturnedLine) -> Option<CountableBatch> {
-        let millisecond = line.time - line.time.rem_euclid(MILLISECOND_NS);
+        let millisecond = start_of_millisecond(line.time);
         let is_full = self.bytes >= self.max_bytes && self.lines.last().is_some_and(|last| last.time < millisecond);
         let batch = if is_full { Some(self.take_through(millisecond - 1)) } else { None };
 

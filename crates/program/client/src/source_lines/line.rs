@@ -6,8 +6,11 @@ use model::{Labels, LogPage, TimeRange};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use wire::discover::DETECTED_LEVEL;
+use wire::levels::UNKNOWN_LEVEL;
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_seed};
 
+/// Loki adds these when it divides a stream.
+pub const SHARD_LABELS: [&str; 2] = ["__stream_shard__", "__time_shard__"];
 /// When the sender of a record of OTLP has seen it, in nanoseconds.
 pub const OBSERVED_TIME: &str = "observed_timestamp";
 
@@ -15,7 +18,7 @@ pub struct ReturnedLine {
     pub time: i64,
     pub text: String,
     pub stream: Labels,
-    /// With parsed labels, but without the level. Each system detects its own, so it does not tell lines apart.
+    /// With parsed labels, but without the level. Each system detects its own.
     pub metadata: Labels,
     /// Empty if there is none.
     pub level: String,
@@ -47,6 +50,29 @@ impl ReturnedLine {
     pub fn id(&self) -> u128 {
         let parts = [&self.time.to_le_bytes(), self.text.as_bytes(), self.stream.packed(), self.metadata.packed()];
         parts.iter().fold(0, |hash, part| hash ^ xxh3_128_with_seed(part, hash as u64))
+    }
+
+    pub fn id_with_level(&self) -> u128 {
+        self.id() ^ xxh3_128_with_seed(self.level.as_bytes(), 0)
+    }
+
+    /// The level, the labels and the metadata.
+    pub fn fields(&self) -> impl Iterator<Item = (&str, &str)> {
+        [(DETECTED_LEVEL, self.level.as_str())].into_iter().chain(&self.stream).chain(&self.metadata)
+    }
+
+    pub fn has_known_level(&self) -> bool {
+        !self.level.is_empty() && self.level != UNKNOWN_LEVEL
+    }
+
+    /// Moves the line to another stream. Metadata with the name of a label is renamed, as queries would do it.
+    pub fn move_to(&mut self, stream: Labels) {
+        if self.metadata.iter().any(|(name, _)| stream.get(name).is_some()) {
+            let rename =
+                |name: &str| if stream.get(name).is_some() { format!("{name}_extracted") } else { name.into() };
+            self.metadata = Labels::from_pairs(self.metadata.iter().map(|(name, value)| (rename(name), value)));
+        }
+        self.stream = stream;
     }
 
     pub fn memory_bytes(&self) -> usize {

@@ -52,7 +52,7 @@ impl AuditedSelection<'_> {
         halves
     }
 
-    pub fn within(&self, range: TimeRange) -> Self {
+    fn within(&self, range: TimeRange) -> Self {
         let mut part = AuditedSelection { range, ..self.clone() };
         part.known.retain(|line| range.contains(line.time));
         part

@@ -5,7 +5,8 @@
 use super::{RowCounts, find_unequal_count, format_selector};
 use crate::compare::answer::ComparedAnswer;
 use crate::compare::lines::{LineComparison, compare_lines};
-use crate::compare::systems::{ComparedSystems, MILLI_NANOS, fetch, fetch_strings};
+use crate::compare::systems::{ComparedSystems, fetch, fetch_strings};
+use crate::export::logs::MILLISECOND_NS;
 use crate::export::logs::split_filters::split_by_label;
 use crate::http::ApiClient;
 use logql::ast::LogExpr;
@@ -104,7 +105,7 @@ impl DayCounter<'_> {
     }
 
     fn to_nanos(&self) -> Range<i64> {
-        self.day.start * MILLI_NANOS..self.day.end * MILLI_NANOS
+        self.day.start * MILLISECOND_NS..self.day.end * MILLISECOND_NS
     }
 }
 

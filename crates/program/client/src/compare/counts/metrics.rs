@@ -2,7 +2,8 @@
 
 use super::{DAY_MS, RowCounts, find_unequal_count, format_selector};
 use crate::compare::answer::ComparedAnswer;
-use crate::compare::systems::{ComparedRange, ComparedSystems, MILLI_NANOS};
+use crate::compare::systems::{ComparedRange, ComparedSystems};
+use crate::export::logs::MILLISECOND_NS;
 use model::{MatchOp, Matcher, RuleLanguage};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -67,7 +68,8 @@ async fn compare_metric(
     }
 
     for point in (points.start..=points.end).step_by(step as usize) {
-        let [old, own] = answers.each_mut().map(|days| days.remove(&(point * 1000 * MILLI_NANOS)).unwrap_or_default());
+        let [old, own] =
+            answers.each_mut().map(|days| days.remove(&(point * 1000 * MILLISECOND_NS)).unwrap_or_default());
         let day_end = days.end.min(point * 1000);
         if let Some((_, difference)) = find_unequal_count(&old, &own, &(day_end - width..day_end), "samples") {
             return Ok(Some(format!("{name}{difference}")));

@@ -95,7 +95,9 @@ mod tests {
     fn read_million(first_line_bytes: usize, line_bytes: usize, max_bytes: usize) -> (usize, u64) {
         let mut size = PageSize::for_loki(5000);
         size.adapt(size.lines(), size.lines() * first_line_bytes, Duration::ZERO);
-        let (mut lines, mut pages, mut waited) = (0, 0, 0);
+        let mut lines = 0;
+        let mut pages = 0;
+        let mut waited = 0;
         while lines < 1_000_000 {
             let limit = size.lines();
             if limit * line_bytes > max_bytes {

@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use wire::batch::{BatchHeader, BodyFormat, StreamHeader};
 use wire::discover::{DETECTED_LEVEL, LevelDetector};
-use wire::levels::UNKNOWN_LEVEL;
 use wire::loki;
 
 const BATCH_LINES: usize = 4096;
@@ -84,7 +83,7 @@ fn choose_level(line: &ReturnedLine, levels: &LevelDiscovery) -> Option<String> 
         detector.add_field(name, value);
     }
     let detected = detector.detect(&line.text)?;
-    if !["", UNKNOWN_LEVEL, detected].contains(&line.level.as_str()) {
+    if line.has_known_level() && line.level != detected {
         return Some(line.level.clone());
     }
 

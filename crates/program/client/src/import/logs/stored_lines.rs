@@ -21,6 +21,7 @@ const MAX_PATTERN_BYTES: usize = 2000;
 pub struct StoredLineFinder {
     client: ApiClient,
     pager: LinePager,
+    pub has_met_variants: bool,
 }
 
 impl StoredLineFinder {
@@ -30,7 +31,7 @@ impl StoredLineFinder {
         // An import brings lost lines back, but waits for a shard that has no leader.
         let losses = if target.status.has_lost_rows { AcceptedLosses::All } else { AcceptedLosses::Gaps };
         let pager = LinePager::new(&client, losses, &mut ExportProgress::without_bar()).await?;
-        Ok(StoredLineFinder { client, pager })
+        Ok(StoredLineFinder { client, pager, has_met_variants: false })
     }
 
     /// Counts the lines of a query of the source, under the labels that the import gives them.
@@ -54,7 +55,11 @@ impl StoredLineFinder {
             let read = self.pager.read(&query, &(times.min..times.max + 1), &mut checklist, &mut retries).await;
             read.context("cannot ask Ouro which lines it has")?;
         }
-        Ok(checklist.into_missing())
+
+        let variant_count = checklist.variants.len();
+        let missing = checklist.take_missing();
+        self.has_met_variants |= checklist.variants.len() < variant_count;
+        Ok(missing)
     }
 }
 
@@ -82,6 +87,8 @@ struct LineChecklist<'l> {
     wanted: &'l [ReturnedLine],
     /// By the id of each wanted line.
     is_found: HashMap<u128, bool>,
+    /// For wanted lines that differ only in their level, the levels that Ouro has.
+    twin_levels: HashMap<u128, Vec<String>>,
     /// Of the wanted lines. Most imports meet no other line, and need not compute them.
     text_ids: Option<HashSet<u64>>,
     /// Stored lines that have the time and text of a wanted one, but other fields. By text id and id.
@@ -91,31 +98,46 @@ struct LineChecklist<'l> {
 
 impl<'l> LineChecklist<'l> {
     fn new(wanted: &'l [ReturnedLine]) -> LineChecklist<'l> {
-        LineChecklist {
-            wanted,
-            is_found: wanted.iter().map(|line| (line.id(), false)).collect(),
-            text_ids: None,
-            variants: BTreeMap::new(),
-            line_count: 0,
+        let mut is_found = HashMap::with_capacity(wanted.len());
+        let mut twin_levels = HashMap::new();
+        for id in wanted.iter().map(ReturnedLine::id) {
+            if is_found.insert(id, false).is_some() {
+                twin_levels.insert(id, Vec::new());
+            }
         }
+        LineChecklist { wanted, is_found, twin_levels, text_ids: None, variants: BTreeMap::new(), line_count: 0 }
     }
 
     fn check_off(&mut self, stored: ReturnedLine) {
         self.line_count += 1;
-        if let Some(is_found) = self.is_found.get_mut(&stored.id()) {
+        let id = stored.id();
+        if let Some(is_found) = self.is_found.get_mut(&id) {
             *is_found = true;
+            if let Some(levels) = self.twin_levels.get_mut(&id) {
+                levels.push(stored.level);
+            }
             return;
         }
 
         let text_ids = self.text_ids.get_or_insert_with(|| self.wanted.iter().map(ReturnedLine::text_id).collect());
         let text_id = stored.text_id();
         if text_ids.contains(&text_id) {
-            self.variants.insert((text_id, stored.id()), stored);
+            self.variants.insert((text_id, id), stored);
         }
     }
 
-    fn into_missing(mut self) -> Vec<&'l ReturnedLine> {
-        self.wanted.iter().filter(|line| !self.is_found[&line.id()] && !self.take_variant(line)).collect()
+    fn take_missing(&mut self) -> Vec<&'l ReturnedLine> {
+        self.wanted.iter().filter(|line| !self.has_found(line) && !self.take_variant(line)).collect()
+    }
+
+    fn has_found(&self, line: &ReturnedLine) -> bool {
+        let id = line.id();
+        match self.twin_levels.get(&id) {
+            Some(levels) if line.has_known_level() => {
+                levels.iter().any(|level| level.is_empty() || *level == line.level)
+            }
+            _ => self.is_found[&id],
+        }
     }
 
     /// A stored line stands for only one wanted line.
@@ -157,6 +179,7 @@ mod tests {
             (&["app=a|observed_timestamp=5 host=a|x"], &["app=a|observed_timestamp=5 host=b|x"], 0),
             (&["app=a|observed_timestamp=5|x"], &["app=a|observed_timestamp=6|x"], 1),
             (&["app=a||x"], &["app=a||y"], 1),
+            (&["app=a|detected_level=info|x", "app=a|detected_level=error|x"], &["app=a|detected_level=info|x"], 1),
             (&["app=a pod=1||x"], &["app=a||x", "app=a pod=2||x", "app=a pod=1 zone=eu||x"], 1),
             (&["app=a|user=7|x"], &["app=a|user=8|x", "app=a|order=7|x"], 1),
             (&["app=a|user=7|x", "app=a||x"], &["app=a||x", "app=a|detected_level=info|x"], 1),
@@ -167,7 +190,7 @@ mod tests {
             for line in stored {
                 checklist.check_off(ReturnedLine::parse(line));
             }
-            assert_eq!(checklist.into_missing().len(), missing, "{wanted:?} in {stored:?}");
+            assert_eq!(checklist.take_missing().len(), missing, "{wanted:?} in {stored:?}");
         }
     }
 }

@@ -4,22 +4,21 @@ use super::part::encode_part;
 use super::stored_lines::StoredLineFinder;
 use crate::export::logs::{ExportedLine, LineSink, count_lines};
 use crate::export::range::format_time;
-use crate::http::{ApiClient, RequestError};
+use crate::http::ApiClient;
 use crate::import::source::SourceWindow;
 use crate::import::target::{ImportTally, UploadTarget, expired_rows};
-use crate::source_lines::{CountableBatch, LineBatcher, ReturnedLine, audit_batch};
+use crate::source_lines::{
+    CountableBatch, LineBatcher, ReturnedLine, SHARD_LABELS, audit_batch, widen_to_milliseconds,
+};
 use control::catalog::imports::ImportReceipt;
 use futures::future::LocalBoxFuture;
 use logql::ast::LogExpr;
 use model::{Labels, TimeRange};
-use reqwest::StatusCode;
 use std::collections::{HashMap, HashSet};
 use tenancy::DiscoverySettings;
 
 const BATCH_BYTES: usize = 60 << 20;
 const MAX_PART_BYTES: usize = 100 << 20;
-/// Loki adds these when it divides a stream.
-const SHARD_LABELS: [&str; 2] = ["__stream_shard__", "__time_shard__"];
 
 /// The streams of `--match`, in one tenant of Loki.
 pub struct LokiSource {
@@ -32,6 +31,7 @@ pub struct WindowCopy<'a> {
     target: &'a UploadTarget<'a>,
     stored: &'a mut StoredLineFinder,
     window_id: u64,
+    range: TimeRange,
     batcher: LineBatcher,
     tally: ImportTally,
     /// Whether the source's counts have confirmed each batch so far.
@@ -68,7 +68,8 @@ impl<'a> WindowCopy<'a> {
             target,
             stored,
             window_id: target.window_id(window),
-            batcher: LineBatcher::new(window.range, BATCH_BYTES),
+            range: window.range,
+            batcher: LineBatcher::new(widen_to_milliseconds(window.range), BATCH_BYTES),
             tally: ImportTally::EMPTY,
             is_confirmed: true,
         }
@@ -101,7 +102,7 @@ impl<'a> WindowCopy<'a> {
     async fn count_in_source(&self, range: TimeRange) -> Option<u64> {
         match count_lines(&self.source.client, &self.source.query, range).await {
             Ok(count) => return Some(count),
-            Err(RequestError { status: Some(StatusCode::NOT_FOUND), .. }) => self.target.progress.warn_once(
+            Err(error) if error.is_not_found() => self.target.progress.warn_once(
                 "the source has no route /loki/api/v1/query, so no count shows whether it returned all lines".into(),
             ),
             Err(error) => self.report_error(range, &format!("cannot count the source's lines: {:#}", error.source)),
@@ -127,11 +128,14 @@ impl<'a> WindowCopy<'a> {
     /// Gives the lines Ouro's labels, and removes repeated and expired ones.
     fn keep_wanted(&self, mut lines: Vec<ReturnedLine>) -> Vec<ReturnedLine> {
         let mut streams = HashMap::new();
-        for ReturnedLine { stream, .. } in &mut lines {
-            *stream = streams.entry(stream.clone()).or_insert_with(|| relabel(stream, self.target)).clone();
+        for line in &mut lines {
+            let stream = streams.entry(line.stream.clone()).or_insert_with(|| relabel(&line.stream, self.target));
+            line.move_to(stream.clone());
         }
+
+        lines.retain(|line| self.range.contains(line.time) && !line.is_among(&self.target.expired));
         let mut ids = HashSet::with_capacity(lines.len());
-        lines.retain(|line| !line.is_among(&self.target.expired) && ids.insert(line.id()));
+        lines.retain(|line| ids.insert(line.id_with_level()));
         lines
     }
 
