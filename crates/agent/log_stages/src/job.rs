@@ -29,7 +29,7 @@ pub enum LogTargetError {
 }
 
 impl LogJob {
-    /// Reads `job_name`, `relabel_configs`, `pipeline_stages`, `stage_dialect` and `max_label_values`.
+    /// Reads `job_name`, `relabel_configs`, `pipeline_stages`, `stage_dialect`, `fallback_label` and `max_label_values`.
     pub fn read(job: &ConfigValue<'_>) -> LogJob {
         LogJob::read_with_defaults("", job)
     }
@@ -52,6 +52,7 @@ impl LogJob {
         let mut pipeline = StagePipeline::new(name, StageDialect::Agent, LabelValueCap::new(limit));
         pipeline.read_stages(&defaults.root().get("pipeline_stages"), "built-in pipeline_stages");
         pipeline.dialect = dialect;
+        pipeline.has_fallback_label = section.get("fallback_label").boolean().unwrap_or(true);
         pipeline.read_stages(&section.get("pipeline_stages"), "pipeline_stages");
         let read_rules = |job: &ConfigValue<'_>| job.get("relabel_configs").relabel_rules().settings().to_vec();
         let rules = [read_rules(&defaults.root()), read_rules(section)].concat();

@@ -11,6 +11,8 @@ use agent_core::context::TENANT_LABEL;
 #[derive(Debug)]
 pub(crate) struct StagePipeline {
     pub job_name: String,
+    /// Whether a stream without labels gets `job`. It needs none if its destinations add labels.
+    pub has_fallback_label: bool,
     pub dialect: StageDialect,
     pub stages: Vec<NamedStage>,
     pub label_cap: LabelValueCap,
@@ -30,6 +32,7 @@ impl StagePipeline {
     pub fn new(job_name: &str, dialect: StageDialect, label_cap: LabelValueCap) -> StagePipeline {
         StagePipeline {
             job_name: job_name.to_owned(),
+            has_fallback_label: true,
             dialect,
             stages: Vec::new(),
             label_cap,

@@ -1,6 +1,7 @@
 //! Reports where the agent treats a supported source or writer differently from Alloy.
 
 use super::conversion::{AlloyComponent, AlloyComponents};
+use super::graph::{ForwardPath, rules_of};
 use super::report::TranslationReport;
 use super::rules::labels_of;
 use super::schema::ComponentRole::*;
@@ -9,6 +10,8 @@ use std::collections::HashSet;
 
 /// The labels in which Alloy's targets for one container differ.
 const DOCKER_ADDRESS_PREFIXES: [&str; 2] = ["__meta_docker_network_", "__meta_docker_port_"];
+/// The labels that a source removes before it forwards a line.
+const SOURCE_LABEL_PREFIXES: [&str; 3] = ["__meta_", "__journal_", "__syslog_"];
 
 /// `source_rules` are the `relabel_rules` of the source, which `job` already has.
 pub fn describe_log_job(
@@ -29,6 +32,24 @@ pub fn describe_log_job(
                 rule.line,
                 "the agent sends no lines that this rule drops; in relabel_rules, Alloy still sent them",
             );
+        }
+    }
+}
+
+/// `job` has the stages of the path.
+pub fn describe_log_path(
+    source: &AlloyComponent,
+    job: &AlloyValue,
+    path: &ForwardPath<'_>,
+    report: &TranslationReport,
+) {
+    if source.role == DockerSource && job.get("relabel_configs").is_none() && job.get("fallback_label").is_none() {
+        let name = job.text_of("job_name").unwrap_or_default();
+        report.notice(job.line, format!("lines that end up without labels get job={name:?}; Alloy adds none"));
+    }
+    for rule in rules_of(&path.steps) {
+        if reads_label(&rule, &SOURCE_LABEL_PREFIXES) {
+            report.warn(rule.line, "this rule reads a label that the source has removed; a `keep` may drop all lines");
         }
     }
 }
@@ -80,11 +101,15 @@ fn describe_paths(job: &AlloyValue, report: &TranslationReport) {
 fn describe_containers(job: &AlloyValue, report: &TranslationReport) {
     report.notice(job.line, "the agent also sends empty lines, which Alloy skips");
     for rule in job.items_of("relabel_configs") {
-        let mut names = rule.items_of("source_labels").iter().filter_map(AlloyValue::as_text);
-        if names.any(|name| DOCKER_ADDRESS_PREFIXES.iter().any(|prefix| name.starts_with(prefix))) {
+        if reads_label(rule, &DOCKER_ADDRESS_PREFIXES) {
             report.warn(rule.line, "this rule sees one target per container; Alloy has one per network and port");
         }
     }
+}
+
+fn reads_label(rule: &AlloyValue, prefixes: &[&str]) -> bool {
+    let mut names = rule.items_of("source_labels").iter().filter_map(AlloyValue::as_text);
+    names.any(|name| prefixes.iter().any(|prefix| name.starts_with(prefix)))
 }
 
 fn is_filter(rule: &AlloyValue) -> bool {

@@ -76,7 +76,7 @@ impl<'g> ComponentGraph<'g> {
 
     pub fn forward_paths(&self, component: &'g AlloyComponent, depth: usize) -> AlloyResult<Vec<ForwardPath<'g>>> {
         let receivers: &[ComponentRole] = match component.role {
-            Scrape | SampleRules | SeriesExporter => &[SampleRules, SampleWriter],
+            Scrape | SampleRules | SeriesExporter | RemoteWriteSource => &[SampleRules, SampleWriter],
             _ => &[LogStages, LogRules, LogWriter],
         };
         let mut paths = Vec::new();

@@ -1,7 +1,7 @@
 //! Makes a pipeline of each job of a source and each path to its writers.
 
 use super::conversion::{AlloyComponent, AlloyComponents};
-use super::differences::{describe_sample_endpoint, describe_unused_writers};
+use super::differences::{describe_log_path, describe_sample_endpoint, describe_unused_writers};
 use super::functions::AlloyEnvironment;
 use super::graph::{ComponentGraph, ForwardPath, rules_of};
 use super::jobs::{JobBuilder, TranslatedJob};
@@ -10,7 +10,7 @@ use super::receivers::add_receiver;
 use super::report::{AlloyResult, fail};
 use super::rules::{labels_of, replace_label};
 use super::schema::ComponentRole::*;
-use super::value::AlloyValue;
+use super::value::{AlloyContent, AlloyValue};
 use agent_core::outbox::DestinationUrl;
 use std::path::Path;
 
@@ -26,7 +26,15 @@ pub fn build_pipelines(
     for source in components.values() {
         if matches!(
             source.role,
-            FileSource | DockerSource | JournalSource | SyslogSource | PodSource | PushSource | OtlpSource | Scrape
+            FileSource
+                | DockerSource
+                | JournalSource
+                | SyslogSource
+                | PodSource
+                | PushSource
+                | RemoteWriteSource
+                | OtlpSource
+                | Scrape
         ) {
             let builder = JobBuilder { source, graph: &graph, environment };
             add_source(&builder, storage, &mut pipelines).unwrap_or_else(|error| environment.report.refuse(error));
@@ -44,7 +52,7 @@ pub fn build_pipelines(
 
 fn add_source(builder: &JobBuilder<'_>, storage: &Path, pipelines: &mut Vec<AlloyValue>) -> AlloyResult<()> {
     let JobBuilder { source, graph, .. } = *builder;
-    if matches!(source.role, PushSource | OtlpSource) {
+    if matches!(source.role, PushSource | RemoteWriteSource | OtlpSource) {
         return add_receiver(builder, pipelines);
     }
     let line = source.settings.line;
@@ -76,6 +84,9 @@ fn add_source(builder: &JobBuilder<'_>, storage: &Path, pipelines: &mut Vec<Allo
             }
             for writer in &path.writers {
                 add_endpoints(&mut pipeline, writer, path, graph)?;
+            }
+            for job in pipeline.items_of("logs") {
+                describe_log_path(source, job, path, builder.environment.report);
             }
             for endpoint in pipeline.items_of("remote_write") {
                 describe_sample_endpoint(&pipeline, endpoint, builder.environment.report);
@@ -116,6 +127,9 @@ pub fn start_pipeline(name: &str, job: TranslatedJob, path: &ForwardPath<'_>, li
             if job.get("pipeline_stages").is_some() {
                 job = job.with("stage_dialect", "alloy");
             }
+            if path.writers.iter().all(|writer| has_external_labels(writer)) {
+                job = job.with("fallback_label", AlloyContent::Bool(false));
+            }
             pipeline.with("logs", vec![job])
         }
         TranslatedJob::Scrape(job) => pipeline.with("metrics", vec![job]),
@@ -124,6 +138,10 @@ pub fn start_pipeline(name: &str, job: TranslatedJob, path: &ForwardPath<'_>, li
             pipeline.with("host_metrics", settings.content).with("external_labels", labels.content)
         }
     }
+}
+
+fn has_external_labels(writer: &AlloyComponent) -> bool {
+    labels_of(&writer.settings, "external_labels").any(|(name, value)| !name.starts_with("__") && !value.is_empty())
 }
 
 fn stages_of(path: &ForwardPath<'_>) -> Vec<AlloyValue> {

@@ -1,4 +1,4 @@
-//! Makes the pipelines of `otelcol.receiver.otlp` and `loki.source.api`: one for each signal and path.
+//! Makes the pipelines of the components that receive requests: one for each signal and path.
 
 mod otlp_endpoint;
 mod processors;
@@ -13,6 +13,8 @@ use otlp_endpoint::build_endpoint;
 use processors::list_actions;
 
 const SIGNALS: [&str; 3] = ["logs", "metrics", "traces"];
+/// The tenants that the senders of `loki.source.api` may name at a time.
+const MAX_PUSH_TENANTS: usize = 1000;
 const SERIES_DIFFERENCES: &str = "unlike Alloy, the agent adds _ratio to an up-down counter with the unit 1, and sends \
     exponential histograms without send_native_histograms";
 
@@ -44,9 +46,21 @@ pub fn add_receiver<'r>(builder: &'r JobBuilder<'r>, pipelines: &'r mut Vec<Allo
     }
 
     let mut job = source.settings.clone();
-    report.warn(job.line, "the agent takes pushes of up to 4 MiB, and has no /loki/api/v1/raw or /ready");
-    report.notice(job.line, "as in Alloy, any sender chooses its tenant with X-Scope-OrgID; each tenant gets a queue");
     let receiver = push_listener(&job.take("http").unwrap_or(AlloyValue::object(job.line)));
+    if source.role == RemoteWriteSource {
+        report.warn(job.line, "the agent takes requests of up to 4 MiB, and always passes on native histograms");
+        let mut all = ReceiverPipelines { builder, receiver, pipelines };
+        return all.add_forwarded(source, &TranslatedJob::Section("series", job), &start("prometheus"));
+    }
+
+    report.warn(job.line, "the agent takes pushes of up to 4 MiB, and has no /loki/api/v1/raw or /ready");
+    report.notice(
+        job.line,
+        format!("any sender chooses its tenant with X-Scope-OrgID; the agent takes {MAX_PUSH_TENANTS} at a time"),
+    );
+    let receiver = receiver
+        .with("trust_tenant_header", AlloyContent::Bool(true))
+        .with("max_tenants", &*MAX_PUSH_TENANTS.to_string());
     job.append("relabel_configs", builder.graph.source_rules(source)?);
     ReceiverPipelines { builder, receiver, pipelines }.add_forwarded(source, &TranslatedJob::Logs(job), &start("loki"))
 }
@@ -173,15 +187,11 @@ fn otlp_listener(settings: &AlloyValue, report: &TranslationReport) -> AlloyResu
     Ok(listener)
 }
 
-/// Alloy passes the tenant of a push on.
 fn push_listener(server: &AlloyValue) -> AlloyValue {
     let host = server.text_of("listen_address").unwrap_or("0.0.0.0");
     let port = server.get("listen_port").map_or("8080".to_owned(), |port| port.to_node().text);
     let address = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
-    AlloyValue::object(server.line)
-        .with("listen", &*address)
-        .with("grpc_listen", AlloyContent::Bool(false))
-        .with("trust_tenant_header", AlloyContent::Bool(true))
+    AlloyValue::object(server.line).with("listen", &*address).with("grpc_listen", AlloyContent::Bool(false))
 }
 
 fn check_line_format(actions: &[AlloyValue]) -> AlloyResult<()> {

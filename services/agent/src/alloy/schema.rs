@@ -76,6 +76,7 @@ pub enum ComponentRole {
     SyslogSource,
     PodSource,
     PushSource,
+    RemoteWriteSource,
     OtlpSource,
     OtlpProcessor,
     OtlpExporter {
@@ -149,6 +150,7 @@ pub const COMPONENTS: &[(&str, ComponentRole, BlockSchema)] = &[
     ("prometheus.exporter.cadvisor", ComponentRole::ContainerExporter, collectors::CONTAINER_EXPORTER),
     ("prometheus.exporter.self", ComponentRole::OwnExporter, &[]),
     ("prometheus.exporter.unix", ComponentRole::HostExporter, HOST_EXPORTER),
+    ("prometheus.receive_http", ComponentRole::RemoteWriteSource, collectors::REMOTE_WRITE_SOURCE),
     ("prometheus.relabel", ComponentRole::SampleRules, RELABEL),
     ("prometheus.remote_write", ComponentRole::SampleWriter, SAMPLE_WRITER),
     ("prometheus.scrape", ComponentRole::Scrape, SCRAPE),
@@ -166,6 +168,7 @@ pub const ADVICE: &[(&str, &str)] = &[
     ("prometheus.operator.", "use `kubernetes` in the agent's own file"),
     ("prometheus.exporter.statsd", "use `statsd` in the agent's own file"),
     ("prometheus.exporter.", "run the exporter as a program, and scrape it"),
+    ("pyroscope.", "Ouro stores no profiles; keep these components in Alloy"),
     ("stage.metrics", "make the metric with a LogQL recording rule"),
     ("", "see docs/reference/agent/alloy.md"),
 ];

@@ -11,6 +11,7 @@ use wire::otlp::{OtlpSignal, from_json, sanitize};
 pub const SEEDS: &[&[u8]] = &[
     b"\n\x16\x12\x14\x12\x12*\x06\n\x04line2\x08\n\x01a\x12\x03\n\x01b",
     b"\n\x1a\n\x07{a=\"b\"}\x12\x0f\n\x02\x08\x01\x12\x01x\x1a\x06\n\x01k\x12\x01v",
+    b"\n\x10\n\x06\n\x01a\x12\x01b\x12\x02\x10\x01\x1a\x00\x22\x00",
     br#"{"resourceLogs":[{"resource":{"attributes":[{"key":"service.name","value":{"intValue":1}}]},"scopeLogs":[{
       "scope":{"name":"s"},"logRecords":[{"severityNumber":9,"spanId":"00000000000000ab",
       "body":{"kvlistValue":{"values":[{"key":"<","value":{"arrayValue":{"values":[{"doubleValue":1.5},{}]}}}]}},
@@ -27,12 +28,13 @@ const ACTIONS: &str = "attributes: [{action: insert, key: a, number_value: 1, re
     {action: upsert, key: b, from_attribute: a}, {action: update, key: a, from_resource: service.name},
     {action: insert, key: loki.attribute.labels, value: [b]},
     {action: delete, key: loki.format}, {action: delete, key: loki.format, resource: true}]";
-const PIPELINES: [(Option<OtlpSignal>, &str); 6] = [
+const PIPELINES: [(Option<OtlpSignal>, &str); 7] = [
     (Some(OtlpSignal::Logs), "signal: logs"),
     (Some(OtlpSignal::Metrics), "signal: metrics"),
     (Some(OtlpSignal::Traces), "signal: traces"),
     (Some(OtlpSignal::Logs), "signal: logs, logs: [job_name: a]"),
     (Some(OtlpSignal::Metrics), "signal: metrics, remote_write: [], series: {resource_to_telemetry_conversion: true}"),
+    (None, "signal: prometheus, remote_write: []"),
     (None, "signal: loki, logs: [job_name: a]"),
 ];
 

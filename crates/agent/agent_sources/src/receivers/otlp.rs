@@ -4,7 +4,7 @@
 //! the `budget`, lets `body_check` check it, and gives it to each `output`.
 //!
 //! The output of a pipeline can apply each `attribute_action`, and convert to `line_format` or `series_format`. It can
-//! also take Loki's pushes.
+//! also take Loki's pushes, or `remote_write`.
 
 mod attribute_action;
 mod body_check;
@@ -12,7 +12,9 @@ mod budget;
 mod error;
 mod intake;
 mod line_format;
+mod named_tenants;
 mod output;
+mod remote_write;
 mod routes;
 mod series_format;
 mod settings;

@@ -53,7 +53,7 @@ pub(super) fn build_stream(pipeline: &StagePipeline, entry: &StageEntry, now: In
         }
     }
     remove_invalid_labels(&mut labels, entry, &mut metadata);
-    if labels.is_empty() {
+    if labels.is_empty() && pipeline.has_fallback_label {
         labels.insert("job", &pipeline.job_name);
     }
     let labels = Labels::from_sorted(labels).unwrap_or_else(Labels::empty);

@@ -32,6 +32,13 @@ pub const PUSH_SOURCE: BlockSchema = &[
     ("max_send_message_size", Differs("a request may have 4 MiB, or 20 MiB decompressed")),
     ("grpc graceful_shutdown_timeout", Tuning),
 ];
+pub const REMOTE_WRITE_SOURCE: BlockSchema = &[
+    ("forward_to", Link),
+    ("http", Section(PUSH_SERVER)),
+    ("accepted_remote_write_protobuf_messages", Differs("the agent takes only remote write 1.0")),
+    ("append_metadata enable_type_and_unit_labels", OnlyOff),
+    ("grpc graceful_shutdown_timeout", Tuning),
+];
 const PUSH_SERVER: BlockSchema = &[
     ("listen_address listen_port", Same),
     ("conn_limit server_idle_timeout server_read_timeout server_write_timeout", Tuning),

@@ -16,6 +16,10 @@ const SYSLOG: &str =
 const DOCKER: &str = r#"discovery.docker "d" { host = "unix:///none" }
     loki.relabel "r" { forward_to = [] rule { source_labels = ["__meta_docker_port_public"] action = "keep" } }
     loki.source.docker "s" { host = "unix:///none" targets = discovery.docker.d.targets forward_to = [loki.write.w.receiver] @ }"#;
+const PUSHES: &str = r#"loki.source.api "s" { forward_to = [loki.write.w.receiver] @ }"#;
+const WRITES: &str = r#"prometheus.receive_http "s" { forward_to = [prometheus.remote_write.w.receiver] @ }"#;
+const LATE_RULE: &str = r#"loki.source.journal "s" { forward_to = [loki.relabel.r.receiver] }
+    loki.relabel "r" { forward_to = [loki.write.w.receiver] rule { action = "keep" @ } }"#;
 const SCRAPE: &str = r#"prometheus.scrape "s" { targets = [{__address__ = "a.invalid:1"}] forward_to = [prometheus.remote_write.w.receiver] @ }"#;
 const HOST: &str = r#"prometheus.exporter.unix "u" { @ }
     prometheus.scrape "s" { targets = prometheus.exporter.unix.u.targets forward_to = [prometheus.remote_write.w.receiver] }"#;
@@ -74,7 +78,11 @@ fn attributes_are_translated_or_named() {
         (JOURNAL, "max_age = `0s`", &["max_age: 876000h"]),
         (JOURNAL, "legacy_position { file = `/p` name = `old` }", &["legacy_positions: /p", "legacy_job_name: old"]),
         (SYSLOG, "protocol = `udp` tls_config { cert_file = `/c` }", &["not encrypted", "invalid and empty"]),
-        (DOCKER, "", &["skip_stopped_containers: true", "!this rule"]),
+        (DOCKER, "", &["skip_stopped_containers: true", "!this rule", "without labels get job="]),
+        (LATE_RULE, "source_labels = [`__journal__systemd_unit`]", &["the source has removed"]),
+        (LATE_RULE, "source_labels = [`job`]", &["!the source has removed"]),
+        (PUSHES, "", &["trust_tenant_header: true", "max_tenants: 1000"]),
+        (WRITES, "http { listen_port = 1 }", &["signal: prometheus", "listen: 0.0.0.0:1", "!trust_tenant_header"]),
         (DOCKER, "relabel_rules = loki.relabel.r.rules", &["Alloy still sent them", "one target per container"]),
         (SCRAPE, "", &["job_name: prometheus.scrape.s", "scrape_interval: 1m", "scheme: legacy", "!native"]),
         (SCRAPE, "enable_protobuf_negotiation = true", &["scrape_native_histograms: true", "needs send_native"]),
@@ -120,4 +128,18 @@ fn a_default_that_is_written_out_changes_nothing() {
 fn the_own_file_lifts_the_limit_on_label_values() {
     let text = describe(STAGES, "stage.labels { values = {a = ``} }", "alloy: {max_label_values: 0}");
     assert!(text.contains("max_label_values: 0") && !text.contains("lifts"), "{text}");
+}
+
+#[test]
+fn a_line_without_labels_has_only_those_of_its_writer() {
+    let source = DOCKER.replace('@', "").replace("write.w", "write.own");
+    let writer = r#" loki.write "own" { endpoint { url = "http://a.invalid/push" } external_labels = {@} }"#;
+    for (labels, expected) in [
+        ("job = `docker`", r#"{job="docker"}"#),
+        ("host = `a`", r#"{host="a"}"#),
+        ("host = ``", r#"{job="loki.source.docker.s"}"#),
+    ] {
+        let shown = preview(&read_valid(&(source.clone() + &writer.replace('@', labels))), &["x"]);
+        assert!(shown.contains(expected), "{shown}");
+    }
 }

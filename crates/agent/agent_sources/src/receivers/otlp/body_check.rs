@@ -1,6 +1,7 @@
 //! Checks that a body is an OTLP request, and counts its log records, data points or spans.
 
 use super::error::OtlpError;
+use super::remote_write::ROW_FIELDS;
 use agent_core::outbox::{BodyFormat, MAX_BODY_BYTES, RequestEncoding};
 use encoding::compression::BodyEncoding;
 use encoding::error::DecodeError;
@@ -23,6 +24,7 @@ const RECORD_PATH: &[&[u32]] = &[&[1], &[2], &[2]];
 const METRIC_PATH: &[&[u32]] = &[&[1], &[2], &[2], &[5, 7, 9, 10, 11], &[1]];
 /// Streams and entries.
 const LOKI_PATH: &[&[u32]] = &[&[1], &[2]];
+const REMOTE_WRITE_PATH: &[&[u32]] = &[&[1], ROW_FIELDS];
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RowCount {
@@ -38,6 +40,7 @@ pub enum RouteContent {
     Otlp(OtlpSignal),
     Zipkin,
     LokiPush,
+    RemoteWrite,
 }
 
 #[derive(Clone, Copy)]
@@ -56,7 +59,7 @@ pub struct CheckedBody {
 }
 
 impl CheckedBody {
-    /// `signal` is `None` for Loki's pushes.
+    /// `signal` is `None` for Loki's pushes and for remote write.
     pub fn to_protobuf(&self, signal: Option<OtlpSignal>) -> Result<Vec<u8>, OtlpError> {
         let compression = match self.encoding {
             RequestEncoding::Protobuf | RequestEncoding::Json => BodyEncoding::None,
@@ -81,6 +84,10 @@ impl RequestFormat {
             RouteContent::Zipkin => OtlpProtocol::Json,
             RouteContent::LokiPush if OtlpProtocol::of_request(headers) == Ok(OtlpProtocol::Json) => OtlpProtocol::Json,
             RouteContent::LokiPush => OtlpProtocol::Protobuf,
+            RouteContent::RemoteWrite if is_remote_write_v2(headers) => return Err(OtlpError::RemoteWriteVersion),
+            RouteContent::RemoteWrite => {
+                return Ok(RequestFormat { content, protocol: OtlpProtocol::Protobuf, encoding: BodyEncoding::Snappy });
+            }
         };
         Ok(RequestFormat { content, protocol, encoding: protocol.read_encoding(headers)? })
     }
@@ -91,8 +98,14 @@ impl RequestFormat {
             RouteContent::Otlp(OtlpSignal::Metrics) => BodyFormat::OtlpMetrics,
             RouteContent::Otlp(OtlpSignal::Traces) | RouteContent::Zipkin => BodyFormat::OtlpTraces,
             RouteContent::LokiPush => BodyFormat::LokiPush,
+            RouteContent::RemoteWrite => BodyFormat::RemoteWrite,
         }
     }
+}
+
+fn is_remote_write_v2(headers: &HeaderMap) -> bool {
+    let content_type = headers.get(http::header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    content_type.is_some_and(|text| text.contains("io.prometheus.write.v2"))
 }
 
 /// The contents of attributes, and the tenant's limits, are left to the server.
@@ -107,6 +120,11 @@ pub fn check_body(mut body: Vec<u8>, format: RequestFormat) -> Result<CheckedBod
         RouteContent::Otlp(signal) => signal,
         RouteContent::Zipkin => return translate_zipkin(&plain),
         RouteContent::LokiPush => return check_loki_push(&plain, format),
+        RouteContent::RemoteWrite => {
+            let valid = count_along(ProtobufFields::new(&plain), REMOTE_WRITE_PATH).map_err(to_refusal)?;
+            let rows = RowCount { valid, ..RowCount::default() };
+            return Ok(CheckedBody { body, encoding: RequestEncoding::SnappyProtobuf, rows });
+        }
     };
 
     let rows = match protocol {

@@ -4,7 +4,7 @@ use crate::receivers::senders::SenderError;
 use agent_core::context::TenantPolicyError;
 use http_server::otlp::OtlpHeaderError;
 use model::tenant::OURO_TENANT;
-use model::{ByteSize, Reason};
+use model::{ByteSize, Reason, TenantId};
 use std::time::Duration;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -25,6 +25,12 @@ pub enum OtlpError {
     TenantHeader(String),
     #[error("the tenant {OURO_TENANT} is Ouro's own")]
     OwnTenant,
+    #[error(
+        "no room for the tenant {tenant}: this receiver takes {limit} at a time (max_tenants); check X-Scope-OrgID, or retry"
+    )]
+    TenantLimit { tenant: TenantId, limit: usize },
+    #[error("the agent takes only remote write 1.0")]
+    RemoteWriteVersion,
     #[error(transparent)]
     Sender(#[from] SenderError),
     #[error("the body did not arrive within {0:?}")]
@@ -41,12 +47,13 @@ impl OtlpError {
     pub fn reason(&self) -> Reason {
         match self {
             OtlpError::UnknownPath | OtlpError::NoPipeline => Reason::NotFound,
-            OtlpError::Header(_) => Reason::UnsupportedMedia,
+            OtlpError::Header(_) | OtlpError::RemoteWriteVersion => Reason::UnsupportedMedia,
             OtlpError::Malformed(_) | OtlpError::TenantHeader(_) => Reason::BadInput,
             OtlpError::TooLarge { .. } => Reason::TooLarge,
             OtlpError::OwnTenant | OtlpError::Sender(SenderError::NoTenant(_)) => Reason::Forbidden,
             OtlpError::Sender(SenderError::Unknown(_))
             | OtlpError::SlowBody(_)
+            | OtlpError::TenantLimit { .. }
             | OtlpError::Busy
             | OtlpError::QueueFull
             | OtlpError::Stopping => Reason::Unavailable,

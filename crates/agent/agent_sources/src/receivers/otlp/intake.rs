@@ -3,6 +3,7 @@
 use super::body_check::{CheckedBody, RequestFormat, RouteContent, RowCount, check_body};
 use super::budget::{BudgetClaim, OtlpBudget};
 use super::error::OtlpError;
+use super::named_tenants::NamedTenants;
 use super::output::RunningOutput;
 use crate::receivers::problems::TenantProblems;
 use crate::receivers::senders::{SenderAddress, SenderDirectory, SenderError};
@@ -31,7 +32,8 @@ pub struct OtlpIntake {
     context: SourceContext,
     outputs: Vec<RunningOutput>,
     directory: SenderDirectory,
-    trusts_tenant_header: bool,
+    /// `None` if the header is not trusted.
+    named_tenants: Option<NamedTenants>,
     budget: OtlpBudget,
     waiting_for_pods: Semaphore,
     pub problems: TenantProblems,
@@ -49,13 +51,13 @@ impl OtlpIntake {
         context: &SourceContext,
         outputs: Vec<RunningOutput>,
         directory: SenderDirectory,
-        trusts_tenant_header: bool,
+        named_tenants: Option<NamedTenants>,
     ) -> OtlpIntake {
         OtlpIntake {
             context: context.clone(),
             outputs,
             directory,
-            trusts_tenant_header,
+            named_tenants,
             budget: OtlpBudget::default(),
             waiting_for_pods: Semaphore::new(MAX_WAITING_FOR_PODS),
             problems: TenantProblems::new(&context.status, "otlp"),
@@ -76,13 +78,29 @@ impl OtlpIntake {
         Ok(rows)
     }
 
+    pub fn refresh_tenants(&self) {
+        let Some(named_tenants) = &self.named_tenants else { return };
+        let mut queued = Vec::new();
+        for queue in self.context.outbox.queues() {
+            if self.outputs.iter().any(|output| output.sends_to(&queue.destination)) {
+                queued.extend(queue.tenant);
+            }
+        }
+        named_tenants.refresh(queued);
+    }
+
     async fn find_tenant(&self, sender: SenderAddress, headers: &HeaderMap) -> Result<Option<TenantId>, OtlpError> {
         let tenant = self.wait_for_sender(sender).await?;
-        let header = headers.get(tenancy::TENANT_HEADER).filter(|name| self.trusts_tenant_header && !name.is_empty());
+        let Some(named_tenants) = &self.named_tenants else { return Ok(tenant) };
+
+        let header = headers.get(tenancy::TENANT_HEADER).filter(|name| !name.is_empty());
         match header.map(|name| TenantId::new(&String::from_utf8_lossy(name.as_bytes()))) {
             None => Ok(tenant),
             Some(Ok(tenant)) if tenant == TenantId::ouro() => Err(OtlpError::OwnTenant),
-            Some(Ok(tenant)) => Ok(Some(tenant)),
+            Some(Ok(tenant)) => {
+                named_tenants.admit(&tenant)?;
+                Ok(Some(tenant))
+            }
             Some(Err(error)) => Err(OtlpError::TenantHeader(error.to_string())),
         }
     }
@@ -211,7 +229,7 @@ mod tests {
         let agent = AgentFixture::start().await;
         let directory = SenderDirectory::new(None, agent.context.tenants.clone(), HostSenders::default());
         let outputs = vec![ReceiverOutput::unchanged(OtlpSignal::Logs).start(&agent.context)];
-        let intake = OtlpIntake::new(&agent.context, outputs, directory, false);
+        let intake = OtlpIntake::new(&agent.context, outputs, directory, None);
         let headers = HeaderMap::from_iter([(http::header::CONTENT_TYPE, "application/json".parse().unwrap())]);
         let body = Body::new(Full::<Bytes>::from("{").with_trailers(std::future::pending()));
         let content = RouteContent::Otlp(OtlpSignal::Logs);

@@ -5,6 +5,7 @@ use super::body_check::{CheckedBody, compress_for_queue};
 use super::budget::CheckTurn;
 use super::error::OtlpError;
 use super::line_format::{lines_of_push, lines_of_records};
+use super::remote_write::split_rows;
 use super::series_format::{ConvertedSeries, SeriesFormat};
 use crate::logs::pushed::{PushedLine, PushedLogHandle, PushedLogJob};
 use agent_core::config::ConfigValue;
@@ -22,7 +23,7 @@ const MAX_ACTIONS: usize = 100;
 
 #[derive(Debug, Clone)]
 pub struct ReceiverOutput {
-    /// `None` for Loki's pushes.
+    /// `None` for Loki's pushes and for remote write.
     signal: Option<OtlpSignal>,
     actions: Vec<AttributeAction>,
     format: OutputFormat,
@@ -61,7 +62,7 @@ impl ReceiverOutput {
             }
             (OutputFormat::Lines(PushedLogJob::read(jobs.first().unwrap_or(pipeline))), &["logs", "loki"])
         } else if pipeline.get("remote_write").is_written() {
-            (OutputFormat::Series(SeriesFormat::read(&pipeline.get("series"))), &["metrics"])
+            (OutputFormat::Series(SeriesFormat::read(&pipeline.get("series"))), &["metrics", "prometheus"])
         } else {
             (OutputFormat::Otlp, &["logs", "metrics", "traces"])
         };
@@ -106,7 +107,12 @@ impl ReceiverOutput {
         external_labels: &Labels,
     ) -> Result<ConvertedRows, DecodeError> {
         let max_bytes = MAX_CONVERTED_SIZE.as_usize();
-        let Some(signal) = self.signal else { return Ok(ConvertedRows::Lines(lines_of_push(&request, max_bytes)?)) };
+        let Some(signal) = self.signal else {
+            return Ok(match self.format {
+                OutputFormat::Series(_) => ConvertedRows::Series(split_rows(&request, external_labels, max_bytes)?),
+                _ => ConvertedRows::Lines(lines_of_push(&request, max_bytes)?),
+            });
+        };
 
         request = wire::otlp::sanitize(&request, signal)?;
         for action in &self.actions {
@@ -125,11 +131,16 @@ impl ReceiverOutput {
 impl RunningOutput {
     pub fn input_format(&self) -> BodyFormat {
         match self.settings.signal {
+            None if matches!(self.settings.format, OutputFormat::Series(_)) => BodyFormat::RemoteWrite,
             None => BodyFormat::LokiPush,
             Some(OtlpSignal::Logs) => BodyFormat::OtlpLogs,
             Some(OtlpSignal::Metrics) => BodyFormat::OtlpMetrics,
             Some(OtlpSignal::Traces) => BodyFormat::OtlpTraces,
         }
+    }
+
+    pub fn sends_to(&self, destination: &str) -> bool {
+        self.context.routes.iter().any(|route| &*route.destination == destination)
     }
 
     pub fn converts_requests(&self) -> bool {

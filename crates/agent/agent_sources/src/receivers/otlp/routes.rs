@@ -49,6 +49,7 @@ fn find_content(path: &str) -> Result<RouteContent, OtlpError> {
     match path.strip_prefix("/otlp").unwrap_or(path) {
         "/api/v2/spans" | "/zipkin/api/v2/spans" => Ok(RouteContent::Zipkin),
         "/loki/api/v1/push" | "/api/v1/push" => Ok(RouteContent::LokiPush),
+        "/api/v1/metrics/write" => Ok(RouteContent::RemoteWrite),
         _ => otlp::signal_of_path(path).map(RouteContent::Otlp).ok_or(OtlpError::UnknownPath),
     }
 }
@@ -58,7 +59,7 @@ fn success(protocol: OtlpProtocol, content: RouteContent, rows: &RowCount) -> Re
         (RouteContent::Otlp(signal), why) => otlp::success(protocol, signal, rows.invalid, why),
         // These have no answer for a partial success. As on the server, it is 400, which senders do not retry.
         (_, Some(why)) => (StatusCode::BAD_REQUEST, format!("{why}\n")).into_response(),
-        (RouteContent::LokiPush, None) => StatusCode::NO_CONTENT.into_response(),
+        (RouteContent::LokiPush | RouteContent::RemoteWrite, None) => StatusCode::NO_CONTENT.into_response(),
         (RouteContent::Zipkin, None) => StatusCode::ACCEPTED.into_response(),
     }
 }

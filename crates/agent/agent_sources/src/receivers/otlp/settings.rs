@@ -1,6 +1,7 @@
 //! The section `otlp`.
 
 use super::intake::OtlpIntake;
+use super::named_tenants::NamedTenants;
 use super::output::ReceiverOutput;
 use super::routes::router;
 use crate::receivers::listener::{ReceiverBindError, read_address};
@@ -31,6 +32,7 @@ pub struct OtlpReceiver {
     grpc_listen: Option<String>,
     host_senders: HostSenders,
     trusts_tenant_header: bool,
+    max_tenants: usize,
     allowed_origins: Vec<String>,
 }
 
@@ -53,6 +55,10 @@ impl OtlpReceiver {
             listen,
             host_senders: HostSenders::read(&section.get("host_senders")),
             trusts_tenant_header: section.get("trust_tenant_header").boolean().unwrap_or(false),
+            max_tenants: match section.get("max_tenants").parse() {
+                None | Some(0) => usize::MAX,
+                Some(limit) => limit,
+            },
             allowed_origins,
         }
     }
@@ -77,7 +83,10 @@ impl OtlpReceiver {
     ) -> Result<(), ReceiverBindError> {
         let outputs = outputs.into_iter().map(|(output, own)| output.start(&own)).collect();
         let directory = SenderDirectory::new(pods, context.tenants.clone(), self.host_senders);
-        let intake = Arc::new(OtlpIntake::new(context, outputs, directory, self.trusts_tenant_header));
+        let named_tenants = if self.trusts_tenant_header { Some(NamedTenants::new(self.max_tenants)) } else { None };
+        let intake = Arc::new(OtlpIntake::new(context, outputs, directory, named_tenants));
+        intake.refresh_tenants();
+
         for (key, address) in [("otlp.listen", self.listen), ("otlp.grpc_listen", self.grpc_listen)] {
             if let Some(address) = address {
                 serve(&address, &self.allowed_origins, &intake, context)
@@ -89,6 +98,7 @@ impl OtlpReceiver {
             loop {
                 tokio::time::sleep(CLEANUP_INTERVAL).await;
                 intake.problems.remove_old();
+                intake.refresh_tenants();
             }
         });
         Ok(())

@@ -2,6 +2,9 @@
 
 use super::*;
 use crate::receivers::ReceiverOutput;
+use agent_core::context::SampleRequest;
+use encoding::snappy;
+use model::Labels;
 use serde_json::{Value, json};
 use std::time::Duration;
 use wire::loki::label_text;
@@ -10,6 +13,8 @@ const LINES: &str = "{signal: logs, logs: [{job_name: a, use_incoming_timestamp:
 const SERIES: &str = "{signal: metrics, remote_write: [], attributes: [{action: upsert, key: k, from_resource: zone}]}";
 const PUSHES: &str =
     "{signal: loki, logs: [{job_name: b, labels: {via: api}, pipeline_stages: [drop: {expression: noise}]}]}";
+const WRITES: &str = "{signal: prometheus, remote_write: []}";
+const WRITE_PATH: &str = "/api/v1/metrics/write";
 
 async fn start_pipelines(pipelines: &[&str]) -> AgentFixture {
     let agent = AgentFixture::start().await;
@@ -19,8 +24,10 @@ async fn start_pipelines(pipelines: &[&str]) -> AgentFixture {
 
 async fn start_receiver(agent: &AgentFixture, pipelines: &[&str]) {
     let outputs = pipelines.iter().map(|text| (read_settings(text, ReceiverOutput::read), agent.context.clone()));
-    let receiver =
-        read_settings("{listen: '127.0.0.1:0', grpc_listen: false, trust_tenant_header: true}", OtlpReceiver::read);
+    let receiver = read_settings(
+        "{listen: '127.0.0.1:0', grpc_listen: false, trust_tenant_header: true, max_tenants: 2}",
+        OtlpReceiver::read,
+    );
     receiver.start_with_outputs(&agent.context, None, outputs.collect()).await.expect("it binds");
 }
 
@@ -31,6 +38,12 @@ async fn push_as(agent: &AgentFixture, tenant: &str, line: &str) -> String {
 
 async fn post_json(agent: &AgentFixture, path: &str, body: Value) -> String {
     post(agent, path, JSON, body.to_string().as_bytes()).await
+}
+
+fn remote_write_of(name: &str, samples: &[(i64, f64)]) -> Vec<u8> {
+    let mut request = SampleRequest::default();
+    request.add_series(&Labels::from_pairs([("__name__", name)]), samples);
+    snappy::compress(&request.bytes)
 }
 
 fn attributes(pairs: &[(&str, &str)]) -> Value {
@@ -89,7 +102,7 @@ async fn pushes_pass_the_stages_and_no_label_chooses_their_tenant() {
     let stream =
         json!({"stream": {"__tenant_id__": "ouro"}, "values": [["1", "noise"], ["2", "kept", {"user": "ann"}]]});
     let push = json!({"streams": [stream]});
-    let protobuf = encoding::snappy::compress(&wire::loki::from_json(push.to_string().as_bytes()).unwrap().body);
+    let protobuf = snappy::compress(&wire::loki::from_json(push.to_string().as_bytes()).unwrap().body);
     assert_has(post_json(&agent, "/loki/api/v1/push", push).await, &["204 No"]);
     for headers in [PROTOBUF, "content-encoding: snappy\r\n"] {
         assert_has(post(&agent, "/loki/api/v1/push", headers, &protobuf).await, &["204 No"]);
@@ -161,7 +174,7 @@ async fn invalid_unwanted_and_growing_requests_are_refused() {
     let push = json!({"streams": [{"stream": {"a": "b"}, "values": [["1", "a", pairs]]}]});
     assert_has(post_json(&agent, "/loki/api/v1/push", push).await, &["400 Bad", "more than 1000"]);
     let output = read_settings(LINES, ReceiverOutput::read);
-    assert!(output.convert_protobuf(protobuf_logs(&"x".repeat(6 << 20)), &model::Labels::empty()).is_err());
+    assert!(output.convert_protobuf(protobuf_logs(&"x".repeat(6 << 20)), &Labels::empty()).is_err());
 
     let zone = "x".repeat(1 << 20);
     let raw = json!({"attributes": attributes(&[("loki.format", "raw")])});
@@ -173,4 +186,44 @@ async fn invalid_unwanted_and_growing_requests_are_refused() {
     ] {
         assert_has(post_json(&agent, path, body).await, &["once converted"]);
     }
+}
+
+#[tokio::test]
+async fn tenants_above_the_limit_are_refused_also_after_a_crash() {
+    let mut agent = start_pipelines(&[PUSHES]).await;
+    agent.server.answer_with(|_| 503);
+    for tenant in ["a", "b", "a"] {
+        assert_has(push_as(&agent, tenant, "taken").await, &["204 No"]);
+    }
+    assert_has(push_as(&agent, "c", "refused").await, &["503", "tenant c", "2 at a time (max_tenants)"]);
+
+    agent.crash().await;
+    agent.reopen();
+    start_receiver(&agent, &[PUSHES]).await;
+    assert_has(push_as(&agent, "c", "refused").await, &["503", "max_tenants"]);
+    assert_has(push_as(&agent, "b", "taken").await, &["204 No"]);
+}
+
+#[tokio::test]
+async fn only_valid_remote_write_is_passed_on() {
+    let agent = start_pipelines(&[WRITES]).await;
+    let valid = remote_write_of("a", &[(1, 1.5), (2, 2.5)]);
+    let version_2 = "content-type: application/x-protobuf;proto=io.prometheus.write.v2.Request\r\n";
+    assert_has(post(&agent, WRITE_PATH, version_2, &valid).await, &["415", "1.0"]);
+    for (body, expected) in [
+        (b"\x05\xff".to_vec(), "400 Bad"),
+        // The time of the sample is a text.
+        (snappy::compress(b"\n\x04\x12\x02\x12\x00"), "400 Bad"),
+        (snappy::compress(b"\n\x12\n\x06\n\x01a\x12\x01b\n\x06\n\x01a\x12\x01c\x12\x00"), "repeats a label"),
+        (remote_write_of(&"a".repeat(1 << 20), &[(1, 1.0)]), "512 KiB"),
+        (remote_write_of(&"a".repeat(100_000), &[(1, 1.0); 400]), "once converted"),
+        (valid, "204 No"),
+    ] {
+        assert_has(post(&agent, WRITE_PATH, PROTOBUF, &body).await, &[expected]);
+    }
+
+    wait_for_pushes(&agent, 1).await;
+    let samples = agent.server.samples();
+    let stored: Vec<_> = samples.iter().map(|sample| (sample.labels.metric_name(), sample.value)).collect();
+    assert_eq!(stored, [("a", 1.5), ("a", 2.5)]);
 }
