@@ -31,7 +31,7 @@ RULE_SECONDS = 5
 TRUE_VALUES = {"job:orders:count1d": 160, "job:orders:min1d": 160, "agents": 2, "job:lines:count1d": 600}
 PROMETHEUS_CONFIG = "rule_files: [rules/shop.yaml]\n"
 FILES = {
-    "loki.yaml": "{limits_config: {retention_period: 744h}, compactor: {retention_enabled: true}}",
+    "loki.yaml": "schema_config: {configs: [{from: 2020-10-24, store: tsdb, schema: v13}]}",
     "mimir.yaml": "limits: {max_global_series_per_user: 0}",
     "rules/shop.yaml": f"""groups: [{{name: shop, interval: {RULE_SECONDS}s, rules: [
         {{record: 'job:orders:count1d', expr: 'sum(count_over_time(orders[1d]))'}},

@@ -41,17 +41,17 @@ impl OldLimits {
     }
 
     pub fn new(system: OldSystem, config: Option<YamlNode>, overrides: Option<YamlNode>) -> anyhow::Result<OldLimits> {
-        let (key, flag) = match system {
-            OldSystem::Loki => ("limits_config", "--loki-overrides"),
-            OldSystem::Mimir => ("limits", "--mimir-overrides"),
+        let (key, storage_key, flag) = match system {
+            OldSystem::Loki => ("limits_config", "schema_config", "--loki-overrides"),
+            OldSystem::Mimir => ("limits", "blocks_storage", "--mimir-overrides"),
         };
-        let defaults = config.as_ref().map(|config| {
-            config.get(key).with_context(|| {
-                format!("{system:?}'s file has no `{key}`; give the file that {system:?} reads, or add `{key}: {{}}`")
-            })
-        });
-        let defaults = defaults.transpose()?.cloned().unwrap_or_default();
+        // A system with default limits still names its storage. The values of a chart have both further down.
+        ensure!(
+            config.as_ref().is_none_or(|config| config.get(key).or(config.get(storage_key)).is_some()),
+            "{system:?}'s file has no `{key}`; give the file that {system:?} reads, or add `{key}: {{}}`"
+        );
         let config = config.unwrap_or_default();
+        let defaults = config.get(key).cloned().unwrap_or_default();
 
         let named_files = [
             config.get("runtime_config").and_then(|runtime| runtime.get("file")),

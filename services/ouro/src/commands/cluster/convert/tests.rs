@@ -132,6 +132,12 @@ fn the_file_of_one_system_does_not_limit_the_other_signal() {
 }
 
 #[test]
+fn files_with_default_limits_are_taken() {
+    let text = convert(["schema_config: {configs: []}", "", "blocks_storage: {backend: s3}", ""]).unwrap();
+    assert_eq!(json!(limits_of(&text, "t")), json!(TenantLimits::default()), "{text}");
+}
+
+#[test]
 fn files_that_may_hide_a_longer_retention_are_refused() {
     for (config, overrides, expected) in [
         ("loki: {limits_config: {}}", "", "has no `limits_config`"),
