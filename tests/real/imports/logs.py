@@ -162,6 +162,9 @@ def check_unproven_imports(story: Story, ouro: Ouro) -> None:
     loki.intercept = lambda _: None
     move.run_and_check("when the source has recovered", loki.lines, "4 of 4 windows to read")
 
+    loki.intercept = {"drilldown-limits": (200, {"limits": {"max_query_lookback": "1d"}})}.get
+    check_output(story, "a lookback that hides lines is an error", move.run(code=1), "max_query_lookback")
+
 
 def check_odd_imports(story: Story, ouro: Ouro) -> None:
     loki = MockLoki(LokiLimits(message_bytes=20_000))

@@ -225,6 +225,8 @@ impl ApiClient {
         }
         let text = response.text().await.unwrap_or_default();
         let advice = match status.as_u16() {
+            401 if !self.is_ouro => " (see --source-tenant and --source-token-file)",
+            404 if !self.is_ouro => " (check the path of the URL)",
             _ if !self.is_ouro => "",
             401 => " (commands take the token from OURO_TOKEN or --token-file)",
             403 if text.contains("X-Scope-OrgID") => " (commands name the tenant with --tenant)",

@@ -113,11 +113,12 @@ fn is_unequal([old, own]: [usize; 2]) -> bool {
     own == 0 || own > old
 }
 
-/// The systems write the structured bodies of OTLP differently.
+/// The systems write the structured values of OTLP differently.
 fn differs_only_in_form(copies: &LineCopies) -> bool {
     let mut joined = LineCopies::new();
     for ((labels, text), [old, own]) in copies.iter().filter(|(_, counts)| is_unequal(**counts)) {
-        let sums = joined.entry((labels.clone(), normalize_text(text))).or_default();
+        let labels = Labels::from_pairs(labels.iter().map(|(name, value)| (name, normalize_text(value))));
+        let sums = joined.entry((labels, normalize_text(text))).or_default();
         *sums = [sums[0] + old, sums[1] + own];
     }
     !joined.into_values().any(is_unequal)

@@ -2,7 +2,6 @@
 
 use super::answer::{ComparedAnswer, IgnoredLabels};
 use super::args::CompareArgs;
-use crate::export::logs::MILLISECOND_NS;
 use crate::export::range::format_time;
 use crate::http::{ApiClient, normalize_address};
 use anyhow::{Context, ensure};

@@ -26,6 +26,7 @@ use logql::ast::LogExpr;
 use page::PageFetcher;
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::time::Duration;
 
 const FIRST_WINDOW_NS: i64 = 60_000_000_000;
 const MIN_WINDOW_NS: i64 = 1_000_000;
@@ -74,6 +75,11 @@ impl LinePager {
         Ok(LinePager { pages: PageFetcher::new(client, losses, progress).await? })
     }
 
+    /// The server's `max_query_lookback`, if it keeps lines for longer.
+    pub fn lookback(&self) -> Option<Duration> {
+        self.pages.lookback
+    }
+
     pub async fn read(
         &mut self,
         query: &LogExpr,
@@ -84,6 +90,7 @@ impl LinePager {
         let mut windows = QueryWindows::new(range, FIRST_WINDOW_NS, MIN_WINDOW_NS);
         let mut requests = VecDeque::new();
         let mut concurrency = 1;
+        let mut failed_until = range.start;
         loop {
             while requests.len() < concurrency
                 && let Some(window) = windows.next()
@@ -99,6 +106,7 @@ impl LinePager {
                     // The later requests are as large as the one that failed.
                     requests.clear();
                     concurrency = 1;
+                    failed_until = window.end;
                     self.prepare_retry(&mut windows, &window, error, progress).await?;
                     continue;
                 }
@@ -109,7 +117,7 @@ impl LinePager {
             if until == window.start {
                 same_time::write_lines_at(&mut self.pages, query, until, sink, progress).await?;
                 until += 1;
-            } else {
+            } else if until >= failed_until || page.cut_time.is_some() {
                 windows.adapt_width(until - window.start, page.share);
             }
             if until < window.end {
@@ -117,6 +125,11 @@ impl LinePager {
             }
 
             sink.add_lines(page.lines).await?;
+            if until < failed_until {
+                // Approaching a line that the server always fails on is no progress.
+                progress.set_rows(sink.line_count());
+                continue;
+            }
             progress.advance_to(until, sink.line_count());
             concurrency = MAX_CONCURRENT_WINDOWS.min(concurrency + 1);
         }
@@ -132,7 +145,7 @@ impl LinePager {
     ) -> anyhow::Result<()> {
         windows.rewind(window.start);
         let is_narrower = error.is_too_large && windows.split_window(window).is_some();
-        if self.pages.has_shrunk() || (is_narrower && !progress.note_stall()) {
+        if self.pages.has_shrunk() || (is_narrower && (self.pages.is_ouro() || !error.is_retryable)) {
             return Ok(());
         }
         progress.wait_to_retry(error).await

@@ -75,20 +75,16 @@ impl ExportProgress {
         self.backoff.reset();
     }
 
-    /// Records a failure. Returns whether there was no progress for too long.
-    pub fn note_stall(&mut self) -> bool {
-        self.stalled_since.get_or_insert_with(Instant::now).elapsed() >= self.max_stall
-    }
-
     /// Waits until the next retry is due.
     ///
     /// # Errors
     /// Returns the error if it cannot be retried, or if there was no progress for too long.
     pub async fn wait_to_retry(&mut self, error: RequestError) -> anyhow::Result<()> {
+        let since = *self.stalled_since.get_or_insert_with(Instant::now);
         if !error.is_retryable {
             return Err(error.source);
         }
-        if self.note_stall() {
+        if since.elapsed() >= self.max_stall {
             let text = format!("no progress for {:?}; try again later", self.max_stall);
             return Err(error.source).context(text);
         }

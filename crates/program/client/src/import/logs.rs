@@ -11,13 +11,17 @@ mod window_copy;
 use super::args::ImportArgs;
 use super::source::{SourceWindow, UrlSource, equal_windows};
 use super::target::{ImportTally, UploadTarget, total_range};
-use crate::export::logs::{AcceptedLosses, LinePager, count_lines, parse_log_query};
+use crate::export::logs::{AcceptedLosses, LinePager, MILLISECOND_NS, count_lines, parse_log_query};
 use crate::export::progress::ExportProgress;
+use crate::export::range::format_time;
 use crate::source_lines::widen_to_milliseconds;
 use anyhow::{Context, ensure};
 use control::catalog::imports::ImportReceipt;
 use logql::ast::LogExpr;
 use model::TimeRange;
+use model::clock::unix_millis;
+use model::duration::saturating_millis;
+use std::time::Duration;
 use stored_lines::StoredLineFinder;
 use window_copy::{LokiSource, WindowCopy};
 
@@ -91,6 +95,9 @@ impl<'a> LogImport<'a> {
     pub async fn run(mut self) -> anyhow::Result<()> {
         let mut pager =
             LinePager::new(&self.source.client, AcceptedLosses::None, &mut ExportProgress::without_bar()).await?;
+        if let Some(lookback) = pager.lookback() {
+            self.check_lookback(lookback).await?;
+        }
         for window in std::mem::take(&mut self.missing) {
             self.copy_window(&mut pager, &window).await.with_context(|| self.target.describe_stop(&window))?;
             self.target.progress.advance(window.weight, 0, self.target.signal);
@@ -104,6 +111,20 @@ impl<'a> LogImport<'a> {
         }
         if self.tally.read == 0 && !self.range.is_empty() {
             self.target.progress.warn_once("the source has no such lines; check --source-tenant and --match".into());
+        }
+        Ok(())
+    }
+
+    async fn check_lookback(&self, lookback: Duration) -> anyhow::Result<()> {
+        let UploadTarget { server, progress, tenant, signal, .. } = &self.target;
+        let oldest = unix_millis().saturating_sub(saturating_millis(lookback)).saturating_mul(MILLISECOND_NS);
+        // Asked afterwards, so that a retention of the same length ends later.
+        let kept_since = server.fetch_status(tenant, *signal).await?.oldest_time;
+        if self.range.min.max(kept_since) < oldest {
+            progress.report_error(format!(
+                "{tenant}: Loki hides its lines before {}; raise its max_query_lookback, or choose a later --from",
+                format_time(oldest)
+            ));
         }
         Ok(())
     }

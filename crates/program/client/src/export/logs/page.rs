@@ -32,6 +32,8 @@ pub struct PageFetcher {
     losses: AcceptedLosses,
     size: PageSize,
     has_shrunk: bool,
+    /// Loki cuts older lines from pages and counts without a word, although it keeps them.
+    pub lookback: Option<Duration>,
 }
 
 /// Runs in the background until it is dropped.
@@ -68,8 +70,17 @@ impl PageFetcher {
         let stated = limits["limits"]["max_entries_limit_per_query"].as_u64().filter(|limit| *limit > 0);
         let max_lines = usize::try_from(stated.unwrap_or(DEFAULT_MAX_LINES))?;
 
+        let period =
+            |name: &str| settings::duration::parse(limits["limits"][name].as_str()?).ok().filter(|d| !d.is_zero());
+        let retention = period("retention_period").unwrap_or(Duration::MAX);
+        let lookback = period("max_query_lookback").filter(|lookback| *lookback < retention);
+
         let size = if client.is_ouro() { PageSize::for_ouro(max_lines) } else { PageSize::for_loki(max_lines) };
-        Ok(PageFetcher { client: client.clone(), losses, size, has_shrunk: false })
+        Ok(PageFetcher { client: client.clone(), losses, size, has_shrunk: false, lookback })
+    }
+
+    pub fn is_ouro(&self) -> bool {
+        self.client.is_ouro()
     }
 
     /// The limit of the next request.
