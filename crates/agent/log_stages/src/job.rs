@@ -29,7 +29,8 @@ pub enum LogTargetError {
 }
 
 impl LogJob {
-    /// Reads `job_name`, `relabel_configs`, `pipeline_stages`, `stage_dialect`, `fallback_label` and `max_label_values`.
+    /// Reads `job_name`, `relabel_configs`, `pipeline_stages`, `stage_dialect`, `fallback_label` and
+    /// `max_label_values`.
     pub fn read(job: &ConfigValue<'_>) -> LogJob {
         LogJob::read_with_defaults("", job)
     }

@@ -26,7 +26,8 @@ pub enum OtlpError {
     #[error("the tenant {OURO_TENANT} is Ouro's own")]
     OwnTenant,
     #[error(
-        "no room for the tenant {tenant}: this receiver takes {limit} at a time (max_tenants); check X-Scope-OrgID, or retry"
+        "no room for the tenant {tenant}: this receiver takes {limit} at a time (max_tenants); \
+         check X-Scope-OrgID, or retry"
     )]
     TenantLimit { tenant: TenantId, limit: usize },
     #[error("the agent takes only remote write 1.0")]
