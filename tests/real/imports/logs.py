@@ -26,7 +26,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import Ouro, Story, ask, request, wait_for
 from imports.command import check_output, delete_rows, iso_time, run_command
-from imports.log_history import END, HOUR, SECOND, START, Line, generate_lines, send_lines, stream_of
+from imports.log_history import END, HOUR, SECOND, START, Line, Pairs, generate_lines, send_lines, stream_of
 from imports.loki_mock import Form, LokiLimits, MockLoki, Reply
 from queries.loki_comparison.servers import flush_loki, start_loki
 
@@ -200,6 +200,10 @@ def check_retentions(story: Story, ouro: Ouro) -> None:
     move.run_and_check("after a repeat", loki.lines, "0 of 4 windows to read")
 
 
+def without_shard(labels: dict[str, str]) -> Pairs:
+    return tuple(sorted(pair for pair in labels.items() if pair[0] != "__stream_shard__"))
+
+
 def summarize(route: str, form: Form, reply: Reply) -> object:
     """Leaves out what Loki may choose freely, and how it divides streams."""
     status, body = reply
@@ -208,12 +212,11 @@ def summarize(route: str, form: Form, reply: Reply) -> object:
     if route == "drilldown-limits":
         return body["limits"]["max_entries_limit_per_query"]
     if route == "series":
-        return sorted(sorted(labels.items()) for labels in body["data"])
+        return {without_shard(labels) for labels in body["data"]}
     if route == "query":
-        return sorted((sorted(series["metric"].items()), series["value"][1]) for series in body["data"]["result"])
+        return sorted((without_shard(series["metric"]), series["value"][1]) for series in body["data"]["result"])
 
-    lines = [line._replace(stream=tuple(pair for pair in line.stream if pair[0] != "__stream_shard__"))
-             for line in read_lines(body["data"]["result"])]
+    lines = [line._replace(stream=without_shard(dict(line.stream))) for line in read_lines(body["data"]["result"])]
     lines.sort(reverse=form["direction"] == "backward")
     is_full = len(lines) == int(form["limit"])
     return [line.time if is_full and line.time == lines[-1].time else line for line in lines]

@@ -125,8 +125,9 @@ class MockLoki:
         return to_reply("vector", [{"metric": dict(labels), "value": [end / SECOND, str(count)]} for labels, count in counts.items()])
 
     def answer_series(self, form: Form) -> Reply:
-        begun = {line.stream for line in self.select(form["match[]"], range(int(form["end"]) + 1))}
-        not_ended = {line.stream for line in self.lines if line.time >= int(form["start"])}
+        # The index rounds the times of a chunk outwards.
+        begun = {line.stream for line in self.select(form["match[]"], range(int(form["end"]) + MILLISECOND))}
+        not_ended = {line.stream for line in self.lines if line.time > int(form["start"]) - MILLISECOND}
         return 200, {"data": [dict(stream) for stream in sorted(begun & not_ended)]}
 
 
