@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""Reads the same lines from a Loki with `ouro import` and with logcli. Prints the time, CPU time and memory of each.
+
+    loadtest/logs/loki_import.py --loki URL [--logcli PROGRAM] [--bin target/release] [--lines 1000000]
+
+Loki must be a single process with `auth_enabled`. It gets a new tenant, and is flushed. logcli only prints the lines,
+with four workers. The script needs Debian's `time`.
+"""
+
+import argparse
+import random
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/real"))
+
+from benchmark.tables import format_number, markdown_table
+from imports.command import iso_time
+from imports.log_history import END, START, Line, send_lines, stream_of
+from ouro import Ouro
+from queries.loki_comparison.servers import flush_loki
+from server import LoadtestError
+
+SELECTOR = '{service_name=~".+"}'
+
+
+def generate_requests(count: int) -> list[Line]:
+    rng = random.Random(1)
+    streams = [stream_of(f"app-{number % 10}", pod=f"pod-{number}") for number in range(50)]
+    lines = []
+    for number in range(count):
+        text = (f"level=info method=GET path=/packages/{rng.randbytes(20).hex()} status=200 bytes={rng.randrange(10**6)} "
+                f'duration={rng.randrange(900)}ms agent="pip/25.{rng.randrange(4)} CPython/3.{rng.randrange(9, 15)} Linux"')
+        lines.append(Line(START + 1 + (END - START) * number // count, text, rng.choice(streams)))
+    return lines
+
+
+def measure(name: str, command: list[str], ouro: Ouro) -> list[str]:
+    before = ouro.cpu()
+    done = subprocess.run(["time", "--format", "\\n%e %U %S %M", *command], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+    if done.returncode != 0:
+        raise LoadtestError(done.stderr)
+    seconds, user, system, peak_kib = map(float, done.stderr.splitlines()[-1].split())
+    row = [name, *map(format_number, [seconds, user + system, ouro.cpu() - before, peak_kib / 1024])]
+    ouro.wait_until_idle()
+    return row
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--loki", required=True)
+    parser.add_argument("--logcli", default="logcli")
+    parser.add_argument("--bin", type=Path, default=Path("target/release"))
+    parser.add_argument("--lines", type=int, default=1_000_000)
+    args = parser.parse_args()
+
+    tenant = f"import-{time.time_ns()}"
+    send_lines(args.loki, tenant, generate_requests(args.lines))
+    flush_loki(args.loki)
+    times = ["--from", iso_time(START // 10**6), "--to", iso_time(END // 10**6)]
+
+    with tempfile.TemporaryDirectory() as scratch:
+        ouro = Ouro(args.bin / "ouro", f"{scratch}/ouro")
+        copy = [str(args.bin / "ouro"), "import", "--loki", args.loki, "--source-tenant", tenant, "--match", SELECTOR, "--address", ouro.url]
+        logcli = [args.logcli, "query", SELECTOR, f"--addr={args.loki}", f"--org-id={tenant}", "--quiet", "--forward", "--batch=5000",
+                  "--output=jsonl", "--parallel-max-workers=4", f"--part-path-prefix={scratch}/part", "--merge-parts"]
+        commands = {"ouro import": copy, "its repeat": copy, "logcli": logcli}
+        try:
+            rows = [measure(name, command + times, ouro) for name, command in commands.items()]
+        finally:
+            ouro.stop()
+    print(markdown_table([f"{args.lines:,} lines", "seconds", "client CPU s", "Ouro's CPU s", "client MiB"], rows))
+
+
+if __name__ == "__main__":
+    main()
