@@ -141,6 +141,28 @@ paths:
                   reads_log_columns:
                     type: boolean
                     description: Whether all members can read blocks in the newest format of logs.
+                  shorter_retentions:
+                    type: array
+                    description: The rows that have passed one of `limits.retention.shorter`, as delete requests.
+                    items:
+                      type: object
+                      additionalProperties: true
+                      properties:
+                        query: {type: string}
+                        end: {type: integer, description: "The last expired time, in the unit of `oldest_time`."}
+                  levels:
+                    type: object
+                    description: How distributors add `detected_level` to the tenant's lines.
+                    properties:
+                      fields: {$ref: "#/components/schemas/Strings"}
+                      is_stored_for_otlp: {type: boolean}
+                      is_stored_for_pushes: {type: boolean}
+                  redacts_lines:
+                    type: boolean
+                    description: Whether `limits.redact` has rules.
+                  has_lost_rows:
+                    type: boolean
+                    description: Whether a damaged object makes some queries of the tenant partial.
     post:
       operationId: importBlock
       summary: Store a block that `ouro import` has encoded
