@@ -28,6 +28,7 @@ from harness import Ouro, Story, ask, request, wait_for
 from imports.command import check_output, delete_rows, iso_time, run_command
 from imports.log_history import END, HOUR, SECOND, START, Line, Pairs, generate_lines, send_lines, stream_of
 from imports.loki_mock import Form, LokiLimits, MockLoki, Reply
+from operations.moving_logs import HoldingHandler, HoldingProxy
 from queries.loki_comparison.servers import flush_loki, start_loki
 
 SELECTOR = '{service_name=~".+"}'
@@ -148,9 +149,21 @@ def hourly_source() -> MockLoki:
     return loki
 
 
+class UploadDropper(HoldingHandler):
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.send_response(200)
+        self.end_headers()
+
+
 def check_unproven_imports(story: Story, ouro: Ouro) -> None:
     loki = hourly_source()
     move = TenantMove(story, ouro, "unproven", loki.url)
+    proxy = HoldingProxy(ouro.url)
+    proxy.RequestHandlerClass = UploadDropper
+    output = run_command(story, "import", proxy.url, *move.arguments(), code=1)
+    check_output(story, "an acknowledgement is no proof", output, "does not return 6 of the uploaded lines", "Ouro has 0")
+
     cases: list[tuple[dict[str, Reply], str]] = [
         ({"query": (200, {"data": {"result": [{"value": [0, "7"]}]}})}, "counts 7 lines but returned"),
         ({"query": (400, "")}, "cannot count"),
