@@ -92,7 +92,8 @@ impl DashboardVariables {
         for captures in REFERENCE.captures_iter(query) {
             let (_, [reference]) = captures.extract();
             let (name, format) = reference.split_once(':').unwrap_or((reference, ""));
-            let (Some(selection), Some(whole)) = (self.selections.get(name), captures.get(0)) else { continue };
+            let Some(selection) = self.selections.get(name) else { continue };
+            let Some(whole) = captures.get(0) else { continue };
             let selection =
                 selection.as_ref().map_err(|why| format!("${name} needs --var {name}=VALUE: {why:.300}"))?;
 

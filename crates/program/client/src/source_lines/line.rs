@@ -85,7 +85,9 @@ impl ReturnedLine {
         if !self.has_fields(&other.stream) || !other.has_fields(&self.stream) {
             return false;
         }
-        if let (Some(own), Some(others)) = (self.metadata.get(OBSERVED_TIME), other.metadata.get(OBSERVED_TIME)) {
+        if let Some(own) = self.metadata.get(OBSERVED_TIME)
+            && let Some(others) = other.metadata.get(OBSERVED_TIME)
+        {
             return own == others;
         }
         let [own, others] = [self, other].map(ReturnedLine::normalize_fields);

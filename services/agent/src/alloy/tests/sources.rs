@@ -32,7 +32,9 @@ fn a_line_takes_each_path_of_a_random_graph() {
             text +=
                 &format!("\nloki.{kind} \"pN\" {{ {body} forward_to = [{receivers}] }}").replace('N', &n.to_string());
             let sent = Vec::from_iter(received[n].iter().map(|way| format!("{way}{n}")));
-            next.iter().for_each(|other| received[*other].extend(sent.clone()));
+            for other in &next {
+                received[*other].extend(sent.clone());
+            }
         }
 
         let shown = preview(&read_valid(&text), &["x"]);
