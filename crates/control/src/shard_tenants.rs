@@ -7,7 +7,7 @@
 use crate::ring::home_shard;
 use crate::state::collections::{OrdMap, map_changes, set_in_map, value_change};
 use crate::state::{ClusterReply, ControlPart, FeatureVersion};
-use model::{CompactCollect, GroupId, Role, ShardCounts, ShardId, Signal, TenantId};
+use model::{GroupId, Role, ShardCounts, ShardId, Signal, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,11 +115,7 @@ impl ShardTenants {
     }
 
     fn list_guests(&self, shard: ShardId) -> BTreeSet<TenantId> {
-        self.guests
-            .iter()
-            .filter(|(_, hosts)| hosts.contains(&shard))
-            .map(|(tenant, _)| tenant.clone())
-            .compact_collect()
+        self.guests.iter().filter(|(_, hosts)| hosts.contains(&shard)).map(|(tenant, _)| tenant.clone()).collect()
     }
 
     fn apply(&mut self, command: GuestCommand) -> ClusterReply {

@@ -38,7 +38,6 @@ pub use files::AlloyFiles;
 use crate::args::{AgentArgs, VariableLookup};
 use agent_core::config::{ConfigFile, ConfigFinding, ConfigValue, FindingLevel};
 use functions::{AlloyEnvironment, FileLookup};
-use model::{CompactCollect, CompactSort};
 use report::TranslationReport;
 use schema::ComponentRole;
 use std::collections::{BTreeMap, HashSet};
@@ -93,7 +92,7 @@ impl AlloyTranslation {
 
         AlloyTranslation {
             root: AlloyValue::object(1).with("pipelines", pipelines),
-            components_by_line: blocks.iter().map(|block| (block.line, block.id())).compact_collect(),
+            components_by_line: blocks.iter().map(|block| (block.line, block.id())).collect(),
             refused_lines,
             url_advice: (report.has_errors() && !blocks.is_empty()).then(|| url_advice::advise_urls(&blocks, &files)),
             files,
@@ -136,7 +135,7 @@ impl AlloyTranslation {
         // A component is read once for each pipeline that has it.
         let mut seen = HashSet::new();
         findings.retain(|finding| seen.insert((finding.line, finding.text.clone())));
-        findings.compact_sort_by_key(|finding| finding.line);
+        findings.sort_by_key(|finding| finding.line);
 
         if let Some(text) = self.url_advice {
             let line = findings.iter().find(|finding| finding.is_error()).map_or(1, |finding| finding.line);

@@ -17,8 +17,8 @@ use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, Compac
 use control::state::FeatureVersion;
 use integrity::loss_marker::is_loss_marker;
 use integrity::{IntegrityError, LoadedObject};
+use model::Signal;
 use model::clock::unix_millis;
-use model::{CompactCollect, Signal};
 use node::WorkKind;
 use objects::UploadBody;
 use signals::SignalRegistry;
@@ -57,7 +57,7 @@ pub async fn import_status(
     Query(ImportTarget { tenant, signal }): Query<ImportTarget>,
 ) -> Result<Response, BackfillError> {
     let catalog = read_current_catalog(&compactor.merger).await?;
-    let receipts: BTreeSet<_> = catalog.import_receipts(&tenant, signal).copied().compact_collect();
+    let receipts: BTreeSet<_> = catalog.import_receipts(&tenant, signal).copied().collect();
     let limits = compactor.limits(&tenant);
     Ok(json_response(Ok(ImportStatus {
         receipts: receipts.into_iter().collect(),

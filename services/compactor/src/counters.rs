@@ -2,7 +2,7 @@
 
 use crate::merger::MergeSummary;
 use control::catalog::Catalog;
-use model::{CompactSort, PerSignal, lock};
+use model::{PerSignal, lock};
 use serde::Serialize;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -85,7 +85,7 @@ impl CompactorCounters {
     /// If there are too many tenants, the largest ones get their own series.
     pub(crate) fn set_stored_bytes(&self, catalog: &Catalog) {
         let mut tenants: Vec<_> = catalog.stored_usage().into_iter().collect();
-        tenants.compact_sort_by_key(|(_, usage)| usage.stored_bytes());
+        tenants.sort_by_key(|(_, usage)| usage.stored_bytes());
         let bounded = TenantMetrics::<PerSignal<u64>>::default();
         for (tenant, usage) in tenants.iter().rev() {
             bounded.update(tenant.as_str(), |bytes| {

@@ -12,7 +12,7 @@ use crate::due_deletes::DueDeletes;
 use crate::settings::CompactorSettings;
 use control::catalog::{BlockEntry, Catalog, MergeInputs, RowPlace, SegmentEntry};
 use model::duration::saturating_millis;
-use model::{CompactSort, Signal, TenantId};
+use model::{Signal, TenantId};
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -139,7 +139,7 @@ impl MergePlanner<'_> {
     /// Returns the segments of a signal, oldest rows first, and the positions of blocks among them.
     fn segments_in_order(&self, signal: Signal) -> (Vec<&Arc<SegmentEntry>>, Vec<RowPlace>) {
         let mut all: Vec<_> = self.catalog.segments().filter(|s| s.shard.signal == signal).collect();
-        all.compact_sort_by_key(|segment| segment.place());
+        all.sort_by_key(|segment| segment.place());
         let Some(oldest) = all.first().map(|segment| segment.place()) else { return (all, Vec::new()) };
         let places = self.blocks_by_tenant(signal).flat_map(|(_, blocks)| blocks).map(|block| block.place);
         (all, sort_places(places.filter(|place| *place > oldest)))

@@ -18,7 +18,7 @@ use control::state::FeatureVersion;
 use integrity::LoadedObject;
 use integrity::loss_marker::{LossMarker, MARKER_SERIAL_BIT};
 use mesh::ShardDirectory;
-use model::{CompactCollect, TenantId, TimeRange};
+use model::{TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
 use objects::{ObjectHandle, ObjectStorage, UploadBody};
 use signals::{MergeRequest, MergedParts, RegisteredSignal, SignalRegistry};
@@ -284,7 +284,7 @@ impl BlockMerger {
         // After rows were deleted or lost, an import must be able to add them again.
         let keeps_receipts = without.is_empty() && job.damaged.is_none();
         let imported = inputs.blocks.iter().filter(|block| keeps_receipts && block.tenant == tenant);
-        let imports: BTreeSet<_> = imported.flat_map(|block| block.imports.iter().copied()).compact_collect();
+        let imports: BTreeSet<_> = imported.flat_map(|block| block.imports.iter().copied()).collect();
         let without = without.iter().map(|request| request.version).collect();
         let shortened = passed.iter().filter(|passed| max <= passed.end).map(|passed| passed.version).collect();
         let entry = BlockEntry {
@@ -320,7 +320,7 @@ fn drop_expired_receipts(job: &MergeJob, kept_since: i64, outputs: &mut [BlockEn
     }
 
     let old_inputs = inputs.iter().filter(|block| block.min < kept_since);
-    let expired: BTreeSet<_> = old_inputs.flat_map(|block| block.imports.iter().copied()).compact_collect();
+    let expired: BTreeSet<_> = old_inputs.flat_map(|block| block.imports.iter().copied()).collect();
     for block in outputs {
         block.imports.retain(|receipt| !expired.contains(receipt));
     }

@@ -8,7 +8,6 @@ use crate::derived::check_derived;
 use crate::error::CompactorError;
 use crate::merger::BlockMerger;
 use control::catalog::Catalog;
-use model::{CompactCollect, CompactSort};
 use objects::VersionedObject;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -51,7 +50,7 @@ impl ObjectScrubber {
     pub fn new(merger: Arc<BlockMerger>, counters: Arc<CompactorCounters>) -> ObjectScrubber {
         let now = Instant::now();
         // Perhaps only a querier has met their damage.
-        let rechecks = merger.settings.accepted_losses.iter().map(|name| (name.clone(), now)).compact_collect();
+        let rechecks = merger.settings.accepted_losses.iter().map(|name| (name.clone(), now)).collect();
         ObjectScrubber { merger, counters, saved: None, rechecks, next_pass: now, next_read: now }
     }
 
@@ -102,7 +101,7 @@ impl ObjectScrubber {
         self.rechecks.retain(|name, _| catalog.contains(name));
 
         let mut due: Vec<_> = self.rechecks.iter().map(|(name, time)| (*time, name.clone())).collect();
-        due.compact_sort();
+        due.sort();
         for (time, name) in due {
             if time > now || self.next_read >= deadline {
                 break;

@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use futures::{StreamExt, stream};
 use http_server::{POST, RouteTable};
 use mesh::ShardDirectory;
-use model::{CompactSort, ShardId};
+use model::ShardId;
 use serde::Deserialize;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -64,7 +64,7 @@ pub(crate) async fn flush_shards(
     let flush = async |shard| flush_shard(directory, shard, wait, deadline).await.err().map(|why| (shard, why));
     let flushes = stream::iter(shards).map(flush).buffer_unordered(MAX_CONCURRENT_FLUSHES);
     let mut failed: Vec<_> = flushes.filter_map(std::future::ready).collect().await;
-    failed.compact_sort();
+    failed.sort();
     failed
 }
 

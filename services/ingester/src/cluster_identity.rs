@@ -10,7 +10,7 @@ use crate::node_id;
 use crate::settings::PlacementSettings;
 use cluster::ClusterSettings;
 use consensus::NodeId;
-use model::{CompactCollect, InvalidSetting};
+use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -33,7 +33,7 @@ struct IdentityRecord {
 
 impl ClusterIdentity {
     pub fn new(cluster: &ClusterSettings, placement: &PlacementSettings) -> ClusterIdentity {
-        ClusterIdentity { name: cluster.name.clone(), control: placement.control.iter().cloned().compact_collect() }
+        ClusterIdentity { name: cluster.name.clone(), control: placement.control.iter().cloned().collect() }
     }
 
     pub fn file_path(data: &Path) -> PathBuf {

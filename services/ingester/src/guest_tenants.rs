@@ -22,7 +22,7 @@ use control::ring::{home_shard, tenant_shards};
 use control::shard_tenants::{GuestCommand, ShardTenants};
 use control::state::FeatureVersion;
 use futures::future::join_all;
-use model::{CompactCollect, ShardId, TenantId, lock};
+use model::{ShardId, TenantId, lock};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -211,7 +211,7 @@ impl GuestTenants {
     ) -> Result<BTreeSet<TenantId>, IngesterError> {
         let signal = shard.id.signal;
         let writable = table.writable().count(signal);
-        let in_head: BTreeSet<TenantId> = shard.list_tenants()?.into_iter().compact_collect();
+        let in_head: BTreeSet<TenantId> = shard.list_tenants()?.into_iter().collect();
 
         let mut guests = lock(&term.guests);
         let count = guests.len();
@@ -224,7 +224,7 @@ impl GuestTenants {
             guest.last_write.elapsed() < idle_time || in_head.contains(tenant) || is_being_listed
         });
         term.has_forgotten_guests.fetch_or(guests.len() < count, Relaxed);
-        Ok(guests.keys().cloned().compact_collect())
+        Ok(guests.keys().cloned().collect())
     }
 
     fn lists_guests(&self) -> bool {
@@ -246,7 +246,7 @@ impl GuestTenants {
 
         let begun = Instant::now();
         let inherit = |tenant| (tenant, WritingGuest { last_write: begun, listed: Arc::new(OnceCell::from(())) });
-        let guests = Mutex::new(shard.listed_guests()?.into_iter().map(inherit).compact_collect());
+        let guests = Mutex::new(shard.listed_guests()?.into_iter().map(inherit).collect());
         let has_forgotten_guests = AtomicBool::new(false);
         let term = Arc::new(LeaderTerm { number, begun, caught_up: OnceCell::new(), guests, has_forgotten_guests });
         terms.insert(shard.id, term.clone());

@@ -20,7 +20,7 @@ use control::state::{ClusterCommand, FeatureVersion};
 use futures::future::join_all;
 use integrity::ownership::HeartbeatWatch;
 use mesh::{GroupReports, Mesh};
-use model::{CompactCollect, GroupId, Role, ShardCounts, ShardId};
+use model::{GroupId, Role, ShardCounts, ShardId};
 use signals::SignalRegistry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -138,11 +138,8 @@ impl PlacementLoop {
         self.shard_growth.observe(&ingesters, now.into_std());
         self.begin_shards(&ingesters, now - since).await?;
         // Groups whose leader did not answer are left unchanged.
-        let found: BTreeMap<GroupId, GroupReplicas> = reports
-            .leader_statuses()
-            .into_iter()
-            .map(|(id, status)| (id, group_state(status, &reports)))
-            .compact_collect();
+        let found: BTreeMap<GroupId, GroupReplicas> =
+            reports.leader_statuses().into_iter().map(|(id, status)| (id, group_state(status, &reports))).collect();
         self.publish_leaderless_shards(&found);
         self.open_for_reads(&found).await?;
         self.record_saved_shards(&reports).await?;

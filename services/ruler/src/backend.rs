@@ -9,7 +9,7 @@ use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
 use mesh::Mesh;
 use model::health_series::HEALTH_PUSH_HEADER;
-use model::{CompactCollect, Role, TenantId};
+use model::{Role, TenantId};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -74,7 +74,7 @@ impl RulerBackend {
     /// Returns the slots that the ring assigns to this ruler.
     pub(crate) fn assigned_slots(&self) -> BTreeSet<u32> {
         let RulerBackend::Cluster(mesh) = self else {
-            return (0..control::rule_leases::SLOT_COUNT).compact_collect();
+            return (0..control::rule_leases::SLOT_COUNT).collect();
         };
         let members = mesh.members().borrow().clone();
         let me = mesh.me();
@@ -83,7 +83,7 @@ impl RulerBackend {
         let rulers = rulers.chain([(me.name.clone(), me.zone.clone())]);
         let ring = control::ring::HashRing::new(rulers.map(|(name, zone)| control::ring::RingMember { name, zone }));
         let is_mine = |slot: &u32| ring.replicas(format!("rules-{slot}").as_bytes(), 1) == [me.name.as_str()];
-        (0..control::rule_leases::SLOT_COUNT).filter(is_mine).compact_collect()
+        (0..control::rule_leases::SLOT_COUNT).filter(is_mine).collect()
     }
 
     /// Whether all live members know a feature.

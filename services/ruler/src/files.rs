@@ -11,7 +11,7 @@ pub use format::{GroupText, NamespaceTexts, RuleText};
 
 use crate::error::RulerError;
 use crate::group::{GroupSource, RuleGroup, find_name_conflicts};
-use model::{CompactSort, RuleLanguage, TenantId};
+use model::{RuleLanguage, TenantId};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -94,7 +94,7 @@ fn list_folder(folder: &Path, unread: &mut Vec<String>) -> Vec<PathBuf> {
                 paths.push(entry.path());
             }
         }
-        paths.compact_sort();
+        paths.sort();
         Ok(paths)
     };
     read().unwrap_or_else(|error: std::io::Error| {

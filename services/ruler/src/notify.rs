@@ -6,7 +6,7 @@ use crate::error::RulerError;
 use crate::settings::RulerSettings;
 use alerting::notifications::PostedAlert;
 use alertmanager::AlertmanagerClient;
-use model::{CompactCollect, TenantId};
+use model::TenantId;
 use node::ProcessNode;
 use std::sync::Arc;
 use telemetry::Exposition;
@@ -53,7 +53,7 @@ fn relabel_alerts(rules: &RelabelRules, alerts: &[PostedAlert]) -> Vec<PostedAle
         let labels = match rules.apply(&pairs) {
             RelabelOutcome::Unchanged => return Some(alert.clone()),
             RelabelOutcome::Changed(now) => {
-                now.into_iter().map(|(name, value)| (name.into_owned(), value.into_owned())).compact_collect()
+                now.into_iter().map(|(name, value)| (name.into_owned(), value.into_owned())).collect()
             }
             RelabelOutcome::Dropped => return None,
         };

@@ -21,7 +21,7 @@ use crate::view::{GroupViews, SharedGroupView};
 use access::gate::AccessGate;
 use model::clock::unix_millis;
 use model::duration::saturating_millis;
-use model::{CompactCollect, MemoryPool, TenantId, lock};
+use model::{MemoryPool, TenantId, lock};
 use node::{ProcessNode, StopSignal, TaskHandle};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -162,7 +162,7 @@ impl Ruler {
     pub(crate) fn own_views(&self, tenant: &TenantId) -> GroupViews {
         let views = lock(&self.inner.views);
         let own = views.range((tenant.clone(), String::new())..).take_while(|((owner, _), _)| owner == tenant);
-        own.map(|((_, name), view)| (name.clone(), lock(view).clone())).compact_collect()
+        own.map(|((_, name), view)| (name.clone(), lock(view).clone())).collect()
     }
 
     /// Writes the metrics of this ruler.

@@ -1,7 +1,7 @@
 //! The settings of the ruler.
 
 use http::{HeaderName, HeaderValue};
-use model::{CompactCollect, InvalidSetting};
+use model::InvalidSetting;
 use outbound::{ConfigOrigin, ConnectionConfig, HttpClientConfig, OutboundError};
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::BTreeMap;
@@ -232,7 +232,7 @@ impl RequestHeaders {
         self.0
             .iter()
             .map(|(name, value)| (name.as_str(), if is_secret(name, value) { "<hidden>" } else { value.as_str() }))
-            .compact_collect()
+            .collect()
     }
 }
 
@@ -290,7 +290,7 @@ impl RulerSettings {
     /// The labels that all alerts of a tenant have, whatever their sender has set.
     pub(crate) fn tenant_labels(&self, tenant: &model::TenantId) -> BTreeMap<String, String> {
         let label = (!self.tenant_label.is_empty()).then(|| (self.tenant_label.clone(), tenant.to_string()));
-        label.into_iter().compact_collect()
+        label.into_iter().collect()
     }
 
     /// Checks values that types cannot check.

@@ -9,7 +9,7 @@
 use crate::error::RulerError;
 use control::rule_leases::{LeaseCommand, LeaseReply, RuleLeases};
 use mesh::control_client::ControlGroupClient;
-use model::{CompactCollect, TenantId, lock};
+use model::{TenantId, lock};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -127,7 +127,7 @@ impl SlotLeases {
         }
         let own = slots.into_iter().filter(|(_, slot)| slot.holder == self.holder);
         let mut held = lock(&self.held);
-        held.epochs = own.map(|(number, slot)| (number, slot.epoch)).compact_collect();
+        held.epochs = own.map(|(number, slot)| (number, slot.epoch)).collect();
         held.until = Some(sent_at + self.lease_duration);
         Ok(())
     }
@@ -150,7 +150,7 @@ impl SlotLeases {
             let control = self.control.clone();
             (*slot, SlotLease { slot: *slot, epoch: *epoch, held, control })
         };
-        held.epochs.iter().map(lease).compact_collect()
+        held.epochs.iter().map(lease).collect()
     }
 }
 

@@ -12,7 +12,7 @@ use crate::group::{GroupKey, GroupSource, RuleGroup};
 use crate::settings::RulerSettings;
 use document_copy::DocumentCopy;
 use file_watcher::RuleFileWatcher;
-use model::{CompactSort, TenantId, lock};
+use model::{TenantId, lock};
 use node::{ProcessNode, run_blocking};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -119,7 +119,7 @@ fn tenants_by_set(limits: &LimitTable) -> Vec<(ShippedRules, TenantId)> {
     for tenant in limits.named_tenants().into_iter().chain([TenantId::anonymous()]) {
         chosen.extend(limits.tenant_limits(&tenant).rules.shipped.iter().map(|set| (*set, tenant.clone())));
     }
-    chosen.compact_sort_by_key(|(set, _)| *set);
+    chosen.sort_by_key(|(set, _)| *set);
     chosen
 }
 

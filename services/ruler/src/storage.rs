@@ -13,7 +13,7 @@ use axum::body::Bytes;
 use eval::source::LogDirection;
 use line_query::{FoundLine, LineQuery};
 use memory_rows::MemoryRows;
-use model::{CompactSort, Labels, RuleLanguage, TenantId, lock};
+use model::{Labels, RuleLanguage, TenantId, lock};
 use promql::rule_batch::{BatchAnswer, RULE_BATCH_PATH, RuleBatch};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -151,7 +151,7 @@ impl RuleStorage {
         if is_backward {
             lines.reverse();
         }
-        lines.compact_sort_by_key(|line| line.time_ns);
+        lines.sort_by_key(|line| line.time_ns);
         Ok(lines)
     }
 

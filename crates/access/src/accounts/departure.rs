@@ -4,7 +4,6 @@ use crate::accounts::creator::{trace_caller, trace_record, trace_text};
 use crate::accounts::creator_text::{describe_holder, parse_name};
 use crate::gate::{AccessError, CredentialPurpose, CredentialTable, credential_noun};
 use control::credentials::{CreatorChain, CreatorId, CredentialKind, CredentialRecord, SecretToken};
-use model::CompactSort;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use tenancy::{TenantRight, VerifiedCredential};
@@ -134,7 +133,7 @@ impl DepartureSearch {
         }
         found.warnings.extend(describe_untraced(&staying));
 
-        ending.compact_sort_by_key(|traced| traced.chain.len());
+        ending.sort_by_key(|traced| traced.chain.len());
         for traced in ending {
             match traced.entry {
                 AccessEntry::Credential(record) => {

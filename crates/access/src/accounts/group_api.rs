@@ -8,7 +8,6 @@ use axum::{Extension, Json, Router};
 use control::credentials::{AccessScope, CredentialCommand, GroupMapping};
 use http::StatusCode;
 use http_server::{DELETE, GET, PUT, RouteTable};
-use model::CompactCollect;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use tenancy::RequestCaller;
@@ -35,7 +34,7 @@ pub fn routes(gate: Arc<AccessGate>) -> Router {
 async fn list_groups(State(gate): State<Arc<AccessGate>>) -> Result<Json<Vec<GroupSummary>>, AccessError> {
     let table = gate.store.current_table().await?;
     // Includes stored groups that the settings override, because these return when the settings change.
-    let stored = table.stored.groups.clone().into_iter().compact_collect();
+    let stored = table.stored.groups.clone().into_iter().collect();
     let groups = [(&table.configured.groups, true), (&stored, false)].map(|(groups, from_settings)| {
         groups.clone().into_iter().map(move |(name, GroupMapping { scope, template })| GroupSummary {
             name,

@@ -10,7 +10,6 @@ use axum::{Extension, Json, Router};
 use control::credentials::{AccessScope, CredentialError, CredentialKind, CredentialRecord};
 use http::StatusCode;
 use http_server::{DELETE, GET, POST, RouteTable};
-use model::CompactSort;
 use model::clock::unix_seconds;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -113,7 +112,7 @@ async fn list_people((State(gate), Extension(caller)): CallerParts) -> Result<Js
     let now = unix_seconds();
     let records = managed_records(&table, &caller).filter(|record| !has_lost_inviter(&table, record, now));
     let mut people: Vec<_> = records.filter_map(PersonSummary::of).collect();
-    people.compact_sort_by_key(|person| (person.name.to_lowercase(), person.id.clone()));
+    people.sort_by_key(|person| (person.name.to_lowercase(), person.id.clone()));
     Ok(Json(people))
 }
 

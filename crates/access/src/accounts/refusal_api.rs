@@ -7,7 +7,7 @@ use axum::{Extension, Json, Router};
 use futures::{StreamExt, stream};
 use http_server::{GET, RouteTable};
 use mesh::Mesh;
-use model::{CompactSort, Role};
+use model::Role;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ async fn report_refusals(
         None => report.refused.extend(admitted.iter().flat_map(|tenant| gate.refusals.list(tenant, SystemTime::now()))),
         Some(mesh) => report.add_distributors(&mesh, &tenancy::join_tenants(&admitted)).await,
     }
-    report.refused.compact_sort_by_key(|entry| Reverse(entry.last_seen));
+    report.refused.sort_by_key(|entry| Reverse(entry.last_seen));
     Ok(Json(report))
 }
 

@@ -10,8 +10,8 @@ use axum::{Extension, Json, Router};
 use control::credentials::{AccessScope, CredentialKind, SecretToken, check_name};
 use http::StatusCode;
 use http_server::{DELETE, GET, POST, RouteTable};
+use model::TenantId;
 use model::clock::unix_seconds;
-use model::{CompactSort, TenantId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -118,7 +118,7 @@ async fn list_credentials(
         |known: &KnownCredential| matches!(CredentialPurpose::of(&known.record), CredentialPurpose::PersonKey { .. });
     let listed = table.credentials(kind).filter(|known| is_visible(known, &caller) && !is_person(known));
     let mut list: Vec<_> = listed.map(summarize).collect();
-    list.compact_sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+    list.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
     Ok(Json(list))
 }
 

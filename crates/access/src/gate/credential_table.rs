@@ -4,7 +4,7 @@ use crate::gate::configured::ConfiguredAccess;
 use crate::gate::credential_purpose::{CredentialPurpose, credential_name};
 use crate::gate::group_name::{PLATFORM_PREFIX, group_key};
 use control::credentials::{CredentialKind, CredentialRecord, CredentialState, GroupMapping, SecretHash};
-use model::{CompactCollect, TenantId};
+use model::TenantId;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,7 +66,7 @@ impl CredentialTable {
     ) -> CredentialTable {
         let overridden: HashSet<_> = configured.groups.keys().map(|name| group_key(name)).collect();
         let in_effect = stored.groups.clone().into_iter().filter(|(name, _)| !overridden.contains(&*group_key(name)));
-        let groups: BTreeMap<_, _> = in_effect.chain(configured.groups.clone()).compact_collect();
+        let groups: BTreeMap<_, _> = in_effect.chain(configured.groups.clone()).collect();
         let mut spellings = HashMap::<String, Vec<String>>::new();
         for name in groups.keys() {
             spellings.entry(group_key(name).into_owned()).or_default().push(name.clone());
@@ -155,7 +155,7 @@ impl CredentialTable {
 
     /// The templates of stored groups. Those of the settings are loaded with the limits.
     pub(crate) fn templates(&self) -> BTreeMap<TenantId, String> {
-        self.stored.groups.values().flat_map(GroupMapping::assignments).compact_collect()
+        self.stored.groups.values().flat_map(GroupMapping::assignments).collect()
     }
 }
 

@@ -3,7 +3,6 @@
 use crate::oidc::code_flow::{SignInAttempt, with_form};
 use crate::oidc::error::OidcError;
 use crate::oidc::issuer::{build_http_client, fetch_json, parse_provider_url, send_request};
-use model::CompactCollect;
 use reqwest::Client;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -105,8 +104,7 @@ impl GithubClient {
 
     /// Returns the names of these teams and of all above them. GitHub names only the direct parent of each.
     async fn with_ancestors(&self, teams: Vec<GithubTeam>, token: &str) -> Vec<String> {
-        let mut names: BTreeSet<_> =
-            teams.iter().map(|team| format!("{}/{}", team.organisation, team.slug)).compact_collect();
+        let mut names: BTreeSet<_> = teams.iter().map(|team| format!("{}/{}", team.organisation, team.slug)).collect();
         let mut lookups = 0;
         for GithubTeam { organisation, mut parent_slug, .. } in teams {
             while let Some(slug) = parent_slug.take()

@@ -8,7 +8,6 @@ use crate::notifications::delivery::plan_test_notifications;
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::planned::PlannedNotification;
 use crate::notifications::shared_fields::{TemplateField, has_invalid_host};
-use model::{CompactCollect, CompactSort};
 use outbound::HIDDEN_SECRET;
 use settings::yaml::YamlNode;
 use std::fmt;
@@ -48,7 +47,7 @@ pub fn find_config_warnings(config: &NotificationConfig, text: &str, time_limit:
     for receiver in root.get("receivers").map_or(&[][..], YamlNode::items) {
         check.check_receiver(receiver);
     }
-    check.warnings.compact_sort_by_key(|warning| !warning.is_syntax_error);
+    check.warnings.sort_by_key(|warning| !warning.is_syntax_error);
     check.warnings.truncate(MAX_WARNINGS);
     check.warnings
 }
@@ -67,7 +66,7 @@ impl ConfigCheck<'_> {
     fn check_receiver(&mut self, receiver: &YamlNode) {
         let name = receiver.get("name").map_or("", |name| &name.text);
         let labels: LabelMap =
-            SAMPLE_LABELS.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).compact_collect();
+            SAMPLE_LABELS.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         let planned = plan_test_notifications(self.config, name, labels, SAMPLE_TIME_MS);
         for (key, integrations) in receiver.entries() {
             let of_kind = planned.iter().filter(|planned| key.text.strip_suffix("_configs") == Some(planned.kind));

@@ -6,7 +6,6 @@ use crate::notifications::error::{DeliveryResult, NotificationError};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::planned::PlannedNotification;
 use ipnet::IpNet;
-use model::CompactCollect;
 use outbound::AddressPolicy;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -66,7 +65,7 @@ pub fn plan_test_notifications(
     now: i64,
 ) -> Vec<PlannedNotification> {
     let to_map = |pairs: &[(&str, &str)]| -> LabelMap {
-        pairs.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).compact_collect()
+        pairs.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect()
     };
     let group_labels = to_map(&[("alertname", TEST_ALERT_NAME)]);
     labels.extend(group_labels.clone());
@@ -84,7 +83,7 @@ pub fn plan_test_notifications(
         id: xxhash_rust::xxh3::xxh3_64(format!("{receiver} {integration} {now}").as_bytes()),
         group_key: format!("test/{now}"),
         group_labels: group_labels.clone(),
-        firing: std::iter::once((alert.posted.fingerprint(), alert.clone())).compact_collect(),
+        firing: std::iter::once((alert.posted.fingerprint(), alert.clone())).collect(),
         resolved: Default::default(),
         entry: 0,
         planned_at: now,

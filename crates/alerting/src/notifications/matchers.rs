@@ -2,7 +2,7 @@
 
 use crate::notifications::alert::LabelMap;
 use crate::notifications::error::{NotificationError, invalid};
-use model::{ByteSize, CompactSort, MatchOp, Matcher, RegexBudget};
+use model::{ByteSize, MatchOp, Matcher, RegexBudget};
 use serde::Deserialize;
 
 /// Every ruler keeps the compiled expressions of all tenants.
@@ -56,7 +56,7 @@ impl MatcherTexts {
     pub fn with_maps(mut self, equal: LabelMap, patterns: LabelMap) -> MatcherTexts {
         self.0.extend(equal.into_iter().map(|(name, value)| (name, MatchOp::Equal, value)));
         self.0.extend(patterns.into_iter().map(|(name, pattern)| (name, MatchOp::Regex, format!("^(?:{pattern})$"))));
-        self.0.compact_sort_by(|a, b| (&a.0, &a.2).cmp(&(&b.0, &b.2)));
+        self.0.sort_by(|a, b| (&a.0, &a.2).cmp(&(&b.0, &b.2)));
         self
     }
 

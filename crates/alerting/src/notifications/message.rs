@@ -7,7 +7,6 @@ use crate::notifications::shared_fields::TemplateField;
 use crate::templates::{TemplateLibrary, TemplateValue};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use model::CompactCollect;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -170,7 +169,7 @@ impl<'a> NotificationMessage<'a> {
     }
 
     pub fn texts(&self, fields: &BTreeMap<String, TemplateField>) -> LabelMap {
-        fields.iter().map(|(name, field)| (name.clone(), self.expand(field))).compact_collect()
+        fields.iter().map(|(name, field)| (name.clone(), self.expand(field))).collect()
     }
 }
 

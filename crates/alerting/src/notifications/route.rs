@@ -4,7 +4,7 @@ use crate::notifications::alert::{LabelMap, OUTAGE_LABEL};
 use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::matchers::{MatcherSet, MatcherTexts};
 use crate::notifications::time_interval::{RouteSchedule, TimeInterval, TimeIntervalTable};
-use model::{CompactCollect, RegexBudget};
+use model::RegexBudget;
 use serde::Deserialize;
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
@@ -243,13 +243,13 @@ impl AlertRoute {
 
     /// Like [`reachable_receivers`](Self::reachable_receivers), sorted and each once.
     pub fn receiver_names(&self, fixed: &LabelMap) -> BTreeSet<&str> {
-        self.reachable_receivers(fixed).into_iter().compact_collect()
+        self.reachable_receivers(fixed).into_iter().collect()
     }
 
     /// Returns the positions of the time intervals of the routes that alerts with the `fixed` labels can reach.
     pub(crate) fn reachable_intervals(&self, fixed: &LabelMap) -> BTreeSet<usize> {
         let below = self.reachable_children(fixed).flat_map(|child| child.reachable_intervals(fixed));
-        below.chain(self.schedule.mute.union(&self.schedule.active).copied()).compact_collect()
+        below.chain(self.schedule.mute.union(&self.schedule.active).copied()).collect()
     }
 
     /// Returns the routes that alerts with the `fixed` labels can reach, in the format of the configuration. Matchers

@@ -5,7 +5,6 @@ mod ranges;
 use crate::notifications::error::{NotificationError, invalid};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use model::{CompactCollect, CompactSort};
 use ranges::{DayOfMonthRange, MonthRange, TimeOfDayRange, WeekdayRange, YearRange};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -66,7 +65,7 @@ impl TimeIntervalTable {
         if intervals.iter().any(|interval| interval.name.is_empty() || interval.name.len() > MAX_NAME_BYTES) {
             return invalid(format!("time_intervals: each needs a name of at most {MAX_NAME_BYTES} bytes"));
         }
-        intervals.compact_sort_by(|a, b| a.name.cmp(&b.name));
+        intervals.sort_by(|a, b| a.name.cmp(&b.name));
         if let Some(pair) = intervals.windows(2).find(|pair| pair[0].name == pair[1].name) {
             return invalid(format!("time interval {:?} is defined twice", pair[0].name));
         }
@@ -80,7 +79,7 @@ impl TimeIntervalTable {
             position.or_else(|_| invalid(format!("{key}: the time interval {name:?} is not defined")))
         };
         let positions: Vec<usize> = names.iter().map(find).collect::<Result<_, _>>()?;
-        Ok(positions.into_iter().compact_collect())
+        Ok(positions.into_iter().collect())
     }
 
     pub fn select(&self, positions: &BTreeSet<usize>) -> impl Iterator<Item = &TimeInterval> {

@@ -13,7 +13,7 @@ use crate::journal_file::JournalFile;
 use crate::settings::JournalSettings;
 use crate::{file_index, last_file};
 use bytes::Bytes;
-use model::{CompactCollect, GroupId};
+use model::GroupId;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -77,7 +77,7 @@ impl Journal {
 
 pub(crate) fn list_groups(index: &JournalIndex) -> BTreeMap<GroupId, GroupLog> {
     let describe = |log: &GroupIndex| GroupLog { hard_state: log.hard_state.clone(), first: log.first, last: log.last };
-    index.logs.iter().map(|(group, log)| (*group, describe(log))).compact_collect()
+    index.logs.iter().map(|(group, log)| (*group, describe(log))).collect()
 }
 
 /// Number of attempts to lock the directory, and the pause between them.

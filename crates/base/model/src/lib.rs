@@ -4,7 +4,6 @@
 
 pub mod calendar;
 pub mod clock;
-mod compact;
 pub mod duration;
 pub mod go_float;
 pub mod go_regex;
@@ -33,7 +32,6 @@ pub mod tenant;
 pub mod time_cutoff;
 pub mod time_range;
 
-pub use compact::{CompactCollect, CompactSort};
 pub use duration::DurationDialect;
 pub use go_regex::{GoRegex, GoRegexError, RegexBudget, RegexCaptures, RegexReplacement};
 pub use histogram::Histogram;

@@ -1,7 +1,6 @@
 //! Settings from the environment: `OURO_LIMITS__MAX_SERIES` is `limits.max_series`.
 
 use figment::value::{Dict, Value};
-use model::CompactSort;
 
 pub const PREFIX: &str = "OURO_";
 
@@ -58,7 +57,7 @@ pub fn select_settings(all: impl IntoIterator<Item = (String, String)>) -> Vec<E
     let ours =
         ours.filter(|(name, value)| !CLIENT_VARIABLES.contains(&name.as_str()) && !is_of_kubernetes(name, value));
     let mut ours: Vec<EnvVariable> = ours.map(|(name, value)| EnvVariable { name, value }).collect();
-    ours.compact_sort_by(|a, b| a.name.cmp(&b.name));
+    ours.sort_by(|a, b| a.name.cmp(&b.name));
     ours
 }
 

@@ -1,7 +1,6 @@
 //! Some keys of one settings file, which can stand in for those of another.
 
 use figment::value::{Dict, Value};
-use model::CompactCollect;
 use serde::{Deserialize, Serialize};
 
 /// Values as a file has them, by dotted key. They include no defaults, which differ between roles and versions.
@@ -13,7 +12,7 @@ impl SettingsExcerpt {
     pub(crate) fn select(settings: Dict, keys: &[&str]) -> SettingsExcerpt {
         let settings = Value::from(settings);
         let values = keys.iter().filter_map(|key| Some(((*key).to_owned(), settings.find_ref(key)?.clone())));
-        SettingsExcerpt(values.compact_collect())
+        SettingsExcerpt(values.collect())
     }
 
     /// Replaces each of `keys` as a whole, and removes those that the excerpt lacks.

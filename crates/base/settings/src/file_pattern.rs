@@ -1,7 +1,6 @@
 //! Paths with wildcards, as the configurations of Prometheus's programs have them.
 
 use globset::Glob;
-use model::CompactSort;
 use std::path::{Path, PathBuf};
 
 /// Returns the files and folders that match, sorted. Any part of a pattern can have `*`, `?`, `[a-z]`, and beside these
@@ -20,7 +19,7 @@ pub fn matching_paths(folder: &Path, pattern: &Path) -> Result<Vec<PathBuf>, glo
             }
         }
     }
-    found.compact_sort();
+    found.sort();
     Ok(found)
 }
 

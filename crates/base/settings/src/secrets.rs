@@ -1,7 +1,6 @@
 //! Hides secrets in printed settings and in errors. They are recognized by their key or their form, so a new setting
 //! is covered without code of its own.
 
-use model::CompactSort;
 use serde::Serialize;
 use std::ops::Range;
 use toml::Spanned;
@@ -26,7 +25,7 @@ fn render_redacted(settings: &dyn erased_serde::Serialize) -> Result<String, Str
     for (key, value) in DeTable::parse(&text).map_err(|e| e.message().to_owned())?.get_ref() {
         find_secrets(key.get_ref(), value, &mut edits);
     }
-    edits.compact_sort_by_key(|(range, _)| range.start);
+    edits.sort_by_key(|(range, _)| range.start);
     for (range, shown) in edits.into_iter().rev() {
         text.replace_range(range, &toml::Value::String(shown).to_string());
     }

@@ -3,7 +3,6 @@
 
 use crate::histogram::DurationHistogram;
 use crate::old_names::old_name;
-use model::CompactSort;
 use std::fmt::Write;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,7 +91,7 @@ impl Exposition {
     /// Formats as Prometheus text format 0.0.4, grouped by metric family.
     pub fn to_text(&self) -> String {
         let mut sorted: Vec<&ExposedMetric> = self.values.iter().collect();
-        sorted.compact_sort_by_key(|meter| meter.name);
+        sorted.sort_by_key(|meter| meter.name);
         let mut text = String::with_capacity(sorted.len() * 96);
         let mut family = "";
         for meter in sorted {

@@ -1,6 +1,6 @@
 //! Metrics by tenant. Clients choose the names of tenants, so the number of label values is bounded.
 
-use model::{CompactSort, lock};
+use model::lock;
 use std::collections::HashMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -43,7 +43,7 @@ impl<T: Default + Clone> TenantMetrics<T> {
         let mut all: Vec<_> = state.named.iter().map(|(name, (_, values))| (name.clone(), values.clone())).collect();
         all.extend(state.others.clone().map(|values| (OTHER_TENANTS.to_owned(), values)));
         drop(state);
-        all.compact_sort_by(|a, b| a.0.cmp(&b.0));
+        all.sort_by(|a, b| a.0.cmp(&b.0));
         all
     }
 }
@@ -62,7 +62,7 @@ impl<T: Default> TenantMetricsState<T> {
 
     fn evict_least_active(&mut self) {
         let mut all: Vec<_> = self.named.drain().collect();
-        all.compact_sort_by_key(|(_, (updates, _))| *updates);
+        all.sort_by_key(|(_, (updates, _))| *updates);
         self.named.extend(all.into_iter().skip(EVICTED_TENANTS).map(|(name, (_, values))| (name, (0, values))));
     }
 }

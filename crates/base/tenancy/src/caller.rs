@@ -3,7 +3,7 @@
 use crate::error::TenancyError;
 use crate::grants::{AccessGrants, TenantRight};
 use http::{Extensions, HeaderMap, HeaderName, HeaderValue};
-use model::{CompactSort, TenantId};
+use model::TenantId;
 use std::sync::Arc;
 
 /// Names the tenants of a request: `a`, or `a|b`.
@@ -179,7 +179,7 @@ fn parse_names(names: &HeaderValue) -> Result<Vec<TenantId>, TenancyError> {
         return Err(TenancyError::TooManyTenants { count, limit: MAX_TENANTS });
     }
     let mut tenants = names.split('|').map(TenantId::new).collect::<Result<Vec<TenantId>, _>>()?;
-    tenants.compact_sort();
+    tenants.sort();
     tenants.dedup();
     Ok(tenants)
 }

@@ -3,7 +3,7 @@
 use crate::limits::TenantLimits;
 use crate::retention::RetentionSettings;
 use arc_swap::ArcSwap;
-use model::{CompactCollect, InvalidSetting, Signal, TenantId, lock};
+use model::{InvalidSetting, Signal, TenantId, lock};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -73,12 +73,12 @@ impl LimitOverrides {
     pub fn changes(&self, before: &LimitOverrides) -> Vec<String> {
         let mut lines = Vec::new();
         push_differences("limits", &to_json_map(&before.defaults), &to_json_map(&self.defaults), &mut lines);
-        let names: BTreeSet<&TenantId> = before.tenants.keys().chain(self.tenants.keys()).compact_collect();
+        let names: BTreeSet<&TenantId> = before.tenants.keys().chain(self.tenants.keys()).collect();
         for name in names {
             let own = |all: &LimitOverrides| all.tenants.get(name).map(|(own, _)| own.clone()).unwrap_or_default();
             push_differences(&format!("tenants.{name}"), &own(before), &own(self), &mut lines);
         }
-        for name in before.templates.keys().chain(self.templates.keys()).compact_collect::<BTreeSet<_>>() {
+        for name in before.templates.keys().chain(self.templates.keys()).collect::<BTreeSet<_>>() {
             let own = |all: &LimitOverrides| all.templates.get(name).map(|(own, _)| own.clone()).unwrap_or_default();
             push_differences(&format!("limit_templates.{name}"), &own(before), &own(self), &mut lines);
         }
@@ -107,12 +107,12 @@ impl LimitOverrides {
 
     /// The section `tenants` of the settings.
     pub fn tenant_settings(&self) -> BTreeMap<TenantId, Map<String, Value>> {
-        self.tenants.iter().map(|(tenant, (own, _))| (tenant.clone(), own.clone())).compact_collect()
+        self.tenants.iter().map(|(tenant, (own, _))| (tenant.clone(), own.clone())).collect()
     }
 
     /// The section `limit_templates` of the settings.
     pub fn template_settings(&self) -> BTreeMap<String, Map<String, Value>> {
-        self.templates.iter().map(|(name, (own, _))| (name.clone(), own.clone())).compact_collect()
+        self.templates.iter().map(|(name, (own, _))| (name.clone(), own.clone())).collect()
     }
 
     /// Sets a tenant's own limits by field name. Unknown names and invalid values are errors that name the limit.
@@ -137,7 +137,7 @@ fn to_json_map(limits: &TenantLimits) -> Map<String, Value> {
 }
 
 fn push_differences(prefix: &str, before: &Map<String, Value>, now: &Map<String, Value>, lines: &mut Vec<String>) {
-    let names: BTreeSet<&String> = before.keys().chain(now.keys()).compact_collect();
+    let names: BTreeSet<&String> = before.keys().chain(now.keys()).collect();
     for name in names {
         let text = |map: &Map<String, Value>| map.get(name).map_or("nothing".to_owned(), Value::to_string);
         let old = text(before);
@@ -244,7 +244,7 @@ impl LimitTable {
     pub fn overrides(&self) -> LimitOverrides {
         let sources = lock(&self.sources);
         let mut overrides = sources.overrides.clone();
-        overrides.assignments = sources.assignments.clone().into_iter().chain(overrides.assignments).compact_collect();
+        overrides.assignments = sources.assignments.clone().into_iter().chain(overrides.assignments).collect();
         overrides
     }
 

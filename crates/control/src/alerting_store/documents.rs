@@ -1,7 +1,7 @@
 //! The documents of one tenant, and those of all tenants.
 
 use crate::state::collections::{OrdMap, set_in_list, set_in_map};
-use model::{CompactCollect, RuleLanguage, TenantId};
+use model::{RuleLanguage, TenantId};
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ impl TenantDocuments {
 
     /// Of several changes of one document, the last one counts.
     pub fn with_changes(&self, changes: &[DocumentChange], version: u64) -> TenantDocuments {
-        let mut texts: BTreeMap<_, _> = self.texts.iter().map(|(key, text)| (key, Some(text))).compact_collect();
+        let mut texts: BTreeMap<_, _> = self.texts.iter().map(|(key, text)| (key, Some(text))).collect();
         texts.extend(changes.iter().map(|(key, text)| (key, text.as_ref())));
         let texts = texts.into_iter().filter_map(|(key, text)| Some((key.clone(), text?.clone())));
         TenantDocuments { version, texts: texts.collect() }

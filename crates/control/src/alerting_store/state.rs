@@ -4,7 +4,7 @@ use crate::alerting_store::documents::{DocumentChange, DocumentKey, DocumentsByT
 use crate::alerting_store::envelope::DocumentEnvelope;
 use crate::state::collections::{OrdMap, list_changes, map_changes, set_in_map};
 use crate::state::{ControlPart, FeatureVersion};
-use model::{CompactCollect, Role, TenantId};
+use model::{Role, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -75,7 +75,7 @@ impl AlertingStore {
     /// Returns the keys with which documents with secrets are encrypted, and `None` if any is plain.
     pub fn key_ids(&self) -> BTreeSet<Option<String>> {
         let envelopes = self.secret_documents().map(|(_, text)| DocumentEnvelope::parse(text));
-        envelopes.map(|envelope| Some(envelope?.key_id.to_owned())).compact_collect()
+        envelopes.map(|envelope| Some(envelope?.key_id.to_owned())).collect()
     }
 
     /// Changes when the tenant is deleted. Rulers then drop the alerts that they have in memory.
@@ -130,7 +130,7 @@ impl AlertingStore {
         let is_of_this_cluster = (self.restored_at..=self.version).contains(&known);
         let if_new = |own: &Arc<TenantDocuments>| (own.version > known || !is_of_this_cluster).then(|| own.clone());
         let tenants = self.tenants.map().iter().map(|(tenant, own)| (tenant.clone(), if_new(own)));
-        (self.version != known).then(|| AlertingUpdate { version: self.version, tenants: tenants.compact_collect() })
+        (self.version != known).then(|| AlertingUpdate { version: self.version, tenants: tenants.collect() })
     }
 
     /// Brings a copy up to date with what an older ingester has sent.

@@ -7,7 +7,7 @@
 use crate::catalog::entry::BlockEntry;
 use crate::deletes::DeleteRequest;
 use model::labels::METRIC_NAME;
-use model::{CompactSort, Matcher, Signal, TenantId, TimeRange};
+use model::{Matcher, Signal, TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -290,7 +290,7 @@ impl CountProgress {
             times = times.union(all.remove(at).times());
         }
         all.push(IncompleteRange { start_ms: times.min, end_ms: times.max, cause });
-        all.compact_sort_by_key(|range| range.start_ms);
+        all.sort_by_key(|range| range.start_ms);
 
         let distance = |at: &usize| all[*at].start_ms.saturating_sub(all[at - 1].end_ms);
         if all.len() > MAX_INCOMPLETE_RANGES

@@ -2,7 +2,7 @@
 
 use crate::catalog::entry::{BlockEntry, RowPlace, SegmentEntry};
 use crate::catalog::state::Catalog;
-use model::{CompactCollect, ShardId, Signal, TenantId};
+use model::{ShardId, Signal, TenantId};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
@@ -42,12 +42,12 @@ impl MergeInputs {
 
     pub fn signals(&self) -> BTreeSet<Signal> {
         let segments = self.segments.iter().map(|s| s.shard.signal);
-        segments.chain(self.blocks.iter().map(|b| b.signal)).compact_collect()
+        segments.chain(self.blocks.iter().map(|b| b.signal)).collect()
     }
 
     pub fn tenants(&self) -> BTreeSet<&TenantId> {
         let segments = self.segments.iter().flat_map(|s| &s.tenants).map(|entry| &entry.tenant);
-        segments.chain(self.blocks.iter().map(|b| &b.tenant)).compact_collect()
+        segments.chain(self.blocks.iter().map(|b| &b.tenant)).collect()
     }
 
     /// The time of a tenant's newest row.

@@ -22,7 +22,7 @@ use crate::catalog::usage::RecentIntake;
 use crate::deletes::DeleteRequests;
 use crate::state::collections::OrdMap;
 use crate::state::{ControlPart, FeatureVersion};
-use model::{CompactCollect, Role, ShardId, Signal, TenantId};
+use model::{Role, ShardId, Signal, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -110,7 +110,7 @@ impl Catalog {
     /// The tenants that have rows in a segment or block.
     pub fn tenants(&self) -> BTreeSet<&TenantId> {
         let in_segments = self.segments().flat_map(|segment| &segment.tenants).map(|entry| &entry.tenant);
-        in_segments.chain(self.blocks_by_tenant().map(|(tenant, ..)| tenant)).compact_collect()
+        in_segments.chain(self.blocks_by_tenant().map(|(tenant, ..)| tenant)).collect()
     }
 
     pub fn block(&self, name: &str) -> Option<&Arc<BlockEntry>> {

@@ -2,7 +2,7 @@
 
 use crate::deletes::command::{DeleteCommand, DeleteReply};
 use crate::deletes::request::{DeleteProgress, DeleteRequest};
-use model::{CompactCollect, ShardCounts, Signal, TenantId, TimeRange};
+use model::{ShardCounts, Signal, TenantId, TimeRange};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -89,7 +89,7 @@ impl DeleteRequests {
 
     /// Records the requests of `earlier` that have been cancelled by force, or dropped from the list.
     pub(crate) fn record_unlisted(&mut self, earlier: &DeleteRequests) {
-        let listed: BTreeSet<u64> = self.all_requests().map(|request| request.version).compact_collect();
+        let listed: BTreeSet<u64> = self.all_requests().map(|request| request.version).collect();
         for request in earlier.all_requests() {
             if request.has_removed_rows() && !listed.contains(&request.version) {
                 let end_ms = request.end.div_euclid(request.signal.units_per_milli());

@@ -7,7 +7,7 @@ use crate::placement::disk_health::DiskHealth;
 use crate::placement::plan::{GroupReplicas, PlacementStep};
 use crate::placement::shard_loads::ShardLoads;
 use crate::placement::target_nodes::PlacementIngester;
-use model::{CompactCollect, CompactSort, GroupId, ShardId, Signal};
+use model::{GroupId, ShardId, Signal};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -32,7 +32,7 @@ pub(crate) fn balance_leaders(
     sources.retain(|(source, signal)| {
         lightest.get(*signal).is_some_and(|to| leaders.loads.is_move_useful(*source, *to, *signal))
     });
-    sources.compact_sort_by_key(|(source, signal)| Reverse(leaders.loads.get(*source, *signal)));
+    sources.sort_by_key(|(source, signal)| Reverse(leaders.loads.get(*source, *signal)));
     let mut steps = Vec::new();
     for (source, signal) in sources {
         for LeaderTransfer { shard, from, to } in leaders.find_chain(source, signal) {
@@ -51,8 +51,7 @@ pub(crate) fn replace_slow_leaders(
     found: &BTreeMap<GroupId, GroupReplicas>,
     max_lag: u64,
 ) -> Vec<PlacementStep> {
-    let by_id: BTreeMap<u64, &PlacementIngester> =
-        ingesters.iter().map(|ingester| (ingester.id, ingester)).compact_collect();
+    let by_id: BTreeMap<u64, &PlacementIngester> = ingesters.iter().map(|ingester| (ingester.id, ingester)).collect();
     let is_slow = |node: u64| by_id.get(&node).is_some_and(|ingester| ingester.disk == DiskHealth::Slow);
     let mut leaderships = BTreeMap::<u64, usize>::new();
     found.values().for_each(|state| *leaderships.entry(state.leader).or_default() += 1);
@@ -80,7 +79,7 @@ struct ShardLeaders {
 
 impl ShardLeaders {
     fn new(ingesters: &[PlacementIngester], found: &BTreeMap<GroupId, GroupReplicas>, max_lag: u64) -> ShardLeaders {
-        let positions: BTreeMap<u64, usize> = ingesters.iter().enumerate().map(|(at, i)| (i.id, at)).compact_collect();
+        let positions: BTreeMap<u64, usize> = ingesters.iter().enumerate().map(|(at, i)| (i.id, at)).collect();
         let mut loads = ShardLoads::new(ingesters.len());
         let mut transfers = BTreeMap::new();
         for (group, state) in found {
@@ -93,7 +92,7 @@ impl ShardLeaders {
             possible.extend(successors.map(|&to| LeaderTransfer { shard, from, to }));
         }
         for ((_, signal), possible) in &mut transfers {
-            possible.compact_sort_by_key(|transfer| loads.get(transfer.to, *signal));
+            possible.sort_by_key(|transfer| loads.get(transfer.to, *signal));
         }
         ShardLeaders { loads, transfers, is_taken: vec![false; ingesters.len()] }
     }

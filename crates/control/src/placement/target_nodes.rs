@@ -11,7 +11,7 @@ use crate::placement::disk_health::DiskHealth;
 use crate::placement::shard_loads::ShardLoads;
 use crate::placement::table::PlacementTable;
 use crate::ring::{HashRing, RingMember};
-use model::{CompactCollect, CompactSort, GroupId, ShardId};
+use model::{GroupId, ShardId};
 use std::cell::OnceCell;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -93,10 +93,8 @@ impl<'a> TargetNodes<'a> {
     /// Replicas belong to names, so an ingester that returns without its disk gets the same shards.
     fn from_table(table: &PlacementTable, ingesters: &'a [PlacementIngester], replicas: usize) -> TargetNodes<'a> {
         let members = staying_members(ingesters);
-        let positions: BTreeMap<u64, usize> = ingesters
-            .iter()
-            .filter_map(|ingester| Some((ingester.id, find_name(&members, &ingester.name)?)))
-            .compact_collect();
+        let positions: BTreeMap<u64, usize> =
+            ingesters.iter().filter_map(|ingester| Some((ingester.id, find_name(&members, &ingester.name)?))).collect();
         let loads = ShardLoads::new(members.len());
         let mut targets = TargetNodes { members, holders: BTreeMap::new(), loads, replicas, ring: OnceCell::new() };
         for (group, placed) in table.groups() {
@@ -227,7 +225,7 @@ impl<'a> TargetNodes<'a> {
 fn staying_members(ingesters: &[PlacementIngester]) -> Vec<&PlacementIngester> {
     let drained: Vec<&String> = ingesters.iter().filter(|i| i.evicts_replicas).map(|i| &i.name).collect();
     let mut members: Vec<&PlacementIngester> = ingesters.iter().filter(|i| !drained.contains(&&i.name)).collect();
-    members.compact_sort_by_key(|member| (&member.name, Reverse((member.alive, member.id))));
+    members.sort_by_key(|member| (&member.name, Reverse((member.alive, member.id))));
     members.dedup_by(|a, b| a.name == b.name);
     members
 }

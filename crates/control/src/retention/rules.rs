@@ -1,6 +1,6 @@
 //! The limits of a tenant that destroy rows: retentions, shorter retentions and sampling.
 
-use model::{CompactCollect, Signal, TenantId};
+use model::{Signal, TenantId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -58,7 +58,7 @@ impl ExpiryRules {
 
     fn from_fn(rules_of: impl Fn(Signal) -> SignalRules) -> ExpiryRules {
         let all = Signal::all().map(|signal| (signal, rules_of(signal)));
-        ExpiryRules(all.filter(|(_, rules)| *rules != SignalRules::default()).compact_collect())
+        ExpiryRules(all.filter(|(_, rules)| *rules != SignalRules::default()).collect())
     }
 
     pub fn of_signal(&self, signal: Signal) -> &SignalRules {

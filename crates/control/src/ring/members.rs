@@ -1,7 +1,6 @@
 //! Chooses the members that should hold a shard.
 
 use consistent_hash::{Node, RingHash, StaticHashRing};
-use model::CompactSort;
 use std::hash::{Hash, Hasher};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -30,7 +29,7 @@ impl HashRing {
     }
 
     fn from_list(mut members: Vec<RingMember>) -> HashRing {
-        members.compact_sort_by(|a, b| (&a.name, &a.zone).cmp(&(&b.name, &b.zone)));
+        members.sort_by(|a, b| (&a.name, &a.zone).cmp(&(&b.name, &b.zone)));
         members.dedup_by(|a, b| a.name == b.name);
         let mut zones: Vec<&str> = members.iter().map(|member| member.zone.as_str()).collect();
         zones.sort_unstable();

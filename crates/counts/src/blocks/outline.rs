@@ -3,7 +3,7 @@
 use block::TenantPart;
 use metrics::{MetricEncoder, MetricStoreError, MetricStoreSettings, compare_labels};
 use model::labels::METRIC_NAME;
-use model::{CompactSort, Labels, SeriesSamples, TenantId};
+use model::{Labels, SeriesSamples, TenantId};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Of all names of labels in a block's entry.
@@ -90,7 +90,7 @@ impl BlockOutline {
         for SubtotalSeries { metric, value, sums } in self.subtotals {
             all.push((Labels::empty().with(&self.partition_label, &value).with(METRIC_NAME, &metric), sums));
         }
-        all.compact_sort_by(|a, b| compare_labels(&a.0, &b.0));
+        all.sort_by(|a, b| compare_labels(&a.0, &b.0));
 
         let mut encoder = MetricEncoder::new(&MetricStoreSettings::default())?;
         for (labels, sums) in all {

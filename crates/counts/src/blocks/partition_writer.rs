@@ -14,7 +14,7 @@ use metrics::{
     compare_labels,
 };
 use model::clock::unix_millis;
-use model::{CompactSort, SeriesSamples, Signal, TenantId, TimeRange};
+use model::{SeriesSamples, Signal, TenantId, TimeRange};
 use std::cmp::Ordering;
 
 /// What is left of a sum of fractions after all of them were subtracted in another order, relative to that sum.
@@ -50,7 +50,7 @@ pub fn write_partition(
     mut rewrite: PartitionRewrite,
     inputs: Vec<LoadedObject>,
 ) -> Result<Option<(BlockEntry, Bytes)>, CountError> {
-    rewrite.samples.compact_sort_by(|a, b| compare_labels(&a.labels, &b.labels));
+    rewrite.samples.sort_by(|a, b| compare_labels(&a.labels, &b.labels));
     let mut changes = rewrite.samples.chunk_by(|a, b| a.labels == b.labels).peekable();
     let encoder = MetricEncoder::new(&MetricStoreSettings::default())?;
     let mut writer = PartitionEncoder { encoder, outline: BlockOutline::new(&rewrite.partition.label) };

@@ -6,7 +6,7 @@ use crate::planner::StepPacing;
 use crate::steps::StepContext;
 use control::catalog::Catalog;
 use control::catalog::counts::{CountProgress, CountSource};
-use model::{CompactSort, Signal, TenantId, TimeRange};
+use model::{Signal, TenantId, TimeRange};
 use querier::end_of_hour;
 use querier::figure_names::{LINE_COUNT, MEASURED_COUNT};
 
@@ -31,7 +31,7 @@ impl<'c> PendingRows<'c> {
             let all = catalog.count_sources(tenant, signal);
             sources.extend(all.filter(|source| !measured.has_counted(source) || is_uncounted(source)));
         }
-        sources.compact_sort_by_key(|source| source.arrival);
+        sources.sort_by_key(|source| source.arrival);
 
         let first_uncounted = sources.iter().find(|source| is_uncounted(source)).map_or(i64::MAX, |own| own.arrival);
         let ready = sources.partition_point(|source| source.arrival < first_uncounted);

@@ -13,7 +13,7 @@ use control::deletes::DeleteProgress;
 use integrity::loss_marker::is_loss_marker;
 use model::clock::unix_millis;
 use model::labels::METRIC_NAME;
-use model::{CompactSort, MatchOp, Matcher, QueryMemory, SeriesSamples, Signal, TenantId, TimeRange};
+use model::{MatchOp, Matcher, QueryMemory, SeriesSamples, Signal, TenantId, TimeRange};
 use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES};
 use querier::{CountBlockReader, QueryError};
 use std::collections::BTreeMap;
@@ -119,7 +119,7 @@ fn list_incomplete(catalog: &Catalog, tenant: &TenantId, grid: FigureGrid) -> Ve
             }
         }
     }
-    all.compact_sort_by_key(|range| range.start_ms);
+    all.sort_by_key(|range| range.start_ms);
     all
 }
 

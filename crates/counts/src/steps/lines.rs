@@ -12,7 +12,7 @@ use logql::ast::LogExpr;
 use logql::{AdditiveQuery, LogqlExpr};
 use model::duration::saturating_millis;
 use model::labels::METRIC_NAME;
-use model::{CompactSort, Labels, Signal, TimeRange};
+use model::{Labels, Signal, TimeRange};
 use querier::{LineSumRequest, LineSums, Querier};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -118,7 +118,7 @@ impl LineStep<'_> {
         mut all: Vec<CountSource<'c>>,
         key: fn(&CountSource<'_>) -> i64,
     ) -> (Vec<CountSource<'c>>, bool) {
-        all.compact_sort_by_key(key);
+        all.sort_by_key(key);
         let halvings = self.context.halvings;
         let mut batch = Vec::new();
         let mut rows = 0;

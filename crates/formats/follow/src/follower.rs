@@ -9,7 +9,6 @@ use crate::path_stamp::PathStamp;
 use crate::position::{FileNote, LogMarks, LogNotes, LogPosition};
 use crate::rotation::folder_of;
 use crate::tracked_file::{FilePlace, TrackedFile};
-use model::CompactSort;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -61,7 +60,7 @@ impl LogFollower {
         };
         let mut files: Vec<_> =
             marks.finished.into_iter().chain(marks.unfinished).zip(notes.files).map(restore).collect();
-        files.compact_sort_by_key(|file| file.state.id);
+        files.sort_by_key(|file| file.state.id);
 
         LogFollower {
             needs_search: notes.lacks_old_files || files.is_empty(),

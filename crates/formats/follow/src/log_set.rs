@@ -7,7 +7,6 @@ use crate::position::{FileRole, LogPosition};
 use crate::rotation::{ListedFile, LogNames, NameLikeness, is_compressed_name, live_names};
 use crate::search::{FileIndex, SearchScope, search_log};
 use crate::tracked_file::{FilePlace, TrackedFile};
-use model::CompactCollect;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ffi::OsStr;
 use std::ops::{Index, IndexMut};
@@ -154,7 +153,7 @@ impl LogSet {
     /// A log comes before the names that its rotation gives, and a file before its links and archives.
     fn plan_searches(&self, unknown: Vec<ListedFile>) -> Vec<PathBuf> {
         let mut paths: BTreeSet<_> =
-            self.logs.iter().filter(|log| wants_search(log)).map(|log| log.path.clone()).compact_collect();
+            self.logs.iter().filter(|log| wants_search(log)).map(|log| log.path.clone()).collect();
         for file in unknown {
             paths.extend(live_names(&file.path).into_iter().filter(|live| self.contains(live)));
             paths.insert(file.path);

@@ -3,7 +3,6 @@
 
 use crate::folder_cache::FolderCache;
 use crate::open_file::modified_nanos;
-use model::CompactCollect;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fs::Metadata;
@@ -75,7 +74,7 @@ impl LogNames {
     }
 
     pub fn folders(&self) -> BTreeSet<PathBuf> {
-        self.0.iter().map(|path| parent_of(path).to_owned()).compact_collect()
+        self.0.iter().map(|path| parent_of(path).to_owned()).collect()
     }
 
     pub fn likeness(&self, other: &Path) -> NameLikeness {

@@ -23,7 +23,6 @@ use crate::options::{LogKind, PathSelection};
 use crate::position::FileRole;
 use crate::rotation::{ListedFile, LogNames, NameLikeness, is_compressed_name, live_names, parent_of};
 use crate::tracked_file::{FilePlace, TrackedFile};
-use model::CompactSort;
 use model::clock::unix_nanos;
 use same_text::{is_preserved_copy, judge_copy, rank_continuation};
 use std::cmp::Reverse;
@@ -111,7 +110,7 @@ impl<'a, 'b> LogSearch<'a, 'b> {
     fn continue_gone_files(&mut self, candidates: &mut Vec<CandidateFile>) {
         let files = &self.log().files;
         let mut gone: Vec<usize> = (0..files.len()).filter(|index| files[*index].place != FilePlace::AtPath).collect();
-        gone.compact_sort_by_key(|index| (files[*index].state.is_lost, !files[*index].is_original()));
+        gone.sort_by_key(|index| (files[*index].state.is_lost, !files[*index].is_original()));
 
         for index in gone {
             let rank = |(place, candidate): (usize, &CandidateFile)| {
@@ -165,7 +164,7 @@ impl<'a, 'b> LogSearch<'a, 'b> {
 
         let files = candidates.iter().map(|candidate| &candidate.file);
         let mut dated: Vec<_> = files.filter(|file| self.names.likeness(&file.path) == NameLikeness::Dated).collect();
-        dated.compact_sort_by_key(|file| (&file.head, file.length));
+        dated.sort_by_key(|file| (&file.head, file.length));
         for pair in dated.windows(2) {
             if is_distinctive(&pair[0].head, true) && FileMark::of(pair[0]).is_contained_in(pair[1]) {
                 self.schemes.extend(self.names.scheme_of(&pair[1].path));
@@ -184,7 +183,7 @@ impl<'a, 'b> LogSearch<'a, 'b> {
         let log = &mut self.scope.logs[self.number];
         let (mut live, mut others): (Vec<_>, Vec<_>) =
             candidates.into_iter().partition(|other| other.file.path == log.path);
-        live.compact_sort_by_key(|candidate| (candidate.former.is_none(), candidate.id));
+        live.sort_by_key(|candidate| (candidate.former.is_none(), candidate.id));
         self.live_modified = live.last().map(|candidate| candidate.file.modified());
         self.names.sort_oldest_first(&mut others, |other| (&other.file.path, other.file.modified()));
         // A file that was empty at the last look, and has been deleted at the path, came before all others.
@@ -192,7 +191,7 @@ impl<'a, 'b> LogSearch<'a, 'b> {
         let (earlier, latest) = live.split_at_mut(deleted);
         earlier.iter_mut().chain(&mut others).chain(latest).for_each(|candidate| candidate.id = log.allocate_id());
 
-        others.compact_sort_by_key(|other| {
+        others.sort_by_key(|other| {
             (Reverse(other.file.length), other.file.is_compressed(), other.file.about.created().ok())
         });
         live.extend(others);

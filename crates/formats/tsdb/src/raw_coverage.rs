@@ -1,7 +1,7 @@
 //! Finds the history of which Thanos has kept only aggregates.
 
 use crate::meta::TsdbMeta;
-use model::{CompactSort, Labels, TimeRange};
+use model::{Labels, TimeRange};
 use std::collections::{HashMap, HashSet};
 
 /// What the raw blocks of a tenant contain.
@@ -21,7 +21,7 @@ impl<'a> RawCoverage<'a> {
         }
 
         for ranges in times.values_mut() {
-            ranges.compact_sort_by_key(|range| range.min);
+            ranges.sort_by_key(|range| range.min);
         }
         RawCoverage { times, sources }
     }

@@ -3,7 +3,7 @@
 use crate::error::{SourceDamage, TsdbError, check_size};
 use model::histogram::ResetHint;
 use model::rows::HistogramSample;
-use model::{ByteSize, CompactSort, Histogram, Labels, SeriesSamples, TimeRange};
+use model::{ByteSize, Histogram, Labels, SeriesSamples, TimeRange};
 use std::sync::Arc;
 use wire::prometheus::chunk::{ChunkSamples, DecodedChunk, decode_samples};
 
@@ -141,7 +141,7 @@ fn append_kept<T>(
 
 fn drop_repeats<T>(samples: &mut Vec<DecodedSample<T>>) {
     if !samples.is_sorted_by(|a, b| a.time < b.time) {
-        samples.compact_sort_by_key(|sample| sample.time);
+        samples.sort_by_key(|sample| sample.time);
         samples.dedup_by_key(|sample| sample.time);
     }
 }

@@ -3,7 +3,7 @@
 use crate::error::{TsdbError, check_size};
 use crate::file::{BlockFile, strip_checksum};
 use encoding::cursor::ByteCursor;
-use model::{ByteSize, CompactSort, TimeRange};
+use model::{ByteSize, TimeRange};
 
 /// The magic number and the version.
 const HEADER: [u8; 5] = [0x01, 0x30, 0xba, 0x30, 1];
@@ -26,7 +26,7 @@ impl Tombstones {
         while !cursor.is_empty() {
             ranges.push((cursor.read_varint()?, TimeRange::new(cursor.read_signed()?, cursor.read_signed()?)));
         }
-        ranges.compact_sort_by_key(|(id, _)| *id);
+        ranges.sort_by_key(|(id, _)| *id);
         Ok(Tombstones(ranges))
     }
 

@@ -30,7 +30,6 @@ use crate::settings::{ClusterSettings, GossipSettings};
 use foca::{NoCustomBroadcast, State, Timer};
 use foca_runtime::{DownMembers, FocaRuntime, GossipTimers};
 use hashbrown::HashSet;
-use model::CompactSort;
 use own_status::OwnStatus;
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, IteratorRandom};
@@ -255,7 +254,7 @@ impl Gossip {
         if self.rng.random_bool((LOST_MEMBERS_PER_COMPARE / (members + 1) as f64).min(1.0)) {
             // Sort, so that runs with the same seed make the same choice.
             let mut down: Vec<&MemberIdentity> = self.down.values().map(|(member, _)| member).collect();
-            down.compact_sort_by_key(|member| member.digest());
+            down.sort_by_key(|member| member.digest());
             asked.extend(down.choose(&mut self.rng).map(|member| member.address().to_owned()));
         }
         for address in asked {

@@ -2,7 +2,7 @@
 
 use crate::member::ClusterMember;
 use crate::member_identity::MemberIdentity;
-use model::{CompactSort, Role};
+use model::Role;
 use serde::Serialize;
 use std::cmp::Ordering;
 use std::collections::HashMap;
@@ -115,7 +115,7 @@ impl MemberList {
                 LostMember { member: identity.member().clone(), since }
             })
             .collect();
-        down.compact_sort_by(|a, b| a.member.name.cmp(&b.member.name));
+        down.sort_by(|a, b| a.member.name.cmp(&b.member.name));
         MemberList { live, down, conflicts, ids }
     }
 }

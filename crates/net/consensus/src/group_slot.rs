@@ -10,7 +10,7 @@ use crate::replica_state::LogBase;
 use crate::settings::ConsensusSettings;
 use crate::state_machine::{FollowerMode, NodeId, StateMachine};
 use bytes::Bytes;
-use model::{CompactSort, GroupId, lock};
+use model::{GroupId, lock};
 use raft::eraftpb::ConfState;
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
@@ -218,7 +218,7 @@ impl GroupSlot {
     fn publish_members(&self, members: &ConfState) {
         let nodes = |ids: &[u64]| {
             let mut nodes: Vec<NodeId> = ids.iter().map(|id| NodeId(*id)).collect();
-            nodes.compact_sort();
+            nodes.sort();
             nodes.into()
         };
         self.publish(|status| {
@@ -232,7 +232,7 @@ impl GroupSlot {
         let election_timeout = settings.tick * settings.election_ticks as u32;
         let mut all: Vec<FollowerProgress> =
             self.follower_progress().iter().map(|heard| heard.to_progress(election_timeout)).collect();
-        all.compact_sort_by_key(|progress| progress.node);
+        all.sort_by_key(|progress| progress.node);
         all
     }
 

@@ -3,7 +3,7 @@
 
 use crate::error::ConsensusError;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use model::{CompactCollect, GroupId};
+use model::GroupId;
 use raft::eraftpb::{ConfState, HardState};
 use std::collections::BTreeSet;
 
@@ -111,7 +111,7 @@ impl ReplicaState {
         let hard_state = HardState { term: next()?, vote: next()?, commit: next()?, ..HardState::default() };
         let base = get_base(data)?;
         let flags = data.try_get_u8().ok()?;
-        let tracked = get_list(data)?.into_iter().compact_collect();
+        let tracked = get_list(data)?.into_iter().collect();
         let removed_last = match version {
             VERSION_1 => (0, 0),
             _ => (data.try_get_u64_le().ok()?, data.try_get_u64_le().ok()?),

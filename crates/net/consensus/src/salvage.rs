@@ -14,7 +14,7 @@ use crate::state_machine::NodeId;
 use bytes::Bytes;
 use group_plan::{GroupPlan, GroupPlanner};
 use journal::{GroupLog, Journal, JournalGap, JournalReader, JournalSettings, JournalSurvey};
-use model::{ByteSize, CompactCollect, GroupId};
+use model::{ByteSize, GroupId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -67,7 +67,7 @@ impl LogSalvage {
         let survey = JournalSurvey::take(&folders::journal(dir))?;
         let snapshots = SnapshotDirectory::open(&dir.join("snapshots"), 0)?;
 
-        let mut ids: BTreeSet<GroupId> = survey.groups.keys().copied().compact_collect();
+        let mut ids: BTreeSet<GroupId> = survey.groups.keys().copied().collect();
         ids.extend(snapshots.list()?.into_iter().map(|(group, _)| group));
         let planner = GroupPlanner { survey: &survey, snapshots: &snapshots, me, has_peers };
         let groups = ids.into_iter().map(|group| planner.plan(group)).collect::<Result<_, _>>()?;

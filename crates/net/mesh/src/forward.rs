@@ -10,7 +10,7 @@ use cluster::ClusterMember;
 use http::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri};
-use model::{CompactSort, Role};
+use model::Role;
 use std::time::Duration;
 use tonic::{Code, Status};
 use tower::{BoxError, ServiceExt};
@@ -72,7 +72,7 @@ impl ForwardedRequest {
     pub async fn send_to_any(&self, mesh: &Mesh, role: Role) -> Result<Response, ForwardError> {
         let members = mesh.members().borrow().clone();
         let mut candidates: Vec<_> = members.with_role(role).collect();
-        candidates.compact_sort_by_key(|member| member.draining);
+        candidates.sort_by_key(|member| member.draining);
         let mut failures = Vec::new();
         for member in candidates {
             match self.send_to(mesh, member).await {

@@ -2,7 +2,7 @@
 
 use crate::group_reports::GroupReports;
 use cluster::ClusterMember;
-use model::{CompactCollect, GroupId};
+use model::GroupId;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use transport::v1::GroupStatus;
@@ -45,7 +45,7 @@ impl GroupReports {
     /// The control group, and all groups that are open on any ingester.
     pub fn reported_groups(&self) -> BTreeSet<GroupId> {
         let statuses = self.replies.iter().flat_map(|(_, reply)| &reply.groups);
-        statuses.map(|status| GroupId(status.group)).chain([GroupId::CONTROL]).compact_collect()
+        statuses.map(|status| GroupId(status.group)).chain([GroupId::CONTROL]).collect()
     }
 
     /// Reports for tests, from ingesters that are named after their ids.

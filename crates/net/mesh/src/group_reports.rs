@@ -5,7 +5,7 @@ use cluster::ClusterMember;
 use control::placement::{DiskHealth, SyncTimes};
 use control::state::FeatureVersion;
 use futures::future::join_all;
-use model::{CompactCollect, GroupId, Role};
+use model::{GroupId, Role};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -85,7 +85,7 @@ impl GroupReports {
             Some((member.id, SyncTimes { latest_ms, usual_ms, worst_ms }))
         });
         let all: Vec<SyncTimes> = measured.clone().map(|(_, times)| times).collect();
-        measured.map(|(node, times)| (node, (times.judge(&all), times))).compact_collect()
+        measured.map(|(node, times)| (node, (times.judge(&all), times))).collect()
     }
 
     /// The status of a group as one node reports it.

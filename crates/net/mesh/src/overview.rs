@@ -6,7 +6,7 @@ use cluster::ClusterMember;
 use cluster::MemberList;
 use control::placement::{DiskHealth, PlacementTable};
 use control::state::FeatureVersion;
-use model::{CompactCollect, CompactSort, GroupId, ShardCounts};
+use model::{GroupId, ShardCounts};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -66,13 +66,13 @@ pub async fn collect_overview(mesh: &Mesh, table: &PlacementTable) -> ClusterOve
     let reports = GroupReports::fetch(mesh, None).await;
     let leaders = reports.leader_statuses();
     let known: BTreeSet<GroupId> =
-        table.groups().map(|(id, _)| id).chain(leaders.keys().copied()).chain([GroupId::CONTROL]).compact_collect();
+        table.groups().map(|(id, _)| id).chain(leaders.keys().copied()).chain([GroupId::CONTROL]).collect();
     let name = |node: u64| member_name(&members, table, node);
     let describe = |id| describe_group(id, leaders.get(&id).copied(), &reports, table, name);
     let groups = known.into_iter().map(describe).collect();
     let outdated = outdated_members(&members);
     let slow = reports.judge_disks().into_iter().filter(|(_, (health, _))| *health == DiskHealth::Slow);
-    let slow_disks = slow.map(|(node, (_, times))| (name(node), times.usual_ms)).compact_collect();
+    let slow_disks = slow.map(|(node, (_, times))| (name(node), times.usual_ms)).collect();
 
     ClusterOverview {
         cluster: mesh.cluster().to_owned(),
@@ -121,7 +121,7 @@ fn describe_group(
     let voters = status.voters.iter().map(|node| replica(*node, true));
     let mut replicas: Vec<ReplicaOverview> =
         voters.chain(status.learners.iter().map(|node| replica(*node, false))).collect();
-    replicas.compact_sort_by(|a, b| a.member.cmp(&b.member));
+    replicas.sort_by(|a, b| a.member.cmp(&b.member));
     let entries = (status.last + 1).saturating_sub(status.first);
     // Members of the control group without a vote remain learners.
     let moving = id != GroupId::CONTROL && (!status.learners.is_empty() || placed.len() != status.voters.len());

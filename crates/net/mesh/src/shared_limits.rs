@@ -11,7 +11,7 @@ use cluster::ClusterSettings;
 use futures::{StreamExt, stream};
 use http_server::{GET, RouteTable};
 use identity::{ExpectedPeer, OwnIdentity, PeerConnector};
-use model::{CompactSort, Role};
+use model::Role;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -57,7 +57,7 @@ pub async fn fetch_seed_limits(cluster: &ClusterSettings, identity: &OwnIdentity
     let answers: Vec<_> = stream::iter(seeds).map(ask).buffer_unordered(MAX_CONCURRENT_SEEDS).collect().await;
 
     let mut offers: Vec<LimitOffer> = answers.into_iter().flatten().collect();
-    offers.compact_sort_by_key(|offer| offer.role != role);
+    offers.sort_by_key(|offer| offer.role != role);
     offers
 }
 

@@ -3,7 +3,7 @@
 use crate::aligned_timers::sleep_aligned;
 use crate::health::{ProcessFault, ProcessHealth};
 use crate::node::ProcessNode;
-use model::{CompactCollect, InvalidSetting, TenantId};
+use model::{InvalidSetting, TenantId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use settings::{SettingsError, SettingsSources};
@@ -111,9 +111,8 @@ impl LimitWatcher {
     fn build_overrides(&self, settings: ReloadableSettings) -> Result<LimitOverrides, InvalidSetting> {
         let ReloadableSettings { limits, tenants, limit_templates, access } = settings;
         let groups = access.groups.into_values();
-        let assignments = groups
-            .flat_map(|group| group.tenants.into_iter().zip(group.template.into_iter().cycle()))
-            .compact_collect();
+        let assignments =
+            groups.flat_map(|group| group.tenants.into_iter().zip(group.template.into_iter().cycle())).collect();
         let overrides = LimitOverrides::from_settings(limits, tenants)?.with_templates(limit_templates, assignments)?;
         overrides.check(self.check)?;
         Ok(overrides)

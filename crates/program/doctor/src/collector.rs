@@ -15,7 +15,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use http_server::{GET, RouteTable};
 use mesh::StatusPages;
-use model::{CompactSort, TenantId};
+use model::TenantId;
 use querier::Querier;
 use serde::Deserialize;
 use std::sync::Arc;
@@ -108,7 +108,7 @@ impl FactCollector {
     async fn describe_members(&self, pages: &StatusPages) -> Vec<ProcessFacts> {
         let (own, mut all) = tokio::join!(self.describe_self(), member_reports::ask_other_members(&pages.mesh));
         all.push(own);
-        all.compact_sort_by(|a, b| a.name.cmp(&b.name));
+        all.sort_by(|a, b| a.name.cmp(&b.name));
         all
     }
 

@@ -1,7 +1,6 @@
 //! Formats a diagnosis for a terminal, or as JSON.
 
 use crate::findings::{AreaDiagnosis, DoctorFinding, FindingPlace, FindingSeverity, count_of, worst_severity};
-use model::CompactSort;
 use serde_json::json;
 
 /// The most lines of places in a finding, and the most names in such a line.
@@ -46,7 +45,7 @@ fn sort_entries(areas: &[AreaDiagnosis]) -> Vec<OutputEntry<'_>> {
     // What was not checked is usually a consequence of another finding.
     let order =
         [FindingSeverity::Problem, FindingSeverity::Warning, FindingSeverity::Unchecked, FindingSeverity::Ignored];
-    entries.compact_sort_by_key(|entry| order.iter().position(|severity| *severity == entry.finding.kind.severity));
+    entries.sort_by_key(|entry| order.iter().position(|severity| *severity == entry.finding.kind.severity));
     entries
 }
 

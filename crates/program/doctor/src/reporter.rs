@@ -9,7 +9,7 @@ use history::MetricHistory;
 use http_server::HttpTlsSettings;
 use identity::TlsSettings;
 use mesh::{ReportEncoder, StatusPages};
-use model::{CompactSort, lock};
+use model::lock;
 use node::{CurrentFault, ProcessHealth, ProcessNode};
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -167,7 +167,7 @@ fn list_refusals(gate: &AccessGate) -> Vec<RefusalEntry> {
 /// Keeps the tenants with the most refused pushes for each reason, so that no reason displaces another.
 fn keep_recent(mut entries: Vec<RefusalEntry>, now_seconds: u64) -> Vec<RefusalEntry> {
     entries.retain(|entry| now_seconds.saturating_sub(entry.last_seen) <= MAX_REFUSAL_AGE.as_secs());
-    entries.compact_sort_by_key(|entry| Reverse(entry.pushes));
+    entries.sort_by_key(|entry| Reverse(entry.pushes));
     let mut counts = HashMap::<String, usize>::new();
     entries.retain(|entry| {
         let count = counts.entry(entry.reason.clone()).or_default();

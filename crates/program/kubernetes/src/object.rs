@@ -3,7 +3,7 @@
 use crate::api::{NamespaceApi, ObjectKind};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use model::{ByteSize, CompactCollect};
+use model::ByteSize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -42,8 +42,8 @@ impl FileObjects {
         let text = |(key, value): (&String, &Value)| Some((key.clone(), value.as_str()?.as_bytes().to_vec()));
         let binary = |(key, value): (&String, &Value)| Some((key.clone(), BASE64.decode(value.as_str()?).ok()?));
         Some(match kind {
-            ObjectKind::Secret => entries("data").filter_map(binary).compact_collect(),
-            _ => entries("data").filter_map(text).chain(entries("binaryData").filter_map(binary)).compact_collect(),
+            ObjectKind::Secret => entries("data").filter_map(binary).collect(),
+            _ => entries("data").filter_map(text).chain(entries("binaryData").filter_map(binary)).collect(),
         })
     }
 
@@ -64,7 +64,7 @@ impl FileObjects {
 
 /// The `data` of a Secret with these keys and texts.
 pub fn secret_data(texts: &[(&str, &str)]) -> Value {
-    Value::Object(texts.iter().map(|(key, text)| ((*key).to_owned(), BASE64.encode(text).into())).compact_collect())
+    Value::Object(texts.iter().map(|(key, text)| ((*key).to_owned(), BASE64.encode(text).into())).collect())
 }
 
 /// Parses a size as Kubernetes writes it, such as `20Gi`, into bytes.

@@ -7,7 +7,7 @@ mod zero_limits;
 
 use ::settings::{SettingsError, SettingsSources};
 use access::gate::{AccessGate, AccessMode};
-use model::{CompactCollect, InvalidSetting, Role, ShardCounts, TenantId};
+use model::{InvalidSetting, Role, ShardCounts, TenantId};
 use own_telemetry::{ObserveSettings, TraceSettings};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
@@ -157,7 +157,7 @@ impl OuroSettings {
     pub(crate) fn overrides(&self) -> Result<LimitOverrides, InvalidSetting> {
         LimitOverrides::from_settings(self.limits.clone(), self.tenants.clone())?.with_templates(
             self.limit_templates.clone(),
-            self.access.groups.values().flat_map(|group| group.assignments()).compact_collect(),
+            self.access.groups.values().flat_map(|group| group.assignments()).collect(),
         )
     }
 

@@ -12,7 +12,7 @@ use crate::statistics::{StepComparison, find_rise, g_squared, score_threshold};
 use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps, DAY_SECONDS, SecondsInterval, sum_of, to_seconds};
 use crate::summary::LogSummary;
 use crate::tally::{LogTally, TallySource};
-use model::{CompactSort, Matcher};
+use model::Matcher;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use std::sync::Arc;
@@ -62,7 +62,7 @@ pub struct ApplicationFinding {
 impl ApplicationFinding {
     /// Returns the findings among some verdicts, the worst first.
     pub fn list(mut verdicts: Vec<HealthVerdict>) -> Vec<ApplicationFinding> {
-        verdicts.compact_sort_by_key(|verdict| verdict.health);
+        verdicts.sort_by_key(|verdict| verdict.health);
         let with_name =
             |verdict: HealthVerdict| Some(ApplicationFinding { finding: verdict.finding?, application: verdict.name });
         verdicts.into_iter().filter_map(with_name).collect()
@@ -249,7 +249,7 @@ fn rank_changes(
                 .then_some((found, change, score))
         })
         .collect();
-    unusual.compact_sort_by_key(|(found, change, score)| {
+    unusual.sort_by_key(|(found, change, score)| {
         let weighted = if found.pattern.is_exception() { EXCEPTION_WEIGHT * score } else { *score };
         (*change > ChangeKind::More, found.pattern.severity, *change, (-1e3 * weighted) as i64, found.pattern)
     });
@@ -261,7 +261,7 @@ fn rank_changes(
         group: 0,
     };
     let mut changes: Vec<_> = unusual.into_iter().take(MAX_CHANGES).map(describe).collect();
-    changes.compact_sort_by_key(|change| {
+    changes.sort_by_key(|change| {
         (change.change > ChangeKind::More, change.pattern.severity, change.pattern.explanation.is_none())
     });
     group_changes(&mut changes, comparison.selection.clone());

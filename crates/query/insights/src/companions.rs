@@ -3,7 +3,6 @@
 use crate::long_tail::PatternSums;
 use crate::report::{CountedPattern, InsightInput};
 use line_reading::{PatternKind, WILDCARD};
-use model::CompactSort;
 use std::cmp::Reverse;
 
 /// The lines of a crash are written within this time.
@@ -25,7 +24,7 @@ pub fn join_companions<'t>(input: &InsightInput<'_>, errors: &[CountedPattern<'t
     let exceptions = (0..errors.len()).filter(|at| errors[*at].pattern.is_exception());
     let mut exceptions: Vec<_> = exceptions.take(MAX_EXCEPTIONS).collect();
     // The last exception of a chain is the one that nothing has handled.
-    exceptions.compact_sort_by_key(|at| Reverse(errors[*at].tally.example.0));
+    exceptions.sort_by_key(|at| Reverse(errors[*at].tally.example.0));
 
     let mut reads = 0..MAX_TRACE_READS;
     for at in exceptions {

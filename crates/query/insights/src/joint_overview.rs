@@ -2,7 +2,7 @@
 
 use crate::overview::{OverviewReport, overview_steps};
 use crate::steps::{CountSteps, SecondsInterval};
-use model::{CompactSort, TenantId};
+use model::TenantId;
 
 /// Lists the worst applications first, each with its tenant.
 pub fn join_overviews(overviews: Vec<(TenantId, OverviewReport)>) -> OverviewReport {
@@ -37,7 +37,7 @@ pub fn join_overviews(overviews: Vec<(TenantId, OverviewReport)>) -> OverviewRep
             }
         }
     }
-    joint.applications.compact_sort_by_key(|application| application.health);
+    joint.applications.sort_by_key(|application| application.health);
     joint
 }
 

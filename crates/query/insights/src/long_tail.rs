@@ -9,7 +9,6 @@ use crate::summary::find_role;
 use crate::variants::{MIN_ROUTE_VARIANTS, MIN_WORD_VARIANTS, generalize_titles, split_words};
 use hashbrown::{HashMap, HashSet};
 use line_reading::{LinePattern, LineSeverity, PatternKind};
-use model::CompactSort;
 use std::cmp::Reverse;
 
 /// An application with fewer patterns keeps all of them.
@@ -70,7 +69,7 @@ fn shorten_endpoints<S: PatternSums>(patterns: &mut HashMap<LinePattern, S>) {
 
 fn merge_rare_variants<S: PatternSums>(patterns: &mut HashMap<LinePattern, S>) {
     let mut all: Vec<_> = patterns.drain().collect();
-    all.compact_sort_by(|a, b| a.0.cmp(&b.0));
+    all.sort_by(|a, b| a.0.cmp(&b.0));
     let titles = generalize_titles(&all.iter().map(|(pattern, _)| pattern).collect::<Vec<_>>());
     let mut all: Vec<_> = all.into_iter().zip(titles).collect();
     all.sort_by_cached_key(|((_, sums), _)| Reverse(sums.lines()));
@@ -121,7 +120,7 @@ impl KeptVariants {
 fn remove_rare_titles<S: PatternSums>(patterns: &mut HashMap<LinePattern, S>, max_titles: usize) {
     let removable = patterns.extract_if(|pattern, _| !pattern.is_error() && find_role(pattern).is_none());
     let mut removable: Vec<_> = removable.map(|(pattern, sums)| ((Reverse(sums.lines()), pattern), sums)).collect();
-    removable.compact_sort_by(|a, b| a.0.cmp(&b.0));
+    removable.sort_by(|a, b| a.0.cmp(&b.0));
 
     let mut ranks = [0; LineSeverity::ALL.len()];
     for ((_, pattern), sums) in removable {

@@ -14,7 +14,7 @@ use crate::steps::{COARSE_RESOLUTION_SECONDS, CountSteps, SecondsInterval, sum_o
 use crate::tally::ApplicationTally;
 use crate::variants::is_variant_of;
 use line_reading::is_host_refusal;
-use model::{CompactSort, Labels, TenantId};
+use model::{Labels, TenantId};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,7 +86,7 @@ pub fn build_overview(
     mut verdicts: Vec<HealthVerdict>,
 ) -> OverviewReport {
     // A request reads few lines for headlines, and the worst tiles need them most.
-    verdicts.compact_sort_by_key(|verdict| verdict.health);
+    verdicts.sort_by_key(|verdict| verdict.health);
     let tally = input.tally(interval, MAX_STEPS);
     let steps = tally.steps;
     let describe = |verdict: HealthVerdict| {
@@ -98,7 +98,7 @@ pub fn build_overview(
     };
     let fits = |report: &ApplicationReport| (input.reserve)(report.name.len() + report.selector.len());
     let mut applications: Vec<_> = verdicts.into_iter().map(describe).take_while(fits).collect();
-    applications.compact_sort_by_key(|application| (application.health, application.last_seen < steps.start));
+    applications.sort_by_key(|application| (application.health, application.last_seen < steps.start));
     let releases = input.new_releases(&tally);
     OverviewReport { steps, applications, releases, warnings: tally.warnings() }
 }

@@ -6,7 +6,7 @@ use crate::steps::{CountSteps, SecondsInterval, sum_of, to_seconds};
 use crate::summary::LogSummary;
 use crate::tally::{ApplicationTally, LogTally, MemoryReserver, PatternTally, TallySource};
 use line_reading::{LinePattern, LineSeverity, PatternKind, WILDCARD};
-use model::{CompactSort, Labels, Matcher};
+use model::{Labels, Matcher};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::ops::Range;
@@ -94,14 +94,14 @@ pub(crate) fn largest_patterns<'t>(tally: &'t LogTally<'t>, steps: Range<usize>)
     let count = |found: &CountedPattern<'_>| sum_of(&found.tally.counts, steps.clone());
     let all = tally.applications.values().flat_map(patterns_of).map(|found| (count(&found), found));
     let mut all: Vec<_> = all.filter(|(lines, _)| *lines > 0).collect();
-    all.compact_sort_by_key(|(lines, found)| (!found.pattern.is_error(), Reverse(*lines), found.pattern));
+    all.sort_by_key(|(lines, found)| (!found.pattern.is_error(), Reverse(*lines), found.pattern));
     all.into_iter().map(|(_, found)| found).collect()
 }
 
 /// Returns the releases of an application, oldest first.
 pub(crate) fn list_releases(application: &ApplicationTally<'_>) -> impl DoubleEndedIterator<Item = ReleaseReport> {
     let mut all: Vec<_> = application.releases.iter().map(|(name, times)| (times.min, *name)).collect();
-    all.compact_sort();
+    all.sort();
     let report = |(first_ns, name): (i64, &str)| ReleaseReport {
         application: application.name.to_owned(),
         name: name.to_owned(),

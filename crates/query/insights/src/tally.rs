@@ -8,7 +8,7 @@ use crate::summary::{CountSeries, LogSummary, RELEASE_LABELS, StreamSummary};
 use crate::variants::generalize_titles;
 use hashbrown::HashMap;
 use line_reading::{LinePattern, LineSeverity, MaskedValues, PatternKind, is_host_refusal};
-use model::{CompactSort, Labels, Matcher, TimeRange};
+use model::{Labels, Matcher, TimeRange};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -330,7 +330,7 @@ impl<'s> ApplicationTally<'s> {
 
     fn finish(&mut self) {
         let mut all: Vec<_> = self.patterns.drain().collect();
-        all.compact_sort_by(|a, b| a.0.cmp(&b.0));
+        all.sort_by(|a, b| a.0.cmp(&b.0));
         let titles = generalize_titles(&all.iter().map(|(pattern, _)| pattern).collect::<Vec<_>>());
         for ((pattern, mut tally), title) in all.into_iter().zip(titles) {
             add_counts(&mut self.line_counts, &tally.counts);

@@ -4,7 +4,6 @@
 
 use crate::field_role::FieldRole;
 use crate::line_fields::{LineFields, depth_change, role_of_name, strip_runtime_prefix};
-use model::CompactSort;
 use serde::de::IgnoredAny;
 
 /// How many objects may be around a field that gives `detected_level`.
@@ -91,7 +90,7 @@ impl SlotPlan {
                 plan.levels.push((depth, slot));
             }
         }
-        plan.levels.compact_sort();
+        plan.levels.sort();
         offsets.next().is_none().then_some(plan)
     }
 

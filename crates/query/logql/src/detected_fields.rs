@@ -16,7 +16,7 @@ use crate::term_search::DETECTED_LEVEL;
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use hashbrown::{HashMap, HashSet};
-use model::{CompactCollect, Labels};
+use model::Labels;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -144,7 +144,7 @@ pub fn detect_fields(
 
     detector.budget.hold_answer(detector.budget.used())?;
     detector.fields.retain(|name, _| !name.starts_with("__") && is_usable_name(name));
-    Ok(detector.fields.into_iter().map(|(name, draft)| (name, draft.finish())).compact_collect())
+    Ok(detector.fields.into_iter().map(|(name, draft)| (name, draft.finish())).collect())
 }
 
 /// Where a value was found.

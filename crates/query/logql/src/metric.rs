@@ -28,7 +28,7 @@ use eval::column::{SeriesColumn, StepGrid};
 use eval::source::LogSource;
 use eval::value::{InstantSample, QueryValue, SampleValue, SeriesPoints};
 use hashbrown::HashMap;
-use model::{CompactSort, Labels};
+use model::Labels;
 use series_keys::SeriesKey;
 use series_set::SeriesLimit;
 
@@ -94,7 +94,7 @@ fn collect_points(columns: Vec<SeriesColumn>, grid: StepGrid) -> Vec<SeriesPoint
 
     for series in &mut all {
         if !series.points.is_sorted_by_key(|(time_ms, _)| *time_ms) {
-            series.points.compact_sort_by_key(|(time_ms, _)| *time_ms);
+            series.points.sort_by_key(|(time_ms, _)| *time_ms);
         }
     }
     all

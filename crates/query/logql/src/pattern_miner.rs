@@ -11,7 +11,6 @@
 use crate::capture_pattern::has_capture;
 use hashbrown::HashMap;
 use line_reading::WILDCARD;
-use model::CompactSort;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
@@ -144,7 +143,7 @@ impl PatternMiner {
         let patterns = merged.into_iter().map(|((text, level), counts)| MinedPattern { text, level, counts });
         let mut counted: Vec<_> = patterns.map(|pattern| (pattern.line_count(), pattern)).collect();
         counted.retain(|(lines, _)| *lines > 0);
-        counted.compact_sort_by_key(|(lines, _)| Reverse(*lines));
+        counted.sort_by_key(|(lines, _)| Reverse(*lines));
         counted.into_iter().take(MAX_PATTERNS).map(|(_, pattern)| pattern).collect()
     }
 }

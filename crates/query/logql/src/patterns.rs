@@ -21,7 +21,7 @@ use eval::source::{LogRead, LogSource, RowBatch, read_page, visit_rows};
 use group_templates::GroupTemplates;
 use line_reading::UNKNOWN_LEVEL;
 use log_columns::{ReadFailed, StoredRows};
-use model::{CompactSort, Labels, LogPage, TimeGrid, TimeRange};
+use model::{Labels, LogPage, TimeGrid, TimeRange};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -222,7 +222,7 @@ impl PatternSampler<'_> {
             samples.extend((0..count).map(|sample| (own[sample * own.len() / count], *slot)));
         }
         // Lines must be read in row order.
-        samples.compact_sort();
+        samples.sort();
         let lines = batch.read_lines(&Vec::from_iter(samples.iter().map(|(row, _)| *row)))?;
         for ((row, slot), code) in samples.into_iter().zip(&lines.codes) {
             let pattern = self.miner.learn(rows.level_of(row), lines.get(*code));

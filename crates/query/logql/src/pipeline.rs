@@ -15,7 +15,7 @@ use crate::row::{
 use crate::term_search::TermSearch;
 use crate::text_template::{TemplateScope, TextTemplate};
 use go_template::PlainPart;
-use model::{CompactSort, GoRegex, Labels, LogPage, Matcher, RegexBudget, RegexReplacement};
+use model::{GoRegex, Labels, LogPage, Matcher, RegexBudget, RegexReplacement};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
@@ -71,7 +71,7 @@ impl LogPipeline {
             let renamed: Vec<String> =
                 names.iter().filter_map(|name| name.strip_suffix(EXTRACTED_SUFFIX)).map(str::to_owned).collect();
             names.extend(renamed);
-            names.compact_sort();
+            names.sort();
             names.dedup();
         }
         let leading_filters = steps.iter().take_while(|step| step.filters_lines()).count();

@@ -18,7 +18,7 @@ use eval::source::LogRead;
 use eval::tenant_label::TENANT_LABEL;
 use line_reading::{CLASSIFIED_LABELS, STORED_LABELS};
 use log_columns::{LineSelection, RowFilterFactory, ScanHints, TextCondition};
-use model::{CompactSort, RegexBudget, TimeRange};
+use model::{RegexBudget, TimeRange};
 use std::sync::Arc;
 
 /// What a query uses of the rows that pass all stages.
@@ -195,7 +195,7 @@ impl PlanDraft {
     /// A line filter can run as soon as the line has its form. The cheapest come first.
     fn move_line_filters_first(&mut self) {
         for same_line in self.kept.split_mut(|(stage, _)| changes_line(stage)) {
-            same_line.compact_sort_by_key(|(stage, _)| match stage {
+            same_line.sort_by_key(|(stage, _)| match stage {
                 PipelineStage::Line(filter) if filter.op == LineOp::Contains => 0,
                 PipelineStage::Line(filter) if filter.op == LineOp::NotContains => 1,
                 PipelineStage::Line(_) | PipelineStage::Search(_) => 2,

@@ -12,7 +12,7 @@ use eval::{
     binary::{self, VectorMatching},
     number::format_float,
 };
-use model::{CompactSort, MatchOp, Matcher, labels::METRIC_NAME};
+use model::{MatchOp, Matcher, labels::METRIC_NAME};
 use std::fmt::{self, Display, Formatter, Write};
 
 /// Expressions that do not fit into a line of this many bytes are split.
@@ -158,7 +158,7 @@ impl SeriesSelector {
         let is_name = |m: &Matcher| m.name == METRIC_NAME && m.op == MatchOp::Equal && Some(m.value.as_str()) == name;
         let mut conditions: Vec<String> = self.matchers.iter().filter(|m| !is_name(m)).map(format_matcher).collect();
         if !conditions.is_empty() {
-            conditions.compact_sort();
+            conditions.sort();
             write!(f, "{{{}}}", conditions.join(","))?;
         }
         let edges = match self.range_edges {

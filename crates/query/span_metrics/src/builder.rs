@@ -5,7 +5,7 @@ use crate::counts::{CountSet, SpanCounts};
 use crate::keys::{CallCountKey, LAG_DIMENSION, SpanCountKey};
 use crate::open_ends::{MAX_LIKELY_ENDS, OpenEnds};
 use crate::series_collector::SeriesCollector;
-use model::{CompactSort, TimeRange};
+use model::TimeRange;
 use spans::{ColumnResult, SpanTable};
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ impl SpanCountsBuilder {
     pub fn new(dimensions: &[String]) -> SpanCountsBuilder {
         let mut dimensions: Vec<Arc<str>> = dimensions.iter().map(|name| name.as_str().into()).collect();
         dimensions.retain(|name| &**name != LAG_DIMENSION);
-        dimensions.compact_sort();
+        dimensions.sort();
         dimensions.dedup();
         SpanCountsBuilder { dimensions, stored: CountSetBuilder::default(), sampled_out: CountSetBuilder::default() }
     }

@@ -9,7 +9,7 @@ use crate::scan::part_set::PartSet;
 use crate::source::TraceSource;
 use crate::visit::{SpanVisitor, scan_spans, scan_spans_of_traces};
 use eval::source::SourceError;
-use model::{CompactCollect, TimeRange, lock};
+use model::{TimeRange, lock};
 use spans::{ColumnResult, NumberField, RowLevel, SpanTable, row_starts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -66,7 +66,7 @@ pub fn tag_names(
         // Most row groups have no new name, and none of their columns is read.
         let new_levels: BTreeSet<RowLevel> = {
             let list = lock(&list);
-            keys.iter().filter(|key| list.wants(key.level, &key.name)).map(|key| key.level).compact_collect()
+            keys.iter().filter(|key| list.wants(key.level, &key.name)).map(|key| key.level).collect()
         };
         for level in new_levels {
             let used = used_keys(table, level, spans).map_err(column_error)?;
@@ -104,14 +104,7 @@ fn used_keys(table: &dyn SpanTable, level: RowLevel, spans: &[u32]) -> ColumnRes
     let shapes = table.shapes(level)?;
     let mut is_used = vec![false; shapes.shapes.len()];
     level_rows(table, level, spans)?.into_iter().for_each(|row| is_used[shapes.codes[row as usize] as usize] = true);
-    Ok(shapes
-        .shapes
-        .iter()
-        .zip(is_used)
-        .filter(|(_, is_used)| *is_used)
-        .flat_map(|(keys, _)| keys)
-        .copied()
-        .compact_collect())
+    Ok(shapes.shapes.iter().zip(is_used).filter(|(_, is_used)| *is_used).flat_map(|(keys, _)| keys).copied().collect())
 }
 
 /// Returns the rows of a level that belong to some spans. A resource or scope is repeated.

@@ -7,7 +7,7 @@ use crate::field::SpanField;
 use crate::operators::{ArithmeticOp, RelationalOp, match_regex, negate};
 use crate::value::{FieldValue, TraceqlValue};
 use eval::budget::EvalBudget;
-use model::{CompactSort, Matcher};
+use model::Matcher;
 use spans::SpanTable;
 
 /// An expression with the columns of one table in the place of its fields.
@@ -72,7 +72,7 @@ impl<'a> BoundExpr<'a> {
         let mut positions = FieldPositions::new();
         let root = BoundNode::new(expr, &mut positions);
         let mut fields: Vec<_> = positions.into_iter().collect();
-        fields.compact_sort_by_key(|(_, position)| *position);
+        fields.sort_by_key(|(_, position)| *position);
         let readers = fields.into_iter().map(|(field, _)| SpanFieldReader::new(table, field, budget));
         Ok(BoundExpr { root, readers: readers.collect::<TraceqlResult<_>>()?, budget: Some(budget) })
     }

@@ -11,7 +11,6 @@ use crate::field::{ATTRIBUTE_SCOPES, Intrinsic, SpanField};
 use crate::row_set::RowSet;
 use crate::value::FieldValue;
 use crate::working_memory::WorkingMemory;
-use model::CompactSort;
 use spans::{
     AttributeType, AttributeValues, DictionaryColumn, NumberField, RowLevel, SpanId, SpanKind, SpanStatus, SpanTable,
     TraceFragment,
@@ -53,9 +52,7 @@ pub(crate) fn find_sources(table: &dyn SpanTable, field: &SpanField) -> Vec<Leve
     let keys = table.attribute_keys().iter().enumerate();
     let mut keys: Vec<_> =
         keys.filter(|(_, key)| scope.is_none_or(|scope| scope == key.level) && *key.name == **name).collect();
-    keys.compact_sort_by_key(|(_, key)| {
-        (ATTRIBUTE_SCOPES.iter().position(|(_, level)| *level == key.level), key.value_type)
-    });
+    keys.sort_by_key(|(_, key)| (ATTRIBUTE_SCOPES.iter().position(|(_, level)| *level == key.level), key.value_type));
     let levels = keys.chunk_by(|(_, a), (_, b)| a.level == b.level).map(|keys| LevelSources {
         level: ColumnLevel::Rows(keys[0].1.level),
         sources: keys

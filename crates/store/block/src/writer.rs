@@ -3,7 +3,6 @@
 use crate::directory::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry, SectionEntry, SegmentMeta};
 use crate::part::TenantPart;
 use bytes::{BufMut, Bytes, BytesMut};
-use model::CompactSort;
 use std::cmp::Reverse;
 
 pub(crate) const HEADER_MAGIC: &[u8; 8] = b"OUROSEG1";
@@ -21,7 +20,7 @@ pub fn write_segment(meta: SegmentMeta, parts: Vec<TenantPart>) -> (Bytes, Conta
 
 /// Like [`write_segment`], but returns consecutive pieces, without copying the sections.
 pub fn write_segment_pieces(meta: SegmentMeta, mut parts: Vec<TenantPart>) -> (Vec<Bytes>, ContainerDirectory) {
-    parts.compact_sort_by(|a, b| a.tenant.cmp(&b.tenant));
+    parts.sort_by(|a, b| a.tenant.cmp(&b.tenant));
     assemble(ContainerMeta::Segment(meta), parts)
 }
 
@@ -48,7 +47,7 @@ fn assemble(meta: ContainerMeta, parts: Vec<TenantPart>) -> (Vec<Bytes>, Contain
     for mut part in parts {
         // Short sections are read first. In a block they lie just before the directory, so that the first read contains
         // them.
-        part.sections.compact_sort_by_key(|(_, data)| Reverse(data.len()));
+        part.sections.sort_by_key(|(_, data)| Reverse(data.len()));
         let mut sections = Vec::with_capacity(part.sections.len());
         for (kind, data) in part.sections {
             sections.push(SectionEntry { kind, offset, len: data.len() as u64 });

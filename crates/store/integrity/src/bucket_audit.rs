@@ -1,6 +1,6 @@
 //! Compares a catalog with the bucket: every object must exist, and no log entry may be in two segments.
 
-use model::{CompactSort, ShardId};
+use model::ShardId;
 use objects::ListedObject;
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, HashSet};
@@ -40,7 +40,7 @@ impl BucketAudit {
         }
 
         let mut segments: Vec<_> = named.iter().filter_map(|object| Some((object.entries?, &object.name))).collect();
-        segments.compact_sort();
+        segments.sort();
         for pair in segments.windows(2) {
             let ((shard, _, through), name) = pair[0];
             let ((next_shard, after, _), next_name) = pair[1];

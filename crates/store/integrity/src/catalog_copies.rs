@@ -9,7 +9,6 @@ use crate::stored_directory::READS_OF_DAMAGE;
 use bytes::Bytes;
 use control::catalog::Catalog;
 use futures::future::BoxFuture;
-use model::CompactSort;
 use objects::ObjectStorage;
 
 pub const COPIES_FOLDER: &str = "catalog";
@@ -113,7 +112,7 @@ fn parse_copy_name(name: &str) -> Option<u64> {
 async fn list_copies(store: &ObjectStorage) -> Result<Vec<String>, IntegrityError> {
     let mut names: Vec<String> = store.list(COPIES_FOLDER).await?.into_iter().map(|object| object.name).collect();
     names.retain(|name| parse_copy_name(name).is_some());
-    names.compact_sort_by(|a, b| b.cmp(a));
+    names.sort_by(|a, b| b.cmp(a));
     Ok(names)
 }
 

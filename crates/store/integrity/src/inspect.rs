@@ -2,7 +2,7 @@
 
 use crate::error::IntegrityError;
 use block::{ContainerMeta, ObjectSource, PartEntry, PartSections, SegmentReader};
-use model::{CompactSort, TenantId, TimeRange};
+use model::{TenantId, TimeRange};
 use serde::Serialize;
 use signals::{PartContents, RegisteredSignal, SignalRegistry};
 use std::collections::HashMap;
@@ -116,7 +116,7 @@ fn sum_by_name(sizes: Vec<(String, u64)>) -> Vec<ContentSize> {
     }
     let mut contents: Vec<ContentSize> = by_name.into_iter().map(|(what, bytes)| ContentSize { what, bytes }).collect();
     contents.retain(|content| content.bytes > 0);
-    contents.compact_sort_by(|a, b| b.bytes.cmp(&a.bytes).then_with(|| a.what.cmp(&b.what)));
+    contents.sort_by(|a, b| b.bytes.cmp(&a.bytes).then_with(|| a.what.cmp(&b.what)));
     contents
 }
 

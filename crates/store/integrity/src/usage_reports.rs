@@ -4,7 +4,6 @@ use control::catalog::Catalog;
 use control::catalog::usage::{DAY_MS, DayUsage};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
-use model::CompactCollect;
 use objects::{ObjectStorage, ObjectStorageError};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -65,7 +64,7 @@ pub fn load_report(store: &ObjectStorage, day: i64) -> BoxFuture<'_, Result<DayU
 
 /// Writes the reports of recent days that differ from the catalog.
 pub async fn save_reports(store: &ObjectStorage, catalog: &Catalog, today: i64) -> Result<(), ObjectStorageError> {
-    for day in catalog.recent_usage_days().chain([today]).compact_collect::<BTreeSet<_>>() {
+    for day in catalog.recent_usage_days().chain([today]).collect::<BTreeSet<_>>() {
         let saved = load_report(store, day).await?;
         let mut report = saved.clone();
         catalog.update_usage(&mut report, day, today);

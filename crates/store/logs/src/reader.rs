@@ -35,7 +35,7 @@ use bytes::Bytes;
 use group_data::DataAccess;
 pub use layout_cache::LayoutCache;
 use layout_cache::PartLayouts;
-use model::{CompactSort, LabelSets, Labels, Matcher, PackedLabels, TimeCutoff, TimeRange};
+use model::{LabelSets, Labels, Matcher, PackedLabels, TimeCutoff, TimeRange};
 pub use pages::{LogPageIter, VisitedRows};
 use row_group::RowGroupReader;
 pub use runs::{GroupTimes, StreamRun, StreamSpan};
@@ -211,7 +211,7 @@ impl LogPartReader {
     fn order_groups(&self, wanted: &[bool], quota: &RowQuota) -> Vec<usize> {
         let times = (0..self.0.index.groups.len()).map(|group| (self.stream_times(wanted, group), group));
         let mut ranked: Vec<_> = times.filter(|(times, _)| !times.is_empty()).collect();
-        ranked.compact_sort_by_key(|(times, _)| quota.rank(*times));
+        ranked.sort_by_key(|(times, _)| quota.rank(*times));
         ranked.into_iter().map(|(_, group)| group).collect()
     }
 

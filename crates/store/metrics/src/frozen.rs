@@ -7,7 +7,7 @@ use crate::part::encoder::{MetricEncoder, PartCompressors};
 use crate::view::{SeriesSelector, sort_series};
 use block::TenantPart;
 use model::health_series::{HEALTH_METRICS, MAX_FREE_SERIES};
-use model::{CompactSort, SeriesSamples, TenantId, TimeRange};
+use model::{SeriesSamples, TenantId, TimeRange};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -37,7 +37,7 @@ impl FrozenMetrics {
         numbers.sort_unstable();
         numbers.dedup();
         let mut tenants: Vec<TenantId> = numbers.iter().map(|&number| registry.tenant_name(number).clone()).collect();
-        tenants.compact_sort();
+        tenants.sort();
         tenants
     }
 

@@ -11,7 +11,7 @@ use crate::series_merge::SeriesMerge;
 use crate::series_order::compare_labels;
 use crate::settings::MetricStoreSettings;
 use block::TenantPart;
-use model::{CompactSort, Exemplar, Labels, MetricMetadata, SeriesSamples, TenantId, TimeRange};
+use model::{Exemplar, Labels, MetricMetadata, SeriesSamples, TenantId, TimeRange};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::iter::Peekable;
@@ -56,7 +56,7 @@ impl MetricMerge {
             exemplars.extend(reader.exemplars(&[], range)?);
             metadata.extend(reader.metadata()?);
         }
-        exemplars.compact_sort_by(|a, b| compare_labels(&a.0, &b.0)); // stable: exemplars of older inputs come first
+        exemplars.sort_by(|a, b| compare_labels(&a.0, &b.0)); // stable: exemplars of older inputs come first
         exemplars.dedup_by(|later, first| {
             let same = later.0 == first.0;
             if same {

@@ -16,7 +16,7 @@ use crate::part::series_iter::SeriesProjection;
 use crate::registry::SeriesRegistry;
 use hashbrown::HashSet;
 use label_index::LabelQuery;
-use model::{CompactCollect, CompactSort, Exemplar, Labels, Matcher, MetricMetadata, TenantId, TimeRange};
+use model::{Exemplar, Labels, Matcher, MetricMetadata, TenantId, TimeRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -112,7 +112,7 @@ impl MetricHeadView {
     pub fn metadata(&self, tenant: &TenantId) -> Vec<MetricMetadata> {
         let Some(tenant) = self.shared.registry().tenant(tenant) else { return Vec::new() };
         let all = self.generations.iter().flat_map(|generation| generation.metadata(tenant));
-        all.map(|m| (m.family.clone(), m)).compact_collect::<BTreeMap<_, _>>().into_values().collect()
+        all.map(|m| (m.family.clone(), m)).collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
     /// Returns the exemplars within `range` of the series that meet all matchers, sorted by time.
@@ -124,7 +124,7 @@ impl MetricHeadView {
                 let stripe = generation.read(MetricGeneration::stripe_of(series));
                 found.extend(stripe.exemplars(series).iter().filter(|e| range.contains(e.time)).cloned());
             }
-            found.compact_sort_by_key(|exemplar| exemplar.time);
+            found.sort_by_key(|exemplar| exemplar.time);
             if !found.is_empty() {
                 all.push((self.shared.registry().labels(series), found));
             }

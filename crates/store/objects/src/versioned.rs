@@ -8,7 +8,6 @@ use crate::error::ObjectStorageError;
 use crate::store::ObjectStorage;
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use model::CompactSort;
 use model::clock::unix_nanos;
 
 /// How often a read lists the folder while writers keep deleting the version that it found.
@@ -92,7 +91,7 @@ impl VersionedObject {
                 versions.push(ObjectVersion { name: object.name, number });
             }
         }
-        versions.compact_sort_by(|a, b| a.name.cmp(&b.name));
+        versions.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(versions)
     }
 

@@ -15,7 +15,7 @@ pub use view::{FrozenSpans, PendingSpans, TraceHeadView};
 use crate::error::TraceStoreError;
 use batch_group::LoggedBatch;
 use bytes::Bytes;
-use model::{CompactSort, Signal, TenantId, lock};
+use model::{Signal, TenantId, lock};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use tenant_spans::TenantSpans;
@@ -133,7 +133,7 @@ impl TraceHead {
         for spans in self.all_tenants() {
             due.extend(spans.due_groups().into_iter().enumerate().map(|(turn, group)| (turn, group, spans.clone())));
         }
-        due.compact_sort_by_key(|(turn, _, _)| *turn);
+        due.sort_by_key(|(turn, _, _)| *turn);
         let to_task = |(_, group, spans): (usize, usize, Arc<TenantSpans>)| -> SpanGroupTask {
             let encoder = self.encoder.clone();
             Box::new(move || spans.encode_full_group(group, &encoder))

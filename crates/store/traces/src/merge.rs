@@ -14,7 +14,6 @@ pub use packer::RowGroupPacker;
 use crate::error::TraceStoreError;
 use crate::settings::TraceStoreSettings;
 use crate::{EncodedRowGroup, StoredSpans, TracePartReader};
-use model::CompactSort;
 use spans::{ColumnResult, GatheredSpans, RowLevel, SpanColumns, SpanRun, SpanTable, TraceId};
 use split_traces::SplitTraces;
 use std::sync::Arc;
@@ -53,7 +52,7 @@ impl FragmentJoiner {
         };
         let mut groups: Vec<_> = inputs.iter().flat_map(groups_of).collect();
         // The last start is close to the time of arrival. The first one may be that of a span that lasted hours.
-        groups.compact_sort_by_key(|(input, group)| input.row_groups()[*group].starts.max);
+        groups.sort_by_key(|(input, group)| input.row_groups()[*group].starts.max);
         Ok(FragmentJoiner {
             split_traces: SplitTraces::find(&groups, settings)?,
             groups,

@@ -7,7 +7,6 @@ use axum::Json;
 use axum::body::Bytes;
 use axum::http::StatusCode;
 use control::catalog::object_name::DISMISSAL_FOLDER;
-use model::CompactCollect;
 use model::clock::unix_millis;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -30,7 +29,7 @@ pub async fn list_dismissals(request: WebRequest) -> Result<Json<DismissalTimes>
     // The document can have megabytes, and a listing charges it before it is read.
     let all =
         request.readable_documents(DISMISSAL_FOLDER)?.list(&request.memory, |_, times: DismissalTimes| times).await?;
-    Ok(Json(all.into_iter().flat_map(|document| document.content).compact_collect()))
+    Ok(Json(all.into_iter().flat_map(|document| document.content).collect()))
 }
 
 pub async fn change_dismissal(request: WebRequest, json: Bytes) -> Result<StatusCode, WebError> {

@@ -5,7 +5,7 @@ use axum::body::Bytes;
 use control::catalog::object_name::document_folder;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::clock::since_epoch;
-use model::{CompactSort, QueryMemory, TenantId, lock};
+use model::{QueryMemory, TenantId, lock};
 use objects::{ListedObject, ObjectStorage};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -143,7 +143,7 @@ impl TenantDocuments {
         };
 
         let mut all = self.read_all(memory, keep).await?;
-        all.compact_sort_by(|a, b| a.0.cmp(&b.0));
+        all.sort_by(|a, b| a.0.cmp(&b.0));
         Ok(all.into_iter().map(|(_, json)| json).collect())
     }
 

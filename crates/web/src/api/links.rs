@@ -16,8 +16,8 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use control::catalog::object_name::LINK_FOLDER;
 use control::credentials::{CreatorChain, SecretHash};
+use model::TenantId;
 use model::clock::unix_seconds;
-use model::{CompactSort, TenantId};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -113,7 +113,7 @@ async fn describe_links(
 
 pub async fn list_links(request: WebRequest) -> Result<Json<Value>, WebError> {
     let mut links = describe_links(&request, &request.managed_documents(LINK_FOLDER)?).await?;
-    links.compact_sort_by_key(|link| link.updated);
+    links.sort_by_key(|link| link.updated);
     Ok(Json(links.into_iter().filter_map(|link| link.content).collect()))
 }
 

@@ -15,7 +15,6 @@ use axum::{Extension, Json};
 use control::catalog::object_name::{LINK_FOLDER, document_folder};
 use control::credentials::{CreatorChain, CreatorId};
 use futures::{StreamExt, stream};
-use model::CompactCollect;
 use objects::{ListedObject, ObjectStorage};
 use serde::Deserialize;
 use tenancy::{AccessGrants, TenantRight};
@@ -84,7 +83,7 @@ pub async fn end_creations(
 
 impl OffboardingParams {
     fn start_search(&self, person: String) -> DepartureSearch {
-        DepartureSearch::new(person, self.keep.split(',').map(str::to_owned).compact_collect())
+        DepartureSearch::new(person, self.keep.split(',').map(str::to_owned).collect())
     }
 }
 

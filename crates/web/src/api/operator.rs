@@ -5,7 +5,7 @@ use axum::extract::State;
 use axum::{Json, Router};
 use control::credentials::CredentialKind;
 use http_server::{GET, RouteTable};
-use model::{CompactCollect, TenantId};
+use model::TenantId;
 use querier::Querier;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ pub fn tenant_router(querier: Querier, gate: Arc<AccessGate>) -> Router {
 async fn list_tenants(State((querier, gate)): State<(Querier, Arc<AccessGate>)>) -> Json<TenantListing> {
     let limits = gate.store.limits();
     let names = querier.list_tenants().await.into_iter().chain(limits.named_tenants()).chain(gate.refusals.tenants());
-    let mut tenants: BTreeMap<_, _> = names.map(|tenant| (tenant, ListedTenant::default())).compact_collect();
+    let mut tenants: BTreeMap<_, _> = names.map(|tenant| (tenant, ListedTenant::default())).collect();
     let credentials = gate.store.table();
     for (name, group) in credentials.groups() {
         for tenant in &group.scope.tenants {

@@ -8,7 +8,7 @@ use access::gate::AccessGate;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use counts::CountKeeper;
-use model::{CompactCollect, MemoryPool, QueryMemory, TenantId};
+use model::{MemoryPool, QueryMemory, TenantId};
 use objects::ObjectStorage;
 use querier::Querier;
 use std::collections::BTreeSet;
@@ -53,13 +53,13 @@ impl WebRequest {
         let named = self.caller.requested_tenants(TenantRight::Read)?;
         let admin = named == [TenantId::anonymous()];
         let rights = [TenantRight::Read, TenantRight::Write, TenantRight::Manage];
-        let tenants = named.into_iter().map(|tenant| (tenant, rights.into_iter().compact_collect())).compact_collect();
+        let tenants = named.into_iter().map(|tenant| (tenant, rights.into_iter().collect())).collect();
         Ok(AccessGrants { admin, tenants, ..AccessGrants::default() })
     }
 
     pub async fn list_readable_tenants(&self) -> Result<BTreeSet<TenantId>, WebError> {
         let grants = self.grants()?;
-        let mut tenants: BTreeSet<TenantId> = grants.tenants.keys().cloned().compact_collect();
+        let mut tenants: BTreeSet<TenantId> = grants.tenants.keys().cloned().collect();
         if grants.allows_everywhere(TenantRight::Read) {
             tenants.extend(self.backends.querier.list_tenants().await);
             tenants.insert(TenantId::ouro());

@@ -10,8 +10,8 @@ use crate::api::request::WebRequest;
 use control::catalog::Catalog;
 use control::catalog::object_name::{SHARED_FOLDER, SHARED_PART_FOLDER, document_folder};
 use futures::{StreamExt, TryStreamExt, stream};
+use model::TenantId;
 use model::clock::unix_millis;
-use model::{CompactSort, TenantId};
 use objects::ObjectStorage;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
@@ -268,7 +268,7 @@ impl SharedDocuments {
                 versions.push(version.to_owned());
             }
         }
-        versions.compact_sort_by(String::cmp);
+        versions.sort_by(String::cmp);
         Ok(versions)
     }
 

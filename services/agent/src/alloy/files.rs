@@ -1,6 +1,5 @@
 //! The files of one configuration. Lines are counted through all of them, so a line also names its file.
 
-use model::CompactSort;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -75,7 +74,7 @@ fn list_files(path: &Path) -> io::Result<Vec<PathBuf>> {
     if paths.is_empty() {
         return Err(io::Error::other("the folder has no file that ends in .alloy"));
     }
-    paths.compact_sort();
+    paths.sort();
     Ok(paths)
 }
 

@@ -3,7 +3,7 @@
 use super::snapshot::StatusSnapshot;
 use agent_core::outbox::{BodyFormat, QueueReport};
 use agent_core::status::{LossCount, SourceReport};
-use model::{ByteSize, CompactSort, TenantId};
+use model::{ByteSize, TenantId};
 
 const PAGE_HEAD: &str = include_str!("page.html");
 /// Longer cells may be wrapped.
@@ -94,7 +94,7 @@ fn render_table(title: &str, columns: &[&str], mut rows: Vec<StatusRow>) -> Stri
     if rows.is_empty() {
         return format!("<h2>{title}</h2>\n<p>Nothing.</p>\n");
     }
-    rows.compact_sort_by_key(|row| !row.is_failing);
+    rows.sort_by_key(|row| !row.is_failing);
     let mut table = format!("<h2>{title}</h2>\n<table>\n<tr><th>{}</tr>\n", columns.join("<th>"));
     for row in rows {
         table += if row.is_failing { r#"<tr class="failing">"# } else { "<tr>" };

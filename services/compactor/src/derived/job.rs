@@ -1,7 +1,7 @@
 //! One derived object to write.
 
 use control::catalog::{Catalog, CompactionLease, DerivedEntry};
-use model::{CompactSort, Signal, TenantId, TimeRange};
+use model::{Signal, TenantId, TimeRange};
 use signals::DerivedKind;
 use std::sync::Arc;
 
@@ -47,7 +47,7 @@ impl DerivedJob {
     /// Leaves out the sources that have left the catalog.
     pub fn merge(scope: &DerivedScope, catalog: &Catalog, inputs: &[&Arc<DerivedEntry>]) -> DerivedJob {
         let mut inputs: Vec<_> = inputs.iter().map(|input| Arc::clone(input)).collect();
-        inputs.compact_sort_by_key(|input| input.max);
+        inputs.sort_by_key(|input| input.max);
         let sources = inputs.iter().flat_map(|input| &input.sources).filter(|name| catalog.contains(name));
         DerivedJob { scope: scope.clone(), sources: sources.cloned().collect(), inputs }
     }

@@ -8,7 +8,7 @@ use crate::merge_planner::{MAX_LEVEL, is_small_block};
 use crate::settings::CompactorSettings;
 use control::catalog::{BlockEntry, Catalog, DerivedEntry};
 use model::duration::saturating_millis;
-use model::{CompactSort, Signal, TenantId};
+use model::{Signal, TenantId};
 use signals::DerivedKind;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
@@ -132,7 +132,7 @@ impl<'a> DerivedPlanner<'a> {
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for ((window, tenant, signal), mut sources) in parts.into_iter().rev() {
             if sources.iter().map(|source| source.bytes).sum::<u64>() >= min_bytes {
-                sources.compact_sort_by_key(|source| Reverse((source.order, source.name)));
+                sources.sort_by_key(|source| Reverse((source.order, source.name)));
                 groups.entry((tenant, signal)).or_default().push(SourceGroup { window, sources });
             }
         }
@@ -195,7 +195,7 @@ impl<'a> DerivedPlanner<'a> {
 
     fn tier_job(&self, scope: &DerivedScope, objects: &mut [&Arc<DerivedEntry>]) -> Option<DerivedJob> {
         let tier_objects = if scope.kind.profile().is_prompt { PROMPT_TIER_OBJECTS } else { TIER_OBJECTS };
-        objects.compact_sort_by_key(|entry| (entry.level, entry.max));
+        objects.sort_by_key(|entry| (entry.level, entry.max));
         let tier = objects.chunk_by(|a, b| a.level == b.level).find(|tier| {
             // A result that is too large for another merge should be as full as it can be.
             let stays_small = tier.iter().map(|entry| entry.bytes).sum::<u64>() <= scope.kind.profile().max_bytes / 2;
@@ -209,7 +209,7 @@ impl<'a> DerivedPlanner<'a> {
         if !self.is_closed(window) {
             return None;
         }
-        objects.compact_sort_by_key(|entry| entry.bytes);
+        objects.sort_by_key(|entry| entry.bytes);
         let is_worthwhile = |last: &usize| {
             objects[*last].bytes / MAX_SIZE_RATIO <= objects[..*last].iter().map(|entry| entry.bytes).sum::<u64>()
         };

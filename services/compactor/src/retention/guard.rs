@@ -14,7 +14,7 @@ use crate::settings::CompactorSettings;
 use control::catalog::Catalog;
 use control::retention::{ExpiryRules, RulesByTenant};
 use mesh::ShardDirectory;
-use model::{CompactCollect, TenantId, lock};
+use model::{TenantId, lock};
 use node::ClockJumpLimits;
 use objects::ObjectStorage;
 use signals::SignalRegistry;
@@ -212,7 +212,7 @@ impl RetentionGuard {
         };
         let named = self.limits.named_tenants().into_iter();
         let tenants = named.map(|tenant| (tenant.clone(), rules_of(&self.limits.tenant_limits(&tenant))));
-        RulesByTenant { defaults: rules_of(&self.limits.default_limits()), tenants: tenants.compact_collect() }
+        RulesByTenant { defaults: rules_of(&self.limits.default_limits()), tenants: tenants.collect() }
     }
 
     fn jump_limits(&self) -> ClockJumpLimits {

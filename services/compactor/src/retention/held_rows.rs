@@ -3,7 +3,7 @@
 use super::ledger::RetentionLedger;
 use control::catalog::Catalog;
 use model::duration::saturating_millis;
-use model::{CompactCollect, Signal, TenantId, TimeRange};
+use model::{Signal, TenantId, TimeRange};
 use serde::Serialize;
 use settings::duration::format;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,7 +51,7 @@ pub fn find_held_rows(catalog: &Catalog, ledger: &RetentionLedger) -> Vec<HeldRo
             rows: held().map(|part| part.rows).sum(),
             bytes: held().map(|part| part.bytes).sum(),
             remaining_seconds: remaining.as_secs(),
-            causes: ranges.into_iter().map(|range| range.cause).compact_collect(),
+            causes: ranges.into_iter().map(|range| range.cause).collect(),
         });
     }
     found

@@ -2,7 +2,7 @@
 
 use control::deletes::{DeleteCommand, DeleteRequest, DeleteRequests};
 use control::retention::{ExpiryRules, RulesByTenant};
-use model::{CompactCollect, Signal, TenantId};
+use model::{Signal, TenantId};
 use node::{ClockJumpLimits, SteadyClock};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -62,7 +62,7 @@ impl RetentionLedger {
             wall_ms: inputs.wall_ms,
             defaults: RuleHistory::default(),
             tenants: BTreeMap::new(),
-            delete_arrivals: stated_times.map(|stated| (stated, DeleteArrival::at(stated))).compact_collect(),
+            delete_arrivals: stated_times.map(|stated| (stated, DeleteArrival::at(stated))).collect(),
         };
         ledger.advance(Duration::ZERO, inputs);
         ledger
@@ -105,7 +105,7 @@ impl RetentionLedger {
             DeleteArrival { earliest_ms: arrival.earliest_ms.min(now_ms), latest_ms: arrival.latest_ms.min(now_ms) }
         };
         let stated_times = deletes.open_requests().map(|(_, request)| request.created);
-        self.delete_arrivals = stated_times.map(|stated| (stated, arrival_of(stated))).compact_collect();
+        self.delete_arrivals = stated_times.map(|stated| (stated, arrival_of(stated))).collect();
     }
 
     /// Ends the waits for the rules of one tenant, or those of all tenants and the wait for the clock.
@@ -131,7 +131,7 @@ impl RetentionLedger {
     /// The same for all tenants.
     pub(super) fn rules_by_tenant(&self) -> RulesByTenant {
         let tenants = self.tenants.iter().map(|(tenant, history)| (tenant.clone(), history.applied_rules()));
-        RulesByTenant { defaults: self.defaults.applied_rules(), tenants: tenants.compact_collect() }
+        RulesByTenant { defaults: self.defaults.applied_rules(), tenants: tenants.collect() }
     }
 
     /// Whether a request arrived at least `delay` ago.

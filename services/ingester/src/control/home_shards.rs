@@ -7,7 +7,7 @@ use control::ring::home_shard;
 use control::shard_tenants::{GuestCommand, ShardTenants};
 use control::state::{ControlPart, ControlState, FeatureVersion};
 use futures::future::try_join_all;
-use model::{CompactCollect, ShardId, Signal, TenantId};
+use model::{ShardId, Signal, TenantId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,7 +92,7 @@ impl ControlReplica {
         let table = state.part::<PlacementTable>();
         let counts = [table.writable(), table.readable()];
         let homes: BTreeSet<ShardId> =
-            counts.iter().filter_map(|counts| home_shard(tenant, signal, counts.count(signal))).compact_collect();
+            counts.iter().filter_map(|counts| home_shard(tenant, signal, counts.count(signal))).collect();
         for home in homes {
             self.shared.peers.request_catch_up(table.clone(), home, deadline).await?;
         }

@@ -3,7 +3,7 @@
 use crate::error::IngesterError;
 use control::placement::PlacementTable;
 use mesh::GroupReports;
-use model::{CompactCollect, GroupId};
+use model::GroupId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use transport::v1::{GroupsReply, RecoveryRecord};
@@ -60,7 +60,7 @@ impl RecoveryPlan {
             return Ok(RecoveryPlan::default());
         }
         let name = |node: u64| table.node(node).map_or_else(|| node.to_string(), |known| known.name.clone());
-        let given_up: BTreeSet<String> = absent_nodes(reports, table).into_iter().map(name).compact_collect();
+        let given_up: BTreeSet<String> = absent_nodes(reports, table).into_iter().map(name).collect();
         Ok(RecoveryPlan { groups, given_up: given_up.into_iter().collect() })
     }
 }
@@ -134,7 +134,7 @@ fn absent_nodes(reports: &GroupReports, table: &PlacementTable) -> BTreeSet<u64>
     let statuses = reports.replies.iter().flat_map(|(_, reply)| &reply.groups);
     let members = statuses.flat_map(|status| status.voters.iter().chain(&status.learners)).copied();
     let known = members.chain(table.nodes().map(|(node, _)| node));
-    known.filter(|node| reports.replies.iter().all(|(member, _)| member.id != *node)).compact_collect()
+    known.filter(|node| reports.replies.iter().all(|(member, _)| member.id != *node)).collect()
 }
 
 #[cfg(test)]

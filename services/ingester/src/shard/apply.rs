@@ -5,7 +5,6 @@ use crate::error::IngesterError;
 use crate::shard_snapshot::FlushPosition;
 use bytes::Bytes;
 use consensus::CommittedEntry;
-use model::CompactCollect;
 use signals::PayloadLocation;
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
@@ -28,8 +27,7 @@ impl LocalShard {
                 v1::AppendReply::default()
             }
             Ok(ShardLogEntry::GuestsKept(kept)) => {
-                state.listed_guests =
-                    kept.into_iter().filter(|tenant| state.listed_guests.contains(tenant)).compact_collect();
+                state.listed_guests = kept.into_iter().filter(|tenant| state.listed_guests.contains(tenant)).collect();
                 v1::AppendReply::default()
             }
             Err(error) => {

@@ -20,7 +20,7 @@ use crate::execution::query_context::QueryContext;
 use conventions::{REQUEST_CONVENTIONS, RequestConvention, RequestReporter};
 use insights::{HABIT_SECONDS, MeasuredApplication, RequestFigures, SecondsInterval};
 use job_names::{JobNames, MAX_NAMES_WITH_SLASH};
-use model::{CompactCollect, Labels};
+use model::Labels;
 use reader::{HISTORY_SECONDS, list_requests};
 use std::collections::BTreeMap;
 
@@ -157,7 +157,7 @@ impl<'c> RequestReader<'c> {
             };
             (name, figures)
         });
-        Ok(figures.compact_collect())
+        Ok(figures.collect())
     }
 
     /// Returns the applications that follow the convention.

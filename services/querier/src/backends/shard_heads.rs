@@ -12,7 +12,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use head_messages::HeadMessages;
 use mesh::ShardDirectory;
-use model::{CompactCollect, LogPage, Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
+use model::{LogPage, Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
 use quick_cache::sync::Cache;
 use shard_selection::ShardSelection;
 use signals::{CompleteAnswer, LocalReader};
@@ -283,7 +283,7 @@ impl ShardHeads {
             }
         });
         let names = futures::future::join_all(asked).await.into_iter().flatten().flatten();
-        names.filter_map(|name| TenantId::new(&name).ok()).compact_collect()
+        names.filter_map(|name| TenantId::new(&name).ok()).collect()
     }
 
     /// See [`ShardDirectory::agreed_time_ms`].

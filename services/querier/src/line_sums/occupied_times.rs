@@ -5,7 +5,7 @@ use crate::error::QueryError;
 use crate::log_rows::row_group_ranges::RowGroupRange;
 use crate::log_rows::stored_runs::{RunReader, StoredRun};
 use crate::read_control::read_budget::ReadBudget;
-use model::{CompactSort, TimeRange};
+use model::TimeRange;
 
 /// A run up to this length is taken as a whole. A longer one is split at gaps of this length.
 const MAX_GAP_NS: i64 = 15 * 60 * 1_000_000_000;
@@ -37,7 +37,7 @@ impl OccupiedTimes {
     }
 
     fn join_overlapping(&mut self) {
-        self.0.compact_sort_by_key(|times| times.min);
+        self.0.sort_by_key(|times| times.min);
         self.0.dedup_by(|next, before| {
             let overlaps = before.overlaps(*next);
             if overlaps {

@@ -3,7 +3,7 @@
 use crate::log_plan::scan_plan::{HeadLines, ObjectSet, UnitScope};
 use crate::log_rows::pending_object::PendingObject;
 use eval::source::LogDirection;
-use model::{CompactSort, TimeRange};
+use model::TimeRange;
 
 /// A search reads its units one object at a time, and removes duplicates while it sorts the lines.
 pub struct SearchPlan {
@@ -37,7 +37,7 @@ pub fn order_for_search(listed: Vec<(UnitScope, ObjectSet)>, direction: LogDirec
     }
 
     // The sort is stable, so the objects of a tenant keep their order.
-    ranked.compact_sort_by_key(|(rank, _)| *rank);
+    ranked.sort_by_key(|(rank, _)| *rank);
     SearchPlan { head_lines, objects: ranked.into_iter().map(|(_, object)| object).collect() }
 }
 

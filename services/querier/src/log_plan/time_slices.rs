@@ -5,7 +5,7 @@
 
 use crate::log_plan::scan_plan::{ObjectSet, ScanPlan, ScanUnit, UnitSource};
 use crate::log_rows::pending_object::PendingObject;
-use model::{CompactSort, TimeRange};
+use model::TimeRange;
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
@@ -32,7 +32,7 @@ pub fn find_indivisible_slices(plan: &ScanPlan) -> HashSet<usize> {
     }
     let large_rows = 2 * slices.iter().map(|(rows, ..)| rows).sum::<u64>() / MIN_SLICES as u64;
     slices.retain(|(rows, _, set)| *rows > large_rows || !set.is_stored());
-    slices.compact_sort_by_key(|(rows, position, _)| (Reverse(*rows), *position));
+    slices.sort_by_key(|(rows, position, _)| (Reverse(*rows), *position));
 
     let mut positions = HashSet::new();
     let mut open_objects = 0;
@@ -66,7 +66,7 @@ pub fn cut_into_slices(unit: ScanUnit) -> Vec<ScanUnit> {
 /// Returns the objects of some slices of a tenant, each once.
 pub fn join_objects<'o>(objects: impl Iterator<Item = &'o PendingObject>) -> Vec<PendingObject> {
     let mut objects: Vec<PendingObject> = objects.cloned().collect();
-    objects.compact_sort_by_key(|object| object.ordinal);
+    objects.sort_by_key(|object| object.ordinal);
     objects.dedup_by_key(|object| object.ordinal);
     objects
 }
@@ -83,7 +83,7 @@ impl TimeSlice {
     fn split_off_older(&mut self, min_objects: usize) -> Vec<TimeSlice> {
         let mut objects = std::mem::take(&mut self.objects);
         objects.retain(|object| !object.times.intersect(self.range).is_empty());
-        objects.compact_sort_by_key(|object| Reverse(object.times.max));
+        objects.sort_by_key(|object| Reverse(object.times.max));
 
         let mut slices = Vec::new();
         let mut current = TimeSlice { range: self.range, objects: Vec::new() };
@@ -101,7 +101,7 @@ impl TimeSlice {
         slices.push(current);
 
         for slice in &mut slices {
-            slice.objects.compact_sort_by_key(|object| object.ordinal);
+            slice.objects.sort_by_key(|object| object.ordinal);
         }
         *self = slices.remove(0);
         slices

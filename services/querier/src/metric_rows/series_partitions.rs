@@ -10,7 +10,7 @@ use crate::metric_rows::merged_series::MergedSeries;
 use crate::metric_rows::object_series::{MatchedObject, MatchedObjects};
 use eval::source::SeriesIter;
 use metrics::{IdentifiedSeries, SeriesProjection};
-use model::{CompactSort, Labels, TimeRange};
+use model::{Labels, TimeRange};
 
 /// The minimum number of series for another partition.
 const MIN_PARTITION_SERIES: usize = 2_000;
@@ -131,7 +131,7 @@ fn head_bounds(heads: &[IdentifiedSeries], count: usize) -> Vec<Labels> {
     }
     let every = heads.len().div_ceil(MAX_COMPARED_LABELS);
     let mut some: Vec<Labels> = heads.iter().step_by(every).map(|head| head.series.labels()).collect();
-    some.compact_sort_by(metrics::compare_labels);
+    some.sort_by(metrics::compare_labels);
     (1..count).map(|number| some[some.len() * number / count].clone()).collect()
 }
 

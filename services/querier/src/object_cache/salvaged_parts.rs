@@ -7,7 +7,7 @@ use crate::object_cache::subrange_cache::cached_object::CachedObject;
 use block::SegmentReader;
 use control::catalog::Catalog;
 use integrity::{PartCondition, PartFinding, SalvagedObject};
-use model::{CompactCollect, TenantId, lock};
+use model::{TenantId, lock};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -114,6 +114,6 @@ impl SalvagedParts {
         // For a moment, a loss marker and the one that has replaced it may both be known.
         let known = lock(&self.known);
         let findings = known.values().map(|part| ((&part.finding.object, &part.finding.tenant), &part.finding));
-        integrity::write_damage_metric(findings.compact_collect::<BTreeMap<_, _>>().into_values(), "querier", out);
+        integrity::write_damage_metric(findings.collect::<BTreeMap<_, _>>().into_values(), "querier", out);
     }
 }

@@ -16,7 +16,7 @@ use axum::response::IntoResponse;
 use control::alerting_store::{DocumentChange, DocumentKey};
 use control::state::FeatureVersion;
 use http::StatusCode;
-use model::{ByteSize, CompactSort, RuleLanguage};
+use model::{ByteSize, RuleLanguage};
 use read_only::find_read_only_groups;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -274,7 +274,7 @@ async fn save(
     is_replaced: &(dyn Fn(&DocumentKey) -> bool + Sync),
 ) -> RulerResponse {
     let mut keys = Vec::from_iter(sent.iter().map(|group| group.key(request)));
-    keys.compact_sort();
+    keys.sort();
     let is_kept = |key: &DocumentKey| !is_replaced(key) && keys.binary_search(key).is_err();
     let NewGroups { groups, prepared } = validate(request, saved, body, sent, RuleTotals::of_saved(saved, is_kept))?;
     check_members(request, &groups).await?;

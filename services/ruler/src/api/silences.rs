@@ -8,8 +8,8 @@ use alerting::notifications::SilenceState::{Active, Expired, Pending};
 use alerting::notifications::{MatcherSet, Silence};
 use axum::response::IntoResponse;
 use control::alerting_store::{DocumentChange, DocumentKey};
+use model::ByteSize;
 use model::clock::unix_millis;
-use model::{ByteSize, CompactCollect, CompactSort};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tenancy::NotificationLimits;
@@ -128,7 +128,7 @@ fn find<'s>(saved: &'s SavedAlerting, id: &str) -> Result<&'s Silence, RulerErro
 /// Active, pending and expired ones, each by how near their next or last change of state is.
 fn sorted(saved: &SavedAlerting, now: i64) -> Vec<&Silence> {
     let mut silences = Vec::from_iter(&saved.silences);
-    silences.compact_sort_by_key(|silence| {
+    silences.sort_by_key(|silence| {
         let state = silence.state(now);
         let change_at = if state == Pending { silence.starts_at } else { silence.ends_at };
         (state, change_at.abs_diff(now))
@@ -150,7 +150,7 @@ fn stored(silence: &Silence) -> DocumentChange {
 
 fn prepared(silences: [&Silence; 2]) -> PreparedDocuments {
     let prepare = |silence| (key(silence), (text(silence), ParsedDocument::Silence(Silence::clone(silence))));
-    silences.into_iter().map(prepare).compact_collect()
+    silences.into_iter().map(prepare).collect()
 }
 
 /// Shows the stored text, so a silence reads the same after an upgrade. Earlier versions left out zero decimals.

@@ -16,7 +16,7 @@ use alerting::notifications::{
     ConfigSource, INTEGRATION_KINDS, IntegrationGates, NotificationConfig, NotificationError, PlannedNotification,
     SendOptions,
 };
-use model::{CompactCollect, TenantId, lock};
+use model::{TenantId, lock};
 use node::run_blocking;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -80,7 +80,7 @@ impl DispatchServices {
             operator_config: Mutex::new(Arc::new(operator_config)),
             has_config_fault: AtomicBool::new(false),
             connections: Semaphore::new(MAX_CONNECTIONS),
-            attempts: labels.map(|labels| (labels, AtomicU64::new(0))).compact_collect(),
+            attempts: labels.map(|labels| (labels, AtomicU64::new(0))).collect(),
         })
     }
 

@@ -13,7 +13,7 @@ use crate::schedule::GroupSchedule;
 use crate::slot_lease::SlotLease;
 use crate::storage::QueryTenants;
 use model::duration::saturating_millis;
-use model::{CompactCollect, RuleLanguage, quoted};
+use model::{RuleLanguage, quoted};
 use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -128,7 +128,7 @@ async fn find_evaluations(
             let found = find(query, [start, end, interval]).await?;
             if !found.is_empty() {
                 let times = found.iter().filter_map(|labels| labels.get("time")?.parse::<f64>().ok());
-                return Ok(times.map(|time| schedule.same_interval(time as i64 + offset)).compact_collect());
+                return Ok(times.map(|time| schedule.same_interval(time as i64 + offset)).collect());
             }
             // A new group would otherwise search twice for each of its rules.
             if (window, position) == (RECENT_GAP_MS, 0)
@@ -155,7 +155,7 @@ fn recorded_selectors(group: &RuleGroup) -> Vec<String> {
 
 /// Returns a query that has a result if a series with the name of a recording rule has a sample that the search can find.
 fn any_sample_query(group: &RuleGroup) -> String {
-    let names: BTreeSet<String> = recording_rules(group).map(|rule| regex_syntax::escape(&rule.name)).compact_collect();
+    let names: BTreeSet<String> = recording_rules(group).map(|rule| regex_syntax::escape(&rule.name)).collect();
     let names = Vec::from_iter(names).join("|");
     let window = MAX_GAP_MS + saturating_millis(group.interval) + LOOKBACK_MS;
     format!("count(last_over_time({{__name__=~{names:?}}}[{window}ms]))")

@@ -6,7 +6,7 @@ use crate::error::RulerError;
 use crate::settings::AlertmanagerSettings;
 use alerting::notifications::PostedAlert;
 use http::Method;
-use model::{CompactSort, TenantId, lock};
+use model::{TenantId, lock};
 use node::StopSignal;
 use outbound::{
     ConnectionConfig, EndpointResponse, HttpAuthorization, HttpClient, OutboundError, SecretSource, TlsClientConfig,
@@ -104,7 +104,7 @@ impl AlertmanagerClient {
             }
         }
         *queue = rest;
-        batches.compact_sort_by(|a, b| a.0.cmp(&b.0));
+        batches.sort_by(|a, b| a.0.cmp(&b.0));
         batches
     }
 

@@ -8,7 +8,7 @@ use crate::group::{GroupSource, RuleGroup};
 use crate::subscriptions::document::{SavedSubscriptions, Subscription};
 use alerting::notifications::{ConfigSource, NotificationConfig, Silence};
 use control::alerting_store::{DocumentKey, TenantDocuments};
-use model::{ByteSize, CompactSort, RuleLanguage, TenantId};
+use model::{ByteSize, RuleLanguage, TenantId};
 use serde::{Deserialize, Serialize};
 use settings::yaml::{self, YamlLimits};
 use std::collections::BTreeMap;
@@ -92,7 +92,7 @@ pub fn namespace_origin<'a>(
 
 impl SavedAlerting {
     pub fn new(documents: Arc<TenantDocuments>, mut parsed: Vec<(DocumentKey, ParsedDocument)>) -> SavedAlerting {
-        parsed.compact_sort_by(|a, b| a.0.cmp(&b.0));
+        parsed.sort_by(|a, b| a.0.cmp(&b.0));
         let mut saved = SavedAlerting { documents, ..SavedAlerting::default() };
         for (key, document) in parsed {
             match document {

@@ -8,7 +8,7 @@ use crate::memory::GroupMemory;
 use crate::record::RecordedValue;
 use crate::storage::memory_rows::MemoryRows;
 use alerting::notifications::LabelMap;
-use model::{CompactSort, Labels, RuleLanguage};
+use model::{Labels, RuleLanguage};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -68,7 +68,7 @@ fn is_close(wanted: &RecordedValue, got: &RecordedValue) -> bool {
 
 fn describe_difference(title: String, want: Vec<String>, got: Vec<String>) -> Option<String> {
     let [want, got] = [want, got].map(|mut lines| {
-        lines.compact_sort();
+        lines.sort();
         if lines.is_empty() { "nothing".to_owned() } else { lines.join("\n            ") }
     });
     (want != got).then(|| format!("{title}\n  expected: {want}\n  got:      {got}"))

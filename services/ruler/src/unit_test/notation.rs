@@ -5,7 +5,7 @@ use eval::histogram::NativeHistogram;
 use model::histogram::ResetHint;
 use model::labels::METRIC_NAME;
 use model::rows::STALE_NAN_BITS;
-use model::{CompactCollect, Labels, MatchOp};
+use model::{Labels, MatchOp};
 use std::collections::BTreeMap;
 use std::iter::{once, repeat_n, successors};
 
@@ -67,7 +67,7 @@ pub fn format_value(value: &RecordedValue) -> String {
     let [count, sum, zero_count] = [count, sum, zero_count].map(round);
     let [positive, negative] = [positive, negative].map(|buckets| {
         let filled = buckets.into_iter().filter(|(_, count)| *count != 0.0);
-        filled.map(|(index, count)| (index, round(count))).compact_collect::<BTreeMap<_, _>>()
+        filled.map(|(index, count)| (index, round(count))).collect::<BTreeMap<_, _>>()
     });
     format!(
         "schema:{schema} count:{count} sum:{sum} z_bucket:{zero_count} z_bucket_w:{zero_threshold} \

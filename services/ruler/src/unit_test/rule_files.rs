@@ -4,7 +4,7 @@ use super::format::RuleTestFile;
 use crate::error::RulerError;
 use crate::files::{self, GroupOrigin};
 use crate::group::{GroupSource, RuleGroup};
-use model::{CompactSort, RuleLanguage, TenantId};
+use model::{RuleLanguage, TenantId};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub fn load_groups(
         let text = files::read_text(&path).map_err(|why| origin.failure(why))?;
         groups.extend(origin.parse_file(&text)?.groups.into_iter().map(|(group, _)| group));
     }
-    groups.compact_sort_by_key(|group| file.group_eval_order.iter().position(|name| *name == group.name));
+    groups.sort_by_key(|group| file.group_eval_order.iter().position(|name| *name == group.name));
     Ok(groups)
 }
 

@@ -100,7 +100,7 @@ impl TestAccounts {
 
 fn sorted_names(found: FoundCreations) -> Vec<String> {
     let mut names = Vec::from_iter(found.into_summaries().into_iter().map(|summary| summary.name));
-    names.compact_sort();
+    names.sort();
     names
 }
 

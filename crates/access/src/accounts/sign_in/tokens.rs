@@ -6,7 +6,7 @@ use axum::Json;
 use axum::response::{IntoResponse, Response};
 use control::credentials::{AccessScope, CredentialCommand, CredentialKind, CredentialRecord, SecretHash, SecretToken};
 use model::clock::unix_seconds;
-use model::{CompactSort, lock};
+use model::lock;
 use serde_json::json;
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -82,7 +82,7 @@ fn sessions_to_end(table: &CredentialTable, token: SecretHash, new_id: &str) -> 
             _ => {}
         }
     }
-    own.compact_sort_by_key(|record| Reverse(record.last_used.unwrap_or(record.created)));
+    own.sort_by_key(|record| Reverse(record.last_used.unwrap_or(record.created)));
     let least_used = own.into_iter().skip(MAX_SESSIONS_PER_TOKEN - 1);
     least_used.chain(orphans.into_iter().take(MAX_ORPHANS_PER_SIGN_IN)).map(|record| record.id.clone()).collect()
 }

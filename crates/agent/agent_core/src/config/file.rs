@@ -4,7 +4,6 @@ use crate::config::envsubst::substitute;
 use crate::config::finding::{ConfigFinding, FindingLevel};
 use crate::config::node::{ConfigNode, NodeContent, NodeReading};
 use crate::config::value::{ConfigValue, child_key};
-use model::CompactSort;
 use settings::yaml::YamlNode;
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
@@ -85,7 +84,7 @@ impl ConfigFile {
     pub fn finish(self) -> Vec<ConfigFinding> {
         self.report_unread_keys(&self.root, "");
         let mut findings = self.findings.into_inner();
-        findings.compact_sort_by_key(|finding| finding.line);
+        findings.sort_by_key(|finding| finding.line);
         findings.dedup();
         findings
     }

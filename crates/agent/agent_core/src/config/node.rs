@@ -1,6 +1,5 @@
 //! The tree of a configuration file, which records what has been read. Each alias has its own copy.
 
-use model::CompactCollect;
 use settings::yaml::{self, YamlContent, YamlError, YamlLimits, YamlNode};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -39,11 +38,9 @@ impl Hash for NodeContent {
             NodeContent::Null => {}
             NodeContent::Scalar(text) => text.hash(hasher),
             NodeContent::List(items) => items.iter().map(|item| &item.content).collect::<Vec<_>>().hash(hasher),
-            NodeContent::Section(entries) => entries
-                .iter()
-                .map(|(key, value)| (key, &value.content))
-                .compact_collect::<BTreeMap<_, _>>()
-                .hash(hasher),
+            NodeContent::Section(entries) => {
+                entries.iter().map(|(key, value)| (key, &value.content)).collect::<BTreeMap<_, _>>().hash(hasher)
+            }
         }
     }
 }

@@ -3,7 +3,7 @@
 use crate::context::route::OutputRoute;
 use crate::outbox::{BodyFormat, Outbox, OutboxCommit, OutboxError, OverflowPolicy, RequestBody, RequestEncoding};
 use crate::status::StatusBoard;
-use model::{CompactSort, Labels, TenantId};
+use model::{Labels, TenantId};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -143,7 +143,7 @@ impl LogWriter {
     }
 
     fn take_commit(&mut self) -> OutboxCommit {
-        self.streams.compact_sort_by(|a, b| a.stream.tenant.cmp(&b.stream.tenant));
+        self.streams.sort_by(|a, b| a.stream.tenant.cmp(&b.stream.tenant));
         let tenants = self.streams.chunk_by(|a, b| a.stream.tenant == b.stream.tenant);
         let bodies =
             tenants.flat_map(|streams| self.routes.iter().map(|route| self.build_body(route, streams))).collect();

@@ -2,7 +2,7 @@
 
 use crate::outbox::body::{BodyFormat, OverflowPolicy, QueueKey};
 use bytes::Bytes;
-use model::{CompactSort, TenantId};
+use model::TenantId;
 use serde::Serialize;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -263,7 +263,7 @@ impl QueueTable {
 
     pub fn reports(&self) -> Vec<QueueReport> {
         let mut queues: Vec<_> = self.queues.iter().collect();
-        queues.compact_sort_by_key(|(key, _)| *key);
+        queues.sort_by_key(|(key, _)| *key);
         let report = |(key, queue): (&Arc<QueueKey>, &BodyQueue)| {
             Some(QueueReport {
                 destination: Arc::clone(&key.destination),

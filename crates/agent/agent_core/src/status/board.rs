@@ -1,7 +1,7 @@
 //! The list of all sources, and the counts of lost rows.
 
 use crate::status::source::{SourceReport, SourceStatus};
-use model::{CompactSort, TenantId, lock};
+use model::{TenantId, lock};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
@@ -70,7 +70,7 @@ impl StatusBoard {
     pub fn sources(&self) -> Vec<SourceReport> {
         let sources: Vec<_> = lock(&self.0).sources.iter().filter_map(Weak::upgrade).collect();
         let mut reports: Vec<_> = sources.into_iter().map(|source| SourceStatus(source).report()).collect();
-        reports.compact_sort_by(|a, b| (a.kind, &a.job, &a.name).cmp(&(b.kind, &b.job, &b.name)));
+        reports.sort_by(|a, b| (a.kind, &a.job, &a.name).cmp(&(b.kind, &b.job, &b.name)));
         reports
     }
 

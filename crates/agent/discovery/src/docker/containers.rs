@@ -5,7 +5,7 @@ use crate::meta_labels::{ADDRESS_LABEL, join_host_port, sanitize_label_name};
 use crate::objects::null_as_default;
 use crate::target_set::TargetPurpose;
 use agent_core::config::ConfigValue;
-use model::{CompactSort, Labels, LabelsBuilder};
+use model::{Labels, LabelsBuilder};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -145,7 +145,7 @@ impl AddressRules {
             return vec![labels.set(ADDRESS_LABEL, address).build()];
         }
         // The daemon's order changes from one list to the next.
-        ports.compact_sort();
+        ports.sort();
         let build_target = |port: &ExposedPort| {
             let mut labels = labels.clone();
             labels.set("__meta_docker_port_private", port.private_port.to_string());

@@ -6,7 +6,7 @@ use crate::field_map::{FieldMap, FieldOrigin};
 use crate::pipeline::StagePipeline;
 use agent_core::context::{LogStream, TENANT_LABEL};
 use model::tenant::OURO_TENANT;
-use model::{CompactSort, Labels, TenantId};
+use model::{Labels, TenantId};
 use std::collections::BTreeMap;
 use std::time::Instant;
 use wire::loki::is_label_name;
@@ -91,9 +91,8 @@ fn remove_invalid_labels(labels: &mut BTreeMap<&str, &str>, entry: &StageEntry, 
     }
     if labels.len() > MAX_LABELS {
         let mut by_importance: Vec<_> = labels.iter().map(|(name, value)| (*name, *value)).collect();
-        by_importance.compact_sort_by_key(|(name, _)| {
-            (!IDENTIFYING_LABELS.contains(name), entry.label_changes.get(name).is_none())
-        });
+        by_importance
+            .sort_by_key(|(name, _)| (!IDENTIFYING_LABELS.contains(name), entry.label_changes.get(name).is_none()));
         for (name, value) in by_importance.split_off(MAX_LABELS) {
             labels.remove(name);
             metadata.push(name, value, FieldOrigin::Line);
@@ -107,7 +106,7 @@ pub(super) fn fit_metadata(metadata: &mut Vec<(&str, &str)>) {
     if metadata.iter().map(size).sum::<usize>() <= MAX_METADATA_BYTES {
         return;
     }
-    metadata.compact_sort_by_key(size);
+    metadata.sort_by_key(size);
     let mut free_bytes = MAX_METADATA_BYTES;
     let mut pairs_left = metadata.len();
     metadata.retain_mut(|(name, value)| {

@@ -4,7 +4,6 @@
 use super::LabelMap;
 use super::times::parse_api_time;
 use crate::notifications::error::{NotificationError, invalid};
-use model::CompactCollect;
 use serde::de::{Deserialize, Deserializer, Visitor};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -43,7 +42,7 @@ impl<'a> ApiObject<'a> {
 
     pub fn labels(&self, name: &str) -> Result<LabelMap, NotificationError> {
         let pairs = self.field::<BTreeMap<ApiText, Option<ApiText>>>(name, "an object whose values are strings")?;
-        Ok(pairs.into_iter().flatten().map(|(name, value)| (name.0, value.unwrap_or_default().0)).compact_collect())
+        Ok(pairs.into_iter().flatten().map(|(name, value)| (name.0, value.unwrap_or_default().0)).collect())
     }
 
     /// Returns zero for an absent time.

@@ -3,7 +3,6 @@
 use super::gates::GateTicket;
 use super::log_entry::{NotificationLogEntry, SendLane};
 use crate::notifications::planned::IntegrationId;
-use model::CompactSort;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -100,7 +99,7 @@ impl SendSchedule {
         };
         let ranked = self.queues.iter().filter_map(|(integration, queue)| Some((rank(queue)?, integration)));
         let mut ranked = Vec::from_iter(ranked);
-        ranked.compact_sort();
+        ranked.sort();
         ranked.into_iter().map(|(_, integration)| integration.clone()).collect()
     }
 

@@ -9,7 +9,6 @@ use super::{DispatchState, MAX_ALERT_BYTES};
 use crate::notifications::alert::is_of_outage;
 use crate::notifications::error::NotificationError;
 use crate::notifications::planned::{IntegrationId, PlannedNotification};
-use model::CompactCollect;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -209,7 +208,7 @@ fn build_notification(
         destination: None,
         id: xxh3_64(format!("{key} {notified_at} {starts:?}").as_bytes()),
         group_key: route.group_key(labels),
-        group_labels: group_labels.compact_collect(),
+        group_labels: group_labels.collect(),
         firing,
         resolved,
         entry: key,

@@ -10,7 +10,6 @@ use crate::notifications::error::{DeliveryResult, NotificationError};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::route::ConfigDuration;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField, required};
-use model::CompactCollect;
 use outbound::{AddressPolicy, HttpClientConfig, SecretSource};
 use reqwest::StatusCode;
 use serde::Deserialize;
@@ -156,7 +155,7 @@ impl PagerDutyConfig {
     fn details(&self, message: &NotificationMessage<'_>) -> Value {
         let defaults = DEFAULT_DETAILS.into_iter().filter(|(name, _)| !self.details.contains_key(*name));
         let defaults = defaults.map(|(name, source)| (name.to_owned(), Value::String(message.expand_source(source))));
-        let mut details = Value::Object(defaults.compact_collect());
+        let mut details = Value::Object(defaults.collect());
         for (name, value) in &self.details {
             details[name] = value.expand(message, LeafTyping::Collections);
         }

@@ -9,7 +9,6 @@ use crate::notifications::error::{DeliveryResult, NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::route::ConfigDuration;
 use crate::notifications::shared_fields::{ConfigContext, TemplateField};
-use model::CompactCollect;
 use outbound::{AddressPolicy, EndpointResponse, HttpClientConfig, SecretSource};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -154,7 +153,7 @@ impl SlackConfig {
         let formatted: &[&str] = if is_default { &["fallback", "pretext"] } else { &["fallback", "pretext", "text"] };
         let actions = self.actions.iter().take(MAX_ACTIONS).map(|action| {
             let fields = action.iter().map(|(name, value)| (name.clone(), value.expand(message, LeafTyping::Strings)));
-            Value::Object(fields.compact_collect())
+            Value::Object(fields.collect())
         });
         let mut attachment = without_empty(json!({
             "title": TITLE_LIMIT.cut(prose.text_or(&self.title, "slack.default.title")),

@@ -7,7 +7,6 @@ use crate::templates::inputs::{AlertData, ExpandError, MAX_LINES, QueryAnswers};
 use crate::templates::regex_functions::RegexFunctions;
 use crate::templates::step_counter::StepCounter;
 use go_template::{FunctionSignature, TemplateValue, UNBOUNDED, ValueError};
-use model::CompactSort;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,7 +89,7 @@ pub(super) fn call<'a>(
             for sample in list(&args[1], "[]sample")? {
                 keyed.push((label(&name, sample)?.to_string(), sample.clone()));
             }
-            keyed.compact_sort_by(|a, b| a.0.cmp(&b.0));
+            keyed.sort_by(|a, b| a.0.cmp(&b.0));
             TemplateValue::List(keyed.into_iter().map(|(_, sample)| sample).collect())
         }
         "args" => {

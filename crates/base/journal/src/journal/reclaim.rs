@@ -13,7 +13,7 @@ use crate::index::JournalIndex;
 use crate::record::{HEADER_BYTES, RecordOp, padded};
 use crate::round::JournalRound;
 use crate::settings::MIN_FILE_BYTES;
-use model::{CompactSort, GroupId};
+use model::GroupId;
 use std::collections::{BTreeMap, HashMap};
 
 /// A journal is quiet if it wrote less than this fraction of a file since the last call: 64 KiB by default.
@@ -126,7 +126,7 @@ impl Journal {
 fn find_short_logs(index: &JournalIndex, budget: u64) -> Vec<GroupId> {
     let sized = index.logs.iter().filter_map(|(group, log)| Some((copy_cost(log, budget)?, *group)));
     let mut logs: Vec<(u64, GroupId)> = sized.collect();
-    logs.compact_sort();
+    logs.sort();
     let mut total = 0;
     let fitting = logs.into_iter().take_while(|(cost, _)| {
         total += cost;

@@ -8,7 +8,7 @@ use crate::error::{OutboundError, invalid};
 use crate::network::AddressPolicy;
 use crate::redaction::SentSecrets;
 use crate::tls::LoadedTls;
-use model::{CompactSort, lock};
+use model::lock;
 use reqwest::header::{AUTHORIZATION, COOKIE, HOST, HeaderMap, PROXY_AUTHORIZATION};
 use reqwest::{Method, Response};
 use std::sync::Mutex;
@@ -161,7 +161,7 @@ impl RequestConnector {
             let first_hop = proxy_url.as_ref().unwrap_or(url);
             let mut addresses = policy.resolve(first_hop.host_str().unwrap_or_default(), 0).await?;
             // Name servers rotate their answers.
-            addresses.compact_sort();
+            addresses.sort();
             ConnectionRoute::Checked { origin: url.origin(), addresses }
         };
 

@@ -7,8 +7,8 @@ use crate::error::OutboundError;
 use crate::network::AddressPolicy;
 use crate::response::EndpointResponse;
 use crate::secret::SecretSource;
+use model::lock;
 use model::percent::encode_query;
-use model::{CompactCollect, lock};
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -146,7 +146,7 @@ impl FetchedToken {
     fn parse(response: EndpointResponse) -> Result<FetchedToken, OutboundError> {
         let text = response.into_result()?;
         let form = form_urlencoded::parse(text.as_bytes()).map(|(name, value)| (name.into_owned(), Value::from(value)));
-        let fields = serde_json::from_str(&text).unwrap_or_else(|_| Value::Object(form.compact_collect()));
+        let fields = serde_json::from_str(&text).unwrap_or_else(|_| Value::Object(form.collect()));
         let Some(value) = fields["access_token"].as_str().filter(|token| (1..=MAX_TOKEN_BYTES).contains(&token.len()))
         else {
             return Err(OutboundError::NoToken { max_bytes: MAX_TOKEN_BYTES });

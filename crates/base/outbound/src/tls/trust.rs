@@ -2,7 +2,6 @@
 
 use super::provider::provider;
 use crate::error::OutboundError;
-use model::CompactSort;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::pki_types::pem::PemObject;
@@ -118,7 +117,7 @@ fn read_certificates(paths: &[PathBuf]) -> Vec<CertificateDer<'static>> {
     for pem in files.flat_map(std::fs::read) {
         certificates.extend(CertificateDer::pem_slice_iter(&pem).flatten());
     }
-    certificates.compact_sort_by(|a, b| a.as_ref().cmp(b.as_ref()));
+    certificates.sort_by(|a, b| a.as_ref().cmp(b.as_ref()));
     certificates.dedup();
     certificates
 }

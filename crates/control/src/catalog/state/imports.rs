@@ -5,7 +5,7 @@ use crate::catalog::command::CatalogReply;
 use crate::catalog::compaction_lease::CompactionLease;
 use crate::catalog::entry::BlockEntry;
 use crate::catalog::imports::ImportReceipt;
-use model::{CompactCollect, Signal, TenantId};
+use model::{Signal, TenantId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -48,11 +48,11 @@ impl Catalog {
     /// must, including those that were being merged meanwhile.
     pub(super) fn pass_on_receipts(&mut self, removed: &[String], added: &mut [BlockEntry]) {
         let inputs: Vec<_> = removed.iter().filter_map(|name| self.block(name)).cloned().collect();
-        let current: BTreeSet<&ImportReceipt> = inputs.iter().flat_map(|input| &input.imports).compact_collect();
+        let current: BTreeSet<&ImportReceipt> = inputs.iter().flat_map(|input| &input.imports).collect();
         added.iter_mut().for_each(|block| block.imports.retain(|receipt| current.contains(receipt)));
 
-        let kept: BTreeSet<&ImportReceipt> = added.iter().flat_map(|block| &block.imports).compact_collect();
-        let dropped: BTreeSet<&ImportReceipt> = current.difference(&kept).copied().compact_collect();
+        let kept: BTreeSet<&ImportReceipt> = added.iter().flat_map(|block| &block.imports).collect();
+        let dropped: BTreeSet<&ImportReceipt> = current.difference(&kept).copied().collect();
         // Blocks of different tenants are never merged.
         let Some(input) = inputs.first().filter(|_| !dropped.is_empty()) else { return };
         let mut others = self.tenant_blocks(&input.tenant, input.signal).to_vec();

@@ -7,7 +7,6 @@ use crate::open_file::OpenFile;
 use crate::position::FileRole;
 use crate::rotation::ListedFile;
 use crate::tracked_file::{FilePlace, TrackedFile};
-use model::CompactSort;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -75,7 +74,7 @@ impl FileIndex {
         }
 
         // Positions of an earlier release or of another program can have a file twice.
-        owners.compact_sort();
+        owners.sort();
         let is_known = owners.pop().is_some();
         for (.., number, id) in owners {
             logs[number].files.retain(|file| file.state.id != id);

@@ -12,7 +12,6 @@ use crate::options::{LogKind, PathSelection};
 use crate::position::FileRole;
 use crate::rotation::{ListedFile, LogNames, NameLikeness, folder_of, is_compressed_name, parent_of};
 use crate::tracked_file::{FilePlace, TrackedFile};
-use model::CompactCollect;
 use rustix::io::Errno;
 use std::collections::{BTreeSet, HashSet};
 use std::io::{self, ErrorKind};
@@ -160,7 +159,7 @@ impl LogSurvey {
 /// The folders to which the log is known to be rotated.
 pub fn known_folders(log: &LogFollower, names: &LogNames) -> BTreeSet<PathBuf> {
     let rotated = log.files.iter().filter(|file| names.likeness(&file.path) >= NameLikeness::Numbered);
-    names.folders().into_iter().chain(rotated.map(|file| parent_of(&file.path).to_owned())).compact_collect()
+    names.folders().into_iter().chain(rotated.map(|file| parent_of(&file.path).to_owned())).collect()
 }
 
 /// Returns the folders to list, and the paths to which known files may have moved.

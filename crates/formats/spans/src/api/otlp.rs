@@ -1,7 +1,6 @@
 //! The messages of opentelemetry-proto 1.x that a trace consists of.
 
 use crate::api::json_fields::{as_base64, as_double, as_text, is_default};
-use model::CompactCollect;
 use prost::{Message, Oneof};
 use serde::Serialize;
 
@@ -196,7 +195,7 @@ impl OtlpValue {
             Some(OtlpValueKind::Map(map)) => {
                 let value_of = |entry: &OtlpAttribute| entry.value.as_ref().map(OtlpValue::to_plain_json);
                 let entries = map.values.iter().map(|entry| (entry.key.clone(), value_of(entry).unwrap_or_default()));
-                serde_json::Value::Object(entries.compact_collect())
+                serde_json::Value::Object(entries.collect())
             }
         }
     }

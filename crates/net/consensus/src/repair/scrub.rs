@@ -2,7 +2,7 @@
 //! only when they have the last copy.
 
 use crate::shared::{HostShared, lock};
-use model::{CompactSort, GroupId};
+use model::GroupId;
 
 const MAX_STEP_ENTRIES: usize = 256;
 const MAX_STEP_BYTES: usize = 2 << 20;
@@ -21,7 +21,7 @@ impl LogScrubber {
     /// Reads the next few entries. The journal marks those that are damaged.
     pub(crate) fn step(&mut self, shared: &HostShared) {
         let mut groups: Vec<GroupId> = lock(&shared.phases).keys().copied().filter(|id| *id >= self.group).collect();
-        groups.compact_sort();
+        groups.sort();
 
         let mut entries = 0;
         let mut bytes = 0;

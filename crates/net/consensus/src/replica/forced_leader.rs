@@ -9,7 +9,6 @@ use crate::replica::RaftReplica;
 use crate::replica_state::INITIAL_INDEX;
 use crate::shared::HostShared;
 use crate::state_machine::NodeId;
-use model::CompactCollect;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, ConfChangeType, Entry, EntryType, Snapshot};
 use std::collections::BTreeSet;
@@ -46,7 +45,7 @@ impl RaftReplica {
     /// Also covers the nodes that changes at the end of the log will add once they are committed.
     fn changes_to_sole_voter(&self, survivors: &[NodeId]) -> Vec<ConfChange> {
         let me = self.node.raft.id;
-        let mut others: BTreeSet<u64> = self.node.raft.prs().iter().map(|(node, _)| *node).compact_collect();
+        let mut others: BTreeSet<u64> = self.node.raft.prs().iter().map(|(node, _)| *node).collect();
         let unapplied = self.store().member_changes().filter(|entry| entry.index > self.node.raft.raft_log.applied);
         for change in unapplied.filter_map(decode_change).flatten() {
             others.extend(change.changes.iter().map(|single| single.node_id));

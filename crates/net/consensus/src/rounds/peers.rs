@@ -1,7 +1,7 @@
 //! Limits the bytes of entries in flight to each peer, over all groups.
 
 use crate::replica::{MAX_IN_FLIGHT_MESSAGES, RaftReplica};
-use model::{CompactCollect, GroupId};
+use model::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) struct PeerLimiter {
@@ -17,7 +17,7 @@ impl PeerLimiter {
 
     /// Restricts peers over the limit, and releases those that are down to half of it.
     pub(crate) fn update(&mut self, replicas: &mut BTreeMap<GroupId, RaftReplica>) {
-        let mut totals: BTreeMap<u64, u64> = self.limited.iter().map(|peer| (*peer, 0)).compact_collect();
+        let mut totals: BTreeMap<u64, u64> = self.limited.iter().map(|peer| (*peer, 0)).collect();
         for (peer, bytes) in replicas.values().flat_map(|replica| replica.in_flight_bytes()) {
             *totals.entry(peer).or_default() += bytes;
         }

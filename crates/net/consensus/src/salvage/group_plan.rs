@@ -13,7 +13,7 @@ use crate::snapshot::SnapshotDirectory;
 use crate::state_machine::NodeId;
 use bytes::Bytes;
 use journal::{Journal, JournalEntry, JournalError, JournalReader, JournalRound, JournalSurvey};
-use model::{CompactCollect, GroupId};
+use model::GroupId;
 use raft::eraftpb::ConfChangeType;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -123,7 +123,7 @@ impl GroupPlanner<'_> {
     fn find_voters(&self, plan: &GroupPlan) -> Option<BTreeSet<u64>> {
         let reader = &self.survey.reader;
         let state = &plan.state;
-        let mut voters: BTreeSet<u64> = state.base.members.voters.iter().copied().compact_collect();
+        let mut voters: BTreeSet<u64> = state.base.members.voters.iter().copied().collect();
         for index in state.tracked.range(state.base.index + 1..).copied().take_while(|index| *index <= plan.last) {
             let Ok(record) = reader.read(plan.group, index) else {
                 reader.read_remains(plan.group, index).kind.filter(|kind| !is_member_change(*kind))?;

@@ -7,7 +7,7 @@ pub use variants::DashboardVariants;
 use super::systems::{ComparedRange, ComparedSystems, SCRAPE_SECONDS};
 use crate::language::{QueryLanguage, choose_language};
 use anyhow::{Context, ensure};
-use model::{CompactCollect, RuleLanguage};
+use model::RuleLanguage;
 use regex::Regex;
 use serde_json::Value;
 use std::collections::{BTreeMap, HashSet};
@@ -119,11 +119,7 @@ impl DashboardVariables {
         }
         texts.extend_from_slice(given);
         let selections = texts.into_iter().map(|(name, text)| (name, Ok(VariableSelection::Text(text))));
-        DashboardVariables {
-            selections: selections.compact_collect(),
-            unselected: BTreeMap::new(),
-            has_unknown_options: false,
-        }
+        DashboardVariables { selections: selections.collect(), unselected: BTreeMap::new(), has_unknown_options: false }
     }
 
     /// The saved selection counts while it is among the options. Else it is "All" or the first option.

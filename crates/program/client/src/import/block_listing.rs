@@ -4,7 +4,6 @@ use super::args::ImportArgs;
 use super::progress::ImportProgress;
 use anyhow::{Context, anyhow, ensure};
 use futures::{StreamExt, TryStreamExt, stream};
-use model::CompactCollect;
 use objects::{ForeignBucket, ListedObject, ObjectStorageSettings};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -35,7 +34,7 @@ pub struct BlockListing {
 }
 
 pub fn open_bucket(location: &str, args: &ImportArgs) -> anyhow::Result<ForeignBucket> {
-    let options = args.bucket_option.iter().cloned().compact_collect();
+    let options = args.bucket_option.iter().cloned().collect();
     let settings = ObjectStorageSettings { url: location.to_owned(), options, ..ObjectStorageSettings::default() };
     if !location.contains("://") {
         std::fs::read_dir(location).with_context(|| format!("cannot read the folder {location}"))?;

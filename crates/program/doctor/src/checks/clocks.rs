@@ -2,7 +2,6 @@
 
 use crate::facts::{ClockOffset, InstallationFacts};
 use crate::findings::{FindingKind, FindingList, FindingSeverity, describe_seconds};
-use model::CompactSort;
 
 const WARNING_MS: u64 = 5_000;
 /// The lookback of PromQL: a querier that is this far ahead finds no current sample.
@@ -35,7 +34,7 @@ pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
     let reported = facts.processes.iter().filter(|process| process.report.is_ok());
     let mut clocks: Vec<(&str, ClockOffset)> = reported.map(|process| (process.name.as_str(), process.clock)).collect();
     // The server that was asked may itself have the wrong time.
-    clocks.compact_sort_by_key(|(_, clock)| clock.certain_ms());
+    clocks.sort_by_key(|(_, clock)| clock.certain_ms());
     let median_ms = clocks.get(clocks.len() / 2).map_or(0, |(_, clock)| clock.certain_ms());
     let median = ClockOffset { min_ms: median_ms, max_ms: median_ms };
     for (name, clock) in clocks {

@@ -3,7 +3,7 @@
 use super::faults::OTHER_FAULT;
 use crate::facts::{InstallationFacts, MissingReport, RingFacts};
 use crate::findings::{FindingKind, FindingList, FindingSeverity, count_of};
-use model::{CompactCollect, Role};
+use model::Role;
 use std::collections::BTreeSet;
 
 const LOST: FindingKind = FindingKind {
@@ -102,9 +102,7 @@ pub fn check(facts: &InstallationFacts, findings: &mut FindingList) -> String {
 
 pub fn check_ring(ring: &RingFacts, findings: &mut FindingList) {
     let lost = ring.members.down.iter().map(|lost| &lost.member).filter(|member| !member.draining);
-    for name in
-        lost.map(|member| member.name.as_str()).chain(ring.absent_ingesters()).compact_collect::<BTreeSet<&str>>()
-    {
+    for name in lost.map(|member| member.name.as_str()).chain(ring.absent_ingesters()).collect::<BTreeSet<&str>>() {
         findings.add(LOST, name, "");
     }
     ring.silent.iter().for_each(|name| findings.add(SILENT, name, ""));
@@ -138,8 +136,7 @@ fn check_replication(ring: &RingFacts, replicas: usize, findings: &mut FindingLi
     if ingesters < replicas {
         return findings.add(FEW_INGESTERS, &count_of(ingesters, "ingester"), wanted);
     }
-    let zones: BTreeSet<&str> =
-        ring.live_with_role(Role::Ingester).map(|member| member.zone.as_str()).compact_collect();
+    let zones: BTreeSet<&str> = ring.live_with_role(Role::Ingester).map(|member| member.zone.as_str()).collect();
     // A cluster that has not set any zone does not expect to survive the loss of one.
     let uses_zones = zones.iter().any(|zone| *zone != cluster::ClusterSettings::default().zone);
     if uses_zones && zones.len() < replicas.min(3) {

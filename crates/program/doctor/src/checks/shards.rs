@@ -4,7 +4,7 @@ use super::check_share;
 use super::faults::NO_MAJORITY;
 use crate::facts::{GroupFacts, InstallationFacts, RingFacts};
 use crate::findings::{FindingKind, FindingList, FindingSeverity, count_of};
-use model::{CompactCollect, Role};
+use model::Role;
 use std::collections::BTreeSet;
 
 /// Five times the default lag at which a new replica may vote (`ingester.placement.lag`).
@@ -123,7 +123,7 @@ fn describe_replicas(group: &GroupFacts, wanted: usize) -> String {
 
 /// Returns the zone with most of the voters. With fewer than three zones or voters, that cannot be avoided.
 fn find_decisive_zone<'a>(ring: &'a RingFacts, group: &GroupFacts) -> Option<&'a str> {
-    let all: BTreeSet<&str> = ring.live_with_role(Role::Ingester).map(|member| member.zone.as_str()).compact_collect();
+    let all: BTreeSet<&str> = ring.live_with_role(Role::Ingester).map(|member| member.zone.as_str()).collect();
     let members = group.voters().filter_map(|voter| ring.live_member(&voter.member));
     let used: Vec<&str> = members.map(|member| member.zone.as_str()).collect();
     if group.moving || all.len() < 3 || used.len() < 3 {

@@ -4,7 +4,6 @@
 use super::NOT_READ;
 use crate::facts::{InstallationFacts, SeriesUsage};
 use crate::findings::{FindingKind, FindingList, FindingSeverity, shorten};
-use model::CompactCollect;
 use std::collections::{BTreeMap, BTreeSet};
 
 const MAX_SERIES_SHARE: f64 = 0.9;
@@ -129,7 +128,7 @@ fn check_refusals<'a>(facts: &'a InstallationFacts, findings: &mut FindingList) 
     for (tenant, reasons) in other_reasons {
         findings.add(ROWS_REFUSED, &format!("tenant {tenant}"), Vec::from_iter(reasons).join(", "));
     }
-    seen.into_iter().filter(|(kind, _)| *kind == SERIES_LIMITED.name).map(|(_, tenant)| tenant).compact_collect()
+    seen.into_iter().filter(|(kind, _)| *kind == SERIES_LIMITED.name).map(|(_, tenant)| tenant).collect()
 }
 
 fn check_configs(facts: &InstallationFacts, findings: &mut FindingList) {

@@ -8,7 +8,7 @@ use crate::findings::shorten;
 use anyhow::{anyhow, bail};
 use axum::Router;
 use axum::body::{Body, to_bytes};
-use model::{CompactSort, TenantId};
+use model::TenantId;
 use serde::Deserialize;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -113,7 +113,7 @@ impl AgentSearch {
         let (counts, agents): (Vec<_>, Vec<_>) = elements.iter().partition(|element| element.metric.is_empty());
         if let Some(count) = counts.first() {
             let mut worst: Vec<_> = agents.into_iter().map(AgentSample::reading).collect();
-            worst.compact_sort_by_key(|reading| Reverse(reading.value));
+            worst.sort_by_key(|reading| Reverse(reading.value));
             self.found.symptoms.push(AgentSymptom { kind, count: count.integer(), worst });
         }
         Ok(())

@@ -4,7 +4,7 @@ use super::agent_search::search_agents;
 use crate::facts::TenantFacts;
 use axum::Router;
 use futures::{StreamExt, stream};
-use model::{CompactCollect, CompactSort, TenantId};
+use model::TenantId;
 use querier::Querier;
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -25,7 +25,7 @@ pub(crate) async fn search_tenants(
     only: Option<TenantId>,
 ) -> Result<TenantFacts, String> {
     let tenants: BTreeSet<TenantId> = match &only {
-        Some(tenant) => std::iter::once(tenant.clone()).compact_collect(),
+        Some(tenant) => std::iter::once(tenant.clone()).collect(),
         None => timeout(LIST_TIMEOUT, querier.list_tenants())
             .await
             .map_err(|_| format!("the shards did not list their tenants within {LIST_TIMEOUT:?}"))?,
@@ -41,6 +41,6 @@ pub(crate) async fn search_tenants(
         facts.skipped -= 1;
         facts.agents.extend(found);
     }
-    facts.agents.compact_sort_by(|a, b| a.tenant.cmp(&b.tenant));
+    facts.agents.sort_by(|a, b| a.tenant.cmp(&b.tenant));
     Ok(facts)
 }

@@ -1,7 +1,6 @@
 //! The last hour of a few metrics. The doctor cannot rely on a Prometheus, or on queries, to know the past.
 
 use crate::facts::MetricValues;
-use model::CompactCollect;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -25,7 +24,7 @@ impl MetricHistory {
     pub fn increases(&self, now: &MetricValues) -> MetricValues {
         let before = |name: &String| self.0.front().and_then(|oldest| oldest.get(name)).copied().unwrap_or(0.0);
         let counters = now.iter().filter(|(name, _)| name.ends_with("_total"));
-        counters.map(|(name, value)| (name.clone(), value - before(name))).compact_collect()
+        counters.map(|(name, value)| (name.clone(), value - before(name))).collect()
     }
 
     /// Whether heads had rows for the whole hour, and none were flushed.

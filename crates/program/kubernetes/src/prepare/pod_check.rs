@@ -4,7 +4,6 @@ use super::pod_inputs::{PodInputs, PodResolver};
 use super::revision::NewRevision;
 use super::sandbox::PodSandbox;
 use crate::object::{FileObjects, component_of};
-use model::CompactCollect;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -19,7 +18,7 @@ pub fn find_problems(revision: &NewRevision, objects: &FileObjects, scratch: &Pa
     let workloads = revision.plan.workloads.iter().map(|workload| (component_of(workload), workload));
     let mut problems = FindingsByText::new();
     let mut warnings = FindingsByText::new();
-    for (component, workload) in workloads.compact_collect::<BTreeMap<&str, &Value>>() {
+    for (component, workload) in workloads.collect::<BTreeMap<&str, &Value>>() {
         let findings = check_pod(resolver.resolve(&workload["spec"]["template"]), scratch)?;
         for (all, texts) in [(&mut problems, findings.problems), (&mut warnings, findings.warnings)] {
             for text in texts {

@@ -4,7 +4,6 @@ use crate::observe::destination::PushDestination;
 use encoding::protobuf::{put_bytes, put_double, put_uint};
 use http::HeaderMap;
 use http::header::{CONTENT_ENCODING, HeaderValue};
-use model::CompactSort;
 use model::clock::unix_millis;
 use model::tenant::OURO_TENANT;
 use std::collections::BTreeMap;
@@ -122,7 +121,7 @@ fn metrics_body(meters: &[ExposedMetric], instance: Option<&str>, now: i64) -> V
 fn put_metadata(request: &mut Vec<u8>, meters: &[ExposedMetric]) {
     let mut message = Vec::new();
     let mut families = Vec::from_iter(meters.iter().rev());
-    families.compact_sort_by_key(|meter| meter.name);
+    families.sort_by_key(|meter| meter.name);
     families.dedup_by_key(|meter| meter.name);
     for meter in families {
         message.clear();

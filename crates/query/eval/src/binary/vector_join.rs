@@ -10,7 +10,7 @@ use crate::{
     merged_columns::with_label,
 };
 use hashbrown::HashMap;
-use model::{CompactSort, Labels};
+use model::Labels;
 use std::collections::BTreeMap;
 
 impl VectorMatching {
@@ -135,7 +135,7 @@ impl<'a> VectorJoin<'a> {
                 let which = if self.matching.one_is_left() { "left" } else { "right" };
                 // Sorted, so that the text does not depend on the order of the series.
                 let mut both = [column.labels.to_string(), other.labels.to_string()];
-                both.compact_sort();
+                both.sort();
                 let text = format!(
                     "found duplicate series for the match group {signature} on the {which} hand-side of the operation: [{}];many-to-many matching not allowed: matching labels must be unique on one side",
                     both.join(", ")

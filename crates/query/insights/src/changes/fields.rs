@@ -5,7 +5,6 @@ use crate::steps::add_counts;
 use crate::summary::RELEASE_LABELS;
 use crate::tally::LogTally;
 use line_reading::WILDCARD;
-use model::CompactSort;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -57,7 +56,7 @@ pub fn find_field_changes(
         })
     };
     let mut changes: Vec<_> = values.into_iter().filter_map(compare).collect();
-    changes.compact_sort_by(|a, b| b.score.total_cmp(&a.score));
+    changes.sort_by(|a, b| b.score.total_cmp(&a.score));
     changes.truncate(MAX_FIELD_CHANGES);
     changes
 }

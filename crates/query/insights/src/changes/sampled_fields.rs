@@ -5,7 +5,7 @@ use super::fields::INSTANCE_LABELS;
 use crate::statistics::{g_squared, score_threshold};
 use crate::summary::RELEASE_LABELS;
 use hashbrown::HashSet;
-use model::{CompactCollect, CompactSort, Labels};
+use model::Labels;
 use serde::Serialize;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,7 +69,7 @@ impl FieldSampler {
         let room = MAX_FIELDS - self.names.len();
         if room > 0 {
             let names = fields.iter().filter(|(_, value)| !value.is_empty()).map(|(name, _)| &**name);
-            let new_names: BTreeSet<&str> = names.filter(|name| !self.names.contains(*name)).compact_collect();
+            let new_names: BTreeSet<&str> = names.filter(|name| !self.names.contains(*name)).collect();
             self.names.extend(new_names.into_iter().filter(|name| is_compared(name)).take(room).map(Box::from));
         }
 
@@ -93,7 +93,7 @@ pub fn compare_samples(selection: &[Labels], baseline: &[Labels]) -> Vec<Sampled
     let threshold = score_threshold(fields.values().map(BTreeMap::len).sum());
     let mut changes: Vec<_> = fields.iter().filter_map(|(name, values)| clearest_rise(name, values)).collect();
     changes.retain(|change| change.score > threshold);
-    changes.compact_sort_by(|a, b| b.score.total_cmp(&a.score));
+    changes.sort_by(|a, b| b.score.total_cmp(&a.score));
     changes.truncate(MAX_CHANGES);
     changes
 }

@@ -13,7 +13,6 @@ use super::{HealthFinding, QuotedLine, TroubleKind};
 use crate::statistics::g_squared;
 use crate::steps::to_seconds;
 use line_reading::LineSeverity;
-use model::CompactSort;
 use std::cmp::Reverse;
 use std::ops::Range;
 
@@ -328,9 +327,8 @@ impl<'a> ComplaintJudge<'a> {
 /// Returns the gravest messages. Among equals, the one that each failure logs first is more often the cause.
 fn choose_suspects<'a>(messages: impl Iterator<Item = &'a LoggedMessage<'a>>) -> Vec<&'a LoggedMessage<'a>> {
     let mut suspects = Vec::from_iter(messages);
-    suspects.compact_sort_by_key(|one| {
-        (Reverse(one.tone()), one.pattern.severity, Reverse(one.chain.count.ilog2()), one.first_ns)
-    });
+    suspects
+        .sort_by_key(|one| (Reverse(one.tone()), one.pattern.severity, Reverse(one.chain.count.ilog2()), one.first_ns));
     suspects.truncate(MAX_SUSPECTS);
     suspects
 }

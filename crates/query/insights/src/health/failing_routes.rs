@@ -9,7 +9,6 @@ use super::{DETAIL_SECONDS, HealthFinding, SummarizedStream, TroubleKind};
 use crate::statistics::g_squared;
 use crate::summary::{CountSeries, RequestsByOutcome};
 use line_reading::WILDCARD;
-use model::CompactSort;
 use std::cmp::Reverse;
 
 const RECENT_MINUTES: usize = 60;
@@ -79,7 +78,7 @@ fn logged_suspects(
         return Vec::new();
     }
 
-    suspects.compact_sort();
+    suspects.sort();
     let suspects: Vec<_> = suspects.into_iter().take(MAX_SUSPECTS).map(|(_, group)| group).collect();
     let history = group_requests(streams, activity.now - DETAIL_SECONDS, |group| suspects.contains(group));
     suspects

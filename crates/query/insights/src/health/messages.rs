@@ -11,7 +11,7 @@ use crate::summary::CountSeries;
 use crate::variants::generalize_titles;
 use hashbrown::{HashMap, HashSet};
 use line_reading::{GOOD_OUTCOME, LinePattern, LineSeverity, PatternKind, TitleMeaning};
-use model::{CompactSort, Labels};
+use model::Labels;
 use std::cell::OnceCell;
 use std::cmp::Reverse;
 
@@ -66,7 +66,7 @@ impl<'s> MessageHistory<'s> {
             messages.extend(LoggedMessage::count(activity, first, bad_outcome, &variants));
         }
 
-        messages.compact_sort_by_key(|message| (Reverse(message.counts.all().len()), message.pattern));
+        messages.sort_by_key(|message| (Reverse(message.counts.all().len()), message.pattern));
         let mut kept = [0; LineSeverity::ALL.len()];
         messages.retain(|message| {
             kept[message.pattern.severity as usize] += 1;
@@ -125,7 +125,7 @@ fn list_patterns<'s>(streams: &[SummarizedStream<'s>], since: i64, now: i64) -> 
     }
 
     let mut patterns = Vec::from_iter(patterns);
-    patterns.compact_sort_by_key(|(pattern, _)| *pattern);
+    patterns.sort_by_key(|(pattern, _)| *pattern);
     patterns
 }
 

@@ -1,7 +1,6 @@
 //! The minutes in which something was logged.
 
 use super::restarts::{EventChain, MAX_PAUSE_MINUTES};
-use model::CompactSort;
 use std::ops::Range;
 
 /// Positions among the minutes of an activity, in ascending order, each with a positive count.
@@ -9,7 +8,7 @@ pub struct MinuteCounts(Vec<(usize, u32)>);
 
 impl MinuteCounts {
     pub fn new(mut counts: Vec<(usize, u32)>) -> MinuteCounts {
-        counts.compact_sort();
+        counts.sort();
         let mut merged: Vec<(usize, u32)> = Vec::new();
         for (minute, count) in counts {
             match merged.last_mut() {

@@ -8,7 +8,6 @@ use super::{DETAIL_SECONDS, HealthFinding, SummarizedStream, TroubleKind};
 use crate::statistics::{duration_bounds, g_squared};
 use crate::steps::DAY_SECONDS;
 use crate::summary::CountSeries;
-use model::CompactSort;
 use std::collections::BTreeMap;
 
 /// The present is the last three minutes with requests, or the last five requests, within half an hour.
@@ -50,7 +49,7 @@ pub fn find_slowdown(
     let history = if suspects.is_empty() { &[] } else { streams };
     let mut logged =
         Vec::from_iter(group_requests(history, now - DETAIL_SECONDS, |group| suspects.contains_key(group)));
-    logged.compact_sort_by_key(|(group, _)| *group);
+    logged.sort_by_key(|(group, _)| *group);
 
     // Of equal scores the last wins, which is then that of the most specific group.
     let logged = logged.into_iter().rev();

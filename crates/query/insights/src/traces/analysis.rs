@@ -4,7 +4,7 @@ use crate::traces::report::{OperationKey, OperationReport, OperationRun, Operati
 use crate::traces::span_roles::{SpanRole, SpanRoles, shorten_name};
 use crate::traces::statement::normalize_statement;
 use hashbrown::HashMap;
-use model::{CompactSort, TimeRange};
+use model::TimeRange;
 use spans::{ColumnResult, NumberField, SpanId, SpanStatus, SpanTable, SpanWeights, TraceFragment};
 use std::sync::Arc;
 
@@ -118,7 +118,7 @@ impl OperationAnalysis {
     /// Returns the operations, those with the most total time first.
     pub fn finish(self) -> Vec<OperationReport> {
         let mut reports: Vec<_> = self.totals.into_iter().map(|(key, totals)| totals.into_report(key)).collect();
-        reports.compact_sort_by(|a, b| {
+        reports.sort_by(|a, b| {
             let by_name = || (&a.service, &a.name, a.kind).cmp(&(&b.service, &b.name, b.kind));
             b.seconds_total.total_cmp(&a.seconds_total).then_with(by_name)
         });

@@ -1,7 +1,6 @@
 //! The totals of one operation, and the report that is made of them.
 
 use hashbrown::HashMap;
-use model::CompactSort;
 use serde::Serialize;
 use spans::{SpanId, SpanKind, TraceId};
 use std::sync::Arc;
@@ -131,7 +130,7 @@ impl OperationTotals {
         };
 
         let mut repeated: Vec<_> = self.repeated.iter().collect();
-        repeated.compact_sort_by(|a, b| b.1.seconds.total_cmp(&a.1.seconds).then(a.0.cmp(b.0)));
+        repeated.sort_by(|a, b| b.1.seconds.total_cmp(&a.1.seconds).then(a.0.cmp(b.0)));
         repeated.truncate(MAX_REPORTED_STATEMENTS);
         OperationReport {
             service: key.service,

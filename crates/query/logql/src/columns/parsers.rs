@@ -16,7 +16,6 @@ use crate::pipeline::LogPipeline;
 use crate::row::{ERROR_DETAILS, EXTRACTED_SUFFIX, PRESERVE_ERROR, extracted_name, is_error};
 use line_reading::{CLASS_VERSION, CLASSIFIED_LABELS, LineClassifier, STORED_LABELS};
 use log_columns::TextColumn;
-use model::CompactSort;
 use std::cell::Cell;
 
 /// For each form, its fields. Those of a line that fails include the details of the error.
@@ -197,7 +196,7 @@ impl RowTable<'_> {
         let mut names: Vec<&String> = wanted.all.into_iter().flatten().filter(|name| (wanted.contains)(name)).collect();
         // A field with the name of a stream label is renamed.
         names.retain(|name| self.batch.labels().get(name).is_none() || self.tracked.contains(&extracted_name(name)));
-        names.compact_sort();
+        names.sort();
         names.dedup();
         let is_listed = |name: &str| names.iter().any(|own| is_same_text(own.as_bytes(), name.as_bytes()));
         let is_wanted: &dyn Fn(&str) -> bool = if wanted.all.is_some() { &is_listed } else { wanted.contains };

@@ -7,7 +7,7 @@ use eval::budget::EvalBudget;
 use eval::source::LogDirection;
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry as Slot;
-use model::{CompactSort, Labels, LogPage};
+use model::{Labels, LogPage};
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -211,7 +211,7 @@ impl<'b> TopLines<'b> {
         }
 
         let mut all: Vec<&LineCandidate> = self.by_time.values().flatten().collect();
-        all.compact_sort_by(|a, b| (a.entry.time_ns, &a.order).cmp(&(b.entry.time_ns, &b.order)));
+        all.sort_by(|a, b| (a.entry.time_ns, &a.order).cmp(&(b.entry.time_ns, &b.order)));
         if !self.is_forward() {
             all.reverse();
         }

@@ -5,7 +5,7 @@ use crate::options::PromqlOptions;
 use crate::sample_range::selector_ranges;
 use eval::source::{SeriesSource, SourceError, select_series};
 use model::labels::METRIC_NAME;
-use model::{CompactCollect, MatchOp, Matcher, Reason, SeriesSamples, TimeRange};
+use model::{MatchOp, Matcher, Reason, SeriesSamples, TimeRange};
 use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeSet, HashMap};
 
@@ -97,7 +97,7 @@ pub(super) fn covering_matchers(selectors: &[&[Matcher]]) -> Option<Vec<Matcher>
         }
         let lists: Option<Vec<_>> = selectors.iter().map(|other| listed_values(other, &matcher.name)).collect();
         if let Some(lists) = lists {
-            let values: BTreeSet<&String> = lists.into_iter().flatten().compact_collect();
+            let values: BTreeSet<&String> = lists.into_iter().flatten().collect();
             let alternatives: Vec<String> = values.into_iter().map(|value| regex_syntax::escape(value)).collect();
             covering.push(Matcher::new(&matcher.name, MatchOp::Regex, alternatives.join("|")).ok()?);
         }

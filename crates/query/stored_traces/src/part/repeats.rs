@@ -9,7 +9,7 @@ use super::index_lookup::WantedTraces;
 use crate::cache::{FoundRepeats, PartRow, RepeatedRows};
 use crate::error::{ReadResult, column_error};
 use eval::source::SourceError;
-use model::{CompactSort, MemoryReservation, TimeRange};
+use model::{MemoryReservation, TimeRange};
 use spans::{SpanTable, TraceId};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
@@ -62,7 +62,7 @@ impl TracePart {
 
         found.repeats.extend(self.compare_with(&older)?);
         found.compared.extend(older.iter().map(|part| part.id));
-        found.compared.compact_sort();
+        found.compared.sort();
         let found = Arc::new(found);
         if let Some(key) = &self.key {
             self.scope.cache.repeats.insert((key.clone(), self.id), found.clone());

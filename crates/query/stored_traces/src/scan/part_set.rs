@@ -9,7 +9,7 @@ use crate::source::{TraceJoinLimits, TraceSource};
 use eval::budget::EvalBudget;
 use eval::source::SourceError;
 use eval::threads::run_parallel;
-use model::{CompactSort, MemoryReservation, TimeRange, lock};
+use model::{MemoryReservation, TimeRange, lock};
 use spans::{SpanTable, TraceId};
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
@@ -128,7 +128,7 @@ impl<'s> PartSet<'s> {
             let chosen = all.filter(|(_, meta)| self.cutoff.admits(meta.starts.max) && is_chosen(meta));
             groups.extend(chosen.map(|(group, _)| SpanGroupId { part, group }));
         }
-        groups.compact_sort_by_key(|id| Reverse(self.meta(*id).starts.max));
+        groups.sort_by_key(|id| Reverse(self.meta(*id).starts.max));
         groups
     }
 

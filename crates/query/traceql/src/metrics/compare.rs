@@ -6,7 +6,7 @@ use crate::{FieldValue, Intrinsic, RowSet, SpanField, SpanFieldReader, SpanFilte
 use eval::EvalError;
 use eval::budget::EvalBudget;
 use hashbrown::HashMap;
-use model::{CompactCollect, CompactSort, lock};
+use model::lock;
 use spans::{NumberField, RowLevel, SpanTable};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -153,7 +153,7 @@ impl ComparedValues {
             .into_iter()
             .map(|(field, numbers)| ((matches!(field, SpanField::Attribute { .. }), field.to_string()), numbers))
             .collect();
-        fields.compact_sort_by(|a, b| a.0.cmp(&b.0));
+        fields.sort_by(|a, b| a.0.cmp(&b.0));
 
         let mut all: Vec<StepSeries> = Vec::new();
         for ((_, field), numbers) in fields {
@@ -197,7 +197,7 @@ impl ComparedValues {
 
 fn compared_fields(table: &dyn SpanTable) -> Vec<SpanField> {
     let keys = table.attribute_keys().iter().filter(|key| matches!(key.level, RowLevel::Span | RowLevel::Resource));
-    let names: BTreeSet<(RowLevel, &str)> = keys.map(|key| (key.level, &*key.name)).compact_collect();
+    let names: BTreeSet<(RowLevel, &str)> = keys.map(|key| (key.level, &*key.name)).collect();
     let attributes = names.into_iter().map(|(level, name)| SpanField::attribute(Some(level), name));
     attributes.chain(INTRINSICS.map(SpanField::Intrinsic)).collect()
 }

@@ -1,7 +1,6 @@
 //! Chooses exemplars that are spread over time and over the groups, and have the greatest values there.
 
 use super::series::MetricsExemplar;
-use model::CompactSort;
 use spans::{ColumnResult, SpanTable};
 
 const MAX_EXEMPLARS: usize = 1_000;
@@ -81,7 +80,7 @@ impl ExemplarCandidates {
             ranked
                 .extend(present.iter().enumerate().map(|(at, candidate)| ((at + period) % present.len(), **candidate)));
         }
-        ranked.compact_sort_by_key(|(rank, _)| *rank);
+        ranked.sort_by_key(|(rank, _)| *rank);
         ranked.into_iter().take(self.max_exemplars).map(|(_, candidate)| candidate).collect()
     }
 }

@@ -8,7 +8,6 @@ use super::steps::MetricsSteps;
 use crate::{Intrinsic, MetricsFunction, SpanAggregation, SpanField, TraceqlValue};
 use eval::EvalError;
 use eval::budget::EvalBudget;
-use model::CompactSort;
 
 pub(super) const VALUE_LINE: usize = 0;
 /// An average has this beside the line of its sum.
@@ -133,7 +132,7 @@ impl GroupSeriesBuilder<'_> {
         exemplars: &[MetricsExemplar],
     ) -> Result<Vec<StepSeries>, EvalError> {
         let mut fractions = if lines.is_empty() { Vec::new() } else { fractions.to_vec() };
-        fractions.compact_sort_by(f64::total_cmp);
+        fractions.sort_by(f64::total_cmp);
         fractions.dedup();
         let unit = self.unit();
         let mut all = Vec::new();

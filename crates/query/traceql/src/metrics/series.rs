@@ -5,7 +5,6 @@ use super::steps::MetricsSteps;
 use crate::TraceqlValue;
 use eval::EvalError;
 use eval::budget::EvalBudget;
-use model::CompactSort;
 use spans::TraceId;
 
 pub(super) type StepLabels = Vec<(String, TraceqlValue)>;
@@ -63,7 +62,7 @@ impl StepSeries {
             }
             sample.is_finite() && exemplar.value.is_finite()
         });
-        exemplars.compact_sort_by_key(|exemplar| exemplar.time);
+        exemplars.sort_by_key(|exemplar| exemplar.time);
         let finite = values.into_iter().enumerate().filter(|(_, value)| value.is_finite());
         let samples = finite.map(|(position, value)| (steps.window(position).max, value)).collect();
         MetricsSeries { labels, samples, exemplars }

@@ -8,7 +8,6 @@ use crate::compression::{compress_json, decompress};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use jiff::Timestamp;
-use model::CompactSort;
 use objects::{ListedObject, ObjectStorage};
 use std::collections::HashSet;
 use xxhash_rust::xxh3::xxh3_64;
@@ -31,7 +30,7 @@ impl BackupRepository {
         let listed = self.store.list(MANIFEST_FOLDER).await?;
         let ids = listed.iter().filter_map(|object| object.name.rsplit('/').next()?.strip_suffix(MANIFEST_SUFFIX));
         let mut ids: Vec<String> = ids.map(str::to_owned).collect();
-        ids.compact_sort_by_key(|id| (parse_id(id), id.clone()));
+        ids.sort_by_key(|id| (parse_id(id), id.clone()));
         Ok(ids)
     }
 

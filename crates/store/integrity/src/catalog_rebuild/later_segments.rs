@@ -5,8 +5,8 @@ use crate::segment_entry::segment_entry;
 use crate::stored_directory::read_directories;
 use block::{ContainerDirectory, ContainerMeta};
 use control::catalog::{Catalog, CatalogCommand, CatalogGap, GapKind, LogRange, SKIPPED_ENTRIES, SegmentEntry};
+use model::ShardId;
 use model::clock::unix_millis;
-use model::{CompactSort, ShardId};
 use objects::{ListedObject, ObjectStorage};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -138,7 +138,7 @@ fn cover_entries(mut rest: LogRange, segments: &[LaterSegment]) -> Vec<CatalogCo
 /// segments. Their logs were the same, so the chain that reaches furthest is best, and then that with the least damage.
 fn find_best_chains(segments: &[LaterSegment]) -> BTreeMap<u64, SegmentChain<'_>> {
     let mut last_first = Vec::from_iter(segments);
-    last_first.compact_sort_by_key(|segment| Reverse((segment.entries.after, segment.entries.through)));
+    last_first.sort_by_key(|segment| Reverse((segment.entries.after, segment.entries.through)));
 
     let rank = |chain: &SegmentChain<'_>| (chain.end, Reverse(chain.damaged));
     let mut chains: BTreeMap<u64, SegmentChain<'_>> = BTreeMap::new();

@@ -7,7 +7,6 @@ use crate::error::IntegrityError;
 use crate::stored_directory::read_directory;
 use control::catalog::object_name::{OBJECT_FOLDERS, is_derived};
 use control::catalog::{Catalog, InstallationId, ObjectName};
-use model::CompactSort;
 use objects::ObjectStorage;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
@@ -174,6 +173,6 @@ fn expected_objects(catalog: &Catalog) -> Vec<ExpectedObject<'_>> {
         order: block.place.order,
     });
     let mut objects: Vec<_> = segments.chain(blocks).collect();
-    objects.compact_sort_by_key(|object| Reverse(object.order));
+    objects.sort_by_key(|object| Reverse(object.order));
     objects
 }

@@ -7,7 +7,6 @@
 use crate::error::LogStoreError;
 use encoding::cursor::ByteCursor;
 use encoding::varint;
-use model::CompactSort;
 use std::cell::OnceCell;
 
 /// What a number is derived from.
@@ -86,7 +85,7 @@ pub fn find_relations(
             .map(|c| (c, estimate_bits(c.values)))
             .filter(|(_, cost)| *cost > 0)
             .collect();
-        members.compact_sort_by_key(|(candidate, cost)| (candidate.unit.is_none(), std::cmp::Reverse(*cost)));
+        members.sort_by_key(|(candidate, cost)| (candidate.unit.is_none(), std::cmp::Reverse(*cost)));
         members.truncate(MAX_CANDIDATES);
         if !members.is_empty() {
             let times = times(alignment);

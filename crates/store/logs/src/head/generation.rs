@@ -4,7 +4,7 @@ use super::tenant_batches::{BatchStream, IndexedBatch, TenantBatches};
 use super::{LogHeadCounts, StoredPayload, TenantStreams};
 use crate::error::LogStoreError;
 use crate::settings::LogStoreSettings;
-use model::{CompactSort, Labels, TenantId};
+use model::{Labels, TenantId};
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use wire::batch::BatchHeader;
@@ -115,7 +115,7 @@ impl LogGeneration {
 
     pub fn tenants(&self) -> Vec<TenantId> {
         let mut tenants: Vec<TenantId> = self.read_state().tenants.keys().cloned().collect();
-        tenants.compact_sort();
+        tenants.sort();
         tenants
     }
 

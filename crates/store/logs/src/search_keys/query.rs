@@ -9,7 +9,6 @@ use super::terms::{find_dotted_numbers, find_uuids, fold_case, is_lower_case, na
 use crate::selection::LineSelection;
 use block::period_index::KeyQuery;
 use log_columns::{RequiredText, TextCondition, TextEnds};
-use model::{CompactCollect, CompactSort};
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -50,7 +49,7 @@ fn all(parts: impl IntoIterator<Item = KeyQuery>) -> Option<KeyQuery> {
 
 /// Takes conditions with the lengths of their terms.
 fn longest(mut terms: Vec<(usize, KeyQuery)>) -> impl Iterator<Item = KeyQuery> {
-    terms.compact_sort_by_key(|(len, _)| Reverse(*len));
+    terms.sort_by_key(|(len, _)| Reverse(*len));
     terms.into_iter().take(MAX_TERMS).map(|(_, query)| query)
 }
 
@@ -161,7 +160,7 @@ fn of_suffixes(name: &[u8], starts_name: bool, ends_name: bool) -> KeyQuery {
     let last = (name.len() + usize::from(ends_name)).saturating_sub(CODED_BYTES);
     let hashed = HASHED_LENGTHS.iter().map(|len| name.len().saturating_sub(*len));
     let start_near = |at: usize| suffix_starts(name).rfind(|start| *start <= at);
-    let starts: BTreeSet<usize> = hashed.chain([0, last / 2, last]).filter_map(start_near).compact_collect();
+    let starts: BTreeSet<usize> = hashed.chain([0, last / 2, last]).filter_map(start_near).collect();
 
     let of_suffix = |start: usize| {
         let keys = suffix_keys(&name[start..]);

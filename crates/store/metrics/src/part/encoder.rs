@@ -13,7 +13,7 @@ use crate::series_order::compare_labels;
 use crate::settings::MetricStoreSettings;
 use block::TenantPart;
 use bytes::Bytes;
-use model::{CompactSort, Exemplar, Labels, MetricMetadata, SeriesSamples, TenantId, TimeRange};
+use model::{Exemplar, Labels, MetricMetadata, SeriesSamples, TenantId, TimeRange};
 use std::cmp::Ordering;
 
 /// Size of a sample before it is encoded: a time and a value.
@@ -112,7 +112,7 @@ impl MetricEncoder {
         }
         if !exemplars.is_empty() {
             let mut exemplars = exemplars.to_vec();
-            exemplars.compact_sort_by_key(|exemplar| exemplar.time);
+            exemplars.sort_by_key(|exemplar| exemplar.time);
             self.extras.exemplars.push((self.series, exemplars));
         }
         self.columns.push(&labels);

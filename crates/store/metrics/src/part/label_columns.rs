@@ -5,7 +5,7 @@ use crate::error::{MetricStoreError, corrupt};
 use encoding::cursor::ByteCursor;
 use encoding::varint::{put_bytes, put_varint};
 use hashbrown::HashMap;
-use model::{CompactSort, Labels};
+use model::Labels;
 use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
@@ -79,7 +79,7 @@ impl LabelColumnsWriter {
 
     pub fn finish(mut self, frames: &mut FrameWriter) -> Result<EncodedLabelColumns, MetricStoreError> {
         let mut names: Vec<(Box<str>, usize)> = self.names.into_iter().collect();
-        names.compact_sort();
+        names.sort();
         let mut entries = Vec::new();
         let mut frame_entries = Vec::new();
         let mut out = Vec::new();

@@ -5,7 +5,6 @@ use crate::head::MetricHeadState;
 use crate::registry::SeriesRegistry;
 use crate::series_order::{BUCKET_LABEL, compare_bounds};
 use hashbrown::HashMap;
-use model::CompactSort;
 use model::labels::METRIC_NAME;
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -24,7 +23,7 @@ pub fn sort_series(shared: &MetricHeadState, series: &[u32]) -> Vec<u32> {
     }
     let mut metrics: Vec<_> = by_metric.into_iter().collect();
     let registry = shared.registry();
-    metrics.compact_sort_by_key(|(metric, _)| metric.map(|metric| registry.symbols().text(metric)));
+    metrics.sort_by_key(|(metric, _)| metric.map(|metric| registry.symbols().text(metric)));
     drop(registry);
     for (_, own) in metrics.iter_mut().filter(|(_, own)| own.len() > 1) {
         sort_within_metric(shared.registry(), own);

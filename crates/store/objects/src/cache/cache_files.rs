@@ -1,7 +1,6 @@
 //! The files in a cache's folder.
 
 use crate::cache::record::{self, HEADER_BYTES, RecordHeader};
-use model::CompactSort;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::ops::Range;
@@ -27,7 +26,7 @@ pub fn list_file_numbers(folder: &Path) -> io::Result<Vec<u64>> {
             numbers.extend(path.file_stem().and_then(|stem| stem.to_str()?.parse::<u64>().ok()));
         }
     }
-    numbers.compact_sort();
+    numbers.sort();
     Ok(numbers)
 }
 

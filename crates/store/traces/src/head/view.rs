@@ -6,7 +6,7 @@ use super::part_encoder::{SpanEncoder, wait_for_query_turn};
 use super::tenant_spans::TenantSpans;
 use crate::error::TraceStoreError;
 use block::{HeadPart, TenantPart};
-use model::{CompactCollect, TenantId, TimeRange};
+use model::{TenantId, TimeRange};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ impl TraceHeadView {
     /// Sorted by name.
     pub fn tenants(&self) -> Vec<TenantId> {
         let all = self.generations.iter().flat_map(|generation| generation.tenants());
-        let distinct: BTreeSet<TenantId> = all.map(|spans| spans.tenant.clone()).compact_collect();
+        let distinct: BTreeSet<TenantId> = all.map(|spans| spans.tenant.clone()).collect();
         distinct.into_iter().collect()
     }
 

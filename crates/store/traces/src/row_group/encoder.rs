@@ -11,7 +11,6 @@ use crate::error::TraceStoreError;
 use crate::sections::SpanSection;
 use crate::settings::TraceStoreSettings;
 use bytes::Bytes;
-use model::CompactSort;
 use spans::{AttributeKey, AttributeType, AttributeValues, DictionaryColumn, NumberField, RowLevel, SpanTable};
 
 /// What a row of each level takes in OTLP besides its texts and attributes, in bytes.
@@ -59,7 +58,7 @@ impl<'t> SpanGroupEncoder<'t> {
             table.shapes(level)?.shapes.iter().flatten().for_each(|key| is_used[*key as usize] = true);
         }
         let mut table_keys: Vec<usize> = (0..all_keys.len()).filter(|key| is_used[*key]).collect();
-        table_keys.compact_sort_by_key(|key| &all_keys[*key]);
+        table_keys.sort_by_key(|key| &all_keys[*key]);
         let mut stored_keys = vec![0; all_keys.len()];
         for (stored, key) in table_keys.iter().enumerate() {
             stored_keys[*key] = stored as u32;

@@ -5,7 +5,7 @@
 use crate::api::error::WebError;
 use axum::body::Bytes;
 use control::catalog::object_name::{DASHBOARD_VERSION_FOLDER, document_folder};
-use model::{CompactSort, TenantId};
+use model::TenantId;
 use objects::{ListedObject, ObjectStorage};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -58,7 +58,7 @@ impl VersionObjects {
     /// Returns the versions of all dashboards, those with the highest numbers first.
     pub async fn list(&self) -> Result<Vec<StoredVersion>, WebError> {
         let mut versions: Vec<_> = self.store.list(&self.folder).await?.iter().filter_map(parse_name).collect();
-        versions.compact_sort_by_key(|version| Reverse(version.number));
+        versions.sort_by_key(|version| Reverse(version.number));
         Ok(versions)
     }
 
@@ -124,7 +124,7 @@ pub fn surplus_versions(versions: &[StoredVersion], exists: impl Fn(&str) -> boo
             _ => surplus.push(version),
         }
     }
-    earlier.compact_sort_by_key(|version| Reverse(version.modified));
+    earlier.sort_by_key(|version| Reverse(version.modified));
     for version in earlier {
         kept_bytes += version.bytes;
         if kept_bytes > MAX_VERSION_BYTES {

@@ -10,8 +10,8 @@ use axum::Json;
 use axum::extract::Query;
 use futures::{StreamExt, stream};
 use insights::{ApplicationHealth, ApplicationStatus};
+use model::TenantId;
 use model::clock::unix_millis;
-use model::{CompactSort, TenantId};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tenancy::{ReadAccess, TenantAccess};
@@ -88,7 +88,7 @@ async fn list_health(
     let deadline = Instant::now() + STEP_TIMEOUT;
     let reads = stream::iter(admitted).map(|admitted| read_stored(request, admitted, now, deadline));
     let mut tenants: Vec<_> = reads.buffer_unordered(MAX_CONCURRENT_TENANTS).collect().await;
-    tenants.compact_sort_by_key(|one| (one.applications.is_empty(), one.worst_health(), one.admitted.tenant().clone()));
+    tenants.sort_by_key(|one| (one.applications.is_empty(), one.worst_health(), one.admitted.tenant().clone()));
 
     let begun = Instant::now();
     let mut judgements = Vec::new();
@@ -159,7 +159,7 @@ fn build_listing(tenants: Vec<TenantVerdicts>) -> HealthListing {
             listing.applications.push(ListedApplication { tenant: tenant.clone(), status });
         }
     }
-    listing.applications.compact_sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
+    listing.applications.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
     listing
 }
 

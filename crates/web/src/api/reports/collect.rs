@@ -15,7 +15,7 @@ use control::catalog::Catalog;
 use counts::figures::{DAY_MS, FigureQuery, FigureStep, TenantFigures};
 use futures::{StreamExt, TryStreamExt, stream};
 use integrity::usage_reports::parse_day;
-use model::{CompactSort, Reason, Signal, TenantId, TimeRange};
+use model::{Reason, Signal, TenantId, TimeRange};
 use objects::ObjectStorageError;
 use std::collections::HashMap;
 
@@ -129,7 +129,7 @@ impl ReportCollector<'_> {
         let own = ReportId::new(definition);
         let mut ids = archive.list().await?;
         ids.retain(|id| id.month == definition.month.previous());
-        ids.compact_sort_by_key(|id| (id.subject != own.subject, id.owner != own.owner));
+        ids.sort_by_key(|id| (id.subject != own.subject, id.owner != own.owner));
 
         let operator = owner_hash(&TenantId::ouro());
         let mut missing = Vec::new();

@@ -7,7 +7,6 @@ use crate::html::format::{format_availability, format_bytes, format_count, forma
 use crate::html::render_document;
 use counts::figures::AVAILABILITY_EXPLANATION;
 use maud::{Markup, html};
-use model::CompactSort;
 use std::cmp::Reverse;
 
 const STYLES: &str = include_str!("page.css");
@@ -24,7 +23,7 @@ enum ReportColumn {
 pub fn render_page(content: &ReportContent) -> String {
     let total = content.total();
     let mut projects = Vec::from_iter(&content.projects);
-    projects.compact_sort_by_key(|project| Reverse(project.current.requests));
+    projects.sort_by_key(|project| Reverse(project.current.requests));
     let has_use =
         total.cost.is_some() || [total.log_bytes, total.samples, total.span_bytes, total.stored_bytes] != [0; 4];
     let used_title = if total.cost.is_some() { "Use and cost of monitoring" } else { "Use of monitoring" };

@@ -9,7 +9,7 @@ use axum::extract::Request;
 use control::catalog::Catalog;
 use control::catalog::counts::CountProgress;
 use model::quoting::quoted;
-use model::{CompactSort, TenantId, percent};
+use model::{TenantId, percent};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -85,7 +85,7 @@ pub async fn read_panel(
             reading.days.insert(time / DAY_SECONDS - 1, value);
         }
     }
-    reading.top.compact_sort_by(|a, b| b.1.total_cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
+    reading.top.sort_by(|a, b| b.1.total_cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
     Ok(reading)
 }
 

@@ -7,7 +7,7 @@ use crate::html::format::DAY_SECONDS;
 use control::catalog::usage::TenantUsage;
 use counts::figures::TenantFigures;
 use integrity::usage_reports::format_day;
-use model::{CompactSort, TenantId};
+use model::TenantId;
 use objects::{ObjectStorage, ObjectStorageError};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -116,7 +116,7 @@ impl TenantShares {
         };
         let named = self.applications.iter().filter(|(name, _)| *name != UNNAMED);
         let mut sizes: Vec<(f64, String)> = named.map(|(name, own)| (size(own), name.clone())).collect();
-        sizes.compact_sort_by(|a, b| b.0.total_cmp(&a.0));
+        sizes.sort_by(|a, b| b.0.total_cmp(&a.0));
         for (_, name) in sizes.into_iter().skip(MAX_APPLICATIONS) {
             let weights = self.applications.remove(&name).unwrap_or_default();
             self.applications.entry(UNNAMED.into()).or_default().add(weights);

@@ -8,7 +8,7 @@ use access::accounts::{CredentialSummary, GroupSummary, TokenRequest};
 use anyhow::Context;
 use client::http::ApiClient;
 use control::credentials::{AccessScope, GroupMapping, SecretToken};
-use model::{CompactCollect, TenantId};
+use model::TenantId;
 use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -68,9 +68,9 @@ pub(super) fn parse_scope(args: &ScopeArgs) -> anyhow::Result<AccessScope> {
     let names = args.server.tenant.iter().flat_map(|names| names.split([',', '|']));
     let tenants: Vec<_> = names.map(|name| TenantId::new(name.trim())).collect::<Result<_, _>>().context("--tenant")?;
     Ok(AccessScope {
-        tenants: tenants.into_iter().compact_collect(),
+        tenants: tenants.into_iter().collect(),
         all_tenants: args.all_tenants,
-        rights: args.rights.iter().copied().compact_collect(),
+        rights: args.rights.iter().copied().collect(),
         admin: args.admin,
     })
 }

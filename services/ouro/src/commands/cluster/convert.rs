@@ -8,7 +8,7 @@ mod retention;
 mod section;
 
 use anyhow::Context;
-use model::{CompactCollect, TenantId};
+use model::TenantId;
 use old_limits::{OldLimits, OldSystem};
 use section::SettingsSection;
 use serde_json::{Map, Value};
@@ -62,7 +62,7 @@ fn convert_limits(loki: &OldLimits, mimir: &OldLimits) -> anyhow::Result<String>
     let defaults = convert(None)?;
     let mut text = HEADER.to_owned() + &defaults.render("limits", 0);
 
-    let tenants: BTreeSet<&String> = loki.tenants.keys().chain(mimir.tenants.keys()).compact_collect();
+    let tenants: BTreeSet<&String> = loki.tenants.keys().chain(mimir.tenants.keys()).collect();
     if !tenants.is_empty() {
         text += "tenants:\n";
     }

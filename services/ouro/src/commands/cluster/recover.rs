@@ -4,7 +4,7 @@ use anyhow::Context;
 use client::ConnectionArgs;
 use client::http::ApiClient;
 use ingester::{GroupRecovery, RecoveryPlan};
-use model::{CompactSort, GroupId};
+use model::GroupId;
 use reqwest::Method;
 
 #[derive(Debug, clap::Args)]
@@ -36,7 +36,7 @@ fn describe_plan(plan: &RecoveryPlan, is_done: bool) -> String {
     }
     let mut paragraphs = Vec::new();
     let mut groups: Vec<&GroupRecovery> = plan.groups.iter().collect();
-    groups.compact_sort_by_key(|group| describe_loss(group));
+    groups.sort_by_key(|group| describe_loss(group));
     for alike in groups.chunk_by(|a, b| describe_loss(a) == describe_loss(b)) {
         let sources: String = alike.iter().map(|group| describe_source(group)).collect();
         paragraphs.push(format!("{sources}  {}", describe_loss(alike[0])));

@@ -4,7 +4,7 @@ use crate::commands::rows::query_response::fetch_names;
 use client::http::ApiClient;
 use client::language::QueryLanguage;
 use logql::ast::{LogqlExpr, MetricExpr};
-use model::{CompactSort, MatchOp, Matcher};
+use model::{MatchOp, Matcher};
 use std::time::Duration;
 
 /// Maximum number of names in a message.
@@ -152,7 +152,7 @@ pub fn list_similar(what: &str, wanted: &str, names: &[String]) -> String {
     }
     let mut likely: Vec<(f64, &String)> =
         names.iter().map(|name| (-strsim::jaro_winkler(wanted, name), name)).collect();
-    likely.compact_sort_by(|a, b| a.0.total_cmp(&b.0).then_with(|| a.1.cmp(b.1)));
+    likely.sort_by(|a, b| a.0.total_cmp(&b.0).then_with(|| a.1.cmp(b.1)));
     let shown: Vec<&str> = likely.iter().take(MAX_LISTED_NAMES).map(|(_, name)| name.as_str()).collect();
     let more = names.len() - shown.len();
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };

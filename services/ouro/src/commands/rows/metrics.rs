@@ -3,7 +3,6 @@
 use crate::args::MetricsArgs;
 use crate::output::table::format_table;
 use client::http::ApiClient;
-use model::CompactSort;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -58,7 +57,7 @@ pub async fn show_metrics(args: MetricsArgs) -> anyhow::Result<()> {
 
 /// Returns name, series, type and description of the metrics whose name contains `word`, sorted by name.
 fn metric_rows(mut counts: Vec<SeriesCount>, families: &MetadataByFamily, word: &str) -> Vec<Vec<String>> {
-    counts.compact_sort_by(|a, b| a.name.cmp(&b.name));
+    counts.sort_by(|a, b| a.name.cmp(&b.name));
     let word = word.to_lowercase();
     let matching = counts.into_iter().filter(|count| count.name.to_lowercase().contains(&word));
     let row = |count: SeriesCount| {

@@ -1,7 +1,6 @@
 //! Responses of the query APIs, as far as the client shows them.
 
 use client::http::ApiClient;
-use model::CompactSort;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -102,7 +101,7 @@ pub fn lines_by_time(streams: Vec<StreamResult>) -> Vec<(i64, String, String)> {
             stream.values.into_iter().rev().map(|(time, line)| (time.parse().unwrap_or(0), labels.clone(), line)),
         );
     }
-    lines.compact_sort_by_key(|(time, _, _)| *time);
+    lines.sort_by_key(|(time, _, _)| *time);
     lines
 }
 

@@ -5,7 +5,7 @@ use crate::output::json_output::{array_items, fetch_or_print};
 use crate::output::table::format_table;
 use anyhow::{bail, ensure};
 use client::http::ApiClient;
-use model::{CompactCollect, RuleLanguage};
+use model::RuleLanguage;
 use reqwest::Method;
 use ruler::{GroupText, NamespaceTexts};
 use serde_json::Value;
@@ -209,7 +209,7 @@ fn describe_emptied(namespace: &str, file: &Path, saved: &[GroupText], wanted: &
 
 fn describe_changes(namespace: &str, saved: &[GroupText], wanted: &[GroupText]) -> String {
     let by_name = |groups: &[GroupText]| -> BTreeMap<String, String> {
-        groups.iter().map(|group| (group.name.clone().unwrap_or_default(), group.to_yaml())).compact_collect()
+        groups.iter().map(|group| (group.name.clone().unwrap_or_default(), group.to_yaml())).collect()
     };
     let saved = by_name(saved);
     let wanted = by_name(wanted);
@@ -221,7 +221,7 @@ fn describe_changes(namespace: &str, saved: &[GroupText], wanted: &[GroupText]) 
             format!("update {namespace}/{name}\n{}", TextDiff::from_lines(old, new).unified_diff())
         }
     };
-    saved.keys().chain(wanted.keys()).compact_collect::<BTreeSet<&String>>().into_iter().map(describe).collect()
+    saved.keys().chain(wanted.keys()).collect::<BTreeSet<&String>>().into_iter().map(describe).collect()
 }
 
 fn print_lines(text: &str) {

@@ -5,7 +5,6 @@ use crate::commands::rows::result_table::format_data;
 use anyhow::{Context, anyhow, bail};
 use client::http::{ApiClient, parse_response};
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
-use model::CompactSort;
 use printing::printable;
 use serde::Deserialize;
 use std::time::Duration;
@@ -123,7 +122,7 @@ impl RunningSearch {
     fn preview(&self) -> String {
         let values = self.streams.iter().flat_map(|stream| &stream.values);
         let mut lines: Vec<(i64, &str)> = values.map(|(time, line)| (time.parse().unwrap_or(0), &**line)).collect();
-        lines.compact_sort();
+        lines.sort();
 
         let row = |(time, line): &(i64, &str)| {
             let start: String = printable(line).replace(['\n', '\t'], " ").chars().take(PREVIEW_CHARACTERS).collect();

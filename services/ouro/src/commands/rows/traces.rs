@@ -7,7 +7,6 @@ use crate::commands::rows::trace_tree::{format_nanos, format_trace};
 use crate::output::table::format_table;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
-use model::CompactCollect;
 use spans::TraceId;
 use spans::api::Message;
 use spans::api::tempo::{
@@ -133,7 +132,7 @@ fn format_attributes(trace: &TempoTraceMatch) -> String {
 fn to_matrix_series(series: &TempoRangeSeries) -> MatrixSeries {
     let values = series.samples.iter().map(|sample| (sample.timestamp_ms as f64 / 1000.0, sample.value.to_string()));
     MatrixSeries {
-        metric: series.labels.iter().map(|label| (label.key.clone(), label.value_text())).compact_collect(),
+        metric: series.labels.iter().map(|label| (label.key.clone(), label.value_text())).collect(),
         values: values.collect(),
         histograms: Vec::new(),
     }

@@ -6,7 +6,7 @@ use crate::args::CatalogRebuildArgs;
 use ingester::INITIAL_INGESTERS_PREFIX;
 use integrity::RebuiltCatalog;
 use integrity::ownership::OwnerMarker;
-use model::{ByteSize, CompactCollect, TenantId};
+use model::{ByteSize, TenantId};
 use std::collections::BTreeSet;
 
 pub async fn rebuild_catalog(args: CatalogRebuildArgs) -> anyhow::Result<()> {
@@ -26,7 +26,7 @@ pub async fn rebuild_catalog(args: CatalogRebuildArgs) -> anyhow::Result<()> {
         None => {}
     }
     let notes = store.list(INITIAL_INGESTERS_PREFIX).await?;
-    let names: BTreeSet<&str> = notes.iter().filter_map(|note| note.name.rsplit('/').next()).compact_collect();
+    let names: BTreeSet<&str> = notes.iter().filter_map(|note| note.name.rsplit('/').next()).collect();
     let names = names.into_iter().collect::<Vec<_>>().join(", ");
     if names.is_empty() {
         println!("an ingester that starts with an empty disk uses this catalog");
@@ -49,7 +49,7 @@ fn format_catalog(found: &RebuiltCatalog) -> String {
     let rows = catalog.segments().map(|s| s.rows).chain(catalog.blocks().map(|b| b.rows)).sum::<u64>();
     let bytes = catalog.segments().map(|s| s.bytes).chain(catalog.blocks().map(|b| b.bytes)).sum();
     let of_segments = catalog.segments().flat_map(|segment| segment.tenants.iter().map(|entry| &entry.tenant));
-    let tenants: BTreeSet<&TenantId> = of_segments.chain(catalog.blocks().map(|block| &block.tenant)).compact_collect();
+    let tenants: BTreeSet<&TenantId> = of_segments.chain(catalog.blocks().map(|block| &block.tenant)).collect();
     let from = match found.copy_version {
         Some(version) => format!("version {version} of the catalog's copy and {} later segments", found.added_segments),
         None => format!("{} segments, without a copy of the catalog", found.added_segments),

@@ -12,7 +12,7 @@ use insights::{
     OverviewReport, SecondsInterval,
 };
 use logql::ast::{LogExpr, LogqlExpr};
-use model::{CompactSort, Labels, LogPage, Matcher, TenantId};
+use model::{Labels, LogPage, Matcher, TenantId};
 use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -190,7 +190,7 @@ pub fn read_event(
     let after = read(time_ns, time_ns.saturating_add(EVENT_SPAN_NS), LogDirection::Forward)?;
     let before = before.into_iter().flat_map(|stream| stream.entries.into_iter().rev());
     let mut entries: Vec<_> = before.chain(after.into_iter().flat_map(|stream| stream.entries)).collect();
-    entries.compact_sort_by_key(|entry| entry.time_ns);
+    entries.sort_by_key(|entry| entry.time_ns);
     let mut page = LogPage::new(Labels::empty());
     entries.into_iter().for_each(|entry| page.push(entry.time_ns, &entry.line, entry.structured_metadata));
     Ok(insights::fold_event(&page, time_ns, title))

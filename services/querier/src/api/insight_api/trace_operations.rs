@@ -4,7 +4,7 @@ use super::charged_json;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use insights::traces::OperationAnalysis;
-use model::{CompactSort, TimeRange, lock};
+use model::{TimeRange, lock};
 use serde_json::{Value, json};
 use spans::SpanTable;
 use std::cmp::Reverse;
@@ -43,7 +43,7 @@ fn newest_range<'g>(
     max_spans: u64,
 ) -> TimeRange {
     let mut row_groups: Vec<_> = row_groups.filter(|group| group.starts.overlaps(range)).collect();
-    row_groups.compact_sort_by_key(|group| Reverse(group.starts.min));
+    row_groups.sort_by_key(|group| Reverse(group.starts.min));
     let mut spans = 0;
     let mut start = range.max;
     for group in row_groups {

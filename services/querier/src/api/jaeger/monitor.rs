@@ -9,7 +9,7 @@ use crate::api::tempo::streamed_body::{BodyWriter, StreamedBody};
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use eval::value::{QueryValue, SeriesPoints};
-use model::{CompactCollect, Matcher};
+use model::Matcher;
 use serde_json::{Value, json};
 use spans::SpanKind;
 use std::collections::BTreeSet;
@@ -77,7 +77,7 @@ impl MonitorQuery {
         let millis = |name| parse_count(params, name, 1..=MAX_TIME_MS);
         Ok(MonitorQuery {
             metric,
-            services: params.get_all("service").map(str::to_owned).compact_collect(),
+            services: params.get_all("service").map(str::to_owned).collect(),
             kinds: parse_kinds(params)?,
             is_by_operation: params.get_parsed("groupByOperation", parse_flag)?.unwrap_or(false),
             lookback: JaegerLookback::parse(params, DEFAULT_LOOKBACK_MS)?,
@@ -133,7 +133,7 @@ fn parse_kinds(params: &RequestParams) -> Result<String, QueryError> {
     let find_kind = |name: &str| SpanKind::ALL.into_iter().find(|kind| kind.name() == name);
     let kinds: Option<Vec<SpanKind>> = params.get_all("spanKind").map(find_kind).collect();
     let invalid = || QueryError::bad_input("invalid parameter \"spanKind\": expected a kind such as server");
-    let mut kinds: BTreeSet<SpanKind> = kinds.ok_or_else(invalid)?.into_iter().compact_collect();
+    let mut kinds: BTreeSet<SpanKind> = kinds.ok_or_else(invalid)?.into_iter().collect();
     if kinds.is_empty() {
         kinds.insert(SpanKind::Server);
     }

@@ -9,7 +9,6 @@ use crate::api::tempo::streamed_body::BodyWriter;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use eval::value::{InstantSample, QueryValue, SampleValue};
-use model::CompactCollect;
 use serde_json::{Value, json};
 use spans::api::tag_search::{DurationBounds, SearchTags, jaeger_query};
 use spans::{NumberField, RowLevel, SERVICE_NAME, SpanKind, SpanTable, TextField};
@@ -37,8 +36,7 @@ pub fn list_services(list: &'static str) -> BodyWriter {
 pub fn operation_names(request: &TempoRequest) -> Result<BodyWriter, QueryError> {
     let pipeline = select_service(&request.path_name, None)?;
     Ok(Box::new(move |context, body| {
-        let names: BTreeSet<String> =
-            find_operations(context, &pipeline)?.into_iter().map(|(name, _)| name).compact_collect();
+        let names: BTreeSet<String> = find_operations(context, &pipeline)?.into_iter().map(|(name, _)| name).collect();
         JaegerListBody::new(body, DATA_LIST).with_items(names.into_iter().map(Value::from))
     }))
 }
@@ -53,7 +51,7 @@ pub fn list_operations(request: &TempoRequest, list: &'static str) -> Result<Bod
 }
 
 fn select_service(service: &str, kind: Option<&str>) -> Result<SpansetPipeline, QueryError> {
-    let tags: SearchTags = kind.map(|kind| ("span.kind".to_owned(), kind.to_owned())).into_iter().compact_collect();
+    let tags: SearchTags = kind.map(|kind| ("span.kind".to_owned(), kind.to_owned())).into_iter().collect();
     parse_spanset_query(&jaeger_query(service, None, &tags, DurationBounds::default())?)
 }
 
@@ -74,8 +72,8 @@ fn find_operations(context: &QueryContext, pipeline: &SpansetPipeline) -> Result
     };
     let range = range_or_recent(context, None, NAMES_LOOKBACK_NS)?;
     let found = stored_traces::visit_matches(&context.traces, Some(pipeline), range, BTreeSet::new, add_rows)?;
-    let all: ServiceOperations = found.into_iter().flatten().compact_collect();
-    Ok(all.into_iter().take(MAX_NAMES).compact_collect())
+    let all: ServiceOperations = found.into_iter().flatten().collect();
+    Ok(all.into_iter().take(MAX_NAMES).collect())
 }
 
 fn add_operation(

@@ -7,7 +7,7 @@ use crate::error::QueryError;
 use crate::execution::query_context::{QueryContext, QueryWork};
 use crate::log_rows::line_counts::{LineMeasure, count_lines};
 use eval::json;
-use model::{CompactSort, Labels, Matcher, TimeRange};
+use model::{Labels, Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -70,7 +70,7 @@ impl VolumeGrouping {
         if !needs_all && !by_name {
             targets = matchers.iter().map(|m| m.name.clone()).collect();
         }
-        targets.compact_sort();
+        targets.sort();
         targets.dedup();
         let limit = match request.params.get("limit") {
             None => DEFAULT_VOLUME_LIMIT,
@@ -135,7 +135,7 @@ fn keep_largest(steps: BTreeMap<usize, HashMap<VolumeGroup, u64>>, limit: usize)
         }
     }
     let mut found: GroupVolumes = found.into_iter().collect();
-    found.compact_sort_by_key(|(_, steps)| Reverse(steps.values().sum::<u64>()));
+    found.sort_by_key(|(_, steps)| Reverse(steps.values().sum::<u64>()));
     found
 }
 

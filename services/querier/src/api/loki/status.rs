@@ -8,7 +8,6 @@ use crate::error::QueryError;
 use crate::federation::combined_limits::combine_limits;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use model::CompactCollect;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,7 +45,7 @@ fn loki_limits(limits: &TenantLimits) -> Map<String, Value> {
         ("allow_structured_metadata", json!(true)),
         ("volume_enabled", json!(true)),
     ];
-    all.into_iter().map(|(name, value)| (name.to_owned(), value)).compact_collect()
+    all.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// Answers Logs Drilldown, which requests the limits before it shows anything.

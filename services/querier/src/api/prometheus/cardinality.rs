@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use eval::json;
 use eval::value::QueryAnnotations;
 use model::clock::unix_millis;
-use model::{CompactSort, Labels, Matcher, TimeRange};
+use model::{Labels, Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -83,7 +83,7 @@ pub fn label_names(request: &PrometheusRequest) -> PreparedQuery {
         let counts = count_series_by_value(found, |_| true, &context.budget)?;
         let total: usize = counts.values().map(BTreeMap::len).sum();
         let mut sorted: Vec<(&str, usize)> = counts.iter().map(|(name, values)| (*name, values.len())).collect();
-        sorted.compact_sort_by_key(|(name, values)| (Reverse(*values), *name));
+        sorted.sort_by_key(|(name, values)| (Reverse(*values), *name));
         let mut out = format!("{{\"label_values_count_total\":{total},\"label_names_count\":{}", counts.len());
         out.push_str(",\"cardinality\":");
         json::write_list(&mut out, sorted.iter().take(limit), |out, (name, values)| {

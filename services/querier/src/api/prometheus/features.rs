@@ -6,7 +6,6 @@ use crate::federation::combined_limits::combine_limits;
 use axum::response::Response;
 use eval::aggregate::AggregateOperator;
 use eval::value::QueryAnnotations;
-use model::CompactCollect;
 use promql::signature::FUNCTIONS;
 use serde_json::{Map, Value, json};
 
@@ -59,7 +58,7 @@ pub async fn features(request: ApiRequest) -> Response {
 
 fn list_features(experimental: bool, delayed_name_removal: bool) -> Value {
     let map = |pairs: &mut dyn Iterator<Item = (&'static str, bool)>| -> Map<String, Value> {
-        pairs.map(|(name, is)| (name.to_owned(), is.into())).compact_collect()
+        pairs.map(|(name, is)| (name.to_owned(), is.into())).collect()
     };
     let language = PROMQL_FEATURES.into_iter().map(|name| match name {
         "delayed_name_removal" => (name, delayed_name_removal),

@@ -8,7 +8,7 @@ use crate::error::QueryError;
 use insights::HostSignal::{DiskSpace, FailedUnit, Inodes, Memory, ReadOnly};
 use insights::ProcessSignal::{CertificateLifetime, Host, Probe, StartFailure, Waiting};
 use insights::{ProcessSeries, ProcessSignal, SecondsInterval};
-use model::{CompactSort, Labels, MatchOp, Matcher};
+use model::{Labels, MatchOp, Matcher};
 use std::collections::{BTreeSet, HashMap};
 
 /// For each condition. The worst are kept.
@@ -84,7 +84,7 @@ impl ConditionReader<'_> {
             found = self.metrics.read_instant(&format!("{selector} == 1 and avg_over_time({selector}[1d]) < 0.95"))?;
         }
 
-        found.compact_sort_by(|a, b| a.1.total_cmp(&b.1).then_with(|| a.0.cmp(&b.0)));
+        found.sort_by(|a, b| a.1.total_cmp(&b.1).then_with(|| a.0.cmp(&b.0)));
         Ok(found.into_iter().take(MAX_TROUBLED_SERIES).map(|(labels, _)| labels).collect())
     }
 

@@ -10,7 +10,7 @@ use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryContext;
 use crate::querier::Querier;
 use insights::SecondsInterval;
-use model::{CompactSort, TimeRange, quoted};
+use model::{TimeRange, quoted};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tenancy::{ReadAccess, TenantAccess};
@@ -104,7 +104,7 @@ fn measure(context: &QueryContext, range: TimeRange) -> Result<MeasuredHours, Qu
     let mut verdicts = MinuteVerdicts::read(context, range)?;
     let mut conventions = reader.find_conventions(range.min / 1000)?;
     // Spans may be sampled.
-    conventions.compact_sort_by_key(|convention| convention.is_of_spans());
+    conventions.sort_by_key(|convention| convention.is_of_spans());
 
     let mut hours = MeasuredHours::new();
     for convention in conventions {

@@ -6,7 +6,7 @@ use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use eval::value::{QueryValue, SampleValue, SeriesPoints};
 use insights::{MeasuredRequests, SecondsInterval};
-use model::{CompactCollect, Labels, MatchOp, Matcher, TimeRange};
+use model::{Labels, MatchOp, Matcher, TimeRange};
 use std::collections::BTreeSet;
 
 /// It includes the same time yesterday.
@@ -32,7 +32,7 @@ impl MetricReader<'_> {
         let matcher = Matcher::new("__name__", MatchOp::Regex, names.collect::<Vec<_>>().join("|"));
         let matcher = matcher.map_err(|error| QueryError::bad_input(error.to_string()))?;
         let range = TimeRange::new(since * 1000, self.now * 1000);
-        Ok(self.context.metrics.label_values("__name__", &[vec![matcher]], range)?.into_iter().compact_collect())
+        Ok(self.context.metrics.label_values("__name__", &[vec![matcher]], range)?.into_iter().collect())
     }
 
     /// Returns the increase of counters in each minute, summed by `labels`. The comparisons drop NaN.

@@ -5,7 +5,7 @@ use super::reader::{MetricReader, WINDOW_SECONDS, list_requests, match_labels};
 use crate::error::QueryError;
 use eval::value::SeriesPoints;
 use insights::{DurationSample, MeasuredRequests};
-use model::{CompactCollect, CompactSort, Labels};
+use model::Labels;
 use std::collections::BTreeMap;
 
 /// Buckets are read only for this many routes, whose mean duration has risen most, and as many young ones.
@@ -76,8 +76,7 @@ fn read_means(
     let read = |selector: String| {
         metrics.read_minutes(&format!("60 * sum(rate({selector}[1m]) or irate({selector}[{WINDOW_SECONDS}s])) > 0"))
     };
-    let counts: BTreeMap<i64, f64> =
-        read(selector("count"))?.into_iter().flat_map(|series| series.points).compact_collect();
+    let counts: BTreeMap<i64, f64> = read(selector("count"))?.into_iter().flat_map(|series| series.points).collect();
     let sums = read(selector("sum"))?.into_iter().flat_map(|series| series.points);
 
     let samples = sums.filter_map(|(time_ms, sum)| {
@@ -118,7 +117,7 @@ fn split_buckets(
     let bound_of =
         |series: &SeriesPoints| Some((series.labels().get("le")?.parse::<f64>().ok()? * seconds_per_unit) as f32);
     let mut buckets: Vec<_> = buckets.iter().filter_map(|series| Some((bound_of(series)?, &series.points))).collect();
-    buckets.compact_sort_by(|a, b| a.0.total_cmp(&b.0));
+    buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
     // The bound and the count of the bucket below, by time.
     let mut below: BTreeMap<i64, (f32, f64)> = BTreeMap::new();
     let mut samples = Vec::new();

@@ -11,7 +11,6 @@ use crate::api::request_params::RequestParams;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use axum::response::Response;
-use model::CompactCollect;
 use spans::api::tag_search::{SearchTags, parse_logfmt_tags, tempo_query};
 use spans::api::tempo::{
     TempoQueryStats, TempoSearchResponse, TempoServiceStats, TempoSpan, TempoSpanSet, TempoTraceMatch,
@@ -66,7 +65,7 @@ fn search_query(params: &RequestParams) -> Result<String, QueryError> {
         (None, None) if params.iter().any(|(name, _)| matches!(name, "start" | "end")) => SearchTags::new(),
         (None, None) => {
             let tags = params.iter().filter(|(name, value)| !OWN_PARAMS.contains(name) && !value.is_empty());
-            tags.map(|(name, value)| (name.to_owned(), value.to_owned())).compact_collect()
+            tags.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
         }
     };
     Ok(tempo_query(&tags, durations)?)
@@ -91,7 +90,7 @@ fn to_trace_match(TraceMatch { summary, spansets }: TraceMatch) -> TempoTraceMat
         duration_ms: saturate(summary.times.max.saturating_sub(summary.times.min).max(0) / 1_000_000),
         span_set: span_sets.first().cloned(),
         span_sets,
-        service_stats: service_stats.compact_collect(),
+        service_stats: service_stats.collect(),
     }
 }
 

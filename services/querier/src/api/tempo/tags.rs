@@ -7,7 +7,7 @@ use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use crate::execution::request_scope::parse_in_scope;
 use axum::response::Response;
-use model::{CompactSort, TimeRange};
+use model::TimeRange;
 use spans::RowLevel;
 use spans::api::tag_search::tempo_tag_field;
 use spans::api::tempo::{
@@ -84,7 +84,7 @@ fn parse_scope(params: &RequestParams) -> Result<Option<&'static str>, QueryErro
 
 fn intrinsic_names() -> TempoTagScope {
     let mut tags: Vec<String> = Intrinsic::NAMES.iter().map(|(name, _)| (*name).to_owned()).collect();
-    tags.compact_sort();
+    tags.sort();
     TempoTagScope { name: INTRINSIC_SCOPE.to_owned(), tags }
 }
 

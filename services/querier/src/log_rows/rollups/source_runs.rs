@@ -7,7 +7,6 @@ use bytes::Bytes;
 use control::catalog::{Catalog, DerivedEntry};
 use hashbrown::HashSet;
 use logs::LogStoreError;
-use model::CompactSort;
 use std::ops::Range;
 use std::sync::Arc;
 use stored_logs::rollup::{READABLE_ROLLUP_KINDS, RollupDirectory, RollupSection, RollupSpan, StreamList};
@@ -157,7 +156,7 @@ fn plan_reads<'r>(wanted: &[(&'r SourceRun, RollupSection)]) -> Vec<FrameRead<'r
         (&*run.rollup, run.span.frame(section).map_or(0..0, |frame| frame.range.clone()), position)
     };
     let mut frames: Vec<_> = wanted.iter().enumerate().map(locate).collect();
-    frames.compact_sort_by(|a, b| (&a.0.name, a.1.start).cmp(&(&b.0.name, b.1.start)));
+    frames.sort_by(|a, b| (&a.0.name, a.1.start).cmp(&(&b.0.name, b.1.start)));
 
     let mut reads: Vec<FrameRead<'r>> = Vec::new();
     for (rollup, range, position) in frames {

@@ -7,7 +7,7 @@ use crate::log_rows::summary_request::{MAX_HISTORY_ROWS, SummaryRequest, judged_
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use delete_filter::HiddenRows;
 use insights::{DETAIL_SECONDS, LogSummary, SecondsInterval, StepFold, SummaryDetail, selects_whole_applications};
-use model::{CompactSort, Matcher, TimeRange};
+use model::{Matcher, TimeRange};
 use std::cmp::Reverse;
 use std::sync::Arc;
 use stored_logs::rollup::{RollupSection, decode_summary};
@@ -54,7 +54,7 @@ pub fn take_summaries(
     });
 
     let mut runs = count_selected_rows(rows, runs, &request.matchers, &snapshot.hidden)?;
-    runs.compact_sort_by_key(|(_, run)| Reverse(run.span.times.max));
+    runs.sort_by_key(|(_, run)| Reverse(run.span.times.max));
     let max_bytes = request.max_folded_bytes.min(rows.budget.limit() / MEMORY_DIVISOR);
     let by_step = match request.steps {
         Some(steps) => {

@@ -9,7 +9,7 @@ use crate::sources::saved::SavedAlerting;
 use alerting::notifications::{
     AlertRoute, MatchCost, MatcherSet, NotificationConfig, PostedAlert, TrackedAlert, filter_budget, format_api_time,
 };
-use model::{CompactCollect, MatchOp, Matcher, QueryMemory};
+use model::{MatchOp, Matcher, QueryMemory};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -146,7 +146,7 @@ impl TenantAlerts {
 
     fn show_route<'a>(&'a self, route: &'a AlertRoute, now: i64) -> ShownRoute<'a> {
         let intervals = self.config.muting_intervals(route, now);
-        ShownRoute { route, muted_by: intervals.into_iter().take(MAX_SHOWN_INTERVALS).compact_collect() }
+        ShownRoute { route, muted_by: intervals.into_iter().take(MAX_SHOWN_INTERVALS).collect() }
     }
 
     /// Outside of a group, an alert is muted if all of its routes are. As in Alertmanager, its state ignores that.
@@ -189,8 +189,7 @@ pub fn write_groups(
             answer.begin_item()?;
             answer.push_raw(&serialized.as_ref()[range])?;
         }
-        let labels =
-            Value::Object(labels.into_iter().map(|(name, value)| (name.to_owned(), json!(value))).compact_collect());
+        let labels = Value::Object(labels.into_iter().map(|(name, value)| (name.to_owned(), json!(value))).collect());
         let receiver = json!(ReceiverName { name });
         answer.push_raw(format!(r#"],"labels":{labels},"receiver":{receiver}}}"#))?;
     }

@@ -4,7 +4,6 @@ use super::DeviceExclusions;
 use crate::host_metrics::host_files::HostFiles;
 use crate::host_metrics::mount_prober::{FilesystemUsage, MountProber};
 use crate::host_metrics::sample_set::SampleSet;
-use model::CompactCollect;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;
@@ -25,7 +24,7 @@ pub fn collect(
 ) -> io::Result<()> {
     // Of several mounts at one path, only the last can be measured.
     let mut mounts: BTreeMap<PathBuf, MountEntry> =
-        read_mount_table(files)?.split(|byte| *byte == b'\n').filter_map(parse_mount).compact_collect();
+        read_mount_table(files)?.split(|byte| *byte == b'\n').filter_map(parse_mount).collect();
     mounts.retain(|path, mount| {
         !exclusions.mount_points.is_match(&path.to_string_lossy()) && !exclusions.fs_types.is_match(&mount.fs_type)
     });

@@ -4,7 +4,7 @@ use crate::host_metrics::dbus::{BusConnection, BusValue, MessageReader, MethodCa
 use crate::host_metrics::host_files::HostFiles;
 use crate::host_metrics::sample_set::SampleSet;
 use agent_core::config::ConfigValue;
-use model::{CompactCollect, CompactSort, GoRegex};
+use model::GoRegex;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -81,7 +81,7 @@ impl SystemdCollector {
 
         units.retain(|unit| unit.is_loaded && self.include.is_match(&unit.name) && !self.exclude.is_match(&unit.name));
         // Alerts need the failed units, also if a limit ends the round.
-        units.compact_sort_by(|a, b| (a.state != "failed", &a.name).cmp(&(b.state != "failed", &b.name)));
+        units.sort_by(|a, b| (a.state != "failed", &a.name).cmp(&(b.state != "failed", &b.name)));
         units.iter().take(MAX_UNITS).try_for_each(|unit| add_unit(&mut bus, unit, out))?;
         if units.len() > MAX_UNITS {
             return Err(io::Error::other(format!("{} units match; the limit is {MAX_UNITS}", units.len())));
@@ -110,7 +110,7 @@ fn read_unit(reply: &mut MessageReader) -> Option<ListedUnit> {
 }
 
 fn add_summary(bus: &mut BusConnection, units: &[ListedUnit], out: &mut SampleSet) -> io::Result<()> {
-    let mut counts: BTreeMap<&str, f64> = STATES.into_iter().map(|state| (state, 0.0)).compact_collect();
+    let mut counts: BTreeMap<&str, f64> = STATES.into_iter().map(|state| (state, 0.0)).collect();
     units.iter().for_each(|unit| *counts.entry(unit.state.as_str()).or_default() += 1.0);
     counts.into_iter().for_each(|(state, count)| out.add("node_systemd_units", &[("state", state)], count));
 

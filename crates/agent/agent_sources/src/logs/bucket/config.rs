@@ -2,7 +2,7 @@
 
 use super::folder_pattern::FolderPattern;
 use agent_core::config::ConfigValue;
-use model::{CompactCollect, Labels};
+use model::Labels;
 use objects::{ForeignBucket, ObjectStorageSettings};
 use std::fmt::Display;
 use std::time::Duration;
@@ -75,10 +75,8 @@ fn read_store(section: &ConfigValue<'_>) -> ObjectStorageSettings {
     }
     for (name, value) in section.get("options").entries() {
         let option = (name.to_owned(), value.text().unwrap_or_default().to_owned());
-        let alone = ObjectStorageSettings {
-            options: std::iter::once(option).compact_collect(),
-            ..ObjectStorageSettings::default()
-        };
+        let alone =
+            ObjectStorageSettings { options: std::iter::once(option).collect(), ..ObjectStorageSettings::default() };
         match alone.check() {
             Ok(()) => store.options.extend(alone.options),
             Err(_) => {

@@ -6,7 +6,6 @@ use super::ledger::ObjectId;
 use crate::logs::source_thread::{SourceStopped, SourceThread};
 use agent_core::context::SourceContext;
 use log_stages::LogJob;
-use model::CompactSort;
 use model::clock::{since_epoch, unix_seconds, unix_time};
 use objects::{ForeignBucket, ListedObject};
 use std::collections::HashMap;
@@ -134,7 +133,7 @@ impl BucketPoller {
         let unread =
             objects.into_iter().filter(|object| is_log(object) && !ledger.is_finished(ObjectId::of(&object.name)));
         let mut unread: Vec<_> = unread.filter_map(with_period).collect();
-        unread.compact_sort_by(|a, b| (a.0, &a.1.name).cmp(&(b.0, &b.1.name)));
+        unread.sort_by(|a, b| (a.0, &a.1.name).cmp(&(b.0, &b.1.name)));
         unread
     }
 

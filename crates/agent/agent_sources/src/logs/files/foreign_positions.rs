@@ -8,7 +8,6 @@ use agent_core::context::LogStream;
 use agent_core::outbox::Outbox;
 use follow::LogPosition;
 use model::clock::unix_nanos;
-use model::{CompactCollect, CompactSort};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io::{self, ErrorKind};
@@ -52,7 +51,7 @@ pub fn import_positions(paths: &[PathBuf], outbox: &Outbox) -> Result<ImportedPo
 
     let mut numbers = SavedNumbers::new();
     // Several pipelines may name the same file.
-    for path in paths.iter().compact_collect::<BTreeSet<_>>() {
+    for path in paths.iter().collect::<BTreeSet<_>>() {
         match imported.add_file(path, &mut numbers) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 tracing::warn!(file = %path.display(), "the positions do not exist; reading their files from the start");
@@ -87,7 +86,7 @@ impl ImportedPositions {
         }
 
         for (name, mut entries) in by_name {
-            entries.compact_sort_by_key(|(number, _)| Reverse(*number));
+            entries.sort_by_key(|(number, _)| Reverse(*number));
             let (highest, labels) = &entries[0];
             if labels.is_some() {
                 let Some(id) = name.strip_prefix(CONTAINER_PREFIX) else {

@@ -8,7 +8,6 @@ use super::format::{EntryHeader, JournalFileError};
 use super::positions::FilePositions;
 use super::start::JournalStart;
 use agent_core::context::LogWriter;
-use model::CompactSort;
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
@@ -100,7 +99,7 @@ impl JournalFileSet {
                 failures.push((listed.path.clone(), error));
             }
         }
-        self.followers.compact_sort_by_key(|follower| !follower.listed.is_volatile);
+        self.followers.sort_by_key(|follower| !follower.listed.is_volatile);
         let is_complete = !failures.iter().any(|(_, error)| error.is_transient());
         let file_ids = self.followers.iter().map(FileFollower::file_id).chain(self.finished.values().copied());
         let file_ids: HashSet<u128> = file_ids.collect();

@@ -4,7 +4,6 @@ use super::STATE_JOB;
 use super::pod_series::{add_condition, resource_unit};
 use crate::pod_metrics::series::ObjectSeriesSet;
 use discovery::{Node, sanitize_label_name};
-use model::CompactCollect;
 use std::collections::BTreeSet;
 
 /// Nodes belong to the default tenant. The tenants that are in `set` by now get only the number of those that are not
@@ -13,7 +12,7 @@ pub fn add_nodes(set: &mut ObjectSeriesSet, nodes: &[&Node]) {
     let is_ready =
         |node: &Node| node.status.conditions.iter().any(|state| state.kind == "Ready" && state.status == "True");
     let not_ready = nodes.iter().filter(|node| !is_ready(node)).count();
-    let tenants: BTreeSet<_> = set.values.keys().filter_map(|(tenant, _)| tenant.clone()).compact_collect();
+    let tenants: BTreeSet<_> = set.values.keys().filter_map(|(tenant, _)| tenant.clone()).collect();
     for tenant in tenants {
         set.object(Some(tenant), &[STATE_JOB]).add("kube_nodes_not_ready", &[], not_ready as f64);
     }

@@ -5,7 +5,6 @@ use super::objects::PortReference;
 use super::policy::TargetPolicy;
 use super::ports::{SelectedPort, declared_ports};
 use discovery::Pod;
-use model::CompactCollect;
 use std::num::NonZeroU16;
 use tenancy::RelabelRules;
 
@@ -28,7 +27,7 @@ pub fn read_endpoint(pod: &Pod, policy: &TargetPolicy) -> TenantEndpoint {
         job: ANNOTATED_JOB.to_owned(),
         scheme: annotation(pod, "scheme").to_owned(),
         path: annotation(pod, "path").to_owned(),
-        params: pod.metadata.annotations.iter().filter_map(read_parameter).compact_collect(),
+        params: pod.metadata.annotations.iter().filter_map(read_parameter).collect(),
         settings,
         rules: RelabelRules::default(),
     }

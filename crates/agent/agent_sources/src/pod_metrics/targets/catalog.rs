@@ -4,7 +4,6 @@ use super::monitor::{Monitor, MonitorKind};
 use super::objects::MonitorObject;
 use super::policy::TargetPolicy;
 use super::rule_budget::RuleBudget;
-use model::CompactSort;
 use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -55,7 +54,7 @@ impl WrittenMonitors {
     /// The oldest monitors come first, so that a new one cannot push them over a limit.
     fn compile(&self, policy: &TargetPolicy) -> CompiledMonitors {
         let mut objects: Vec<_> = self.objects.iter().collect();
-        objects.compact_sort_by_key(|(_, object)| object.metadata.creation_timestamp);
+        objects.sort_by_key(|(_, object)| object.metadata.creation_timestamp);
         let mut compiled = CompiledMonitors { monitors: Vec::new(), problems: self.undecodable.clone() };
         let mut budget = RuleBudget::default();
         let mut endpoints = 0;

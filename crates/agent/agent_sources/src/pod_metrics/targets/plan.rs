@@ -11,7 +11,7 @@ use super::selector::has_labels;
 use crate::scraper::ScrapeTarget;
 use agent_core::context::{NAMESPACE_LABEL, TenantPolicy};
 use discovery::{Pod, PodIndex};
-use model::{CompactCollect, CompactSort, Labels, LabelsBuilder, TenantId};
+use model::{Labels, LabelsBuilder, TenantId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -71,7 +71,7 @@ pub fn plan_targets(inputs: &PlanInputs<'_>) -> TargetPlan {
     let mut plan = TargetPlan::default();
     for (namespace, mut pods) in namespaces {
         // At a limit, the oldest pods keep their targets.
-        pods.compact_sort_by_key(|pod| pod.pod.metadata.creation_timestamp);
+        pods.sort_by_key(|pod| pod.pod.metadata.creation_timestamp);
         let part = NamespacePlanner::new(inputs, namespace).plan(namespace, &pods);
         plan.targets.extend(part.targets);
         plan.refusals.extend(part.refusals);
@@ -82,8 +82,7 @@ pub fn plan_targets(inputs: &PlanInputs<'_>) -> TargetPlan {
 impl<'i> NamespacePlanner<'i> {
     fn new(inputs: &'i PlanInputs<'i>, namespace: &str) -> NamespacePlanner<'i> {
         let policy = inputs.policy;
-        let owners: BTreeSet<&str> =
-            policy.trusted_namespaces.iter().map(String::as_str).chain([namespace]).compact_collect();
+        let owners: BTreeSet<&str> = policy.trusted_namespaces.iter().map(String::as_str).chain([namespace]).collect();
         let compiled = owners.into_iter().filter_map(|owner| inputs.monitors.of_namespace(owner, policy));
         let monitors = compiled.flat_map(|compiled| &compiled.monitors);
         NamespacePlanner {
@@ -122,13 +121,10 @@ impl<'i> NamespacePlanner<'i> {
     /// Those who get the errors of the namespace's monitors. The tenant can depend on the labels of a pod.
     fn tenants_of_namespace(&self, namespace: &str, pods: &[TenantPod<'_>]) -> BTreeSet<Option<TenantId>> {
         match pods.is_empty() {
-            true => self
-                .inputs
-                .tenants
-                .tenant_of(&Labels::from_pairs([(NAMESPACE_LABEL, namespace)]))
-                .into_iter()
-                .compact_collect(),
-            false => pods.iter().map(|pod| pod.tenant.clone()).compact_collect(),
+            true => {
+                self.inputs.tenants.tenant_of(&Labels::from_pairs([(NAMESPACE_LABEL, namespace)])).into_iter().collect()
+            }
+            false => pods.iter().map(|pod| pod.tenant.clone()).collect(),
         }
     }
 

@@ -13,7 +13,7 @@ use agent_core::context::{NAMESPACE_LABEL, SourceContext};
 use discovery::{Pod, PodIndex};
 use exposition::{ExposedValue, ExpositionError, ExpositionItem, LabelBuffer};
 use model::labels::METRIC_NAME;
-use model::{CompactSort, Labels, TenantId};
+use model::{Labels, TenantId};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -78,7 +78,7 @@ impl CadvisorResponse {
 
     pub fn into_report(self, pods: &PodIndex, context: &SourceContext, node: &str) -> CadvisorReport {
         let mut cgroups: Vec<_> = self.cgroups.into_iter().collect();
-        cgroups.compact_sort_by(|a, b| a.1.start_seconds.total_cmp(&b.1.start_seconds).then_with(|| b.0.cmp(&a.0)));
+        cgroups.sort_by(|a, b| a.1.start_seconds.total_cmp(&b.1.start_seconds).then_with(|| b.0.cmp(&a.0)));
         let of_pod = |pod| container_ids(pod).map(move |(id, container)| (id, (pod, container)));
         let containers: HashMap<_, _> = pods.iter().map(Arc::as_ref).flat_map(of_pod).collect();
         let mut report = CadvisorReport::default();

@@ -5,7 +5,7 @@ use super::cgroups::{Cgroup, NodeCgroups};
 use super::container_series::{CPU_SERIES, MEMORY_SERIES, container_ids, container_series};
 use super::runs::{ContainerRun, HOLD_MILLIS, YOUNG_MILLIS};
 use discovery::{ContainerStatus, Pod};
-use model::{CompactCollect, TenantId};
+use model::TenantId;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
@@ -107,7 +107,7 @@ impl TrackedPod {
     /// `earlier_ids` are the containers of cAdvisor's previous report.
     pub fn add_series(&mut self, report: &mut CadvisorReport, earlier_ids: &HashSet<String>, node: &str, now: i64) {
         self.runs.iter_mut().for_each(|run| run.is_reported |= earlier_ids.contains(&run.id));
-        let containers: BTreeSet<String> = self.runs.iter().filter_map(|run| run.container.clone()).compact_collect();
+        let containers: BTreeSet<String> = self.runs.iter().filter_map(|run| run.container.clone()).collect();
         for container in containers {
             self.add_container(report, &container, node, now);
         }

@@ -6,7 +6,6 @@ use super::tracked_pod::TrackedPod;
 use agent_core::context::TenantPolicy;
 use agent_core::status::{SourceStatus, StatusBoard};
 use discovery::PodIndex;
-use model::CompactSort;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
@@ -90,7 +89,7 @@ impl CgroupTracker {
         if let (Some(node), Some(pods)) = (&self.node, &mut self.pods) {
             // Pods with the same name have the same series, which belong to the latest.
             let mut pods: Vec<_> = pods.values_mut().collect();
-            pods.compact_sort_by_key(|pod| (pod.pod.is_deleted, Reverse(pod.pod.metadata.creation_timestamp)));
+            pods.sort_by_key(|pod| (pod.pod.is_deleted, Reverse(pod.pod.metadata.creation_timestamp)));
             let mut names = HashSet::new();
             pods.retain(|pod| names.insert((pod.pod.metadata.namespace.clone(), pod.pod.metadata.name.clone())));
             let cadvisor_series = report.series.values.len();

@@ -3,7 +3,7 @@
 use crate::scraper::{ScrapeDefaults, ScrapeSettings, ScrapeTarget, SeriesTenant, SeriesTenants};
 use agent_core::context::{SourceContext, TenantPolicy};
 use discovery::{DiscoveryHub, PodIndex, wait_for_change};
-use model::{CompactCollect, Labels};
+use model::Labels;
 use outbound::ConnectionConfig;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub fn start_volume_scrapes(
     hub: &DiscoveryHub,
     defaults: &ScrapeDefaults,
 ) {
-    let keep_metrics = KEPT_NAMES.iter().map(|name| format!("kubelet_volume_stats_{name}")).compact_collect();
+    let keep_metrics = KEPT_NAMES.iter().map(|name| format!("kubelet_volume_stats_{name}")).collect();
     let settings = Arc::new(ScrapeSettings { interval: INTERVAL, http, keep_metrics, ..ScrapeSettings::default() });
     let labels = Labels::from_pairs([("job", VOLUME_JOB), ("instance", node), ("node", node)]);
     let policy = context.tenants.clone();

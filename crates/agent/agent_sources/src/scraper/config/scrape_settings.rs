@@ -3,7 +3,6 @@
 use super::limits::ScrapeLimits;
 use super::protocol::{NameEscaping, ScrapeProtocol};
 use agent_core::config::ConfigValue;
-use model::CompactCollect;
 use outbound::ConnectionConfig;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -108,7 +107,7 @@ impl ScrapeSettings {
         read_flag(job, "honor_labels", &mut settings.honor_labels);
         read_flag(job, "honor_timestamps", &mut settings.honor_timestamps);
         read_flag(job, "track_timestamps_staleness", &mut settings.track_timestamps_staleness);
-        settings.keep_metrics = job.get("keep_metrics").texts().into_iter().compact_collect();
+        settings.keep_metrics = job.get("keep_metrics").texts().into_iter().collect();
         settings.metric_rules = job.get("metric_relabel_configs").relabel_rules();
         settings
     }

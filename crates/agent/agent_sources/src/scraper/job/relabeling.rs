@@ -6,7 +6,7 @@ use crate::scraper::target::ScrapeTarget;
 use agent_core::config::ConfigValue;
 use agent_core::context::{TenantPolicy, TenantPolicyError};
 use discovery::ADDRESS_LABEL;
-use model::{CompactCollect, Labels, LabelsBuilder};
+use model::{Labels, LabelsBuilder};
 use reqwest::Url;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,8 +43,7 @@ impl TargetRelabeling {
     pub fn read(job: &ConfigValue<'_>, settings: Arc<ScrapeSettings>) -> TargetRelabeling {
         let job_name = job.get("job_name").required_text().unwrap_or_default().to_owned();
         let params = job.get("params").entries();
-        let params: BTreeMap<_, _> =
-            params.iter().map(|(name, values)| ((*name).to_owned(), values.texts())).compact_collect();
+        let params: BTreeMap<_, _> = params.iter().map(|(name, values)| ((*name).to_owned(), values.texts())).collect();
         let scheme = job.get("scheme").convert(|scheme| check_scheme(scheme).ok_or("expected http or https"));
         let mut labels = LabelsBuilder::default();
         labels.set("job", &job_name);

@@ -3,7 +3,6 @@
 use crate::notifications::error::{NotificationError, invalid};
 use crate::notifications::message::NotificationMessage;
 use crate::notifications::shared_fields::TemplateField;
-use model::CompactCollect;
 use serde::Deserialize;
 use serde_json::Value;
 use settings::yaml::YamlValue;
@@ -65,7 +64,7 @@ impl TemplateTree {
             TemplateTree::List(items) => items.iter().map(|item| item.expand(message, typing)).collect(),
             TemplateTree::Map(entries) => {
                 let fields = entries.iter().map(|(key, value)| (message.expand(key), value.expand(message, typing)));
-                Value::Object(fields.compact_collect())
+                Value::Object(fields.collect())
             }
         }
     }

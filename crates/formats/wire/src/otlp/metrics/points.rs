@@ -7,7 +7,6 @@ use crate::otlp::value::{write_display, write_hex};
 use encoding::error::DecodeError;
 use encoding::protobuf::{ProtobufField, ProtobufFields, put_bytes, put_double, put_uint};
 use encoding::varint::put_varint;
-use model::CompactSort;
 use model::histogram::ResetHint;
 use model::rows::DELTA_START;
 use tenancy::DeltaPolicy;
@@ -92,7 +91,7 @@ impl MetricTranslation<'_> {
         }
         self.write_float_series(metric, "_count", None, &point, count as f64, f64::NEG_INFINITY);
         // Each exemplar belongs to the lowest bucket that contains it.
-        self.buffers.exemplars.compact_sort_by(|a, b| b.0.total_cmp(&a.0));
+        self.buffers.exemplars.sort_by(|a, b| b.0.total_cmp(&a.0));
         let mut below = 0u64;
         for (bound, count) in bounds.iter().zip(&counts) {
             below = below.saturating_add(*count);

@@ -3,7 +3,7 @@
 use super::MetricPartReader;
 use crate::error::MetricStoreError;
 use crate::part::label_columns::LabelColumn;
-use model::{CompactSort, Matcher};
+use model::Matcher;
 
 impl MetricPartReader {
     /// Returns the series that meet all matchers, in ascending order.
@@ -23,9 +23,8 @@ impl MetricPartReader {
         }
 
         // Start with values that can be looked up, and with columns that need not be scanned completely.
-        conditions.compact_sort_by_key(|(column, matcher)| {
-            (matcher.values().is_none(), column.is_dense(), column.value_count())
-        });
+        conditions
+            .sort_by_key(|(column, matcher)| (matcher.values().is_none(), column.is_dense(), column.value_count()));
         let mut chosen: Option<Vec<u32>> = None;
         for (column, matcher) in conditions {
             let keep = matching_values(&column, matcher, chosen.as_deref());

@@ -1,6 +1,5 @@
 //! Reads the nodes of a V2 dashboard. Whatever has the wrong type counts as missing.
 
-use model::CompactCollect;
 use serde_json::{Map, Value};
 
 /// Returns the nodes of a list, up to the first item that is none.
@@ -16,7 +15,7 @@ pub fn plugin_of(node: &Value) -> &Value {
 /// Returns a copy of `object` without the keys in `dropped`, and with those `fields` that are not null.
 pub fn with_fields(object: &Value, dropped: &[&str], fields: Value) -> Value {
     let kept = object.as_object().into_iter().flatten().filter(|(key, _)| !dropped.contains(&key.as_str()));
-    let mut copy: Map<String, Value> = kept.map(|(key, value)| (key.clone(), value.clone())).compact_collect();
+    let mut copy: Map<String, Value> = kept.map(|(key, value)| (key.clone(), value.clone())).collect();
     if let Value::Object(fields) = fields {
         copy.extend(fields.into_iter().filter(|(_, value)| !value.is_null()));
     }

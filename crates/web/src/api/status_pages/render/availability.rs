@@ -5,7 +5,6 @@ use crate::api::status_pages::readings::PublicState;
 use crate::api::status_pages::view::{ApplicationView, PageView, PeriodView};
 use crate::html::format::{format_availability, format_count, format_date};
 use maud::{Markup, html};
-use model::CompactSort;
 
 pub const GOOD_AVAILABILITY: f64 = 0.999;
 pub const FAIR_AVAILABILITY: f64 = 0.99;
@@ -155,9 +154,9 @@ pub fn render_disruptions(view: &PageView) -> Markup {
             rows.push((day, application, application.days[index].availability.unwrap_or(0.0)));
         }
     }
-    rows.compact_sort_by(|a, b| a.2.total_cmp(&b.2));
+    rows.sort_by(|a, b| a.2.total_cmp(&b.2));
     rows.truncate(MAX_DISRUPTIONS);
-    rows.compact_sort_by_key(|(day, ..)| *day);
+    rows.sort_by_key(|(day, ..)| *day);
 
     html! {
         @if !rows.is_empty() {

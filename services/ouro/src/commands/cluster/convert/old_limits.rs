@@ -1,7 +1,6 @@
 //! The limits in the files of Loki or Mimir.
 
 use anyhow::{Context, ensure};
-use model::CompactCollect;
 use settings::yaml::{self, YamlLimits, YamlNode};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,7 +68,7 @@ impl OldLimits {
         ensure!(is_empty || overrides.get("overrides").is_some(), "the file of {flag} has no `overrides`");
         let entries = overrides.get("overrides").map(YamlNode::entries).unwrap_or_default();
         let tenants = entries.iter().map(|(name, limits)| (name.text.clone(), limits.clone()));
-        let mut tenants: BTreeMap<_, _> = tenants.compact_collect();
+        let mut tenants: BTreeMap<_, _> = tenants.collect();
 
         // Without authentication, Loki has one tenant. Its agents name none, so Ouro gives it another name.
         if config.get("auth_enabled").and_then(|node| yaml::parse_bool(&node.text)) == Some(false)

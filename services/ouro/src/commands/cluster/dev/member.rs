@@ -2,7 +2,7 @@
 
 use crate::args::DevArgs;
 use anyhow::{Context, bail};
-use model::{CompactSort, Role};
+use model::Role;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -57,7 +57,7 @@ impl ClusterPlan {
         let each = roles.iter().flat_map(|(role, count)| (0..*count).map(move |n| (*role, n)));
         // Distributors and queriers get the first ports.
         let mut ports: Vec<(Role, usize)> = each.clone().collect();
-        ports.compact_sort_by_key(|(role, n)| (*n > 0, *role != Role::Distributor, *role != Role::Querier, *role, *n));
+        ports.sort_by_key(|(role, n)| (*n > 0, *role != Role::Distributor, *role != Role::Querier, *role, *n));
         let member = |(role, n): (Role, usize)| {
             let at = ports.iter().position(|port| *port == (role, n)).unwrap_or(0) as u16;
             PlannedMember {

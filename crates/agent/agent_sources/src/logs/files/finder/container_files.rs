@@ -2,7 +2,6 @@
 
 use super::description::{LogDescription, LogVerdict};
 use super::folder_scan::FolderScan;
-use model::CompactCollect;
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
@@ -26,7 +25,7 @@ impl ContainerFiles {
 
     pub fn find_paths(&self, scan: &FolderScan<'_>) -> BTreeSet<PathBuf> {
         let paths = self.containers.values().flatten().map(|(path, _)| path.clone());
-        paths.inspect(|path| scan.watch_folder(path.parent().unwrap_or(path))).compact_collect()
+        paths.inspect(|path| scan.watch_folder(path.parent().unwrap_or(path))).collect()
     }
 
     /// Docker names a file `ID-json.log`.

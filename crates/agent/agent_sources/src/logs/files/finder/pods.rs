@@ -6,7 +6,7 @@ use agent_core::context::{NAMESPACE_LABEL, SourceContext, TenantPolicy};
 use agent_core::status::SourceStatus;
 use discovery::{Pod, PodIndex};
 use log_stages::LogJob;
-use model::{CompactCollect, Labels};
+use model::Labels;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -84,7 +84,7 @@ impl PodFinder {
             None if !self.job.folder.is_dir() => self.status.record_error("the folder does not exist"),
             None => self.status.record_success(0),
         }
-        paths.into_iter().filter(|path| self.parse(path).is_some()).compact_collect()
+        paths.into_iter().filter(|path| self.parse(path).is_some()).collect()
     }
 
     pub fn judge(&self, path: &Path) -> LogVerdict {

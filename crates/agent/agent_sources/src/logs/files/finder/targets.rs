@@ -8,7 +8,7 @@ use agent_core::status::SourceStatus;
 use discovery::TargetSet;
 use follow::PathSelection;
 use log_stages::{LogJob, LogTargetError};
-use model::{CompactCollect, Labels};
+use model::Labels;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 use tokio::sync::watch;
@@ -70,7 +70,7 @@ impl TargetFinder {
         drop(set);
         let mut known = std::mem::take(&mut self.targets);
         let mut find = |labels: &Labels| known.remove(labels).unwrap_or_else(|| self.build_target(labels));
-        self.targets = targets.iter().map(|labels| (labels.clone(), find(labels))).compact_collect();
+        self.targets = targets.iter().map(|labels| (labels.clone(), find(labels))).collect();
         self.is_synced = is_synced;
         true
     }

@@ -10,8 +10,8 @@ use crate::logs::files::saved_log::{SavedLog, decode, encode, first_start_key};
 use agent_core::context::{LogStream, SourceContext};
 use agent_core::outbox::{OutboxError, OverflowPolicy};
 use follow::{FolderCache, FollowOptions, LogId, LogKind};
+use model::Labels;
 use model::clock::unix_nanos;
-use model::{CompactSort, Labels};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Instant, SystemTime};
@@ -273,7 +273,7 @@ impl JobLogs {
             if self.has_log(scope, path) {
                 continue;
             }
-            logs.compact_sort_by_key(|log| (log.is_described, measure_likeness(&log.scope, scope)));
+            logs.sort_by_key(|log| (log.is_described, measure_likeness(&log.scope, scope)));
             let unwanted = logs.pop().and_then(|log| self.scopes.get_mut(&log.scope)?.remove(path, &self.output));
             if let Some((saved, counted_files)) = unwanted {
                 self.add_log(scope, saved, counted_files);
