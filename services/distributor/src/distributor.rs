@@ -262,7 +262,7 @@ impl Distributor {
         let Some(tenant) = offload else { return work() };
         let permit = self.check_permits.acquire(tenant.as_str()).await;
         // The work holds the permit, because it goes on if the client disconnects.
-        let done = node::spawn_blocking(move || (work(), permit).0).await;
+        let done = tokio::task::spawn_blocking(move || (work(), permit).0).await;
         done.map_err(|_| PushError::Internal("checking the push failed"))?
     }
 

@@ -114,7 +114,7 @@ async fn convert_to_snappy(batches: Vec<ShardBatch>) -> Result<Vec<ShardBatch>, 
         let payload = payload::compress(&batch.body().ok()?, PayloadCompression::Snappy);
         Some(ShardBatch { payload, ..batch })
     };
-    let converted = node::spawn_blocking(move || batches.into_iter().map(convert).collect()).await;
+    let converted = tokio::task::spawn_blocking(move || batches.into_iter().map(convert).collect()).await;
     let failure = || AppendError::new(Reason::Internal, "converting a batch to snappy failed".to_owned());
     converted.ok().flatten().ok_or_else(failure)
 }

@@ -236,7 +236,7 @@ impl ShardQueues {
             None => self.send_lingering(shard, &queue),
             Some(send_at) if is_first => {
                 let queues = Arc::clone(self);
-                node::spawn_task(async move {
+                tokio::spawn(async move {
                     sleep_until(send_at).await;
                     queues.send_lingering(shard, &queue);
                 });
@@ -256,9 +256,7 @@ impl ShardQueues {
         drop(state);
         if begins {
             // A task of its own: the entry may contain batches of other pushes, and a push's client may disconnect.
-            node::spawn_task(
-                Arc::clone(self).send_entries(shard, SendSlot { queue: Arc::clone(queue), is_held: true }),
-            );
+            tokio::spawn(Arc::clone(self).send_entries(shard, SendSlot { queue: Arc::clone(queue), is_held: true }));
         }
     }
 

@@ -395,7 +395,7 @@ fn check_cluster_reply(reply: &[u8]) -> Result<(), IngesterError> {
 
 /// For work that follows the size of the state.
 async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, IngesterError> {
-    node::spawn_blocking(work).await.map_err(|_| IngesterError::Control(consensus::ConsensusError::Stopping))
+    tokio::task::spawn_blocking(work).await.map_err(|_| IngesterError::Control(consensus::ConsensusError::Stopping))
 }
 
 #[cfg(test)]

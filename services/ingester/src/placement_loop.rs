@@ -162,7 +162,7 @@ impl PlacementLoop {
         if ingesters.iter().any(|ingester| ingester.disk != DiskHealth::Healthy) {
             // The round must not wait, because the slow disk may be this node's.
             let group = self.control.group()?.clone();
-            node::spawn_task(async move { timeout(CHANGE_TIMEOUT, group.propose(Bytes::new())).await.is_ok() });
+            tokio::spawn(async move { timeout(CHANGE_TIMEOUT, group.propose(Bytes::new())).await.is_ok() });
         }
         Ok(())
     }

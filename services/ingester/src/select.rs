@@ -94,7 +94,7 @@ fn stream_answer(
     compute: ComputePools,
 ) -> SelectMessages {
     let (sender, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
-    node::spawn_blocking(move || {
+    tokio::task::spawn_blocking(move || {
         let _permit = permit;
         // A closed channel means that the reader is gone.
         let channel = sender.clone();

@@ -18,7 +18,7 @@ pub async fn sweep_caches(backends: Arc<QueryBackends>) {
             // Queries report the error if the catalog is not available.
             if let Ok(catalog) = backends.catalog.newest().await {
                 let backends = backends.clone();
-                let _ = node::spawn_blocking(move || backends.forget_replaced_objects(&catalog)).await;
+                let _ = tokio::task::spawn_blocking(move || backends.forget_replaced_objects(&catalog)).await;
             }
         }
     };
@@ -39,7 +39,7 @@ async fn recheck_salvaged_parts(backends: &Arc<QueryBackends>) {
         {
             let backends = backends.clone();
             // After an error, the part stays due.
-            let _ = node::spawn_blocking(move || backends.object_readers.examine(&key)).await;
+            let _ = tokio::task::spawn_blocking(move || backends.object_readers.examine(&key)).await;
         }
     }
 }

@@ -59,7 +59,7 @@ impl PeerTaskService {
         account.restrict(max_held);
         let budget = ReadBudget::with_account(&account, max_read, is_cancelled);
         let runtime = Handle::current();
-        node::spawn_blocking(move || {
+        tokio::task::spawn_blocking(move || {
             let _permit = permit;
             let send_reply = |reply| sender.blocking_send(Ok(reply)).map_err(|_| EvalError::Cancelled);
             let spare_threads = compute.spare_core_fn();

@@ -29,12 +29,12 @@ use line_feed::TailQuery;
 use logql::{LogqlExpr, LogqlOptions, StreamEntries};
 use model::clock::unix_nanos;
 use model::{QueryMemory, Reason, Signal, TimeRange, lock};
-use node::TaskHandle;
 use open_tails::{OpenTails, TailPermit};
 use pending_lines::PendingLines;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use tenancy::{ReadAccess, TenantAccess};
+use tokio::task::JoinHandle;
 use transport::v1::SelectKind;
 
 /// How often shards are polled in a row while they have more rows.
@@ -55,7 +55,7 @@ pub struct LogTail {
     query: Arc<TailQuery>,
     cursor: Arc<Mutex<TailCursor>>,
     /// Records the rows that the heads had at the start. The first lines do not wait for it, but the first poll does.
-    head_scan: Option<TaskHandle<Result<(), QueryError>>>,
+    head_scan: Option<JoinHandle<Result<(), QueryError>>>,
     lines: Arc<Mutex<PendingLines>>,
     /// Counts against the tenant's `limits.max_tails` while the tail is open.
     _permit: TailPermit,
@@ -153,7 +153,7 @@ impl TailReader {
     async fn open_cursor(
         &self,
         query: &TailQuery,
-    ) -> Result<(Arc<Mutex<TailCursor>>, TaskHandle<Result<(), QueryError>>), QueryError> {
+    ) -> Result<(Arc<Mutex<TailCursor>>, JoinHandle<Result<(), QueryError>>), QueryError> {
         let compute = self.executor.compute.clone();
         let permit = compute.read_permits().acquire(self.admitted.tenant().as_str()).await;
 
@@ -167,7 +167,7 @@ impl TailReader {
         let cursor = Arc::new(Mutex::new(TailCursor::after(&snapshot, &self.account)));
         let scanned = cursor.clone();
         let scan = async move { compute.read(permit, move || lock(&scanned).record_heads(snapshot)).await };
-        Ok((cursor, node::spawn_task(scan)))
+        Ok((cursor, tokio::spawn(scan)))
     }
 
     /// Runs an ordinary log query. Its lines are no longer charged.

@@ -22,12 +22,13 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use model::clock::unix_millis;
 use model::{Role, TenantId, lock};
-use node::{ProcessNode, TaskHandle, run_blocking};
+use node::{ProcessNode, run_blocking};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use task_signals::{DocumentSignal, SlotHeartbeat, WATCH_INTERVAL};
 use tenant_task::{DispatchRequest, TaskContext, TenantDispatchTask};
 use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::task::JoinHandle;
 
 const MAX_WAITING_REQUESTS: usize = 64;
 /// The alerts in these requests. A larger request waits until it is the only one.
@@ -46,7 +47,7 @@ struct SlotDispatchers {
     heartbeat: Arc<SlotHeartbeat>,
     /// `None` once the slot is being handed over. A task ends when its sender is dropped.
     tenants: Option<HashMap<TenantId, DispatchQueue>>,
-    tasks: Vec<TaskHandle<()>>,
+    tasks: Vec<JoinHandle<()>>,
 }
 
 #[derive(Clone)]
@@ -80,7 +81,7 @@ impl TenantDispatchers {
     }
 
     /// Returns tasks that end when the notifications on their way are logged.
-    pub fn stop(&self) -> Vec<TaskHandle<()>> {
+    pub fn stop(&self) -> Vec<JoinHandle<()>> {
         std::mem::take(&mut *lock(&self.slots)).into_values().flat_map(|slot| slot.tasks).collect()
     }
 
@@ -153,7 +154,7 @@ impl TenantDispatchers {
 
 impl SlotDispatchers {
     fn is_running(&self) -> bool {
-        !self.tasks.iter().all(TaskHandle::is_finished)
+        !self.tasks.iter().all(JoinHandle::is_finished)
     }
 
     /// Starts the tenant's task if it has none.
@@ -173,7 +174,7 @@ impl SlotDispatchers {
                 heartbeat: self.heartbeat.clone(),
                 documents: documents.clone(),
             });
-            self.tasks.push(node::spawn_task(task.run(checkpoint, received)));
+            self.tasks.push(tokio::spawn(task.run(checkpoint, received)));
             DispatchQueue { requests, free_bytes: Arc::new(Semaphore::new(MAX_WAITING_BYTES)), documents }
         });
         Some(queue.clone())

@@ -22,7 +22,7 @@ use access::gate::AccessGate;
 use model::clock::unix_millis;
 use model::duration::saturating_millis;
 use model::{MemoryPool, TenantId, lock};
-use node::{ProcessNode, StopSignal, TaskHandle};
+use node::{ProcessNode, StopSignal};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -30,6 +30,7 @@ use std::time::Duration;
 use telemetry::Exposition;
 use tenancy::LimitTable;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use transport::ServiceLink;
 
@@ -62,7 +63,7 @@ pub(crate) struct RulerState {
 struct RunningGroup {
     lease: SlotLease,
     commands: watch::Sender<GroupTaskCommand>,
-    task: TaskHandle<()>,
+    task: JoinHandle<()>,
 }
 
 struct RulerTask {
@@ -331,7 +332,7 @@ impl RulerTask {
             let (keeper, view) =
                 GroupTask::new(self.ruler.inner.services.clone(), group.clone(), lease.clone(), checkpoint);
             let (commands, ordered) = watch::channel(GroupTaskCommand::Evaluate(group.clone()));
-            let task = node::spawn_task(keeper.run(ordered));
+            let task = tokio::spawn(keeper.run(ordered));
             lock(&self.ruler.inner.views).insert(key.clone(), view);
             self.running.insert(key.clone(), RunningGroup { lease: lease.clone(), commands, task });
         }

@@ -5,8 +5,8 @@ use control::credentials::{
     AccessScope, CredentialCommand, CredentialKind, CredentialRecord, SecretHash, SecretToken, SingleUseProof,
 };
 use model::clock::unix_seconds;
-use node::TaskHandle;
 use std::time::Duration;
+use tokio::task::JoinHandle;
 
 const LINK_LIFETIME: Duration = Duration::from_hours(1);
 /// The creator of credentials that were requested on the server's machine.
@@ -132,8 +132,8 @@ impl AuditedChange {
     }
 
     /// Not `async`, so that the client of the control group is not compiled again for callers in other crates.
-    fn spawn_commit(self, store: CredentialStore, command: CredentialCommand) -> TaskHandle<Result<(), AccessError>> {
-        node::spawn_task(async move {
+    fn spawn_commit(self, store: CredentialStore, command: CredentialCommand) -> JoinHandle<Result<(), AccessError>> {
+        tokio::spawn(async move {
             let result = store.commit(command).await;
             let remark = match result {
                 Ok(()) => "",

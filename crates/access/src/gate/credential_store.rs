@@ -144,7 +144,7 @@ impl CredentialStore {
             updated.part.tenants_removed_since(&copy.part).for_each(|tenant| refusals.forget(&tenant));
             let store = self.clone();
             let stored = updated.part.clone();
-            if node::spawn_blocking(move || store.rebuild(Some(stored), None)).await.is_err() {
+            if tokio::task::spawn_blocking(move || store.rebuild(Some(stored), None)).await.is_err() {
                 return false;
             }
         }

@@ -33,7 +33,7 @@ impl AccessFileWatcher {
     }
 
     pub async fn run(mut self) {
-        while let Ok(watcher) = node::spawn_blocking(|| self.check_files()).await {
+        while let Ok(watcher) = tokio::task::spawn_blocking(|| self.check_files()).await {
             self = watcher;
             if self.last_read.as_ref() == Some(&*self.store.table().configured) {
                 node::sleep_aligned(CHECK_INTERVAL).await;

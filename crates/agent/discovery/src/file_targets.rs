@@ -81,7 +81,7 @@ impl FileDiscovery {
         let mut files = TargetFiles::new();
         let mut is_published = false;
         loop {
-            let scan = node::spawn_blocking(move || (self.scan(&mut files, purpose), self, files));
+            let scan = tokio::task::spawn_blocking(move || (self.scan(&mut files, purpose), self, files));
             let Ok(scanned) = scan.await else { return };
             let has_changed;
             (has_changed, self, files) = scanned;

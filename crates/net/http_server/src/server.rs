@@ -165,7 +165,7 @@ impl HttpServer {
             let tls = tls.clone();
             let is_stopping = is_stopping.clone();
             let serving = serving.clone();
-            node::spawn_task(async move {
+            tokio::spawn(async move {
                 if let Some(socket) = handler.handshake(socket, tls, &connection).await {
                     handler.serve(HttpStream::new(socket, connection), is_stopping).await;
                 }

@@ -28,7 +28,7 @@ impl ServerTls {
     pub fn start(settings: &HttpTlsSettings) -> Result<ServerTls, InvalidSetting> {
         let files = TlsFiles::read(settings)?;
         let (sender, config) = watch::channel(files.to_config()?);
-        node::spawn_task(follow_files(settings.clone(), Ok(files), sender));
+        tokio::spawn(follow_files(settings.clone(), Ok(files), sender));
         Ok(ServerTls { config, requires_client_certificate: settings.client_ca.is_some() })
     }
 
@@ -51,7 +51,7 @@ async fn follow_files(
 ) {
     while timeout(RELOAD_INTERVAL, config.closed()).await.is_err() {
         let settings = settings.clone();
-        match node::spawn_blocking(move || TlsFiles::read(&settings)).await {
+        match tokio::task::spawn_blocking(move || TlsFiles::read(&settings)).await {
             Ok(files) if files != seen => seen = files,
             _ => continue,
         }

@@ -60,7 +60,7 @@ pub(crate) async fn send_packets(
             let mut client = GossipClient::new(
                 links.link_to(&LinkTarget { address: address.clone(), expect: ExpectedPeer::default() }),
             );
-            node::spawn_task(async move {
+            tokio::spawn(async move {
                 let _places = (place, any);
                 match timeout(REQUEST_TIMEOUT, client.tell(GossipRequest { packets })).await {
                     Ok(Ok(_)) => {}

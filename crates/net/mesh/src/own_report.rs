@@ -28,5 +28,5 @@ impl OwnReport {
 /// Answers 503 while the member starts or stops.
 async fn send_report(State(report): State<OwnReport>) -> Result<Vec<u8>, StatusCode> {
     let encoder = report.0.get().and_then(Weak::upgrade).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-    node::spawn_blocking(move || encoder()).await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)
+    tokio::task::spawn_blocking(move || encoder()).await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)
 }

@@ -8,13 +8,13 @@ mod work_pool;
 pub use read_job::is_read_thread;
 
 use crate::read_permits::{ReadPermit, ReadPermits};
-use crate::task_handle::spawn_blocking;
 use model::{ByteSize, MemoryPool};
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::Exposition;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinError;
+use tokio::task::spawn_blocking;
 use work_pool::WorkPool;
 
 /// Read permits reserved for tenants that hold none. So this many tenants can run long queries at once before the first

@@ -5,6 +5,7 @@
 #[macro_use]
 extern crate printing;
 
+mod abort_on_drop;
 mod aligned_timers;
 mod blocking;
 mod compute_pools;
@@ -18,8 +19,8 @@ mod read_permits;
 mod steady_clock;
 mod stop_signal;
 mod task_gate;
-mod task_handle;
 
+pub use abort_on_drop::AbortOnDrop;
 pub use aligned_timers::{align_deadline, next_aligned_time, sleep_aligned};
 pub use blocking::{poll_blocking, run_blocking};
 pub use compute_pools::{ComputePools, WorkKind, is_read_thread};
@@ -32,4 +33,3 @@ pub use steady_clock::{ClockJumpLimits, SteadyClock};
 pub use stop_signal::StopSignal;
 #[doc(hidden)]
 pub use task_gate::TaskGate;
-pub use task_handle::{AbortOnDrop, TaskHandle, spawn_blocking, spawn_task};

@@ -1,17 +1,18 @@
 //! Owns the tasks of a process: names them, signals them to stop, waits for them, and reports those that did not end.
 
+use crate::abort_on_drop::AbortOnDrop;
 use crate::compute_pools::ComputePools;
 use crate::health::ProcessHealth;
 use crate::memory_watcher;
 use crate::stop_signal::StopSignal;
 use crate::task_gate::TaskGate;
-use crate::task_handle::{AbortOnDrop, TaskHandle, spawn_task};
 use futures::future::BoxFuture;
 use model::lock;
 use settings::SettingsSources;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 
 /// Handle of the process. Cheap to clone.
 #[derive(Clone)]
@@ -24,7 +25,7 @@ struct ProcessNodeState {
     /// Its receivers decide when a requested stop begins.
     stop_request: watch::Sender<bool>,
     failure: OnceLock<String>,
-    tasks: Mutex<Vec<(String, TaskHandle<()>)>>,
+    tasks: Mutex<Vec<(String, JoinHandle<()>)>>,
     compute: ComputePools,
     health: ProcessHealth,
     sources: SettingsSources,
@@ -107,10 +108,10 @@ impl ProcessNode {
         let named = name.clone();
         let stop = self.inner.stop.clone();
         let running = match &self.inner.gate {
-            None => spawn_task(task),
-            Some(gate) => spawn_task(gate.wrap_future(task)),
+            None => tokio::spawn(task),
+            Some(gate) => tokio::spawn(gate.wrap_future(task)),
         };
-        let watched = spawn_task(async move {
+        let watched = tokio::spawn(async move {
             let guard = AbortOnDrop(running);
             if let Err(error) = guard.join().await
                 && let Ok(panic) = error.try_into_panic()

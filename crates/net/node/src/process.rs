@@ -110,7 +110,7 @@ mod tests {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime");
         run_until_exit(runtime, async {
             let runtime = Handle::current();
-            crate::spawn_blocking(move || {
+            tokio::task::spawn_blocking(move || {
                 resumed.recv_timeout(Duration::from_secs(60)).expect("the stop does not wait for this thread");
                 runtime.block_on(async { tokio::time::sleep(Duration::from_millis(1)).await });
                 finish.send(()).expect("the test waits");

@@ -57,7 +57,7 @@ pub async fn push_lines(args: PushArgs) -> anyhow::Result<()> {
     }
     let ending = Arc::new(watch::Sender::new(None));
     let stop = Arc::new(AtomicBool::new(false));
-    node::spawn_task(stop_by_signal(InterruptSignals::listen()?, Arc::clone(&ending), Arc::clone(&stop), args.wait));
+    tokio::spawn(stop_by_signal(InterruptSignals::listen()?, Arc::clone(&ending), Arc::clone(&stop), args.wait));
     match &args.file {
         Some(path) if args.follow => push_growing(&args, path, &ending).await,
         Some(path) => {

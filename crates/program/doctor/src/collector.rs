@@ -116,7 +116,7 @@ impl FactCollector {
     async fn describe_self(&self) -> ProcessFacts {
         let me = self.reporter.sources.member.as_ref().map(|pages| pages.mesh.me());
         let reporter = self.reporter.clone();
-        let making = node::spawn_blocking(move || reporter.report());
+        let making = tokio::task::spawn_blocking(move || reporter.report());
         let report = match tokio::time::timeout(member_reports::REPORT_TIMEOUT, making).await {
             Ok(made) => made.map_err(|_| MissingReport::StartingOrStopping),
             Err(_) => Err(member_reports::timeout_error()),

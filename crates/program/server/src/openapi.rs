@@ -59,7 +59,7 @@ pub fn router() -> Router {
 
 async fn serve_document() -> Response {
     // The first request parses the files.
-    match node::spawn_blocking(|| &*DOCUMENT).await {
+    match tokio::task::spawn_blocking(|| &*DOCUMENT).await {
         Ok(Ok(text)) => ([(header::CONTENT_TYPE, "application/json")], text.as_str()).into_response(),
         Ok(Err(error)) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error:#}\n")).into_response(),
         Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),

@@ -70,7 +70,7 @@ impl TenantDocuments {
         let documents = self.clone();
         let id = id.to_owned();
         // In a task of its own, so that a client cannot skip the second check by disconnecting.
-        let task = node::spawn_task(async move {
+        let task = tokio::spawn(async move {
             let _turn = turn;
             documents.write_within_quota(&id, json).await
         });

@@ -138,7 +138,7 @@ impl PublicPages {
 
     /// A task of its own fills the cache even if the visitor leaves.
     async fn answer(self: Arc<Self>, link: Arc<OpenedLink>, index: usize) -> Option<Response> {
-        let json = node::spawn_task(async move { self.cached_result(&link, index).await }).await.ok()??;
+        let json = tokio::spawn(async move { self.cached_result(&link, index).await }).await.ok()??;
         Some(([(header::CONTENT_TYPE, "application/json")], json).into_response())
     }
 

@@ -101,7 +101,7 @@ impl ControlPlane for ControlReplica {
                 response.extensions_mut().insert(SharedPart(part.value()));
                 send_last(Vec::new());
             }
-            (Some(part), None) => drop(node::spawn_task(send_whole(part, end, replies))),
+            (Some(part), None) => drop(tokio::spawn(send_whole(part, end, replies))),
             (_, pages) => send_last(pages.unwrap_or_default()),
         }
         Ok(response)

@@ -145,7 +145,7 @@ impl HeadPartClient {
     pub fn renew_leases(self: &Arc<Self>, parts: Vec<HeadPartName>, budget: &Arc<ReadBudget>) {
         let client = self.clone();
         let query = Arc::downgrade(budget);
-        node::spawn_task(async move {
+        tokio::spawn(async move {
             loop {
                 sleep(HEAD_PART_LEASE / RENEWALS_PER_LEASE).await;
                 if query.upgrade().is_none_or(|budget| budget.check().is_err()) {

@@ -74,7 +74,7 @@ pub async fn send(request: RulerRequest) -> RulerResponse {
     let reported_pauses = if is_draft { Vec::new() } else { fetch_pauses(&request).await };
     let test = ReceiverTest { services, tenant: request.tenant.clone(), config, gates, reported_pauses, deadline };
     // Templates can take seconds, which they must not spend on the threads that serve requests.
-    let sending = node::spawn_task(async move { queue.evaluation_threads.poll(test.send_all(planned)).await });
+    let sending = tokio::spawn(async move { queue.evaluation_threads.poll(test.send_all(planned)).await });
     let outcomes = sending.await.map_err(|error| RulerError::Unavailable(error.to_string()))?;
     request.answer(&outcomes)
 }

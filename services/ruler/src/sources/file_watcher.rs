@@ -46,7 +46,7 @@ impl RuleFileWatcher {
         loop {
             node::sleep_aligned(self.poll_interval).await;
             // Parsing large files would block the runtime.
-            let reloaded = node::spawn_blocking(move || {
+            let reloaded = tokio::task::spawn_blocking(move || {
                 self.reload();
                 self
             });

@@ -40,7 +40,7 @@ impl TenantCopy {
         let (texts, mut changed) = watch::channel(documents);
         let (results, parsed) = watch::channel(None);
         changed.mark_changed();
-        node::spawn_task(async move {
+        tokio::spawn(async move {
             let mut saved = Arc::<SavedAlerting>::default();
             while changed.changed().await.is_ok() {
                 let documents = changed.borrow_and_update().clone();
@@ -135,7 +135,7 @@ impl DocumentParser {
 
     async fn run_in_turn<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         let permit = self.permits.acquire().await;
-        let joined = hold_at_most(permit, MAX_PERMIT_TIME, node::spawn_blocking(work)).await;
+        let joined = hold_at_most(permit, MAX_PERMIT_TIME, tokio::task::spawn_blocking(work)).await;
         match joined.map_err(|error| error.try_into_panic()) {
             Ok(result) => result,
             Err(Ok(panic)) => std::panic::resume_unwind(panic),

@@ -14,7 +14,6 @@ use futures::future::join_all;
 use journal::JournalError;
 use model::clock::unix_seconds;
 use model::lock;
-use node::spawn_blocking;
 use outbound::backoff::RetryBackoff;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,6 +21,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
 /// Requests in flight for a queue of lines or spans. Samples must arrive in order, so their queues send one at a time.

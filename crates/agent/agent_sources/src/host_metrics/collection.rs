@@ -40,7 +40,7 @@ impl HostCollection {
         let mut live = writer.live_series(interval);
         loop {
             ticks.tick().await;
-            let collecting = node::spawn_blocking(move || (self.collect(), self));
+            let collecting = tokio::task::spawn_blocking(move || (self.collect(), self));
             let Ok((round, collection)) = collecting.await else { return };
             self = collection;
             let samples = round.requests.iter().map(|(_, request)| request.samples).sum();

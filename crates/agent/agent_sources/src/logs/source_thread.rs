@@ -22,7 +22,7 @@ impl From<OutboxError> for SourceStopped {
 
 pub fn spawn_source(context: &SourceContext, name: String, work: impl FnOnce() + Send + 'static) {
     context.node.spawn(name, async move {
-        if let Err(error) = node::spawn_blocking(work).await
+        if let Err(error) = tokio::task::spawn_blocking(work).await
             && let Ok(panic) = error.try_into_panic()
         {
             std::panic::resume_unwind(panic);

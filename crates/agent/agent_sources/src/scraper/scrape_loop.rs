@@ -67,7 +67,7 @@ impl ScrapeLoop {
 
         if !self.context.agent_stop.is_set() {
             // A reload does not wait for the markers of a job that it removes.
-            node::spawn_task(self.end_series());
+            tokio::spawn(self.end_series());
         }
     }
 

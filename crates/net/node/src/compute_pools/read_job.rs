@@ -1,11 +1,11 @@
 //! Finds a thread for a read: the one that is polling its handler, or else a new one.
 
 use crate::read_permits::ReadPermit;
-use crate::task_handle::spawn_blocking;
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::thread;
 use tokio::sync::oneshot;
+use tokio::task::spawn_blocking;
 
 /// Runs a read, and returns the call that delivers its output.
 pub(super) type ReadJob = Box<dyn FnOnce() -> Box<dyn FnOnce()> + Send>;

@@ -7,7 +7,6 @@
 use super::ComputePools;
 use super::read_job::{self, receive_output};
 use crate::read_permits::{ReadPermit, ReadPermits};
-use crate::task_handle::spawn_blocking;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use model::lock;
@@ -16,6 +15,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Wake, Waker};
 use tokio::sync::{Notify, oneshot};
+use tokio::task::spawn_blocking;
 
 impl ComputePools {
     /// Runs a future that may compute for long between two waits. It holds a thread only while it computes, and

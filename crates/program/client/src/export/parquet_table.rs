@@ -2,7 +2,6 @@
 
 use super::target::ExportTarget;
 use anyhow::Context;
-use node::{TaskHandle, spawn_blocking};
 use parquet::basic::{Compression, Encoding, ZstdLevel};
 use parquet::data_type::{ByteArray, ByteArrayType, DataType, DoubleType, Int64Type};
 use parquet::errors::ParquetError;
@@ -11,6 +10,7 @@ use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use parquet::file::writer::{SerializedColumnWriter, SerializedFileWriter};
 use parquet::schema::parser::parse_message_type;
 use std::sync::Arc;
+use tokio::task::{JoinHandle, spawn_blocking};
 
 /// Maximum number of rows in a row group. Readers distribute row groups over their threads.
 pub const MAX_GROUP_ROWS: usize = 1 << 17;
@@ -87,7 +87,7 @@ pub struct ParquetTable<R> {
     size: usize,
     count: u64,
     /// Returns the file once the previous row group is written.
-    file: TaskHandle<Result<ParquetWriter, ParquetError>>,
+    file: JoinHandle<Result<ParquetWriter, ParquetError>>,
 }
 
 impl<R: TableRow> ParquetTable<R> {

@@ -21,7 +21,7 @@ pub fn record_valid_settings(running: &OuroSettings, role: Option<Role>, node: &
     let mut recorder = SettingsRecorder::new(running.clone(), node.sources().clone(), role).check_file();
     let limits = recorder.limits.subscribe();
     node.spawn_until_stop("last valid settings", async move {
-        while let Ok(checked) = node::spawn_blocking(|| recorder.check_file()).await {
+        while let Ok(checked) = tokio::task::spawn_blocking(|| recorder.check_file()).await {
             recorder = checked;
             node::sleep_aligned(CHECK_INTERVAL).await;
         }

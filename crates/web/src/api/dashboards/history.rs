@@ -138,7 +138,7 @@ impl DashboardHistory {
         let claims = format!("{}/claims", self.versions.folder);
         let turn = locks.for_folder(claims.clone()).lock_owned().await;
         let store = self.store.clone();
-        let task = node::spawn_task(async move {
+        let task = tokio::spawn(async move {
             let _turn = turn;
             with_lease(&store, &claims, work).await
         });

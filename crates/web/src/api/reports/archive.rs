@@ -234,7 +234,7 @@ impl ReportArchive {
     ) -> Result<T, WebError> {
         let store = self.store.clone();
         let folder = format!("{SHARED_FOLDER}/report-claims/{:016x}", id.owner);
-        match node::spawn_task(async move { with_lease(&store, &folder, change).await }).await {
+        match tokio::spawn(async move { with_lease(&store, &folder, change).await }).await {
             Ok(Err(WebError::Busy)) => Err(WebError::Late),
             Ok(result) => result,
             Err(_) => Err(WebError::Stopping),

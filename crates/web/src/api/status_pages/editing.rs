@@ -140,7 +140,7 @@ pub async fn save_page(
     // Saves take turns, so that concurrent ones cannot all pass the quota.
     let turn = request.backends.write_locks.for_folder(CREATION_KIND.into()).lock_owned().await;
     // In a task of its own, so that a client cannot skip the checks after the write by disconnecting.
-    let task = node::spawn_task(async move {
+    let task = tokio::spawn(async move {
         store_page(&request, &pages, &id, previous, header, &selections).await?;
         drop(turn);
         if let Some(page) = pages.find(&id) {

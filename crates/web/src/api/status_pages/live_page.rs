@@ -78,7 +78,7 @@ impl LivePage {
         });
         if is_public {
             page.load_snapshots(sources).await;
-            drop(node::spawn_task(page.clone().run(sources.clone())));
+            drop(tokio::spawn(page.clone().run(sources.clone())));
         }
         page.show_notice(notice).await;
         page

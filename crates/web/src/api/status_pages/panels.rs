@@ -109,7 +109,7 @@ pub async fn query_metrics(routes: &Router, tenant: &TenantId, path: &str) -> Re
 
     // In a task of its own. Inside of a handler, it could be given the thread that this handler needs to poll it.
     let call = routes.clone().oneshot(request);
-    let task = node::spawn_task(async move {
+    let task = tokio::spawn(async move {
         let Ok(response) = call.await;
         to_bytes(response.into_body(), MAX_ANSWER_BYTES).await
     });

@@ -30,7 +30,7 @@ pub async fn tell_queriers(mesh: Option<&Mesh>, change: &PageChange) {
         let request = Request::post("/status_pages/changed").header(header::CONTENT_TYPE, "application/json");
         let Ok(request) = request.body(tonic::body::Body::new(Body::from(json.clone()))) else { continue };
         let link = mesh.link(member);
-        calls.push(node::spawn_task(timeout(PEER_TIMEOUT, link.oneshot(request))));
+        calls.push(tokio::spawn(timeout(PEER_TIMEOUT, link.oneshot(request))));
     }
     join_all(calls).await;
 }

@@ -60,7 +60,7 @@ pub async fn search_lines(client: &ApiClient, path: &str, mut params: Vec<(&str,
     };
     bar.finish_and_clear();
     // The handler of the signal stays installed.
-    node::spawn_task(async {
+    tokio::spawn(async {
         if tokio::signal::ctrl_c().await.is_ok() {
             std::process::exit(INTERRUPTED_STATUS);
         }

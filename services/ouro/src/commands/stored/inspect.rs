@@ -19,7 +19,7 @@ pub async fn inspect_object(args: InspectArgs) -> anyhow::Result<()> {
 
     let object = found.object;
     let signals = builtin_signals::default_registry();
-    let inspection = node::spawn_blocking(move || integrity::inspect_object(object, &signals)).await?;
+    let inspection = tokio::task::spawn_blocking(move || integrity::inspect_object(object, &signals)).await?;
     let inspection = inspection.with_context(|| args.object.clone())?;
     if args.json {
         printing::print_document(&serde_json::to_string_pretty(&inspection)?);

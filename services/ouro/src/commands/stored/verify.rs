@@ -97,7 +97,9 @@ async fn verify_tenant_absent(all: Vec<(String, LocatedObject)>, tenant: TenantI
                 found += 1;
                 progress.suspend(|| println!("{text}: derived from rows of {tenant}"));
             }
-        } else if let Some(rows) = node::spawn_blocking(move || integrity::count_tenant_rows(object, &own)).await?? {
+        } else if let Some(rows) =
+            tokio::task::spawn_blocking(move || integrity::count_tenant_rows(object, &own)).await??
+        {
             found += 1;
             progress.suspend(|| println!("{text}: {rows} rows of {tenant}"));
         }
@@ -138,7 +140,7 @@ async fn read_objects(all: Vec<(String, LocatedObject)>) -> anyhow::Result<usize
     let mut damaged = 0;
     let count = all.len();
     for (text, LocatedObject { object, name }) in all {
-        match node::spawn_blocking(move || verify_whole(object, name.as_deref())).await? {
+        match tokio::task::spawn_blocking(move || verify_whole(object, name.as_deref())).await? {
             Ok(whole) => {
                 bytes += whole.bytes;
                 rows += whole.rows;

@@ -46,7 +46,7 @@ impl HeadMessages {
             return HeadMessages { source: MessageSource::Ended, arrived };
         }
         let (sender, messages) = mpsc::channel(1);
-        let task = AbortOnDrop(node::spawn_task(relay(stream, sender, charge)));
+        let task = AbortOnDrop(tokio::spawn(relay(stream, sender, charge)));
         HeadMessages { source: MessageSource::Relay { messages, _task: task }, arrived }
     }
 

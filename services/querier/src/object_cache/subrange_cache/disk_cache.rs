@@ -55,7 +55,7 @@ impl SubrangeDiskCache {
         }));
 
         let opened = disk.clone();
-        node::spawn_blocking(move || {
+        tokio::task::spawn_blocking(move || {
             match DiskCache::open(&folder, size) {
                 Ok(cache) => {
                     tracing::info!(folder = %folder.display(), bytes = cache.bytes(), "disk cache opened");
@@ -78,7 +78,7 @@ impl SubrangeDiskCache {
         if !folder.is_dir() {
             return;
         }
-        node::spawn_blocking(move || {
+        tokio::task::spawn_blocking(move || {
             if let Err(error) = DiskCache::open(&folder, 0) {
                 tracing::warn!(folder = %folder.display(), %error, "cannot clear the unused disk cache");
             }
@@ -112,7 +112,7 @@ impl SubrangeDiskCache {
             disk.0.hits.fetch_add(found.iter().flatten().count() as u64, Relaxed);
             found
         };
-        node::spawn_blocking(read).await.unwrap_or_else(|_| vec![None; count])
+        tokio::task::spawn_blocking(read).await.unwrap_or_else(|_| vec![None; count])
     }
 
     /// Records an access, and writes the subrange to disk if it is worth caching.
@@ -132,7 +132,7 @@ impl SubrangeDiskCache {
         let disk = self.clone();
         let key = key.clone();
         let data = data.clone();
-        node::spawn_blocking(move || {
+        tokio::task::spawn_blocking(move || {
             let _turn = turn;
             let Some(cache) = disk.0.cache.get() else { return };
             match cache.put(&key.object, key.start, &data) {

@@ -207,7 +207,7 @@ async fn check_in_turn(
     }
     // The thread keeps the turn, because it continues if the sender disconnects.
     let turn = claim.wait_for_check_turn().await;
-    let checking = node::spawn_blocking(move || {
+    let checking = tokio::task::spawn_blocking(move || {
         let _turn = turn;
         check_body(body, format)
     });

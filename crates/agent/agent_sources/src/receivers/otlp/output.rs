@@ -183,7 +183,7 @@ impl RunningOutput {
         // The turn lasts as long as the converted rows, which the budget does not count.
         let settings = Arc::clone(&self.settings);
         let external_labels = self.context.external_labels.clone();
-        let converting = node::spawn_blocking(move || (settings.convert(&checked, &external_labels), turn));
+        let converting = tokio::task::spawn_blocking(move || (settings.convert(&checked, &external_labels), turn));
         let (converted, _turn) = converting.await.map_err(|_| OtlpError::Stopping)?;
 
         match converted? {

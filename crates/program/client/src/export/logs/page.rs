@@ -148,7 +148,7 @@ async fn fetch_lines(
     };
 
     let answer = answer?;
-    let parsed = node::spawn_blocking(move || {
+    let parsed = tokio::task::spawn_blocking(move || {
         let (lines, warnings) = parse_lines(&answer)?;
         let is_accepted = warnings.is_empty() || losses != AcceptedLosses::None;
         ensure!(is_accepted, "the response is incomplete: {}", warnings.join("; "));
