@@ -1,0 +1,1 @@
+//! Tools for assistants, served with the Model Context Protocol.
