@@ -13,13 +13,13 @@ use control::catalog::{Catalog, CatalogCommand, CatalogReply};
 use counts::blocks::layout::{BlockLayout, PartitionRewrite};
 use counts::blocks::partition_writer::{BlockIdentity, write_partition};
 use counts::blocks::{CountSample, SampleEffect};
-use loadtest::pypi::formats::DOWNLOAD_PARSER;
-use loadtest::pypi::packages::{IndexPackage, PACKAGE_COUNT};
 use loadtest::pypi::{COUNTED_PACKAGE, daily_downloads};
 use loadtest::seed::SeededRng;
 use model::clock::unix_millis;
 use model::{Labels, TenantId, TimeRange};
 use objects::{ObjectStorage, ObjectStorageSettings};
+use sample_data::pypi::formats::DOWNLOAD_PARSER;
+use sample_data::pypi::packages::{IndexPackage, PACKAGE_COUNT};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 

@@ -78,7 +78,7 @@ fn divide(rows: Range<i64>, len: i64) -> impl Iterator<Item = Range<i64>> {
 fn time_of_row(row: i64, rate: i64) -> i64 {
     let gap = SECOND_NANOS / rate;
     // Even gaps would compress to nothing.
-    let jitter = crate::seed::mix_bits(row as u64) % (gap - 1) as u64;
+    let jitter = sample_data::hashing::mix_bits(row as u64) % (gap - 1) as u64;
     row / rate * SECOND_NANOS + row % rate * gap + 1 + jitter as i64
 }
 

@@ -4,7 +4,7 @@
 //! The files depend only on the options and the seed. Figures of different days can be compared as long as that holds,
 //! so a change to the generated data needs a new set of figures.
 //!
-//! - [`random`] and [`words`]: random numbers, and the texts that lines are made of.
+//! - [`words`]: the texts that lines are made of.
 //! - [`services`], [`streams`], [`access_line`] and [`app_line`]: log lines. [`logs`] writes them to files.
 //! - [`pypi`]: the lines of a package index, in a file of the same kind.
 //! - [`series`]: metrics. [`metrics`] writes them to files.
@@ -18,7 +18,6 @@ pub mod logs;
 pub mod metrics;
 pub mod push;
 pub mod pypi;
-pub mod random;
 pub mod series;
 pub mod services;
 pub mod streams;

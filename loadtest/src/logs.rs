@@ -10,9 +10,10 @@ pub(crate) mod words;
 
 use crate::corpus::{BodyId, PushBody};
 use crate::draft::{BodyDraft, fill_varint};
-use crate::seed::{LineIds, LineOrigin, SeededRng, hash_parts};
+use crate::seed::{LineIds, LineOrigin, SeededRng};
 use crate::template::CompressedTemplate;
 use packages::PackageNames;
+use sample_data::hashing::hash_parts;
 use std::sync::OnceLock;
 pub use stream::GeneratedStream;
 

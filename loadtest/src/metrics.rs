@@ -9,9 +9,9 @@ mod target;
 
 use crate::corpus::{BodyId, PushBody};
 use crate::draft::{BodyDraft, fill_varint, put_label};
-use crate::seed::hash_parts;
 use crate::template::CompressedTemplate;
 use model::lock;
+use sample_data::hashing::hash_parts;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 pub use target::{CPU_COUNTERS, ScrapeTarget, SeriesLabels, TargetSeries};

@@ -3,18 +3,14 @@
 //! An *installation* is one run of an installer: a client that fetches one package after another. Several hundred run at
 //! a time, and their lines are interleaved.
 //!
-//! - [`packages`] and [`clients`]: what is fetched, and by whom. Both follow from a rank, so there are no tables to build.
-//! - [`formats`]: the lines. [`planted`]: lines with ids that occur nowhere else.
+//! [`sample_data::pypi`] has the packages, clients and formats. [`planted`] has lines with ids that occur nowhere else.
 
-pub mod clients;
-pub mod formats;
-pub mod packages;
 pub mod planted;
 
-use crate::corpus_files::random::CorpusRng;
-use clients::IndexClient;
-use formats::{HttpDate, IndexEvent, LineFormat};
-use packages::PackageFile;
+use sample_data::pypi::clients::IndexClient;
+use sample_data::pypi::formats::{HttpDate, IndexEvent, LineFormat};
+use sample_data::pypi::packages::{self, PackageFile};
+use sample_data::random::CorpusRng;
 
 /// 5 billion a day.
 pub const LINES_PER_SECOND: u32 = 58_000;

@@ -1,26 +1,9 @@
 //! Random numbers that depend only on the seed, and ids that only the seed can generate or decode.
 
+use sample_data::hashing::{hash_parts, mix_bits, unit_fraction};
+
 /// Identifies ids of this program. It fills the 48 bits of an id that the origin does not use.
 const ID_CHECK: u64 = 0x10ad_7e57_0b5e;
-
-/// Mixes 64 bits (the finalizer of SplitMix64).
-pub fn mix_bits(mut x: u64) -> u64 {
-    x = (x ^ (x >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    x = (x ^ (x >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    x ^ (x >> 31)
-}
-
-/// Hashes several numbers into one.
-pub fn hash_parts(parts: &[u64]) -> u64 {
-    parts.iter().fold(0x9e37_79b9_7f4a_7c15, |state, part| {
-        mix_bits(state.rotate_left(23) ^ part.wrapping_mul(0xff51_afd7_ed55_8ccd))
-    })
-}
-
-/// Converts the upper bits of a hash to a number in [0, 1).
-pub fn unit_fraction(hash: u64) -> f64 {
-    (hash >> 11) as f64 / (1u64 << 53) as f64
-}
 
 /// A SplitMix64 generator. Its output never changes, unlike that of generators in external crates.
 #[derive(Debug, Clone)]

@@ -1,9 +1,9 @@
 //! Generates lines of Traefik's JSON access log.
 
-use super::random::CorpusRng;
 use super::services::CorpusService;
 use super::times::rfc3339;
 use super::words::{PACKAGES, USER_AGENTS};
+use sample_data::random::CorpusRng;
 
 /// The parts of a request that its stream determines.
 #[derive(Debug)]

@@ -1,10 +1,10 @@
 //! Generates lines of Python applications, some of them with tracebacks.
 
 use super::access_line::{random_client, random_path};
-use super::random::CorpusRng;
 use super::services::{AppLogFormat, CorpusService};
 use super::times::{python_time, rfc3339};
 use super::words::{EXCEPTIONS, FUNCTIONS, LOGGERS, PACKAGES, SOURCE_FILES};
+use sample_data::random::CorpusRng;
 
 const TASKS: &[&str] = &[
     "warehouse.tasks.update_bigquery_release_files",

@@ -6,11 +6,11 @@ use super::access_line::{AccessedRequest, access_line};
 use super::app_line::app_line;
 use super::args::LogCorpusArgs;
 use super::body_file::{BodyFileWriter, BodyTotals};
-use super::random::CorpusRng;
 use super::services::SERVICES;
 use super::streams::{CorpusStream, CorpusStreams};
 use anyhow::Context;
 use model::clock::unix_nanos;
+use sample_data::random::CorpusRng;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::loki::{put_entry, put_stream};
 

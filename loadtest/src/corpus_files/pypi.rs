@@ -2,10 +2,10 @@
 
 use super::args::PypiCorpusArgs;
 use super::body_file::BodyFileWriter;
-use crate::pypi::formats::{DOWNLOAD_PARSER, LineFormat};
 use crate::pypi::{COUNTED_PACKAGE, LINES_PER_SECOND, PypiTraffic};
 use anyhow::Context;
 use model::clock::unix_nanos;
+use sample_data::pypi::formats::{DOWNLOAD_PARSER, LineFormat};
 use serde::Serialize;
 use wire::loki::{put_entry, put_stream};
 

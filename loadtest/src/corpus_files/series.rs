@@ -1,8 +1,8 @@
 //! Generates the series of a metric corpus: 48 % of cAdvisor, 40 % of Traefik, and the rest of node exporter.
 
-use super::random::CorpusRng;
 use crate::draft::{BodyDraft, put_label};
 use crate::metrics::CPU_COUNTERS;
+use sample_data::random::CorpusRng;
 
 const NAMESPACES: [&str; 12] = [
     "warehouse",

@@ -1,7 +1,7 @@
 //! Generates the streams of a log corpus.
 
-use super::random::CorpusRng;
 use super::services::{CorpusService, SERVICES};
+use sample_data::random::CorpusRng;
 
 /// The classes of status codes, and their fractions of all requests.
 const STATUS_CLASSES: [(u64, f64); 4] = [(2, 0.86), (3, 0.07), (4, 0.065), (5, 0.005)];

@@ -1,7 +1,7 @@
 //! The names of the packages that requests ask for.
 
-use super::words::PACKAGES;
 use crate::seed::SeededRng;
+use sample_data::pypi::popular_names::PACKAGES;
 use std::borrow::Cow;
 
 const LONG_TAIL_NAMES: f64 = 600_000.0;

@@ -1,6 +1,6 @@
 //! Computes the values of a series from scrape to scrape.
 
-use crate::seed::{hash_parts, unit_fraction};
+use sample_data::hashing::{hash_parts, unit_fraction};
 
 /// The bounds of Traefik's classic histogram.
 pub const BUCKET_BOUNDS: [&str; 12] =

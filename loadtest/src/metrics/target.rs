@@ -1,7 +1,8 @@
 //! Generates scrape targets and their series.
 
 use super::series::{BUCKET_BOUNDS, ValuePattern};
-use crate::seed::{SeededRng, hash_parts, unit_fraction};
+use crate::seed::SeededRng;
+use sample_data::hashing::{hash_parts, unit_fraction};
 use std::collections::HashMap;
 
 pub type SeriesLabels = Vec<(&'static str, String)>;

@@ -1,10 +1,10 @@
 //! Installations whose file hash, package name and address occur in no other line. Searches must find exactly their lines.
 
 use super::WHOLE_FETCH;
-use super::clients::IndexClient;
-use super::formats::{HttpDate, LineFormat};
-use super::packages::{PURE_WHEEL_TAG, PackageFile};
-use crate::corpus_files::random::CorpusRng;
+use sample_data::pypi::clients::IndexClient;
+use sample_data::pypi::formats::{HttpDate, LineFormat};
+use sample_data::pypi::packages::{PURE_WHEEL_TAG, PackageFile};
+use sample_data::random::CorpusRng;
 
 /// The last number of an address has three digits, so that no address is the beginning of another.
 const FIRST_HOST: u32 = 100;

@@ -11,9 +11,9 @@ pub use counts::CdnFindings;
 pub use delivery::{BodyCompression, deliver_lines};
 pub use queries::{count_packages, search_planted};
 
-use crate::pypi::formats::LineFormat;
 use counts::LineTally;
 use model::clock::unix_nanos;
+use sample_data::pypi::formats::LineFormat;
 use std::sync::Mutex;
 use std::sync::atomic::AtomicU64;
 use tokio::sync::watch;

@@ -3,7 +3,6 @@
 use super::{CdnRun, SECOND_NANOS, TENANT};
 use crate::corpus::PushBody;
 use crate::pypi::PypiTraffic;
-use crate::pypi::formats::LineFormat;
 use crate::pypi::planted::PlantedInstallation;
 use crate::scenario::traffic::SourceRunner;
 use crate::seed::SeededRng;
@@ -14,6 +13,7 @@ use futures::future::join_all;
 use model::clock::unix_nanos;
 use model::lock;
 use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue};
+use sample_data::pypi::formats::LineFormat;
 use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,11 +3,11 @@
 use super::{CdnRun, TENANT, unix_seconds};
 use crate::counters::LoadCounters;
 use crate::pypi::COUNTED_PACKAGE;
-use crate::pypi::formats::{DOWNLOAD_PARSER, LineFormat};
 use crate::pypi::planted::{PlantedId, PlantedInstallation};
 use crate::scenario::traffic::SourceRunner;
-use crate::seed::mix_bits;
 use crate::verify::TargetReader;
+use sample_data::hashing::mix_bits;
+use sample_data::pypi::formats::{DOWNLOAD_PARSER, LineFormat};
 use serde_json::Value;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

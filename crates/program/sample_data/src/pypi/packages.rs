@@ -1,8 +1,8 @@
 //! The packages of the index, and their files. They are the same for all seeds.
 
-use crate::corpus_files::random::CorpusRng;
-use crate::logs::words::PACKAGES;
-use crate::seed::mix_bits;
+use super::popular_names::PACKAGES;
+use crate::hashing::mix_bits;
+use crate::random::CorpusRng;
 
 pub const PACKAGE_COUNT: u64 = 750_000;
 pub const PURE_WHEEL_TAG: &str = "py3-none-any";

@@ -1,6 +1,6 @@
 //! Random numbers for corpus files.
 
-use crate::seed::{mix_bits, unit_fraction};
+use crate::hashing::{mix_bits, unit_fraction};
 use std::f64::consts::TAU;
 
 /// A xoshiro256** generator that is seeded by SplitMix64.

@@ -9,7 +9,7 @@
 
 use super::clients::IndexClient;
 use super::packages::{NAME_WORDS, PackageFile};
-use crate::corpus_files::random::CorpusRng;
+use crate::random::CorpusRng;
 use std::fmt::Write;
 
 /// Extracts `project` and `version` from a download line.

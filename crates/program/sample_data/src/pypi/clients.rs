@@ -1,7 +1,7 @@
 //! The machines that install packages: their addresses, and what their installers say of them.
 
-use crate::corpus_files::random::CorpusRng;
-use crate::seed::hash_parts;
+use crate::hashing::hash_parts;
+use crate::random::CorpusRng;
 
 const ADDRESS_COUNT: f64 = 200_000.0;
 const ENVIRONMENT_COUNT: f64 = 20_000.0;
