@@ -90,6 +90,21 @@ paths:
           content:
             application/json: {schema: {$ref: "#/components/schemas/Completion"}}
 
+  /api/v1/ouro/outline:
+    x-post-form: true
+    get:
+      operationId: outlineLogql
+      summary: List the matchers and stages of a LogQL query
+      tags: [Web interface]
+      x-traits: [authenticated, errors]
+      parameters:
+        - $ref: "#/components/parameters/LokiQuery"
+      responses:
+        "200":
+          description: The parts of the query.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/QueryOutline"}}
+
   /api/v1/ouro/searches:
     get:
       operationId: listSearches
@@ -139,7 +154,7 @@ components:
   schemas:
     Session:
       type: object
-      required: [version, user, is_admin, is_exposed, tenants, push_url, grafana_url, alertmanager_url]
+      required: [version, user, is_admin, is_exposed, tenants, push_url, grafana_url, alertmanager_url, suggestions]
       properties:
         version: {type: string, description: The version of Ouro.}
         user: {type: [string, "null"], description: Null if `access.mode` is `open`.}
@@ -158,6 +173,16 @@ components:
         push_url: {type: [string, "null"], description: From `web.push_url`.}
         grafana_url: {type: [string, "null"], description: From `web.grafana_url`.}
         alertmanager_url: {type: [string, "null"], description: From `web.alertmanager_url`.}
+        suggestions:
+          type: array
+          description: From `web.suggestions`.
+          items:
+            type: object
+            required: [title, text, url]
+            properties:
+              title: {type: string}
+              text: {type: string}
+              url: {type: string, description: "An HTTP or HTTPS address, or a path of this server without a proxy's prefix."}
     Completion:
       type: object
       required: [partial, keywords, expects, name, selector]
@@ -170,6 +195,59 @@ components:
           enum: [label_name, label_value, field_name, field_value, null]
         name: {type: [string, "null"], description: The label or field whose value is expected.}
         selector: {type: [string, "null"], description: The complete matchers of the last selector.}
+    QueryOutline:
+      type: object
+      required: [is_metric, log_queries]
+      properties:
+        is_metric: {type: boolean}
+        log_queries:
+          type: array
+          description: From left to right, without ranges, `unwrap` and the filters after it.
+          items: {$ref: "#/components/schemas/LogOutline"}
+    LogOutline:
+      type: object
+      required: [matchers, stages]
+      properties:
+        matchers: {type: array, items: {$ref: "#/components/schemas/MatcherOutline"}}
+        stages: {type: array, items: {$ref: "#/components/schemas/StageOutline"}}
+    MatcherOutline:
+      type: object
+      required: [text, name, operator, value, selects_streams]
+      properties:
+        text: {type: string, description: "As written, without blanks and comments."}
+        name: {type: string}
+        operator: {type: string, enum: ["=", "!=", "=~", "!~"]}
+        value: {type: string}
+        selects_streams: {type: boolean, description: It requires its label. Every selector needs such a matcher.}
+    StageOutline:
+      type: object
+      description: False flags and empty lists are left out.
+      required: [text, kind]
+      properties:
+        text: {type: string, description: "As written, without comments."}
+        kind:
+          type: string
+          enum: [line_filter, label_filter, search, where, json, logfmt, regexp, pattern, unpack, classify,
+                 line_format, label_format, drop, keep, decolorize]
+        is_filter: {type: boolean}
+        replaces_lines: {type: boolean}
+        can_fail: {type: boolean, description: A stage without this flag never sets `__error__`.}
+        ends_with_name: {type: boolean, description: "A line filter with `!=` or `!~` cannot follow directly."}
+        uses_classified: {type: boolean, description: It names a label that `classify` adds.}
+        is_whole_words: {type: boolean, description: Set for `search words`.}
+        operator: {type: string, description: Of a line filter., enum: ["|=", "!=", "|~", "!~", "|>", "!>"]}
+        field: {type: string, description: The first label that a label filter compares.}
+        value: {type: string, description: "The string that `field` is compared with, or a line filter's only string."}
+        literals: {type: array, description: The plain texts that a line filter looks for., items: {type: string}}
+        terms:
+          type: array
+          description: Of `search` and `where`. The texts of a term are alternatives.
+          items:
+            type: object
+            required: [texts, is_excluded]
+            properties:
+              texts: {type: array, items: {type: string}}
+              is_excluded: {type: boolean}
     SavedSearch:
       type: object
       required: [id, title, query, columns, updated]

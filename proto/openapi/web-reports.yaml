@@ -20,7 +20,7 @@ x-traits:
       - {name: format, in: query, schema: {type: string, enum: [html, csv], default: html}}
     responses:
       "200":
-        description: The file as it was when the report was closed.
+        description: The file as it was when the report was closed. A page also has the current `web.notice`.
         content:
           text/html: {schema: {type: string}}
           text/csv: {schema: {type: string}}

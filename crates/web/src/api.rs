@@ -44,7 +44,7 @@ pub use objectives::cache::ObjectiveCache;
 pub use operator::tenant_router;
 pub use reports::render_empty_report;
 pub use request::WebBackends;
-pub use settings::WebSettings;
+pub use settings::{HomeSuggestion, WebSettings};
 pub use status_pages::{PublishedPages, render_status_page};
 
 use self::dashboards::grafana;
@@ -105,5 +105,5 @@ pub fn router(backends: WebBackends, pages: PublishedPages) -> Router {
 
     wrap_routes(api, |request, next| async { (API_HEADERS, next.run(request).await).into_response() })
         .merge(status_pages::visitor_router(pages))
-        .merge(crate::router(&backends.settings.folder))
+        .merge(crate::router(&backends.settings))
 }

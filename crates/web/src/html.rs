@@ -1,6 +1,9 @@
 //! Pages that the server renders, for readers without an account or JavaScript. `maud` escapes every inserted value.
 
 pub mod format;
+mod server_notice;
+
+pub use server_notice::add_server_notice;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 

@@ -5,6 +5,7 @@
 pub mod api;
 mod html;
 
+use api::WebSettings;
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::State;
@@ -12,7 +13,8 @@ use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use http_server::{GET, RouteTable};
 use include_dir::{Dir, include_dir};
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::Arc;
 
 static BUILT_FILES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/dist");
 
@@ -20,11 +22,11 @@ static BUILT_FILES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/dist");
 const CONTENT_POLICY: &str =
     "default-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Serves the embedded files, or those in `folder` unless it is empty.
-pub fn router(folder: &Path) -> Router {
+/// Serves the embedded files, or those in `web.folder` unless it is empty.
+pub fn router(settings: &WebSettings) -> Router {
     // Relative, so that it works under the path prefix of a proxy.
     let redirect = async || Redirect::temporary("ui/");
-    RouteTable::new(folder.to_owned())
+    RouteTable::new(Arc::new(settings.clone()))
         .route("/", GET, redirect)
         .route("/graph", GET, open_graph)
         .route("/ui", GET, redirect)
@@ -38,9 +40,15 @@ async fn open_graph(uri: Uri) -> Redirect {
     Redirect::temporary(&format!("ui/metrics?{}", uri.query().unwrap_or_default().replace("g0.expr=", "query=")))
 }
 
-async fn serve_file(State(folder): State<PathBuf>, uri: Uri) -> Response {
+async fn serve_file(State(settings): State<Arc<WebSettings>>, uri: Uri) -> Response {
     let name = file_name(uri.path()).unwrap_or_default();
-    let Some(content) = read_file(&folder, name).await else { return StatusCode::NOT_FOUND.into_response() };
+    let Some(mut content) = read_file(&settings.folder, name).await else {
+        return StatusCode::NOT_FOUND.into_response();
+    };
+    if name == "index.html" {
+        content = html::add_server_notice(String::from_utf8_lossy(&content).into_owned(), &settings.notice).into();
+    }
+
     // The names of assets contain a hash of their content.
     let caching = if name.starts_with("assets/") { "public, max-age=31536000, immutable" } else { "no-cache" };
     let headers = [

@@ -29,8 +29,15 @@ fn render_page(gate: &AccessGate, error: &str) -> String {
         ("github", gate.providers.github_client().is_some()),
     ];
     let methods = Vec::from_iter(methods.into_iter().filter_map(|(name, is_offered)| is_offered.then_some(name)));
-    let error = error.replace('&', "&amp;").replace('<', "&lt;");
-    include_str!("page/page.html").replace("{methods}", &methods.join(" ")).replace("{error}", &error)
+    include_str!("page/page.html")
+        .replace("{methods}", &methods.join(" "))
+        .replace("{notice}", &escape_text(&gate.server_notice))
+        .replace("{error}", &escape_text(error))
+}
+
+/// Also escapes braces, so that the text cannot contain a placeholder.
+fn escape_text(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('{', "&#123;")
 }
 
 /// Keeps responses out of caches and frames, and allows only the page's own script.

@@ -45,6 +45,8 @@ pub struct AccessGate {
     pub store: CredentialStore,
     pub providers: IdentityProviders,
     pub refusals: Arc<RefusalLog>,
+    /// The setting `web.notice`, for the sign-in page.
+    pub(crate) server_notice: String,
     failures: FailureTracker,
     costs: Arc<CostGuard>,
     has_https_url: bool,
@@ -58,6 +60,7 @@ impl AccessGate {
     /// The URL or certificate authority of an identity provider is invalid.
     pub fn start(
         settings: &AccessSettings,
+        server_notice: &str,
         control: ServiceLink,
         limits: Arc<LimitTable>,
         refusals: Arc<RefusalLog>,
@@ -83,6 +86,7 @@ impl AccessGate {
             store,
             providers,
             refusals,
+            server_notice: server_notice.to_owned(),
             failures,
             costs,
             has_https_url,

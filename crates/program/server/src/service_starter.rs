@@ -26,7 +26,8 @@ pub struct ServiceStarter<'a> {
 impl ServiceStarter<'_> {
     pub fn start_gate(&self, refusals: Arc<RefusalLog>) -> anyhow::Result<Arc<AccessGate>> {
         let ServiceStarter { settings, node, directory, limits, .. } = self;
-        Ok(AccessGate::start(&settings.access, directory.control_link(), limits.clone(), refusals, node)?)
+        let control = directory.control_link();
+        Ok(AccessGate::start(&settings.access, &settings.web.notice, control, limits.clone(), refusals, node)?)
     }
 
     pub fn start_distributor(&self) -> Arc<Distributor> {

@@ -172,7 +172,7 @@ async fn show_report(
     Query(choice): Query<FileChoice>,
 ) -> Result<Response, WebError> {
     let (_, report) = find_managed(&request, &id).await?;
-    Ok(serve_file(&report, choice))
+    Ok(serve_file(&report, choice, &request.backends.settings.notice))
 }
 
 async fn delete_report(request: WebRequest, Path(id): Path<String>) -> Result<StatusCode, WebError> {

@@ -29,5 +29,6 @@ pub async fn describe_session(request: WebRequest) -> Result<Json<Value>, WebErr
         "push_url": url(&settings.push_url),
         "grafana_url": url(&settings.grafana_url),
         "alertmanager_url": url(&settings.alertmanager_url),
+        "suggestions": settings.suggestions,
     })))
 }

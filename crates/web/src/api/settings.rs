@@ -4,6 +4,10 @@ use model::InvalidSetting;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
+const MAX_TEXT_CHARS: usize = 200;
+const MAX_TITLE_CHARS: usize = 80;
+const MAX_SUGGESTIONS: usize = 6;
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct WebSettings {
@@ -16,6 +20,11 @@ pub struct WebSettings {
     pub grafana_url: String,
     /// The address at which browsers reach an Alertmanager, to silence alerts.
     pub alertmanager_url: String,
+    /// A line of up to 200 characters at the top of every page. People who do not sign in see it too, on the sign-in
+    /// page, public dashboards, status pages and reports.
+    pub notice: String,
+    /// Up to six links at the top of the home page, for the readers of every tenant.
+    pub suggestions: Vec<HomeSuggestion>,
     /// Whether tenants can show dashboards to people who do not sign in. `false` also stops existing links.
     pub public_links: bool,
     /// Prices for the usage report. A GB has 10⁹ bytes, and a month 30 days.
@@ -24,6 +33,17 @@ pub struct WebSettings {
     pub usage_by_application: bool,
     /// Serves the interface from this folder and not from the program, to try changes to it.
     pub folder: PathBuf,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct HomeSuggestion {
+    /// The text of the link, of up to 80 characters.
+    pub title: String,
+    /// An optional sentence below it, of up to 200 characters.
+    pub text: String,
+    /// An HTTP or HTTPS address, or a path of this server without the prefix of a proxy: `/ui/logs?tenant=shop`.
+    pub url: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -51,6 +71,8 @@ impl Default for WebSettings {
             push_url,
             grafana_url,
             alertmanager_url,
+            notice: String::new(),
+            suggestions: Vec::new(),
             public_links: true,
             prices: UsagePrices::default(),
             usage_by_application: true,
@@ -81,11 +103,20 @@ impl WebSettings {
             ("web.grafana_url", &self.grafana_url),
             ("web.alertmanager_url", &self.alertmanager_url),
         ] {
-            let is_valid = |url: url::Url| matches!(url.scheme(), "http" | "https") && url.password().is_none();
-            if !url.is_empty() && !url.parse().is_ok_and(is_valid) {
+            if !url.is_empty() && !is_web_address(url) {
                 return Err(InvalidSetting::new(key, "must begin with http:// or https://, and contain no password"));
             }
         }
+
+        check_line("web.notice", &self.notice, MAX_TEXT_CHARS)?;
+        if self.suggestions.len() > MAX_SUGGESTIONS {
+            let why = format!("has {} entries, it can have {MAX_SUGGESTIONS}", self.suggestions.len());
+            return Err(InvalidSetting::new("web.suggestions", why));
+        }
+        for (index, suggestion) in self.suggestions.iter().enumerate() {
+            suggestion.check().map_err(|error| error.within(format_args!("web.suggestions[{index}]")))?;
+        }
+
         let UsagePrices { ref currency, log_gb, million_samples, span_gb, thousand_series_month, stored_gb_month } =
             self.prices;
         if currency.len() != 3 || !currency.bytes().all(|byte| byte.is_ascii_uppercase()) {
@@ -99,9 +130,91 @@ impl WebSettings {
     }
 }
 
+impl HomeSuggestion {
+    fn check(&self) -> Result<(), InvalidSetting> {
+        if self.title.trim().is_empty() {
+            return Err(InvalidSetting::new("title", "must be set"));
+        }
+        check_line("title", &self.title, MAX_TITLE_CHARS)?;
+        check_line("text", &self.text, MAX_TEXT_CHARS)?;
+
+        let has_scheme = self.url.starts_with("http://") || self.url.starts_with("https://");
+        let is_valid = if has_scheme { is_web_address(&self.url) } else { is_own_path(&self.url) };
+        if !is_valid {
+            let why = "must be a path such as /ui/logs, or begin with http:// or https:// and contain no password";
+            return Err(InvalidSetting::new("url", why));
+        }
+        Ok(())
+    }
+}
+
+fn check_line(key: &str, text: &str, max_chars: usize) -> Result<(), InvalidSetting> {
+    // YAML's folded texts end with a line break.
+    let line = text.trim_end();
+    if line.chars().count() > max_chars || line.contains(char::is_control) {
+        return Err(InvalidSetting::new(key, format!("must be one line of at most {max_chars} characters")));
+    }
+    Ok(())
+}
+
+fn is_web_address(text: &str) -> bool {
+    url::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https") && url.password().is_none())
+}
+
+/// Browsers read `//name` and `/\name` as another host, and drop tabs and line breaks first.
+fn is_own_path(text: &str) -> bool {
+    let Some(rest) = text.strip_prefix('/') else { return false };
+    !rest.starts_with(['/', '\\']) && !rest.contains(char::is_control)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::{Value, json};
+
+    fn find_invalid_key(settings: &Value) -> Option<String> {
+        let settings: WebSettings = serde_json::from_str(&settings.to_string()).expect("settings");
+        let message = settings.check().err()?.to_string();
+        message.split(' ').next().map(str::to_owned)
+    }
+
+    #[test]
+    fn texts_are_short_lines() {
+        let link = json!({"title": "Logs", "url": "/ui/logs"});
+        for (settings, key) in [
+            (json!({"notice": "ü".repeat(200) + "\n", "suggestions": vec![&link; 6]}), None),
+            (json!({"notice": "a".repeat(201)}), Some("web.notice")),
+            (json!({"notice": "a\nb"}), Some("web.notice")),
+            (json!({"suggestions": vec![&link; 7]}), Some("web.suggestions")),
+            (json!({"suggestions": [link, {"title": " ", "url": "/"}]}), Some("web.suggestions[1].title")),
+            (json!({"suggestions": [{"title": "a".repeat(81), "url": "/"}]}), Some("web.suggestions[0].title")),
+            (json!({"suggestions": [{"title": "a", "text": "a\nb", "url": "/"}]}), Some("web.suggestions[0].text")),
+        ] {
+            assert_eq!(find_invalid_key(&settings).as_deref(), key, "{settings}");
+        }
+    }
+
+    #[test]
+    fn suggestions_lead_to_a_path_or_a_web_address() {
+        for (url, is_valid) in [
+            ("/", true),
+            (r#"/ui/logs?query={app="a"} |~ `\d//`"#, true),
+            ("https://example.org/a#b", true),
+            ("", false),
+            ("ui/logs", false),
+            ("javascript:x", false),
+            ("data:text/html,a", false),
+            ("//example.org", false),
+            ("/\\example.org", false),
+            ("/\t/example.org", false),
+            ("https:example.org", false),
+            ("https://", false),
+            ("https://a:b@example.org", false),
+        ] {
+            let settings = json!({"suggestions": [{"title": "a", "url": url}]});
+            assert_eq!(find_invalid_key(&settings).is_none(), is_valid, "{url}");
+        }
+    }
 
     #[test]
     fn addresses_and_prices_are_checked() {

@@ -5,7 +5,7 @@ use super::link_index::LinkIndex;
 use crate::api::error::WebError;
 use crate::api::links::link_id;
 use crate::api::request::WebBackends;
-use crate::html::{CONTENT_POLICY, MEDIA_TYPE};
+use crate::html::{CONTENT_POLICY, MEDIA_TYPE, add_server_notice};
 use axum::Router;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderName, header};
@@ -77,14 +77,14 @@ async fn show_shared_report(
     let key = link_id(&secret);
     public.reports.remove_if(&key, |(read, _)| read.elapsed() > MAX_LINK_AGE);
     let (_, report) = public.reports.get_or_insert_async(&key, read).await?;
-    Ok(serve_file(&report, choice))
+    Ok(serve_file(&report, choice, &settings.notice))
 }
 
-pub fn serve_file(report: &ClosedReport, choice: FileChoice) -> Response {
+pub fn serve_file(report: &ClosedReport, choice: FileChoice, server_notice: &str) -> Response {
     let attachment = format!("attachment; filename=report-{}.csv", report.definition.month);
     let (media_type, disposition, text) = match choice.format {
-        ReportFormat::Html => (MEDIA_TYPE, "inline", &report.files.html),
-        ReportFormat::Csv => ("text/csv; charset=utf-8", attachment.as_str(), &report.files.csv),
+        ReportFormat::Html => (MEDIA_TYPE, "inline", add_server_notice(report.files.html.clone(), server_notice)),
+        ReportFormat::Csv => ("text/csv; charset=utf-8", attachment.as_str(), report.files.csv.clone()),
     };
     let headers = [
         (header::CONTENT_TYPE, media_type),
@@ -93,5 +93,5 @@ pub fn serve_file(report: &ClosedReport, choice: FileChoice) -> Response {
         (header::REFERRER_POLICY, "no-referrer"),
         (HeaderName::from_static("x-robots-tag"), "noindex"),
     ];
-    (headers, text.clone()).into_response()
+    (headers, text).into_response()
 }

@@ -30,11 +30,11 @@ pub struct PageFile {
     tag: String,
 }
 
-pub fn render_files(id: &str, view: &PageView) -> PageFiles {
+pub fn render_files(id: &str, view: &PageView, server_notice: &str) -> PageFiles {
     let mut files = PageFiles::new();
     let mut add = |name: &str, media_type, text| files.insert(name.to_owned(), PageFile::new(media_type, text));
-    add("", html::MEDIA_TYPE, render_page(id, view));
-    add("embed.html", html::MEDIA_TYPE, render_embedded(id, view));
+    add("", html::MEDIA_TYPE, html::add_server_notice(render_page(id, view), server_notice));
+    add("embed.html", html::MEDIA_TYPE, html::add_server_notice(render_embedded(id, view), server_notice));
     add("status.json", "application/json", serde_json::to_string(view).unwrap_or_default());
     add("badge.svg", SVG_TYPE, render_state_badge("status", view.state));
     for one in &view.applications {
@@ -49,7 +49,7 @@ pub fn render_status_page(json: &[u8], now: i64) -> Option<BTreeMap<String, Byte
     let (definition, notice, readings): (PageDefinition, PageNotice, PageReadings) =
         serde_json::from_slice(json).ok()?;
     definition.check().and(notice.check()).ok()?;
-    let files = render_files("page", &PageView::build(&definition, &notice, &readings, now));
+    let files = render_files("page", &PageView::build(&definition, &notice, &readings, now), "");
     Some(files.into_iter().map(|(name, file)| (name, file.plain)).collect())
 }
 

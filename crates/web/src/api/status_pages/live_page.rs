@@ -46,6 +46,8 @@ pub struct LivePage {
     pub stored: Mutex<StoredPage>,
     pub definition: PageDefinition,
     notice: Mutex<PageNotice>,
+    /// The setting `web.notice`.
+    server_notice: String,
     readings: Mutex<PageReadings>,
     files: Mutex<Arc<PageFiles>>,
     /// Keeps an older rendering from replacing a newer one.
@@ -68,6 +70,7 @@ impl LivePage {
             is_public,
             definition: PageDefinition::from_stored(&stored),
             notice: Mutex::new(stored.head.common.notice.clone()),
+            server_notice: sources.backends.settings.notice.clone(),
             stored: Mutex::new(stored),
             readings: Mutex::new(readings),
             files: Mutex::default(),
@@ -135,7 +138,7 @@ impl LivePage {
     fn replace_files(&self) {
         let _turn = lock(&self.render_turn);
         let view = PageView::build(&self.definition, &self.notice(), &lock(&self.readings), unix_millis() / 1000);
-        let files = Arc::new(render_files(&self.id, &view));
+        let files = Arc::new(render_files(&self.id, &view, &self.server_notice));
         *lock(&self.files) = files;
     }
 

@@ -86,6 +86,11 @@ impl PublishedPages {
         self.0.node.spawn_until_stop("status pages", publisher.run());
     }
 
+    /// The setting `web.notice`. Empty before the start.
+    pub(super) fn server_notice(&self) -> &str {
+        self.0.sources.get().map_or("", |sources| &sources.backends.settings.notice)
+    }
+
     pub(super) fn sources(&self, backends: &Arc<WebBackends>) -> &Arc<PageSources> {
         self.0.sources.get_or_init(|| Arc::new(PageSources::new(backends.clone())))
     }

@@ -7,6 +7,7 @@ import { getOuro } from "../api/ouro";
 import type { Application, Interval, Overview } from "../api/types";
 import { useData } from "../api/useData";
 import { Choice } from "../components/Choice";
+import { CopyButton } from "../components/CopyButton";
 import { FilterInput, useFilter } from "../components/FilterInput";
 import { Empty, Loaded, Warnings } from "../components/Status";
 import { currentUrl, pageUrl, setParams, useParams } from "../shell/router";
@@ -22,6 +23,7 @@ import { HealthTable, NoMatch } from "./HealthTable";
 import { Refusals } from "./Refusals";
 import { tileToRow } from "./rows";
 import { SendYours } from "./SendYours";
+import { Suggestions } from "./Suggestions";
 import { TenantsHome } from "./TenantsHome";
 
 const FIRST_DATA_POLL_SECONDS = 2;
@@ -29,6 +31,8 @@ const SERVICES_MAX_AGE_SECONDS = 60;
 /** With more applications, Home opens as a table. */
 const MAX_TILES = 30;
 const VIEWS = { tiles: "Tiles", table: "Table" };
+/** This server may have the default port, so the demo takes a free one. */
+const DEMO_COMMAND = "ouro demo --listen 127.0.0.1:0";
 
 interface HomeData extends Overview {
   /** The time of the verdicts. */
@@ -46,7 +50,12 @@ async function fetchHome({ start, end }: Interval, signal: AbortSignal): Promise
 export function HomePage() {
   const { hasSeveralTenants } = useSession();
   const showsAll = useParams().has("all");
-  return showsAll || hasSeveralTenants ? <TenantsHome showsAll={showsAll} /> : <TenantHome />;
+  return (
+    <>
+      <Suggestions />
+      {showsAll || hasSeveralTenants ? <TenantsHome showsAll={showsAll} /> : <TenantHome />}
+    </>
+  );
 }
 
 function useView(applications: Application[] = []): string {
@@ -90,7 +99,12 @@ function TenantHome() {
       <Warnings warnings={overview.data?.warnings} />
       <div class={isOwn ? "home-welcome" : "stack"}>
         <Loaded state={overview}>{(home) => <Applications {...home} onChange={overview.reload} />}</Loaded>
-        {isNewcomer && <SendYours />}
+        {isNewcomer && (
+          <div class="stack">
+            <SendYours />
+            <DemoHint />
+          </div>
+        )}
       </div>
     </>
   );
@@ -143,6 +157,19 @@ function Applications({ applications, dismissed, now, onChange }: HomeData & { o
         />
       ))}
     </div>
+  );
+}
+
+function DemoHint() {
+  return (
+    <section class="card stack">
+      <h2>Or look around first</h2>
+      <div class="row">
+        <p class="grow">Start a separate server with made-up data, and open the address that it prints.</p>
+        <CopyButton text={DEMO_COMMAND} />
+      </div>
+      <code class="code-block">{DEMO_COMMAND}</code>
+    </section>
   );
 }
 
