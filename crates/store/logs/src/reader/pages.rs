@@ -3,17 +3,17 @@
 mod counting;
 mod planning;
 mod prefetch;
+mod reading;
 
 use super::LogPartReader;
 use super::group_data::DataAccess;
 use super::index_search::IndexSearch;
-use super::lines::PagePrefix;
 use super::row_group::{ExpectedReads, RoundedTimes, RowGroupReader};
-use super::row_part::RowPart;
 use crate::error::LogStoreError;
 use crate::selection::{LineSelection, RowQuota};
 use log_columns::{RowFilter, StoredRows};
 use model::{LogPage, StreamRowCounts, TimeCutoff, TimeGrid, TimeRange};
+use reading::{PageRun, SelectedPage};
 use std::collections::VecDeque;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
@@ -76,6 +76,22 @@ struct PlannedGroup {
     pages_read: usize,
 }
 
+impl PlannedGroup {
+    /// Returns the selected rows among those of one page.
+    fn runs_within(&self, page_rows: Range<u32>) -> Vec<PageRun> {
+        let mut runs = Vec::new();
+        for (stream, rows) in &self.parts {
+            let start = rows.start.max(page_rows.start);
+            let end = rows.end.min(page_rows.end);
+            if start < end {
+                let rows = (start - page_rows.start) as usize..(end - page_rows.start) as usize;
+                runs.push(PageRun { stream: *stream, rows });
+            }
+        }
+        runs
+    }
+}
+
 impl Iterator for LogPageIter {
     type Item = Result<LogPage, LogStoreError>;
 
@@ -85,8 +101,8 @@ impl Iterator for LogPageIter {
                 return Some(Ok(page));
             }
             match self.read_next_page(None) {
-                Ok(true) => {}
-                Ok(false) => return None,
+                Ok(ControlFlow::Continue(())) => {}
+                Ok(ControlFlow::Break(())) => return None,
                 Err(error) => return Some(Err(self.fail(error))),
             }
         }
@@ -178,101 +194,10 @@ impl LogPageIter {
                     return Ok(());
                 }
             }
-            if !self.read_next_page(Some(&mut take))? {
+            if self.read_next_page(Some(&mut take))?.is_break() {
                 return Ok(());
             }
         }
-    }
-
-    /// Reads one page. Returns false if there are no more. Passes its rows to `take`, or else builds their lines.
-    fn read_next_page(&mut self, mut take: Option<RowVisitor<'_>>) -> Result<bool, LogStoreError> {
-        let Some((group, page, parts)) = self.select_next_page()? else { return Ok(false) };
-        let inner = self.reader.0.clone();
-        let meta = &inner.index.groups[group];
-        let range = self.useful_range();
-        let is_backward = self.is_backward();
-        let Some(current) = self.current.as_mut() else { return Ok(false) };
-        let reader = match current.reader.as_mut() {
-            Some(reader) => reader,
-            None => current.reader.insert(current.open(&inner, self.expected)?),
-        };
-        let selection = &*self.selection;
-        let base = meta.rows_of_page(page, inner.index.page_rows).start;
-        let local = |rows: &Range<u32>| (rows.start - base) as usize..(rows.end - base) as usize;
-        // Rows after the last selected one are not decoded.
-        let until = |parts: &[(u32, Range<u32>)]| parts.iter().map(|(_, rows)| local(rows).end).max().unwrap_or(0);
-
-        // Times may be rounded only for callers of `visit`, which agree to that by `with_time_grid`.
-        let rounded = current.rounded.filter(|_| take.is_some());
-        let times = match rounded {
-            Some(rounded) => reader.rounded_times(&inner, page, rounded, self.time_grid)?,
-            None => reader.times(&inner, page, until(&parts))?,
-        };
-        // Without a search in lines, the quota can count all rows before any line is built.
-        let all_count = selection.contains.is_empty() && selection.hints.filter.is_none();
-        if let Some(quota) = self.quota.as_mut().filter(|_| all_count) {
-            let times = parts.iter().flat_map(|(_, rows)| &times[local(rows)]);
-            times.filter(|time| range.contains(**time)).for_each(|time| quota.add_row(*time));
-        }
-        let quota = self.quota.as_ref();
-        // The rows of a stream are sorted by time. If no row of a page is needed, those of later pages are not needed
-        // either.
-        let is_over = |(_, rows): &(u32, Range<u32>)| {
-            let own = &times[local(rows)];
-            let span = own.first().zip(own.last()).map(|(first, last)| TimeRange::new(*first, *last));
-            span.is_some_and(|span| {
-                let is_beyond = if is_backward { span.max < range.min } else { range.max < span.min };
-                is_beyond || quota.is_some_and(|quota| !quota.may_need(span))
-            })
-        };
-        if parts.iter().any(is_over) {
-            let position = |stream: &u32| parts.binary_search_by_key(stream, |(stream, _)| *stream);
-            current.parts.retain(|(stream, _)| !position(stream).is_ok_and(|position| is_over(&parts[position])));
-        }
-        // A stream may span many pages, of which few have rows in the range. These rows are consecutive.
-        let is_wanted = |time: &i64| {
-            range.contains(*time) && quota.is_none_or(|quota| quota.may_need(TimeRange::new(*time, *time)))
-        };
-        let wanted = |(stream, rows): (u32, Range<u32>)| {
-            let own = &times[local(&rows)];
-            let first = own.iter().position(is_wanted)?;
-            let last = own.iter().rposition(is_wanted)?;
-            Some((stream, rows.start + first as u32..rows.start + last as u32 + 1))
-        };
-        let parts: Vec<_> = parts.into_iter().filter_map(wanted).collect();
-        if parts.is_empty() {
-            return Ok(true);
-        }
-
-        let prefix = PagePrefix { page, rows: until(&parts), times, has_exact_times: rounded.is_none() };
-        let mut lines = reader.open_page(&inner, prefix);
-        for (stream, rows) in &parts {
-            let labels = inner.labels(*stream)?;
-            let mut failure = None;
-            let level_fields = selection.level_fields.as_deref();
-            let mut part =
-                RowPart { labels: &labels, rows: local(rows), page: &mut lines, level_fields, failure: &mut failure };
-            if let Some(take) = &mut take {
-                if take(VisitedRows::Stored(&mut part)).is_break() || failure.is_some() {
-                    return failure.map_or(Ok(false), Err);
-                }
-                continue;
-            }
-
-            let mut out = build_page(part, selection, &mut self.filter)?;
-            out.receive_order = (0, (group as u64) << 32 | page as u64);
-            if let Some(quota) = self.quota.as_mut().filter(|_| !all_count) {
-                out.times.iter().for_each(|time| quota.add_row(*time));
-            }
-            if self.drops_columns {
-                out.text.shrink_to_fit();
-            }
-            self.ready_pages.extend(Some(out).filter(|out| !out.is_empty()));
-        }
-        lines.record_work(parts.iter().map(|(_, rows)| rows.len()).sum(), &selection.hints.stats);
-        drop(lines);
-        current.reader.take_if(|_| self.drops_columns);
-        Ok(true)
     }
 
     /// The time range that is still useful.
@@ -287,48 +212,52 @@ impl LogPageIter {
         quota.map_or_else(|| cutoff.is_some_and(TimeCutoff::wants_newest), RowQuota::is_newest_first)
     }
 
-    /// Returns the next page with selected rows: the row group, the page, and these rows by stream.
-    #[allow(clippy::type_complexity)] // used twice, just above
-    fn select_next_page(&mut self) -> Result<Option<(usize, usize, Vec<(u32, Range<u32>)>)>, LogStoreError> {
-        let inner = self.reader.0.clone();
-        let page_rows = inner.index.page_rows;
-        let backward = self.is_backward();
-        let reader = self.current.as_ref().and_then(|current| current.reader.as_ref());
-        if let Some(reads) =
-            reader.map(|reader| reader.extend_reads(self.expected)).filter(|reads| *reads != self.expected)
-        {
-            // Later pages will probably need the same.
-            self.expected = reads;
-            for next in self.current.iter().chain(&self.planned_groups) {
-                next.prefetch(&inner, reads);
-            }
-            self.prefetch_used_columns()?;
-        }
+    /// Returns the next page with selected rows, and its row group. The caller puts the group back into `current`.
+    fn select_next_page(&mut self) -> Result<Option<(PlannedGroup, SelectedPage)>, LogStoreError> {
+        self.update_expected_reads()?;
         loop {
-            if let Some(current) = self.current.as_mut() {
-                let group = &inner.index.groups[current.group];
-                while current.pages_read < group.page_count() {
-                    let page = if backward { group.page_count() - 1 - current.pages_read } else { current.pages_read };
-                    current.pages_read += 1;
-                    if !current.pages[page] {
-                        continue;
-                    }
-                    let rows = group.rows_of_page(page, page_rows);
-                    let overlaps = |part: &&(u32, Range<u32>)| part.1.start < rows.end && rows.start < part.1.end;
-                    let clip =
-                        |part: &(u32, Range<u32>)| (part.0, part.1.start.max(rows.start)..part.1.end.min(rows.end));
-                    let parts: Vec<_> = current.parts.iter().filter(overlaps).map(clip).collect();
-                    if !parts.is_empty() {
-                        return Ok(Some((current.group, page, parts)));
-                    }
-                }
-                self.current = None;
+            if let Some(mut group) = self.current.take()
+                && let Some(page) = self.select_page_in(&mut group)
+            {
+                return Ok(Some((group, page)));
             }
             self.current = self.take_planned_group()?;
             if self.current.is_none() {
                 return Ok(None);
             }
         }
+    }
+
+    fn select_page_in(&self, group: &mut PlannedGroup) -> Option<SelectedPage> {
+        let index = &self.reader.0.index;
+        let entry = &index.groups[group.group];
+        while group.pages_read < entry.page_count() {
+            let number = if self.is_backward() { entry.page_count() - 1 - group.pages_read } else { group.pages_read };
+            group.pages_read += 1;
+            if !group.pages[number] {
+                continue;
+            }
+            let runs = group.runs_within(entry.rows_of_page(number, index.page_rows));
+            if !runs.is_empty() {
+                return Some(SelectedPage { number, runs });
+            }
+        }
+        None
+    }
+
+    /// If the last page needed more than was expected, prefetches the same for later pages.
+    fn update_expected_reads(&mut self) -> Result<(), LogStoreError> {
+        let Some(PlannedGroup { reader: Some(reader), .. }) = &self.current else { return Ok(()) };
+        let reads = reader.extend_reads(self.expected);
+        if reads == self.expected {
+            return Ok(());
+        }
+
+        self.expected = reads;
+        for group in self.current.iter().chain(&self.planned_groups) {
+            group.prefetch(&self.reader.0, reads);
+        }
+        self.prefetch_used_columns()
     }
 
     /// Splits off the pages of the next row group, so that another thread can read them. They share the cutoff, but
@@ -350,28 +279,4 @@ impl LogPageIter {
             ..*self
         }))
     }
-}
-
-/// Builds those rows that pass the filter of a selection, or else have its texts.
-fn build_page(
-    mut part: RowPart<'_, '_>,
-    selection: &LineSelection,
-    filter: &mut Option<RowFilter>,
-) -> Result<LogPage, LogStoreError> {
-    let rows = match &selection.hints.filter {
-        Some(new_filter) => filter.get_or_insert_with(|| new_filter())(&mut part).unwrap_or_default(),
-        None => (0..part.rows.len() as u32).collect(),
-    };
-    part.failure.take().map_or(Ok(()), Err)?;
-    if rows.is_empty() {
-        return Ok(LogPage::new(part.labels.clone()));
-    }
-
-    let rows = part.rows_in_page(&rows);
-    let page = part.page.read_rows(part.labels.clone(), &rows, selection.needs_lines)?;
-    if filter.is_some() || selection.contains.is_empty() {
-        return Ok(page);
-    }
-    let has_texts = |row: &usize| selection.contains.iter().all(|text| page.line(*row).contains(text));
-    Ok(page.select_rows((0..page.len()).filter(has_texts)))
 }
