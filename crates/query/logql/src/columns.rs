@@ -14,6 +14,8 @@
 mod awaited_field;
 mod concatenation;
 mod form_captures;
+mod form_json;
+mod form_logfmt;
 mod form_parsers;
 mod form_subject;
 mod forms;

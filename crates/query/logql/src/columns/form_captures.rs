@@ -3,8 +3,7 @@
 //! A capture that begins or ends within a value becomes a small form with a decoder, which then runs once for each
 //! distinct value.
 
-use super::form_parsers::{FormFields, WantedNames};
-use super::forms::{FormDecoder, SharedRegex, TextForm};
+use super::forms::{FormDecoder, FormFields, SharedRegex, TextForm, WantedNames};
 use crate::capture_pattern::CapturePattern;
 use crate::capture_regex::{CaptureRegex, Decided, Undecided};
 use crate::search_profile::SearchNeedle;

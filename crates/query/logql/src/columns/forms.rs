@@ -33,8 +33,23 @@ pub(super) struct FormSlot {
 impl FormSlot {
     /// Unless `is_certain`, a parser's result depends on the values of this slot.
     pub fn require(&self, is_certain: bool) -> Decided<()> {
-        is_certain.then_some(()).ok_or(Undecided(Some(self.at)))
+        if is_certain { Ok(()) } else { Err(Undecided(Some(self.at))) }
     }
+
+    /// Whether a value may contain one of these bytes.
+    pub fn may_have(&self, bytes: &[u8]) -> bool {
+        self.shape.bytes.intersects(ByteSet::of(bytes))
+    }
+}
+
+/// The names and values that a parser finds in a form.
+pub(super) type FormFields = Vec<(String, TextForm)>;
+
+/// The fields that a query reads.
+pub(super) struct WantedNames<'w> {
+    /// Includes all wanted names, if they can be listed.
+    pub all: Option<&'w [String]>,
+    pub contains: &'w dyn Fn(&str) -> bool,
 }
 
 /// What a parser does to the text of a form.
@@ -77,6 +92,10 @@ impl Hash for SharedRegex {
 }
 
 impl TextForm {
+    pub fn literal(text: String) -> TextForm {
+        TextForm { text, ..TextForm::default() }
+    }
+
     pub fn slots_in(&self, range: &Range<usize>) -> &[FormSlot] {
         let from_start = &self.slots[self.slots.partition_point(|slot| slot.at < range.start)..];
         &from_start[..from_start.partition_point(|slot| slot.at < range.end)]
@@ -126,6 +145,11 @@ impl TextForm {
         !self.is_plain()
             || self.slots.iter().any(|slot| slot.shape.bytes.intersects(bytes))
             || self.text.bytes().any(|byte| bytes.contains(byte))
+    }
+
+    /// Whether no value of a slot can end the quoted string that it is in.
+    pub fn stays_in_quotes(&self, slot: &FormSlot) -> bool {
+        slot.shape.fits_in_quotes && !self.text[..slot.at].ends_with('\\')
     }
 
     /// Returns each byte of a range with its offset, and the slot whose placeholder it is.

@@ -1,8 +1,8 @@
 //! Stages that make labels from the line: the parsers and `classify`.
 
 use super::awaited_field::AwaitedField;
-use super::form_parsers::{FormFields, WantedNames, parse_form};
-use super::forms::{DenseCache, FormDecoder};
+use super::form_parsers::parse_form;
+use super::forms::{DenseCache, FormDecoder, FormFields, WantedNames};
 use super::narrowing::FormGroups;
 use super::search_plan::FormSearches;
 use super::table::{
