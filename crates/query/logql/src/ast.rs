@@ -2,7 +2,7 @@
 
 use eval::aggregate::SeriesGrouping;
 use eval::binary::{BinaryOperator, VectorMatching};
-use model::Matcher;
+use model::{MatchOp, Matcher};
 
 /// A parsed query. `Display` gives its canonical text.
 #[derive(Debug, Clone, PartialEq)]
@@ -38,6 +38,11 @@ impl LogqlExpr {
     pub fn is_metric(&self) -> bool {
         matches!(self, LogqlExpr::Metric(_))
     }
+}
+
+/// Whether a matcher requires its label. Every selector needs such a matcher.
+pub(crate) fn selects_streams(matcher: &Matcher) -> bool {
+    !matcher.matches_absent() && matches!(matcher.op, MatchOp::Equal | MatchOp::Regex)
 }
 
 /// A stream selector and the pipeline stages after it.

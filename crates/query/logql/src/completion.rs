@@ -77,7 +77,10 @@ fn can_follow(tokens: &[LogqlToken], next: &LogqlToken, regexes: &mut RegexBudge
         *last = LogqlToken::Function(function);
     }
     is_query_start(
-        &all.into_iter().zip(1..).map(|(token, column)| PositionedToken { token, line: 1, column }).collect::<Vec<_>>(),
+        &all.into_iter()
+            .zip(1..)
+            .map(|(token, column)| PositionedToken { token, line: 1, column, bytes: 0..0 })
+            .collect::<Vec<_>>(),
         regexes,
     )
 }

@@ -20,6 +20,10 @@ impl LogqlExpr {
     }
 }
 
+pub(crate) fn stage_names_label(stage: &PipelineStage, name: &str) -> bool {
+    LabelSearch(name).in_stage(stage)
+}
+
 /// Looks for a label, or for the name that a parser gives to a field which collides with it.
 struct LabelSearch<'n>(&'n str);
 

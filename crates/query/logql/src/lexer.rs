@@ -3,6 +3,7 @@
 use crate::ast::{RangeOp, VectorOp};
 use crate::quantity;
 use go_template::quote;
+use std::ops::Range;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum LogqlToken {
@@ -30,6 +31,8 @@ pub(crate) struct PositionedToken {
     pub token: LogqlToken,
     pub line: u32,
     pub column: u32,
+    /// Where the token is in the query.
+    pub bytes: Range<usize>,
 }
 
 impl LogqlToken {
@@ -99,13 +102,15 @@ pub fn is_usable_name(name: &str) -> bool {
 
 /// Splits a query into tokens. The last token is always `End` or `Invalid`.
 pub(crate) fn tokenize(text: &str) -> Vec<PositionedToken> {
-    let mut lexer = LogqlLexer { rest: text, line: 1, column: 1, tokens: Vec::new() };
+    let mut lexer = LogqlLexer { rest: text, token_bytes: 0..0, line: 1, column: 1, tokens: Vec::new() };
     while lexer.read_token() {}
     lexer.tokens
 }
 
 struct LogqlLexer<'a> {
     rest: &'a str,
+    /// From the start of the current token to the start of `rest`.
+    token_bytes: Range<usize>,
     line: u32,
     column: u32,
     tokens: Vec<PositionedToken>,
@@ -123,12 +128,13 @@ impl<'a> LogqlLexer<'a> {
             }
         }
         self.rest = rest;
+        self.token_bytes.end += bytes;
         consumed
     }
 
     fn push(&mut self, token: LogqlToken, line: u32, column: u32) -> bool {
         let more = !matches!(token, LogqlToken::End | LogqlToken::Invalid(_));
-        self.tokens.push(PositionedToken { token, line, column });
+        self.tokens.push(PositionedToken { token, line, column, bytes: self.token_bytes.clone() });
         more
     }
 
@@ -147,6 +153,7 @@ impl<'a> LogqlLexer<'a> {
     /// Reads the next token. Returns false after the last one.
     fn read_token(&mut self) -> bool {
         self.skip_blanks();
+        self.token_bytes.start = self.token_bytes.end;
         let line = self.line;
         let column = self.column;
         let Some(first) = self.rest.chars().next() else {

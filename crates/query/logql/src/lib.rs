@@ -4,6 +4,7 @@
 //!
 //! - [`parse`] parses a query into the tree of [`ast`]. `display` and `pretty` format it as text again.
 //!   [`completion`] asks the parser what can follow the start of a query. `label_names` finds the labels it names.
+//!   [`outline`] lists its parts for the web interface.
 //! - `plan` decides which stages run, in which order, and what the index looks up. [`explain`] shows that.
 //! - `pipeline` runs the stages row by row, and so defines what they mean. `classify`, `term_search` and
 //!   `field_filter` are those that Loki does not have.
@@ -20,6 +21,7 @@ pub mod entries;
 pub mod error;
 pub mod metric;
 pub mod options;
+pub mod outline;
 pub mod parse;
 pub mod pattern_miner;
 pub mod patterns;

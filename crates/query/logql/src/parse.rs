@@ -4,9 +4,10 @@ mod filter;
 mod metric;
 mod stages;
 
-use crate::ast::{LogExpr, LogqlExpr, MetricExpr};
+use crate::ast::{LogExpr, LogqlExpr, MetricExpr, selects_streams};
 use crate::error::LogqlParseError;
 use crate::lexer::{self, LogqlToken, PositionedToken};
+use crate::outline::{OutlineBuilder, QueryOutline};
 use model::{GoRegexError, MatchOp, Matcher, RegexBudget};
 
 /// Maximum length of a query in bytes.
@@ -28,25 +29,37 @@ pub fn parse(text: &str) -> Result<LogqlExpr, LogqlParseError> {
 
 /// Like [`parse`], for one of several queries whose regular expressions have a common limit.
 pub fn parse_with_budget(text: &str, regexes: &mut RegexBudget) -> Result<LogqlExpr, LogqlParseError> {
+    let tokens = tokenize_query(text)?;
+    LogqlParser::new(&tokens, regexes).whole_query()
+}
+
+/// Parses a query and returns its parts as they were written.
+///
+/// # Errors
+/// The same as those of [`parse`].
+pub fn parse_outline(text: &str, regexes: &mut RegexBudget) -> Result<QueryOutline, LogqlParseError> {
+    let tokens = tokenize_query(text)?;
+    let mut parser = LogqlParser::new(&tokens, regexes);
+    parser.outline = Some(OutlineBuilder { query: text, log_queries: Vec::new() });
+
+    let is_metric = parser.whole_query()?.is_metric();
+    let log_queries = parser.outline.map(|outline| outline.log_queries).unwrap_or_default();
+    Ok(QueryOutline { is_metric, log_queries })
+}
+
+fn tokenize_query(text: &str) -> LogqlParseResult<Vec<PositionedToken>> {
     if text.len() > MAX_QUERY_BYTES {
         return Err(LogqlParseError::without_position(format!(
             "input size too long ({} > {MAX_QUERY_BYTES})",
             text.len()
         )));
     }
-    let tokens = lexer::tokenize(text);
-    let mut parser = LogqlParser { tokens: &tokens, position: 0, depth: 0, operators: 0, regexes };
-    let expr = parser.expr(0)?;
-    if parser.peek() != &LogqlToken::End {
-        return Err(parser.unexpected(&[]));
-    }
-    check_selectors(&expr)?;
-    Ok(expr)
+    Ok(lexer::tokenize(text))
 }
 
 /// Whether some query begins with `tokens`. The last must be `End`, and have a position of its own.
 pub(crate) fn is_query_start(tokens: &[PositionedToken], regexes: &mut RegexBudget) -> bool {
-    let mut parser = LogqlParser { tokens, position: 0, depth: 0, operators: 0, regexes };
+    let mut parser = LogqlParser::new(tokens, regexes);
     match parser.expr(0) {
         Ok(_) => parser.peek() == &LogqlToken::End,
         Err(error) => error.position == tokens.last().map(|end| (end.line, end.column)),
@@ -59,11 +72,25 @@ pub(crate) struct LogqlParser<'t> {
     depth: usize,
     operators: usize,
     regexes: &'t mut RegexBudget,
+    outline: Option<OutlineBuilder<'t>>,
 }
 
 pub(crate) type LogqlParseResult<T> = Result<T, LogqlParseError>;
 
 impl<'t> LogqlParser<'t> {
+    fn new(tokens: &'t [PositionedToken], regexes: &'t mut RegexBudget) -> LogqlParser<'t> {
+        LogqlParser { tokens, position: 0, depth: 0, operators: 0, regexes, outline: None }
+    }
+
+    fn whole_query(&mut self) -> LogqlParseResult<LogqlExpr> {
+        let expr = self.expr(0)?;
+        if self.peek() != &LogqlToken::End {
+            return Err(self.unexpected(&[]));
+        }
+        check_selectors(&expr)?;
+        Ok(expr)
+    }
+
     fn current_token(&self) -> &'t PositionedToken {
         // The lexer ends every list with `End` or `Invalid`, and the parser never steps over them.
         &self.tokens[self.position.min(self.tokens.len() - 1)]
@@ -155,6 +182,10 @@ impl<'t> LogqlParser<'t> {
     /// `{name="value", …}`
     fn selector(&mut self) -> LogqlParseResult<Vec<Matcher>> {
         self.expect("{", &[])?;
+        if let Some(outline) = &mut self.outline {
+            outline.begin_log_query();
+        }
+
         let mut matchers = Vec::new();
         if self.eat("}") {
             return Ok(matchers);
@@ -162,8 +193,14 @@ impl<'t> LogqlParser<'t> {
         loop {
             let name = self.ident(if matchers.is_empty() { &["IDENTIFIER", "}"] } else { &["IDENTIFIER"] })?;
             let op = self.match_op(&["=", "=~", "!~", "!="])?;
+            let literal = self.current_token();
             let value = self.string()?;
-            matchers.push(self.build_matcher(name, op, value)?);
+            let matcher = self.build_matcher(name, op, value)?;
+            if let Some(outline) = &mut self.outline {
+                outline.add_matcher(&matcher, literal);
+            }
+            matchers.push(matcher);
+
             if self.eat("}") {
                 return Ok(matchers);
             }
@@ -214,8 +251,7 @@ fn check_metric(metric: &MetricExpr) -> LogqlParseResult<()> {
 }
 
 fn check_selector(log: &LogExpr) -> LogqlParseResult<()> {
-    let names_something = |m: &Matcher| !m.matches_absent() && matches!(m.op, MatchOp::Equal | MatchOp::Regex);
-    if log.matchers.iter().any(names_something) {
+    if log.matchers.iter().any(selects_streams) {
         return Ok(());
     }
     Err(LogqlParseError::without_position(

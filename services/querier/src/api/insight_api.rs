@@ -6,7 +6,7 @@ pub mod reader;
 mod statuses;
 mod trace_operations;
 
-use crate::api::api_request::ApiRequest;
+use crate::api::api_request::{self, ApiRequest, GET_OR_POST};
 use crate::api::loki::request::{LokiRequest, check_query_range, failure, parse_logql, parse_selector};
 use crate::api::loki_json::json_response;
 use crate::api::request_metrics::{MeasuredApplications, measure_figures};
@@ -17,6 +17,7 @@ use crate::execution::query_context::QueryContext;
 use crate::execution::{QueryOptions, request_scope};
 use crate::log_rows::summary_request::SummaryRequest;
 use crate::querier::Querier;
+use axum::response::Response;
 use axum::{Extension, Router};
 use http_server::{GET, RouteTable, wrap_routes};
 use insights::{ApplicationFinding, HABIT_SECONDS, InsightInput, OverviewReport, SecondsInterval};
@@ -67,8 +68,21 @@ pub fn insight_router(querier: Querier, settings_url: &str) -> Router {
         .route("/api/v1/ouro/changes/fields", GET, endpoint(InsightRequest::field_changes))
         .route("/api/v1/ouro/event", GET, endpoint(InsightRequest::event))
         .route("/api/v1/ouro/complete", GET, endpoint(InsightRequest::complete))
+        .route("/api/v1/ouro/outline", GET_OR_POST, api_request::endpoint(outline_query))
         .route("/api/v1/ouro/traces/operations", GET, endpoint(InsightRequest::trace_operations));
     wrap_routes(routes.into_router(), request_scope::run_in_scope)
+}
+
+/// Reads no data, so it does not wait for the tenant's queries.
+async fn outline_query(request: LokiRequest) -> Response {
+    let query = request.params.get("query").unwrap_or_default();
+    let parsed = request_scope::parse_in_scope(query.len(), |regexes| {
+        logql::parse::parse_outline(query, regexes).map_err(|error| QueryError::bad_input(error.to_string()))
+    });
+    match parsed {
+        Ok(outline) => json_response(serde_json::to_string(&outline).expect("an outline has only string keys")),
+        Err(error) => failure(&error),
+    }
 }
 
 async fn run_handler(insight: Arc<InsightRequest>, handler: InsightHandler) -> Result<String, QueryError> {

@@ -21,7 +21,7 @@ impl LogqlParser<'_> {
     pub(super) fn log_expr(&mut self) -> LogqlParseResult<LogExpr> {
         let matchers = self.selector()?;
         let mut log = LogExpr { matchers, stages: Vec::new() };
-        while let Some(stage) = self.stage()? {
+        while let Some(stage) = self.outlined_stage()? {
             log.stages.push(stage);
         }
         check_stages(&log, self.regexes)?;
@@ -65,7 +65,7 @@ impl LogqlParser<'_> {
                     range.unwrap = Some(self.unwrap_clause()?);
                 }
                 _ if range.unwrap.is_some() => break,
-                _ => match self.stage()? {
+                _ => match self.outlined_stage()? {
                     Some(stage) => log.stages.push(stage),
                     None => break,
                 },
@@ -108,6 +108,16 @@ impl LogqlParser<'_> {
             filters.push(self.label_filter()?);
         }
         Ok(UnwrapExpr { label, conversion, filters })
+    }
+
+    /// Parses the next stage, and adds it to the outline if one is wanted.
+    fn outlined_stage(&mut self) -> LogqlParseResult<Option<PipelineStage>> {
+        let start = self.position;
+        let Some(stage) = self.stage()? else { return Ok(None) };
+        if let Some(outline) = &mut self.outline {
+            outline.add_stage(&stage, &self.tokens[start..self.position]);
+        }
+        Ok(Some(stage))
     }
 
     /// Parses the next stage, if there is one.

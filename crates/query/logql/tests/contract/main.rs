@@ -6,6 +6,7 @@ mod conformance;
 mod imperfect_lines;
 mod memory;
 mod no_panic;
+mod outline;
 mod queries;
 mod texts;
 
