@@ -9,22 +9,22 @@ import { formatAgo, formatTime } from "../format/time";
 import { pageUrl } from "../shell/router";
 import { useSession } from "../shell/session";
 import { type DeliveryState, deliveryOf } from "./notifications/delivery";
-import { activeSince, linesQuery, type ListedRule, silenceUrl } from "./rules";
+import { activeSince, silenceUrl } from "./rules";
 import { SilenceButton } from "./silences/SilenceForm";
 
 interface AlertRowProps {
-  rule: ListedRule;
+  /** LogQL for the lines behind the alert. */
+  query: string | null;
   alert: RulerAlert;
   delivery: DeliveryState;
   isOpen: boolean;
 }
 
-export function AlertRow({ rule, alert, delivery, isOpen }: AlertRowProps) {
+export function AlertRow({ query, alert, delivery, isOpen }: AlertRowProps) {
   const { alertmanager_url, tenant } = useSession();
   const { summary, ...annotations }: Labels = alert.annotations ?? {};
   const labels = Object.entries(alert.labels).filter(([name]) => name !== "alertname");
   const since = activeSince(alert);
-  const query = linesQuery(rule, alert.labels);
   const { silence, isInhibited, mutedBy, isUnrouted, sentLabels } = deliveryOf(alert, delivery);
 
   return (

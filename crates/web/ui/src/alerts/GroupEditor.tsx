@@ -91,18 +91,20 @@ function EditForm({
   prefersForm?: boolean;
   onDone: () => void;
 }) {
-  const state = useData((signal) => readGroup(group, signal), []);
-  const draft = prefersForm && state.data && parseGroup(state.data);
+  const state = useData(async (signal) => {
+    const yaml = await readGroup(group, signal);
+    return { yaml, draft: prefersForm && (await parseGroup(yaml).catch(() => null)) };
+  }, []);
 
   async function save({ yaml }: Record<string, string>) {
-    if ((await readGroup(group)) !== state.data)
+    if ((await readGroup(group)) !== state.data?.yaml)
       throw new Error("Someone else has changed this group. Copy your changes, then open it again.");
     await saveGroup(group, yaml, group.name);
   }
 
   return (
     <Loaded state={state}>
-      {(yaml) =>
+      {({ yaml, draft }) =>
         draft ? (
           <AlertForm draft={draft} stored={{ name: group.name, yaml }} onSaved={onDone} />
         ) : (

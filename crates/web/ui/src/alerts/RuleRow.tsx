@@ -4,13 +4,14 @@ import { ExactStatus } from "../counts/ExactStatus";
 import { TotalLinks } from "../counts/TotalLinks";
 import { plural } from "../format/number";
 import { formatDuration } from "../format/time";
+import { useOutline } from "../logs/outline";
 import { pageUrl, setParams, useParams } from "../shell/router";
 import { AlertRow } from "./AlertRow";
 import { GroupButtons } from "./GroupEditor";
 import { RECEIVER_LABEL } from "./notifications/config";
 import type { DeliveryState } from "./notifications/delivery";
 import { RuleGraph } from "./RuleGraph";
-import { type ListedRule, STATUS_TONES } from "./rules";
+import { linesQuery, type ListedRule, STATUS_TONES } from "./rules";
 
 const MAX_ALERTS_WHEN_CLOSED = 5;
 
@@ -19,6 +20,8 @@ export function RuleRow({ rule, delivery }: { rule: ListedRule; delivery: Delive
   const alerts = isOpen ? rule.alerts : rule.alerts.slice(0, MAX_ALERTS_WHEN_CLOSED);
   const hidden = rule.alerts.length - alerts.length;
   const receiver = rule.labels?.[RECEIVER_LABEL];
+  const logql = rule.signal === "logs" && alerts.length > 0 ? rule.query : "";
+  const outlined = useOutline(logql, rule.lastEvaluation);
   const toggle = () => setParams({ rule: isOpen ? null : rule.id }, { replace: true });
 
   return (
@@ -33,7 +36,13 @@ export function RuleRow({ rule, delivery }: { rule: ListedRule; delivery: Delive
         {rule.lastError && <p class="notice error">{rule.lastError}</p>}
         {rule.exact && <ExactStatus {...rule.exact} />}
         {alerts.map((alert) => (
-          <AlertRow key={JSON.stringify(alert.labels)} rule={rule} alert={alert} delivery={delivery} isOpen={isOpen} />
+          <AlertRow
+            key={JSON.stringify(alert.labels)}
+            query={outlined?.text === logql ? linesQuery(rule, alert.labels, outlined.outline?.log_queries[0]) : null}
+            alert={alert}
+            delivery={delivery}
+            isOpen={isOpen}
+          />
         ))}
         {hidden > 0 && (
           <p>

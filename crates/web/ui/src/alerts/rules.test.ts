@@ -1,6 +1,7 @@
 // Thresholds of rules, and the lines behind their alerts.
 
 import { expect, test } from "vitest";
+import { anyValueMatcher, newMatcher } from "../logs/query";
 import { linesQuery, splitThreshold } from "./rules";
 
 const RULE = { name: "A", type: "alerting", health: "ok", evaluationTime: 0, lastEvaluation: "" } as const;
@@ -22,16 +23,14 @@ test.each(["", "up == 0", "a > 1 and b > 2", "a > bool 1", "a > 2 * 3", "count(a
 );
 
 test.each([
-  ['sum by (app) (rate({app=~".+"} |= ")[" [5m])) / rate({b="c"}[5m])', '{app="shop"} |= ")["'],
-  ['rate({a="b"}[5m] offset 1h != "x" | json)', '{a="b"} != "x" | json | app="shop"'],
-  ['rate(({a="b"} | (x="1" or y="2"))[5m] offset 1h)', '{a="b"} | (x="1" or y="2") | app="shop"'],
-  ['max_over_time({app="shop"} | logfmt | unwrap bytes(size) | __error__="" [1m]) by (app)', '{app="shop"} | logfmt'],
-  ["vector(1)", null],
-])("the lines behind %s", (query, expected) => {
+  [anyValueMatcher("app"), '{app="shop"}'],
+  [newMatcher("a", "=", "b"), '{a="b"} | app="shop"'],
+  [newMatcher("app", "=", "shop"), '{app="shop"}'],
+  [undefined, null],
+])("the lines behind an alert: %#", (matcher, expected) => {
   const labels = { severity: "page" };
-  expect(linesQuery({ ...RULE, signal: "logs", query, labels }, { ...labels, alertname: "A", app: "shop" })).toBe(
-    expected,
-  );
+  const lines = matcher && { matchers: [matcher], stages: [] };
+  expect(linesQuery({ ...RULE, query: "", labels }, { ...labels, alertname: "A", app: "shop" }, lines)).toBe(expected);
 });
 
 test("an alert over recorded series leads to the lines of its application", () => {

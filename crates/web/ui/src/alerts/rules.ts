@@ -2,7 +2,7 @@
 
 import type { Labels, RulerAlert, RulerGroupState, RulerRuleState } from "../api/types";
 import { formatLabels } from "../format/labels";
-import { firstLogQuery, joinQuery, withFilter } from "../logs/query";
+import { joinQuery, type LogQuery, withFilter } from "../logs/query";
 
 /** The class of each status' badge, in order of urgency. A broken rule is one whose evaluation failed. */
 export const STATUS_TONES = {
@@ -95,14 +95,15 @@ export function splitThreshold(query: string): { expression: string; threshold?:
 /**
  * Returns LogQL for the lines behind an alert. Labels that the rule adds are not in the lines. For a rule over metrics,
  * such as series recorded from logs, these are the lines of the alert's application.
+ * `ruleLines` is the first log query of the rule.
  */
-export function linesQuery(rule: RulerRuleState, alertLabels: Labels): string | null {
-  let query = rule.signal === "logs" ? firstLogQuery(rule.query) : null;
+export function linesQuery(rule: RulerRuleState, alertLabels: Labels, ruleLines?: LogQuery): string | null {
+  let query = ruleLines;
   const { service_name } = alertLabels;
   if (!query) return service_name ? formatLabels({ service_name }) : null;
   for (const [name, value] of Object.entries(alertLabels)) {
     if (name === "alertname" || Object.hasOwn(rule.labels ?? {}, name)) continue;
-    const isSelected: boolean = query.matchers.some((matcher) => matcher.startsWith(`${name}=`));
+    const isSelected: boolean = query.matchers.some((matcher) => matcher.name === name && matcher.operator[0] === "=");
     query = withFilter(query, { name, value, source: isSelected ? "label" : "pipeline" }, "=");
   }
   return joinQuery(query);

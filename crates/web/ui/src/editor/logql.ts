@@ -8,7 +8,7 @@ import { loki } from "../api/query";
 import type { Completion, GetResponses, Interval } from "../api/types";
 import { LOKI_API } from "../logs/api";
 import { quote } from "../logs/query";
-import { wordsInsteadOfQuery } from "../logs/search";
+import { wordsInsteadOfQuery } from "../logs/typedWords";
 import { errorSpan } from "./errorSpan";
 import { tokenLanguage } from "./tokenLanguage";
 

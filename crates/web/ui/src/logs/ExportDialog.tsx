@@ -8,7 +8,7 @@ import { formatBytes, plural } from "../format/number";
 import { formatDateTime, formatInterval } from "../format/time";
 import { useTimeRange } from "../shell/timeRange";
 import { fetchLines } from "./api";
-import { CLASSIFY_STAGE, isClassifiedField } from "./classified";
+import { isClassifiedField } from "./classified";
 import { EXPORT_FORMATS } from "./exportFormats";
 import { exactRange } from "./line";
 import { allLines, type PageReader } from "./paging";
@@ -19,10 +19,10 @@ import type { LogsView } from "./view";
 /** The browser holds the file until it is complete. */
 const MAX_FILE_BYTES = 1e9;
 
-/** Paging appends line filters, and `!=` cannot follow `| classify`. */
+/** Paging appends line filters, and `!=` cannot follow `| classify` or `| drop a`. */
 function exportedQuery(query: LogQuery, columns: string[]): string {
-  const text = joinQuery(columns.some(isClassifiedField) ? withClassify(query) : query);
-  return text.endsWith(CLASSIFY_STAGE) ? `${text} |= ""` : text;
+  const exported = columns.some(isClassifiedField) ? withClassify(query) : query;
+  return joinQuery(exported) + (exported.stages.some((stage) => stage.ends_with_name) ? ' |= ""' : "");
 }
 
 export function ExportDialog({ query, view, onClose }: { query: LogQuery; view: LogsView; onClose: () => void }) {

@@ -12,7 +12,7 @@ import { useTimeRange } from "../shell/timeRange";
 import { chartSteps, topValuesQuery } from "./api";
 import { type FieldSummary, withParsersOf } from "./fields";
 import { isMeasurement, loadQuantiles, loadValueCounts, numberKind, quantileQuery } from "./fieldSeries";
-import { countQuery, joinQuery, type LogQuery, withStage } from "./query";
+import { countQuery, joinQuery, labelFilter, type LogQuery, withStage } from "./query";
 import { zoomTo } from "./view";
 
 const MAX_STEPS = 100;
@@ -40,7 +40,7 @@ export function FieldChart({ query, field }: { query: LogQuery; field: FieldSumm
   }
   const state = useData(load, [joinQuery(parsed), range, showsQuantiles]);
 
-  const withField = withStage(parsed, `| ${field.name}!=""`);
+  const withField = withStage(parsed, labelFilter(field.name, "!=", ""));
   const graphQuery = showsQuantiles
     ? quantileQuery(parsed, field, 0.95, steps.step)
     : countQuery(withField, steps.step, field.name);

@@ -15,7 +15,7 @@ import { lineUrl, showQuery } from "./view";
 
 interface LineDetailsProps {
   line: LogLine;
-  query: LogQuery;
+  query?: LogQuery;
   columns: string[];
   hits?: RegExp;
 }
@@ -29,15 +29,17 @@ export function LineDetails({ line, query, columns, hits }: LineDetailsProps) {
   return (
     <div class="log-details" role="group" aria-label="Details of the line">
       <div class="row">
-        <a class="button small" href={lineUrl(line, streamQuery(query, line.labels))}>
-          Show context
-        </a>
+        {query && (
+          <a class="button small" href={lineUrl(line, streamQuery(query, line.labels))}>
+            Show context
+          </a>
+        )}
         {trace && (
           <a class="button small" href={traceUrl(trace)}>
             Open trace
           </a>
         )}
-        <CopyButton class="small" label="Copy link" text={lineUrl(line, query)} />
+        {query && <CopyButton class="small" label="Copy link" text={lineUrl(line, query)} />}
         <CopyButton class="small" label="Copy line" text={line.text} />
         <span class="muted">
           {formatDateTime(toSeconds(line.timeNs))}.{fractionOf(line.timeNs)} {timeZoneName()}
@@ -50,16 +52,20 @@ export function LineDetails({ line, query, columns, hits }: LineDetailsProps) {
         {fields.slice(0, MAX_FIELDS).map((field) => (
           <>
             <dt class="side-row muted">
-              <IconButton
-                icon="+"
-                label={`Include this ${field.name}`}
-                onClick={() => showQuery(withFilter(query, field, "="))}
-              />
-              <IconButton
-                icon="−"
-                label={`Exclude this ${field.name}`}
-                onClick={() => showQuery(withFilter(query, field, "!="))}
-              />
+              {query && (
+                <IconButton
+                  icon="+"
+                  label={`Include this ${field.name}`}
+                  onClick={() => showQuery(withFilter(query, field, "="))}
+                />
+              )}
+              {query && (
+                <IconButton
+                  icon="−"
+                  label={`Exclude this ${field.name}`}
+                  onClick={() => showQuery(withFilter(query, field, "!="))}
+                />
+              )}
               <ColumnButton name={field.name} columns={columns} />
               <span class="truncate">{field.name}</span>
             </dt>

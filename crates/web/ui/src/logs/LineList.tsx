@@ -7,7 +7,7 @@ import { setParams } from "../shell/router";
 import { fieldValue } from "./fields";
 import { type LogLine, toSeconds } from "./line";
 import { LineRow, type RowOptions } from "./LineRow";
-import { escapeRegex, type LogQuery, searchedTexts } from "./query";
+import { escapeRegex, type LogQuery } from "./query";
 import { comparedFields, searchedTerms } from "./search";
 import { isMarked, type LogsView, toggleColumn } from "./view";
 
@@ -42,17 +42,20 @@ function moveFocus(event: KeyboardEvent) {
   buttons[index + KEY_MOVES[event.key]]?.focus();
 }
 
-export function LineList({ lines, query, view }: { lines: LogLine[]; query: LogQuery; view: LogsView }) {
+export function LineList({ lines, query, view }: { lines: LogLine[]; query?: LogQuery; view: LogsView }) {
   const { columns, wraps, isRaw } = view;
   const root = useRef<HTMLDivElement>(null);
   const showsDate = [lines[0], lines.at(-1)!].some(
     (line) => dayOf(toSeconds(line.timeNs)) !== dayOf(Date.now() / 1000),
   );
   const options = useMemo((): RowOptions => {
-    const texts = [...searchedTexts(query), ...searchedTerms(query)].filter((text) => text.trim());
+    const stages = query?.stages ?? [];
+    const texts = [...stages.flatMap((stage) => stage.literals ?? []), ...searchedTerms(stages)].filter((text) =>
+      text.trim(),
+    );
     const pattern = texts.map(escapeRegex).join("|");
     const hits = pattern ? new RegExp(`(${pattern})`, "i") : undefined;
-    return { query, columns, showsDate, wraps, isRaw, hits, comparedFields: comparedFields(query) };
+    return { query, columns, showsDate, wraps, isRaw, hits, comparedFields: comparedFields(stages) };
   }, [query, columns.join(), showsDate, wraps, isRaw]);
   const widths = useMemo(() => columns.map((name) => columnWidth(name, lines)), [options, lines]);
 

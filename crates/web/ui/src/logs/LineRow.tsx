@@ -14,7 +14,7 @@ import { clip, foldLines, shortText } from "./spans";
 
 /** What all rows have in common. */
 export interface RowOptions extends SearchedParts {
-  query: LogQuery;
+  query?: LogQuery;
   columns: string[];
   showsDate: boolean;
   wraps: boolean;

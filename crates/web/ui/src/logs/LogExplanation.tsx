@@ -1,7 +1,7 @@
 // Explains a log query: how many lines each stage leaves, and why none remain.
 
 import { loki } from "../api/query";
-import type { Interval } from "../api/types";
+import type { Interval, StageOutline } from "../api/types";
 import { useData } from "../api/useData";
 import { Loaded } from "../components/Status";
 import { ExplainTable } from "../editor/ExplainTable";
@@ -10,30 +10,27 @@ import { plural } from "../format/number";
 import { currentUrl } from "../shell/router";
 import { useTimeRange } from "../shell/timeRange";
 import { countLines, fetchLines } from "./api";
-import { CLASSIFY_STAGE, isClassifiedField } from "./classified";
+import { isClassifiedField } from "./classified";
 import { summarizeFields } from "./fields";
 import { exactRange } from "./line";
-import { isFilterStage, joinQuery, type LogQuery, selectsStreams, unquote } from "./query";
-import { SEARCH_STAGE } from "./search";
+import { hasClassify, joinQuery, type LogQuery } from "./query";
 import { shortText } from "./spans";
 
 const SAMPLE_LINES = 100;
-const COMPARISON = /^(?:\|\s*)?(\w+)\s*[=!<>~]+\s*(.*)/;
 
 /** Adds the matchers one by one until no stream is left. */
 async function whyNoStreams({ matchers }: LogQuery, range: Interval, signal: AbortSignal): Promise<string> {
-  const ordered = matchers.toSorted((a, b) => Number(selectsStreams(b)) - Number(selectsStreams(a)));
+  const ordered = matchers.toSorted((a, b) => Number(b.selects_streams) - Number(a.selects_streams));
   const selector = (count: number) =>
     count ? joinQuery({ matchers: ordered.slice(0, count), stages: [] }) : undefined;
   let names = await loki.labels(range, undefined, signal);
   if (names.length === 0) return "This tenant has no lines in this time range.";
-  for (const [index, matcher] of ordered.entries()) {
+  for (const [index, { text, name, value }] of ordered.entries()) {
     const remaining = await loki.labels(range, selector(index + 1), signal);
     if (remaining.length === 0) {
-      const [, name, value] = COMPARISON.exec(matcher)!;
       const values = await loki.labelValues(name, range, selector(index), signal);
       const streams = index ? `stream of ${selector(index)}` : "stream";
-      return `No ${streams} matches ${matcher}. ${describeChoices(name, unquote(value), values, names)}`;
+      return `No ${streams} matches ${text}. ${describeChoices(name, value, values, names)}`;
     }
     names = remaining;
   }
@@ -41,12 +38,17 @@ async function whyNoStreams({ matchers }: LogQuery, range: Interval, signal: Abo
 }
 
 /** Looks at some of the lines that reach the stage. */
-async function whyNoLines(before: LogQuery, stage: string, range: Interval, signal: AbortSignal): Promise<string> {
-  if (stage.startsWith("|=")) return "No line contains this text. Upper and lower case count.";
-  if (SEARCH_STAGE.test(stage)) return "No line matches all of these terms, in its text or its metadata.";
-  const [, name, value] = COMPARISON.exec(stage) ?? [];
-  if (isClassifiedField(name) && !before.stages.includes(CLASSIFY_STAGE)) {
-    return `Put ${CLASSIFY_STAGE} before this filter. That stage adds ${name}.`;
+async function whyNoLines(
+  before: LogQuery,
+  stage: StageOutline,
+  range: Interval,
+  signal: AbortSignal,
+): Promise<string> {
+  if (stage.operator === "|=") return "No line contains this text. Upper and lower case count.";
+  if (stage.kind === "search") return "No line matches all of these terms, in its text or its metadata.";
+  const { field: name = "", value = "" } = stage;
+  if (isClassifiedField(name) && !hasClassify(before)) {
+    return `Put | classify before this filter. That stage adds ${name}.`;
   }
   if (!name || name.startsWith("__")) return "No line passes this filter.";
   const { lines } = await fetchLines(joinQuery(before), exactRange(range), {
@@ -61,7 +63,7 @@ async function whyNoLines(before: LogQuery, stage: string, range: Interval, sign
   const values = [...(field?.counts.keys() ?? [])].map(shortText);
   const choices = describeChoices(
     name,
-    unquote(value),
+    value,
     values,
     fields.map((other) => other.name),
   );
@@ -76,9 +78,9 @@ async function explain(query: LogQuery, range: Interval, signal: AbortSignal): P
   const steps: ExplainedStep[] = [{ title: selector, query: selector, depth: 0, count, detail: "", problem }];
   for (const [index, stage] of query.stages.entries()) {
     const before = count;
-    if (before && isFilterStage(stage)) count = await countLines(upTo(index + 1), range, signal);
+    if (before && stage.is_filter) count = await countLines(upTo(index + 1), range, signal);
     steps.push({
-      title: stage,
+      title: stage.text,
       query: joinQuery(upTo(index + 1)),
       depth: 1,
       count,

@@ -4,7 +4,7 @@ import { useMemo, useRef } from "preact/hooks";
 import type { Interval } from "../api/types";
 import { Empty, ErrorNotice, Loading, Warnings } from "../components/Status";
 import { currentUrl, pageUrl, useParams } from "../shell/router";
-import { useTimeRange } from "../shell/timeRange";
+import { refresh, useTimeRange } from "../shell/timeRange";
 import { FieldChart } from "./FieldChart";
 import { FieldPanel } from "./FieldPanel";
 import { summarizeFields } from "./fields";
@@ -15,6 +15,7 @@ import { LineList } from "./LineList";
 import { ContextStatus, LiveStatus, MoreLines, RangeStatus } from "./ListStatus";
 import { ListToolbar } from "./ListToolbar";
 import { LogExplanation } from "./LogExplanation";
+import { MetricResult } from "./MetricResult";
 import { joinQuery, type LogQuery, withClassify } from "./query";
 import { QueryPlan } from "./QueryPlan";
 import { ResultPatterns } from "./ResultPatterns";
@@ -86,6 +87,23 @@ export function LogResults({ text, query, view }: { text: string; query: LogQuer
         </section>
       </div>
     </div>
+  );
+}
+
+/** Runs a query that has no outline. Its result tells whether it is valid, and whether it returns lines. */
+export function PlainResults({ text, view }: { text: string; view: LogsView }) {
+  const stored = useLines(text, undefined, useTimeRange(), view);
+  if (stored.error) return <ErrorNotice error={stored.error} onRetry={refresh} />;
+  if (!stored.data) return <Loading />;
+
+  const { lines, warnings, isMetric } = stored.data;
+  if (isMetric) return <MetricResult text={text} />;
+  return (
+    <section class="card log-card" aria-label="Lines" aria-busy={stored.isLoading}>
+      <Warnings warnings={warnings} />
+      {lines.length > 0 ? <LineList lines={lines} view={view} /> : <NoLines />}
+      {lines.length === view.limit && <MoreLines lines={lines} view={view} />}
+    </section>
   );
 }
 

@@ -1,26 +1,28 @@
 // The Logs page: a search or a query, and its lines or its numbers. Without either it shows all lines.
 
 import "./logs.css";
-import { useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { AlertButton } from "../alerts/AlertButton";
 import { loki } from "../api/query";
 import { useData } from "../api/useData";
 import { Loaded, Loading } from "../components/Status";
 import { PinButton } from "../dashboards/PinButton";
 import { QueryEditor } from "../editor/QueryEditor";
-import { setParams, useParams } from "../shell/router";
+import { route, setParams, useParams } from "../shell/router";
 import { useSession } from "../shell/session";
 import { refresh, useTimeRange } from "../shell/timeRange";
 import { fetchMaxLimit } from "./api";
 import { FullScanHint } from "./FullScanHint";
 import { SERVICE_LABEL } from "./line";
-import { LogResults } from "./LogResults";
+import { LogResults, PlainResults } from "./LogResults";
 import { MetricResult } from "./MetricResult";
-import { anyValueMatcher, type LogQuery, splitQuery } from "./query";
+import { asLogQuery, type OutlinedText, outlineIfAvailable, useOutline } from "./outline";
+import { anyValueMatcher, joinQuery } from "./query";
 import { rememberQuery } from "./queryHistory";
-import { findSearch, queryOfTyped, searchIn } from "./search";
+import { findSearch, withSearch } from "./search";
 import { SearchesDialog } from "./SearchesDialog";
 import { SearchField } from "./SearchField";
+import { wordsInsteadOfQuery } from "./typedWords";
 import { NOT_AROUND, readView } from "./view";
 
 /** Every stream has a service name, unless the tenant has turned that off. */
@@ -29,16 +31,27 @@ function useDefaultQuery(): { defaultQuery: string; isKnown: boolean } {
   const { data, error } = useData((signal) => loki.labels(range, undefined, signal), [range.from, range.to]);
   const label =
     !data?.length || data.includes(SERVICE_LABEL) ? SERVICE_LABEL : data.find((name) => !name.startsWith("__"));
-  return { defaultQuery: `{${anyValueMatcher(label ?? SERVICE_LABEL)}}`, isKnown: Boolean(data ?? error) };
+  return {
+    defaultQuery: joinQuery({ matchers: [anyValueMatcher(label ?? SERVICE_LABEL)], stages: [] }),
+    isKnown: Boolean(data ?? error),
+  };
+}
+
+/** Searches the lines that a log query or a metric query reads. Returns `undefined` if they are not known. */
+async function searchIn(text: string, words: string, isWholeWords: boolean): Promise<string | undefined> {
+  const query = (await outlineIfAvailable(text))?.log_queries[0];
+  return query && joinQuery(withSearch(query, words, isWholeWords));
 }
 
 export function LogsPage() {
   const params = useParams();
   const session = useSession();
   const { defaultQuery, isKnown } = useDefaultQuery();
-  const text = queryOfTyped(params.get("query") ?? "", defaultQuery) || defaultQuery;
-  const query = useMemo(() => splitQuery(text), [text]);
-  const search = query ? findSearch(query) : undefined;
+  const text = params.get("query") || defaultQuery;
+  const logql = wordsInsteadOfQuery(text) ? "" : text;
+  const outlined = useOutline(logql, useTimeRange());
+  const query = asLogQuery(outlined?.outline);
+  const search = query && findSearch(query);
   // The query says it, so saved searches keep it. The parameter holds it while there are no words.
   const isWholeWords = search?.isWholeWords ?? params.has("words");
   const [showsSearches, setShowsSearches] = useState(false);
@@ -49,15 +62,27 @@ export function LogsPage() {
     else setParams({ query: next || null, search: null, words: wholeWords ? 1 : null, ...NOT_AROUND }, { replace });
   }
 
-  function showSearch(typed: string, wholeWords: boolean) {
-    show(searchIn(text, typed, wholeWords) ?? searchIn(defaultQuery, typed, wholeWords)!, { wholeWords });
+  /** `selector` was typed with the words. If it is invalid, it runs alone, which shows its error. */
+  async function showSearch(words: string, wholeWords: boolean, selector?: string, replace = false) {
+    const startedAt = route.value;
+    let next = await searchIn(selector ?? logql, words, wholeWords);
+    next ??= selector ?? (await searchIn(defaultQuery, words, wholeWords))!;
+    if (route.value === startedAt) show(next, { replace, wholeWords });
   }
 
-  // Other pages, and a paste, hand over their words in the parameter `search`.
-  const handedOver = params.get("search");
+  /** Runs LogQL as it is. Words become a search. */
+  function showTyped(typed: string, replace = false) {
+    const found = wordsInsteadOfQuery(typed);
+    if (found) void showSearch(found.words, isWholeWords, found.query, replace);
+    else show(typed, { replace });
+  }
+
+  // Other pages, and a paste, hand over their words in the parameter `search`. A link may have them in `query`.
+  const handedOver = params.get("search") ?? (logql ? null : text);
+  const isReady = isKnown && outlined?.text === logql;
   useLayoutEffect(() => {
-    if (handedOver !== null && isKnown) show(queryOfTyped(handedOver, text, isWholeWords), { replace: true });
-  }, [handedOver, isKnown]);
+    if (handedOver !== null && isReady) showTyped(handedOver, true);
+  }, [params, isReady]);
 
   return (
     <>
@@ -70,25 +95,38 @@ export function LogsPage() {
           </button>
         </div>
         {query && search && <FullScanHint query={query} onWholeWords={() => showSearch(search.typed, true)} />}
-        <QueryEditor language="logql" value={text} onRun={(typed) => show(queryOfTyped(typed, text, isWholeWords))}>
-          <PinButton language="logql" query={text} kind={query ? "logs" : "timeseries"} />
+        <QueryEditor language="logql" value={text} onRun={(typed) => showTyped(typed)}>
+          <PinButton
+            language="logql"
+            query={outlined?.outline ? outlined.text : ""}
+            kind={query ? "logs" : "timeseries"}
+          />
           <AlertButton language="logql" query={text} />
         </QueryEditor>
       </div>
       {showsSearches && <SearchesDialog query={text} onClose={() => setShowsSearches(false)} />}
-      <Result text={text} query={query} isWaiting={handedOver !== null} />
+      <Result {...(handedOver === null && outlined)} />
     </>
   );
 }
 
-function Result({ text, query, isWaiting }: { text: string; query: LogQuery | null; isWaiting: boolean }) {
+/** Waits while there is no text. */
+function Result({ text, outline }: Partial<OutlinedText>) {
   const params = useParams();
   const maxLimit = useData(fetchMaxLimit, []);
-  if (isWaiting) return <Loading />;
-  if (!query) return <MetricResult text={text} />;
+  const query = outline?.log_queries[0];
+  if (!text) return <Loading />;
+  if (outline?.is_metric) return <MetricResult text={text} lines={query} />;
   return (
     <Loaded state={maxLimit}>
-      {(most) => <LogResults text={text} query={query} view={readView(params, query, most)} />}
+      {(most) => {
+        const view = readView(params, query, most);
+        return query ? (
+          <LogResults text={text} query={query} view={view} />
+        ) : (
+          <PlainResults key={text} text={text} view={view} />
+        );
+      }}
     </Loaded>
   );
 }

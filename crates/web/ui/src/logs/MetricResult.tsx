@@ -9,16 +9,16 @@ import { SeriesGraph } from "../metrics/SeriesGraph";
 import { SeriesTable } from "../metrics/SeriesTable";
 import { currentUrl, setParams, useParams } from "../shell/router";
 import { useTimeRange } from "../shell/timeRange";
-import { firstLogQuery, joinQuery } from "./query";
+import { joinQuery, type LogQuery } from "./query";
 import { QueryPlan } from "./QueryPlan";
 
 const MAX_PLAN_STEPS = 250;
 const VIEWS = { graph: "Graph", table: "Table" };
 
-export function MetricResult({ text }: { text: string }) {
+/** `lines` is the first log query in `text`. */
+export function MetricResult({ text, lines }: { text: string; lines?: LogQuery }) {
   const view = useParams().get("view") === "table" ? "table" : "graph";
   const range = useTimeRange();
-  const lines = firstLogQuery(text);
   const whenEmpty = <Empty title="No series">The table has the values at the end of the time range.</Empty>;
   return (
     <div class="card stack">

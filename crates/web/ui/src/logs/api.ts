@@ -23,6 +23,8 @@ export interface SearchReport extends LokiSearchProgress {
 export interface LinePage {
   lines: LogLine[];
   warnings: string[];
+  /** The query returned numbers. */
+  isMetric?: boolean;
 }
 
 interface ReadOptions {
@@ -58,7 +60,7 @@ export async function fetchLines(query: string, range: ExactRange, options: Read
     if (found) lines = toLines(found, direction);
     onReport?.({ ...progress, lines });
   });
-  return { lines: toLines(data, direction), warnings };
+  return { lines: toLines(data, direction), warnings, isMetric: data.resultType !== "streams" };
 }
 
 /** Returns the lines of one time, and `limit` lines on each side of them, oldest first. */

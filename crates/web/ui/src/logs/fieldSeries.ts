@@ -3,7 +3,7 @@
 import type { ChartSeries } from "../components/chart/model";
 import { type ChartSteps, countValues, fetchSteps } from "./api";
 import type { FieldSummary } from "./fields";
-import { countQuery, joinQuery, type LogQuery, windowOf, withAnyOf, withStage } from "./query";
+import { countQuery, joinQuery, labelFilter, type LogQuery, windowOf, withAnyOf, withStage } from "./query";
 import { shortText } from "./spans";
 
 export type NumberKind = "number" | "duration";
@@ -49,7 +49,7 @@ export async function loadValueCounts(query: LogQuery, field: FieldSummary, step
   const [found, [total]] = await Promise.all([
     fetchSteps(countQuery(withAnyOf(query, name, drawn), steps.step, name), steps, signal),
     sorted.length > drawn.length
-      ? fetchSteps(countQuery(withStage(query, `| ${name}!=""`), steps.step), steps, signal)
+      ? fetchSteps(countQuery(withStage(query, labelFilter(name, "!=", "")), steps.step), steps, signal)
       : [],
   ]);
   const series = drawn.flatMap((value): ChartSeries[] =>

@@ -1,12 +1,13 @@
 // Which searches must read every line.
 
 import { expect, test } from "vitest";
+import { ALL_LINES } from "./fixture";
 import { findFullScan } from "./fullScan";
-import { splitQuery } from "./query";
-import { searchIn } from "./search";
+import { labelFilter, withParser, withStage } from "./query";
+import { withSearch } from "./search";
 
-const scanOf = (typed: string, isWholeWords = false, query = '{a="b"} | json') =>
-  findFullScan(splitQuery(searchIn(query, typed, isWholeWords)!)!);
+const scanOf = (typed: string, isWholeWords = false, query = withParser(ALL_LINES, "json")) =>
+  findFullScan(withSearch(query, typed, isWholeWords));
 
 test.for([
   "",
@@ -34,5 +35,5 @@ test.for(["-timeout", "qz*", "=>", "qz OR timeout"])("%j reads every line in any
 });
 
 test("another filter may use the index", () => {
-  expect(scanOf("qz", false, '{a="b"} |= "timeout"')).toBeNull();
+  expect(scanOf("qz", false, withStage(ALL_LINES, labelFilter("c", "=", "timeout")))).toBeNull();
 });

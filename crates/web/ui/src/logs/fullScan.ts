@@ -2,7 +2,7 @@
 // finds" in docs/reference/query-languages.md.
 
 import type { SearchTerm } from "./groupedSearch";
-import { isFilterStage, type LogQuery } from "./query";
+import type { LogQuery } from "./query";
 import { findSearch, parseSearch, WILDCARD } from "./search";
 
 const INDEXED_TEXTS = [
@@ -24,7 +24,7 @@ const usesIndex = ({ texts, isExcluded }: SearchTerm, isWholeWords: boolean) =>
 /** Returns `null` if there is no search, or if the index may answer it or another filter of the query. */
 export function findFullScan(query: LogQuery): { isFixedByWholeWords: boolean } | null {
   const search = findSearch(query);
-  if (!search || query.stages.some((stage) => isFilterStage(stage) && !search.stages.includes(stage))) return null;
+  if (!search || query.stages.some((stage) => stage.is_filter && !search.stages.includes(stage))) return null;
 
   const terms = parseSearch(search.typed);
   if (terms.some((term) => term.isFilter || usesIndex(term, search.isWholeWords ?? false))) return null;

@@ -3,10 +3,12 @@
 import { expect, test } from "vitest";
 import { type LogLine, makeLine } from "./line";
 import { allLines, type PageReader } from "./paging";
-import { splitQuery, unquote } from "./query";
+import { unquote } from "./query";
 
-function passes(line: LogLine, stage: string): boolean {
-  const [, name, operator, literal] = /^(?:\| (\w+))?(\S\S) ?(".*)/.exec(stage)!;
+/** The filters that paging appends. */
+const FILTER = / (?:\| (\w+))?(\S\S) ?("(?:[^"\\]|\\.)*")/g;
+
+function passes(line: LogLine, [, name, operator, literal]: string[]): boolean {
   const text = unquote(literal);
   const isMatch = name ? new RegExp(text.replace("(?s)", "")).test(line.labels[name] ?? "") : line.text.includes(text);
   return isMatch !== operator.startsWith("!");
@@ -14,8 +16,8 @@ function passes(line: LogLine, stage: string): boolean {
 
 async function readAll(stored: LogLine[], limit: number): Promise<LogLine[]> {
   const read: PageReader = async (query, { startNs, endNs }) =>
-    splitQuery(query)!
-      .stages.reduce((lines, stage) => lines.filter((line) => passes(line, stage)), stored)
+    [...query.matchAll(FILTER)]
+      .reduce((lines, stage) => lines.filter((line) => passes(line, stage)), stored)
       .filter(({ timeNs }) => timeNs >= startNs && timeNs < endNs)
       .slice(0, limit);
   const lines = [];

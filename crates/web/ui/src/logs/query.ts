@@ -1,6 +1,7 @@
-// Splits a log query into matchers and stages, and adds filters to it. The server decides whether it is valid.
+// Builds and edits log queries as matchers and stages. Only the server takes a text apart: see `outline.ts`.
 
-import { CLASSIFY_STAGE, usesClassifiedField } from "./classified";
+import type { LogOutline, MatcherOutline, QueryOutline, StageOutline } from "../api/types";
+import { isClassifiedField } from "./classified";
 
 export type LineParser = "json" | "logfmt" | "classify";
 
@@ -13,134 +14,127 @@ export interface Field {
   source: FieldSource;
 }
 
-export interface LogQuery {
-  matchers: string[];
-  stages: string[];
-}
+export type LogQuery = LogOutline;
+export type QueryPart = MatcherOutline | StageOutline;
 
-const TOKEN = /"(?:[^"\\]|\\.)*"|`[^`]*`|#.*|\|[=~>]?|![=~>]|\w+|\s+|[^]/g;
-/** A stage that ends like this expects an operator, so a following `!=` does not begin a line filter. */
-const OPEN_COMPARISON =
-  /(?:^\|(?!\s*(?:json|logfmt|unpack|decolorize)\s*$)|[,("`]|\d\w*\s|\b(?:and|or|drop|keep)\s)\s*[a-z_]\w*\s*$/i;
-const TRANSFORM =
-  /^\|\s*(json|logfmt|unpack|pattern|regexp|decolorize|classify|line_format|label_format|drop|keep)\b(?!\s*[=!<>])/;
-const ANY_VALUE = '=~".+"';
+const CLASSIFY_STAGE: StageOutline = { text: "| classify", kind: "classify", ends_with_name: true };
+export const IGNORE_ERRORS = " | drop __error__, __error_details__";
+const MAX_KNOWN_OUTLINES = 2000;
+
+/** By the text of the query, the oldest first. */
+export const knownOutlines = new Map<string, QueryOutline>();
+
+export function rememberOutline(text: string, outline: QueryOutline): void {
+  knownOutlines.delete(text);
+  knownOutlines.set(text, outline);
+  if (knownOutlines.size > MAX_KNOWN_OUTLINES) knownOutlines.delete(knownOutlines.keys().next().value!);
+}
 
 /** Writes a string literal of LogQL or PromQL. */
 export const quote = (text: string) => JSON.stringify(text);
 
 export const escapeRegex = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 
-export const tokensOf = (text: string): string[] => text.match(TOKEN) ?? [];
+/** A regular expression must not match the empty value. */
+export const newMatcher = (name: string, operator: "=" | "!=" | "=~", value: string): MatcherOutline => ({
+  text: name + operator + quote(value),
+  name,
+  operator,
+  value,
+  selects_streams: operator !== "!=" && value !== "",
+});
 
-/** Returns `null` for anything that does not begin with a whole selector, such as a metric query. */
-export function splitQuery(text: string): LogQuery | null {
-  const tokens = tokensOf(text).filter((token) => !token.startsWith("#"));
-  const [open, close] = [tokens.findIndex((token) => token.trim()), tokens.indexOf("}")];
-  const last = tokens.findLastIndex((token) => token.trim());
-  if (tokens[open] === "(" && tokens[last] === ")") return splitQuery(tokens.slice(open + 1, last).join(""));
-  if (tokens[open] !== "{" || close < 0) return null;
-  const matchers = tokens.slice(open + 1, close).filter((token) => token.trim());
-  return {
-    matchers: group(matchers, (token) => token === ",").map((matcher) => matcher.replace(/^,/, "")),
-    stages: group(tokens.slice(close + 1), beginsStage),
-  };
-}
+/** A selector needs a matcher that rejects the empty value. This one selects all streams with the label. */
+export const anyValueMatcher = (label: string) => newMatcher(label, "=~", ".+");
 
-/** Returns the first log query inside a metric query, without `unwrap` and what follows it. */
-export function firstLogQuery(metricQuery: string): LogQuery | null {
-  const tokens = tokensOf(metricQuery);
-  let [text, depth, isInRange] = ["", 0, false];
-  for (const token of tokens.slice(tokens.indexOf("{"))) {
-    depth += Number(token === "(") - Number(token === ")");
-    if (depth < 0) break;
-    // The range and its offset stand before the stages or after them.
-    isInRange = token === "[" || (isInRange && !/^[|!]/.test(token));
-    if (!isInRange) text += token;
-  }
-  const query = splitQuery(text);
-  const unwrap = query?.stages.findIndex((stage) => /^\|\s*unwrap\s/.test(stage)) ?? -1;
-  return query && unwrap >= 0 ? { ...query, stages: query.stages.slice(0, unwrap) } : query;
-}
-
-const beginsStage = (token: string, stage: string) =>
-  token.startsWith("|") || (token.startsWith("!") && !OPEN_COMPARISON.test(stage));
-
-function group(tokens: string[], begins: (token: string, current: string) => boolean): string[] {
-  const groups = [""];
-  for (const token of tokens) groups.push(begins(token, groups.at(-1)!) ? token : groups.pop() + token);
-  return groups.map((text) => text.trim()).filter(Boolean);
-}
+export const labelFilter = (field: string, operator: MatcherOutline["operator"], value: string): StageOutline => ({
+  text: `| ${field}${operator}${quote(value)}`,
+  kind: "label_filter",
+  is_filter: true,
+  can_fail: true,
+  uses_classified: isClassifiedField(field),
+  field,
+  value,
+});
 
 /** `| classify != "a"` would be a filter on a label of that name, so such a line filter moves before the stage. */
-function unambiguous(stages: string[]): string[] {
-  const at = stages.findIndex((stage, index) => stage === CLASSIFY_STAGE && /^![=~]/.test(stages[index + 1] ?? ""));
-  return at < 0 ? stages : unambiguous(stages.toSpliced(at, 2, stages[at + 1], CLASSIFY_STAGE));
+function unambiguous(stages: StageOutline[]): StageOutline[] {
+  const at = stages.findIndex(
+    ({ operator }, index) => (operator === "!=" || operator === "!~") && stages[index - 1]?.ends_with_name,
+  );
+  return at < 0 ? stages : unambiguous(stages.toSpliced(at - 1, 2, stages[at], stages[at - 1]));
 }
 
-export const joinQuery = ({ matchers, stages }: LogQuery) =>
-  [`{${matchers.join(", ")}}`, ...unambiguous(stages)].join(" ");
+export const textsOf = (parts: QueryPart[]) => parts.map((part) => part.text);
+
+/** Also remembers the outline of the text, so that opening it needs no request. */
+export function joinQuery(query: LogQuery): string {
+  const stages = unambiguous(query.stages);
+  const text = [`{${textsOf(query.matchers).join(", ")}}`, ...textsOf(stages)].join(" ");
+  rememberOutline(text, { is_metric: false, log_queries: [{ ...query, stages }] });
+  return text;
+}
 
 export const selectorOf = (query: LogQuery) => joinQuery({ ...query, stages: [] });
 
-export const isFilterStage = (stage: string) => !TRANSFORM.test(stage);
+export const withStage = (query: LogQuery, stage: StageOutline): LogQuery =>
+  textsOf(query.stages).includes(stage.text) ? query : { ...query, stages: [...query.stages, stage] };
 
-export const changesLines = (stage: string) => /^(?:line_format|unpack)$/.test(TRANSFORM.exec(stage)?.[1] ?? "");
-
-export const withStage = (query: LogQuery, stage: string): LogQuery =>
-  query.stages.includes(stage) ? query : { ...query, stages: [...query.stages, stage] };
-
-/** A selector needs a matcher that rejects the empty value. This one selects all streams with the label. */
-export const anyValueMatcher = (label: string) => label + ANY_VALUE;
-
-export const selectsStreams = (matcher: string) => /^\w+=~?["`](?!(\.\*)?["`]$)/.test(matcher);
+export const hasClassify = (query: LogQuery) => query.stages.some((stage) => stage.kind === "classify");
 
 /** Classifies as late as possible, but before `line_format`, so that lines have the level that they have on Home. */
 export function withClassify(query: LogQuery): LogQuery {
   const { stages } = query;
-  if (stages.includes(CLASSIFY_STAGE)) return query;
-  const at = stages.findIndex((stage) => TRANSFORM.exec(stage)?.[1] === "line_format");
+  if (hasClassify(query)) return query;
+  const at = stages.findIndex((stage) => stage.kind === "line_format");
   return { ...query, stages: stages.toSpliced(at < 0 ? stages.length : at, 0, CLASSIFY_STAGE) };
 }
 
 export function withParser(query: LogQuery, source: FieldSource): LogQuery {
   if (source === "classify") return withClassify(query);
-  return source === "json" || source === "logfmt" ? withStage(query, `| ${source}`) : query;
+  if (source !== "json" && source !== "logfmt") return query;
+  return withStage(query, { text: `| ${source}`, kind: source, can_fail: true });
 }
+
+const withoutParts = <Part extends QueryPart>(parts: Part[], ...removed: QueryPart[]) =>
+  parts.filter((part) => !textsOf(removed).includes(part.text));
+
+/** Selects all streams with `label` if no matcher selects any. */
+const validSelector = (matchers: MatcherOutline[], label: string) =>
+  matchers.some((matcher) => matcher.selects_streams) ? matchers : [anyValueMatcher(label), ...matchers];
 
 /** Keeps (`=`) or drops (`!=`) the lines with a value. Replaces the opposite filter. */
 export function withFilter(query: LogQuery, { name, value, source }: Field, operator: "=" | "!="): LogQuery {
-  const filter = name + operator + quote(value);
-  const opposite = name + (operator === "=" ? "!=" : "=") + quote(value);
+  const opposite = operator === "=" ? "!=" : "=";
   if (source !== "label") {
-    const stages = query.stages.filter((stage) => stage !== `| ${opposite}`);
-    return withStage(withParser({ ...query, stages }, source), `| ${filter}`);
+    const stages = withoutParts(query.stages, labelFilter(name, opposite, value));
+    return withStage(withParser({ ...query, stages }, source), labelFilter(name, operator, value));
   }
-  const replaced = [filter, opposite, operator === "=" && anyValueMatcher(name)];
-  const matchers = [...query.matchers.filter((matcher) => !replaced.includes(matcher)), filter];
-  return { ...query, matchers: matchers.some(selectsStreams) ? matchers : [anyValueMatcher(name), ...matchers] };
+
+  const added = newMatcher(name, operator, value);
+  let kept = withoutParts(query.matchers, added, newMatcher(name, opposite, value));
+  if (operator === "=") kept = withoutParts(kept, anyValueMatcher(name));
+  return { ...query, matchers: validSelector([...kept, added], name) };
 }
 
 /** The matchers and stages that narrow a query down. */
 export const filtersOf = ({ matchers, stages }: LogQuery) => [
-  ...matchers.filter((matcher) => !matcher.endsWith(ANY_VALUE)),
-  ...stages.filter(isFilterStage),
+  ...matchers.filter(({ operator, value }) => operator !== "=~" || value !== ".+"),
+  ...stages.filter((stage) => stage.is_filter),
 ];
 
 /** Removes one of `filtersOf`. The selector stays valid. */
-export function withoutFilter(query: LogQuery, filter: string): LogQuery {
-  const isKept = (part: string) => part !== filter;
-  const [matchers, label] = [query.matchers.filter(isKept), /^\w+/.exec(filter)?.[0]];
-  if (label && !matchers.some(selectsStreams)) matchers.unshift(anyValueMatcher(label));
-  const stages = query.stages.filter(isKept);
-  const isLastUse = usesClassifiedField(filter) && !stages.some(usesClassifiedField);
-  return { matchers, stages: isLastUse ? stages.filter((stage) => stage !== CLASSIFY_STAGE) : stages };
+export function withoutFilter(query: LogQuery, filter: QueryPart): LogQuery {
+  if ("name" in filter) return { ...query, matchers: validSelector(withoutParts(query.matchers, filter), filter.name) };
+  const stages = withoutParts(query.stages, filter);
+  const isLastUse = filter.uses_classified && !stages.some((stage) => stage.uses_classified);
+  return { ...query, stages: isLastUse ? withoutParts(stages, CLASSIFY_STAGE) : stages };
 }
 
 /** Selects all lines of a stream, parsed and formatted as by `query`. */
 export const streamQuery = (query: LogQuery, labels: Record<string, string>): LogQuery => ({
-  matchers: Object.entries(labels).map(([name, value]) => `${name}=${quote(value)}`),
-  stages: query.stages.filter((stage) => !isFilterStage(stage)),
+  matchers: Object.entries(labels).map(([name, value]) => newMatcher(name, "=", value)),
+  stages: query.stages.filter((stage) => !stage.is_filter),
 });
 
 /** A window includes its end and not its start. The offset makes it agree with a range of lines, which is opposite. */
@@ -149,31 +143,16 @@ export const windowOf = (seconds: number) =>
 
 /** Keeps the lines whose field has one of `values`. */
 export const withAnyOf = (query: LogQuery, name: string, values: string[]) =>
-  withStage(query, `| ${name}=~${quote(values.map(escapeRegex).join("|"))}`);
+  withStage(query, labelFilter(name, "=~", values.map(escapeRegex).join("|")));
 
 /** Lines that a parser rejects count too, because the list shows them. */
 export function countedLines(query: LogQuery): string {
-  const canFail = query.stages.some((stage) =>
-    /^\|(?![=~>]|\s*(?:classify$|(?:search(?:\s+words)?|where)\s*["`-]))/.test(stage),
-  );
-  return joinQuery(query) + (canFail ? " | drop __error__, __error_details__" : "");
+  return joinQuery(query) + (query.stages.some((stage) => stage.can_fail) ? IGNORE_ERRORS : "");
 }
 
 /** Counts lines in windows of `seconds`. */
 export function countQuery(query: LogQuery, seconds: number, by = ""): string {
   return `sum${by && ` by (${by}) `}(count_over_time(${countedLines(query)} ${windowOf(seconds)}))`;
-}
-
-/** The literal texts that line filters look for. Other patterns are left out: they could backtrack for ever here. */
-export function searchedTexts({ stages }: LogQuery): string[] {
-  return stages.flatMap((stage) => {
-    const literals = /^\|[=~]/.test(stage) ? tokensOf(stage).map(unquote).filter(Boolean) : [];
-    if (stage.startsWith("|=")) return literals;
-    return literals
-      .map((pattern) => pattern.replace(/^\(\?i\)/, ""))
-      .filter((pattern) => /^(?:[^\\^$.*+?()[\]{}|]|\\\W)+$/.test(pattern))
-      .map((pattern) => pattern.replace(/\\(\W)/g, "$1"));
-  });
 }
 
 /** Returns the value of a string literal, or "" if `token` is none. */

@@ -1,10 +1,11 @@
 // What is offered when a search finds nothing.
 
 import { expect, test } from "vitest";
+import { ALL_LINES } from "./fixture";
 import { operatorHint, rewordSearch } from "./rewording";
 import { withSearch } from "./search";
 
-const reword = (typed: string) => rewordSearch(withSearch({ matchers: ['a="b"'], stages: [] }, typed));
+const reword = (typed: string) => rewordSearch(withSearch(ALL_LINES, typed));
 
 test.for([
   ["Status:502 /cart", "Status=502 /cart"],
@@ -38,10 +39,10 @@ test.for<[string, boolean, string?]>([
   ["not found (404)", false],
   ["(a OR b) NOT c=1", true],
 ])("the hint for %s", ([typed, isEmpty, operator]) => {
-  const hint = operatorHint(withSearch({ matchers: ['a="b"'], stages: [] }, typed), isEmpty);
+  const hint = operatorHint(withSearch(ALL_LINES, typed), isEmpty);
   expect(hint?.split(/[“”]/)[1]).toBe(operator);
 });
 
 test("an impossible network is named", () => {
-  expect(operatorHint(withSearch({ matchers: ['a="b"'], stages: [] }, "ip=192.0.2.0/33"), true)).toMatch("at most 32");
+  expect(operatorHint(withSearch(ALL_LINES, "ip=192.0.2.0/33"), true)).toMatch("at most 32");
 });

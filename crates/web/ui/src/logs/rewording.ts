@@ -44,7 +44,9 @@ export function operatorHint(query: LogQuery, isEmpty: boolean): string | null {
   // A phrase, or a stage that was written by hand.
   if (isEmpty)
     texts.push(
-      ...searchedTerms(query).flatMap((text) => (/[=<>]/.test(text) ? [] : (text.match(/\b(?:NOT|OR|AND)\b/) ?? []))),
+      ...searchedTerms(query.stages).flatMap((text) =>
+        /[=<>]/.test(text) ? [] : (text.match(/\b(?:NOT|OR|AND)\b/) ?? []),
+      ),
     );
   const operator = isEmpty ? /^\(*(NOT|OR|AND|&&|\|\|)(?:$|\()|^(\()/i : /^\(*(NOT|OR)(?:$|\()/;
   const found = texts.map((text) => operator.exec(text)).find(Boolean);

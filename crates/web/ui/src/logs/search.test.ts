@@ -1,8 +1,10 @@
 // From typed words to a search stage, and back.
 
 import { expect, test } from "vitest";
-import { countQuery, splitQuery } from "./query";
-import { findSearch, isSameSearch, queryOfTyped, searchedTerms, searchIn } from "./search";
+import { ALL_LINES } from "./fixture";
+import { countQuery, joinQuery } from "./query";
+import { findSearch, isSameSearch, searchedTerms, withSearch } from "./search";
+import { wordsInsteadOfQuery } from "./typedWords";
 
 const ALL = '{a="b"}';
 
@@ -36,68 +38,55 @@ test.for([
   ['"NOT (a OR b)" "NOT" c=1', '"NOT (a OR b)" "NOT" | where "c=1"'],
   ['"a=b" a==b YQ== List<T> /p?a=b --n=1 a->1', '"a=b" "a==b" "YQ==" "List<T>" "/p?a=b" "--n=1" "a->1"'],
 ])("searches for %s", ([typed, terms]) => {
-  const query = searchIn(ALL, typed)!;
-  expect(query).toBe(`${ALL} | search ${terms}`);
-  expect(isSameSearch(findSearch(splitQuery(query)!)!.typed, typed)).toBe(true);
+  const query = withSearch(ALL_LINES, typed);
+  expect(joinQuery(query)).toBe(`${ALL} | search ${terms}`);
+  expect(isSameSearch(findSearch(query)!.typed, typed)).toBe(true);
 });
 
 test.for([
-  ['{a="b"} | json | c="d"', "x", '{a="b"} | search "x" | json | c="d"'],
-  ['{a="b"} |= "c" | search "old" | json', "x", '{a="b"} |= "c" | search "x" | json'],
-  ['{a="b"} | search "old" | json', ' "" ', '{a="b"} | json'],
-  ['{a="b"} | line_format "{{.c}}"', "x", '{a="b"} | line_format "{{.c}}" | search "x"'],
-  ['{a="b"} | search="c"', "x", '{a="b"} | search "x" | search="c"'],
-  ['{a="b"} | search `c "d" e`', "x", '{a="b"} | search "x" | search `c "d" e`'],
-  ['sum(rate({a="b"} |= "c" [1m]))', "x", '{a="b"} | search "x" |= "c"'],
-  ['{a="b"} | search "old" | json', "x OR y", '{a="b"} |~ "(?i)(?:x|y)" | json'],
-  ['{a="b"} | search "c" |~ "(?i)(?:d|e)" | json', "x", '{a="b"} | search "x" | json'],
-  ['{a="b"} |~ "(?i)(?:d+|e)"', "x", '{a="b"} | search "x" |~ "(?i)(?:d+|e)"'],
-  ['{a="b"} | search "c" | where "d=e" | json', "x>1", '{a="b"} | where "x>1" | json'],
-  ["vector(1)", "x", null],
-])("in %s, searches for %s", ([query, typed, want]) => {
-  expect(searchIn(query!, typed!)).toBe(want);
+  ["10.0.0.1", "10.0.0.1"],
+  ['{"id":7}', '{"id":7}'],
+  ["count failed", "count failed"],
+  ['{c="d"}10.0.0.1', "10.0.0.1", '{c="d"}'],
+  ['{c="}"} "a|b" e!=1 != "f" | json', '"a|b" e!=1', '{c="}"} != "f" | json'],
+])("the query field takes %s for a search", ([typed, words, query]) => {
+  expect(wordsInsteadOfQuery(typed)).toEqual({ words, query });
 });
 
 test.for([
-  ["10.0.0.1", '{a="b"} | search "10.0.0.1"'],
-  ['{"id":7}', '{a="b"} | search "{\\"id\\":7}"'],
-  ["count failed", '{a="b"} | search "count" "failed"'],
-  ['{c="d"}10.0.0.1', '{c="d"} | search "10.0.0.1"'],
-])("the query field takes %s for a search", ([typed, want]) => {
-  expect(queryOfTyped(typed, ALL)).toBe(want);
-});
-
-test.for(["", '{c="d"} |= "e"', '{c="d', "{", "{c}", '{c="d"}[5m]', 'sum(rate({c="d"}[1m]))', "sum by (", "vector(1)"])(
-  "the query field takes %j for LogQL",
-  (typed) => expect(queryOfTyped(typed, ALL)).toBe(typed),
-);
+  "",
+  '{c="d"} |= "e"',
+  '{c="d',
+  "{",
+  "{c}",
+  '{c="d"} # e',
+  '{c="d"} ',
+  '{c="d"}[5m]',
+  'sum(rate({c="d"}[1m]))',
+  "sum by (",
+  "vector(1)",
+])("the query field takes %j for LogQL", (typed) => expect(wordsInsteadOfQuery(typed)).toBeNull());
 
 test.for([
   ['qz -"a b"', '| search words "qz" -"a b"'],
   ["qz app=cart", '| search words "qz" | where "app=cart"'],
   ["qz OR f(x)", String.raw`|~ "(?i)(?:^|[^\\pL\\pN])(?:qz|f\\(x\\))(?:$|[^\\pL\\pN])"`],
 ])("searches for %s as whole words", ([typed, stages]) => {
-  const query = searchIn(ALL, typed, true)!;
-  expect(query).toBe(`${ALL} ${stages}`);
-  expect(findSearch(splitQuery(query)!)).toMatchObject({ typed, isWholeWords: true });
-  expect(searchIn(query, typed, false)).toBe(searchIn(ALL, typed));
-  expect(searchIn(query, "next")).toBe(`${ALL} | search words "next"`);
-});
-
-test("the field shows no stages that differ in whole words", () => {
-  const query = splitQuery('{a="b"} | search words "c" |~ "(?i)(?:d|e)"')!;
-  expect(findSearch(query)).toEqual({ stages: ['| search words "c"'], typed: "c", isWholeWords: true });
-  expect(findSearch(splitQuery('{a="b"} | where "c=d"')!)!.isWholeWords).toBeUndefined();
+  const query = withSearch(ALL_LINES, typed, true);
+  expect(joinQuery(query)).toBe(`${ALL} ${stages}`);
+  expect(findSearch(query)).toMatchObject({ typed, isWholeWords: true });
+  expect(joinQuery(withSearch(query, typed, false))).toBe(joinQuery(withSearch(ALL_LINES, typed)));
+  expect(joinQuery(withSearch(query, "next"))).toBe(`${ALL} | search words "next"`);
 });
 
 test("counts of whole words need not drop errors", () => {
-  expect(countQuery(splitQuery('{a="b"} | search words "c"')!, 60)).not.toContain("__error__");
+  expect(countQuery(withSearch(ALL_LINES, "c", true), 60)).not.toContain("__error__");
 });
 
 test("highlights the parts of terms that are not excluded", () => {
-  expect(searchedTerms(splitQuery('{a="b"} | search "c<_>d" -"e" `f`')!)).toEqual(["c", "d", "f"]);
+  expect(searchedTerms(withSearch(ALL_LINES, "c*d -e f").stages)).toEqual(["c", "d", "f"]);
 });
 
 test("a field can have a list of values", () => {
-  expect(searchIn(ALL, "status=(200 OR 404)")).toBe(`${ALL} | where "status=200" or "status=404"`);
+  expect(joinQuery(withSearch(ALL_LINES, "status=(200 OR 404)"))).toBe(`${ALL} | where "status=200" or "status=404"`);
 });

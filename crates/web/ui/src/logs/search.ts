@@ -1,18 +1,9 @@
 // Search as people type it, and the stages that it becomes: `| search`, a line filter for each `OR`, and `| where`
 // for each comparison of a field. With whole words, no letter or digit may touch either end of a text.
 
+import type { StageOutline } from "../api/types";
 import { parseGroups, type SearchTerm } from "./groupedSearch";
-import {
-  changesLines,
-  escapeRegex,
-  firstLogQuery,
-  joinQuery,
-  type LogQuery,
-  quote,
-  splitQuery,
-  tokensOf,
-  unquote,
-} from "./query";
+import { escapeRegex, type LogQuery, quote, textsOf } from "./query";
 
 /** Stands for any text, in searches and in the titles of patterns. */
 export const WILDCARD = "<_>";
@@ -25,15 +16,11 @@ const NETWORK = /^(?:\d{1,3}(?:\.\d{1,3}){3}|[\da-f]{0,4}(?::[\da-f]{0,4}){2,7})
 const OPERATOR = /^(?:OR|AND|NOT)$|^\(/;
 /** Leaves out `--flag`, `->` and the `-0700]` of an access line. */
 const EXCLUDED_WORD = /^-(?!.*\]$)[^-<>]/;
-export const SEARCH_STAGE = /^\|\s*search(\s+words)?\s*["`-]/i;
-const WHERE_STAGE = /^\|\s*where\s*(-?)\s*["`]/i;
 const WORD_START = String.raw`(?:^|[^\pL\pN])`;
 const WORD_END = String.raw`(?:$|[^\pL\pN])`;
 const ANY_OF_PATTERN = new RegExp(
   String.raw`^\(\?i\)(${escapeRegex(WORD_START)})?\(\?:(.*?)\)(?:${escapeRegex(WORD_END)})?$`,
 );
-const SELECTOR = /\{\s*(?:\w+\s*[=!]|\w*\s*\}|$)/;
-const METRIC_QUERY = /^[\s(]*(?:vector\s*\(|(?:sum|avg|min|max|count|topk|rate|\w+_over_time)\s*(?:\(|by\b|without\b))/;
 
 const isCondition = (text: string) => COMPARISON.test(text) || NETWORK.test(text);
 
@@ -74,32 +61,33 @@ function parseWords(typed: string): SearchTerm[] {
   return terms;
 }
 
-function textStages(terms: SearchTerm[], isWholeWords: boolean): string[] {
-  const single = terms
-    .filter((term) => !isAnyOf(term))
-    .map(({ texts, isExcluded }) => (isExcluded ? "-" : "") + quote(texts[0]));
-  const patterns = terms
-    .filter(isAnyOf)
-    .map(({ texts }) => texts.map(escapeRegex).join("|").replaceAll(WILDCARD, ".*"));
-  const filters = patterns
-    .map((pattern) => (isWholeWords ? `${WORD_START}(?:${pattern})${WORD_END}` : `(?:${pattern})`))
-    .map((pattern) => `|~ ${quote(`(?i)${pattern}`)}`);
-  const search = `| search ${isWholeWords ? "words " : ""}${single.join(" ")}`;
-  return single.length > 0 ? [search, ...filters] : filters;
+function termStage(kind: "search" | "where", terms: SearchTerm[], isWholeWords?: boolean): StageOutline {
+  const written = terms.map(({ texts, isExcluded }) => (isExcluded ? "-" : "") + texts.map(quote).join(" or "));
+  return {
+    text: `| ${kind} ${isWholeWords ? "words " : ""}${written.join(" ")}`,
+    kind,
+    is_filter: true,
+    is_whole_words: isWholeWords,
+    terms: terms.map(({ texts, isExcluded }) => ({ texts, is_excluded: isExcluded })),
+  };
 }
 
-const whereStage = ({ texts, isExcluded }: SearchTerm) =>
-  `| where ${isExcluded ? "-" : ""}${texts.map(quote).join(" or ")}`;
+function anyOfStage(texts: string[], isWholeWords?: boolean): StageOutline {
+  const pattern = `(?:${texts.map(escapeRegex).join("|").replaceAll(WILDCARD, ".*")})`;
+  const value = `(?i)${isWholeWords ? WORD_START + pattern + WORD_END : pattern}`;
+  return { text: `|~ ${quote(value)}`, kind: "line_filter", is_filter: true, operator: "|~", value };
+}
 
-const stagesOf = (terms: SearchTerm[], isWholeWords = false) => [
-  ...textStages(
-    terms.filter((term) => !term.isFilter),
-    isWholeWords,
-  ),
-  ...terms.filter((term) => term.isFilter).map(whereStage),
-];
+function stagesOf(terms: SearchTerm[], isWholeWords?: boolean): StageOutline[] {
+  const single = terms.filter((term) => !term.isFilter && !isAnyOf(term));
+  return [
+    ...(single.length > 0 ? [termStage("search", single, isWholeWords)] : []),
+    ...terms.filter((term) => !term.isFilter && isAnyOf(term)).map((term) => anyOfStage(term.texts, isWholeWords)),
+    ...terms.filter((term) => term.isFilter).map((term) => termStage("where", [term])),
+  ];
+}
 
-const sameTerms = (a: SearchTerm[], b: SearchTerm[]) => stagesOf(a).join() === stagesOf(b).join();
+const sameTerms = (a: SearchTerm[], b: SearchTerm[]) => textsOf(stagesOf(a)).join() === textsOf(stagesOf(b)).join();
 
 export const isSameSearch = (a: string, b: string) => sameTerms(parseSearch(a), parseSearch(b));
 
@@ -113,42 +101,41 @@ function formatTerm({ texts, isExcluded, isFilter }: SearchTerm): string {
 
 export const formatSearch = (terms: SearchTerm[]) => terms.map(formatTerm).join(" ");
 
-const matchAnyOf = (stage: string) => ANY_OF_PATTERN.exec(unquote(stage.slice("|~ ".length)));
+const matchAnyOf = (stage: StageOutline) => ANY_OF_PATTERN.exec(stage.value ?? "");
 
 /** Returns `undefined` for a stage that searches no texts. */
-function asksForWholeWords(stage: string): boolean | undefined {
-  const match = SEARCH_STAGE.exec(stage) ?? matchAnyOf(stage);
+function asksForWholeWords(stage: StageOutline): boolean | undefined {
+  if (stage.kind === "search") return Boolean(stage.is_whole_words);
+  const match = matchAnyOf(stage);
   return match ? Boolean(match[1]) : undefined;
 }
 
 /** Reads only a line filter that `stagesOf` would write in the same way. */
-function termsOfLineFilter(stage: string): SearchTerm[] {
+function termsOfLineFilter(stage: StageOutline): SearchTerm[] {
   const pattern = matchAnyOf(stage)?.[2] ?? "";
   const choices = pattern.match(/(?:\\.|[^|])+/g) ?? [];
   const texts = choices.map((choice) => choice.replace(/\\(.)|\.\*/g, (_, escaped?: string) => escaped ?? WILDCARD));
   const terms = [{ texts, isExcluded: false }];
-  return texts.length > 1 && stagesOf(terms, asksForWholeWords(stage))[0] === stage ? terms : [];
+  return texts.length > 1 && anyOfStage(texts, asksForWholeWords(stage)).text === stage.text ? terms : [];
 }
 
 /** Returns no terms for other stages. */
-function termsOfStage(stage: string): SearchTerm[] {
-  const where = WHERE_STAGE.exec(stage);
-  if (where)
-    return [{ texts: tokensOf(stage).map(unquote).filter(Boolean), isExcluded: where[1] === "-", isFilter: true }];
-  if (!SEARCH_STAGE.test(stage)) return termsOfLineFilter(stage);
-  const tokens = tokensOf(stage).filter((token) => token.trim());
-  return tokens.flatMap((token, at) =>
-    /^["`]/.test(token) ? { texts: [unquote(token)], isExcluded: tokens[at - 1] === "-" } : [],
-  );
+function termsOfStage(stage: StageOutline): SearchTerm[] {
+  if (!stage.terms) return termsOfLineFilter(stage);
+  return stage.terms.map(({ texts, is_excluded }) => ({
+    texts,
+    isExcluded: is_excluded,
+    isFilter: stage.kind === "where",
+  }));
 }
 
-function fitsSearchField(stage: string): boolean {
+function fitsSearchField(stage: StageOutline): boolean {
   const terms = termsOfStage(stage);
   return terms.length > 0 && sameTerms(parseSearch(formatSearch(terms)), terms);
 }
 
 export interface FieldSearch {
-  stages: string[];
+  stages: StageOutline[];
   typed: string;
   /** Missing if the search only compares fields. */
   isWholeWords?: boolean;
@@ -162,7 +149,7 @@ export function findSearch(query: LogQuery): FieldSearch | undefined {
   const stages = [query.stages[start]];
   let isWholeWords = asksForWholeWords(stages[0]);
   for (const stage of query.stages.slice(start + 1)) {
-    if (SEARCH_STAGE.test(stage) || !fitsSearchField(stage)) break;
+    if (stage.kind === "search" || !fitsSearchField(stage)) break;
     const own = asksForWholeWords(stage);
     isWholeWords ??= own;
     if (own !== undefined && own !== isWholeWords) break;
@@ -178,40 +165,21 @@ export function withSearch(query: LogQuery, typed: string, isWholeWords = findSe
   const old = findSearch(query)?.stages;
   if (old) return { ...query, stages: stages.toSpliced(stages.indexOf(old[0]), old.length, ...added) };
   // In front, it spares the other stages work. But it must see the lines as the list shows them.
-  return { ...query, stages: stages.some(changesLines) ? [...stages, ...added] : [...added, ...stages] };
-}
-
-/** Returns the words to search for if `text` is not meant as LogQL: plain words, or words right after a selector. */
-export function wordsInsteadOfQuery(text: string): { words: string; query?: LogQuery } | null {
-  if (!SELECTOR.test(text) && !METRIC_QUERY.test(text)) return text.trim() ? { words: text } : null;
-  const query = splitQuery(text);
-  const [words, ...stages] = query?.stages ?? [];
-  return query && words && !/^[|![]/.test(words) ? { words, query: { ...query, stages } } : null;
+  return {
+    ...query,
+    stages: stages.some((stage) => stage.replaces_lines) ? [...stages, ...added] : [...added, ...stages],
+  };
 }
 
 /** The texts that search stages look for. */
-export const searchedTerms = ({ stages }: LogQuery) =>
+export const searchedTerms = (stages: StageOutline[]) =>
   stages
     .flatMap(termsOfStage)
     .flatMap(({ texts, isExcluded }) => (isExcluded ? [] : texts.flatMap((text) => text.split(WILDCARD))));
 
 /** The names of the fields that the search compares, as `| json` gives them. */
-export const comparedFields = ({ stages }: LogQuery) =>
+export const comparedFields = (stages: StageOutline[]) =>
   stages
     .flatMap(termsOfStage)
     .flatMap(({ texts, isFilter }) => (isFilter ? texts : []))
     .map((text) => text.split(/[!=<>]/)[0].replace(/\W/g, "_"));
-
-/** Searches the lines that a log query or a metric query reads. Returns `null` if `text` has no selector. */
-export function searchIn(text: string, typed: string, isWholeWords?: boolean): string | null {
-  const query = splitQuery(text) ?? firstLogQuery(text);
-  return query && joinQuery(withSearch(query, typed, isWholeWords));
-}
-
-/** Returns LogQL as it is. Words become a search of the streams that `current` selects. */
-export function queryOfTyped(typed: string, current: string, isWholeWords?: boolean): string {
-  const found = wordsInsteadOfQuery(typed);
-  if (!found) return typed;
-  if (found.query) return joinQuery(withSearch(found.query, found.words, isWholeWords));
-  return searchIn(current, found.words, isWholeWords) ?? typed;
-}

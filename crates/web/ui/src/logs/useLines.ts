@@ -15,7 +15,7 @@ export interface UnfinishedSearch extends SearchReport {
 }
 
 /** `text` is `query` as it was typed. */
-export function useLines(text: string, query: LogQuery, range: Interval, view: LogsView) {
+export function useLines(text: string, query: LogQuery | undefined, range: Interval, view: LogsView) {
   const { isLive, aroundNs, limit, maxLimit, direction } = view;
   const [unfinished, setUnfinished] = useState<UnfinishedSearch>();
 
@@ -39,6 +39,7 @@ export function useLines(text: string, query: LogQuery, range: Interval, view: L
         : fetchAround(sent, aroundNs, limit, maxLimit, signal);
 
     try {
+      if (!query) return await read(text);
       return await read(joinQuery(withClassify(query))).catch((error: unknown) => {
         // A rejected query runs again as it was typed, so that the positions in the error are right.
         if (!hasReported && error instanceof ApiError && error.status === 400) return read(text);

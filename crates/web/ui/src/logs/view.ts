@@ -30,12 +30,12 @@ export const LIMITS = [50, 200, 1000, 5000];
 export const NOT_AROUND = { around: null, line: null };
 const LINK_MARGIN_SECONDS = 900;
 
-export function readView(params: URLSearchParams, query: LogQuery, tenantLimit: number): LogsView {
+export function readView(params: URLSearchParams, query: LogQuery | undefined, tenantLimit: number): LogsView {
   const digits = (name: string) => /^\d{1,19}$/.exec(params.get(name) ?? "")?.[0];
   const [around, line] = [digits("around"), digits("line")];
-  const isLive = params.has("live") && !around;
+  const isLive = params.has("live") && !around && query !== undefined;
   const maxLimit = Math.min(tenantLimit, LIMITS.at(-1)!);
-  const mixesServices = query.matchers.some((matcher) => matcher.startsWith(`${SERVICE_LABEL}=~`));
+  const mixesServices = query?.matchers.some(({ name, operator }) => name === SERVICE_LABEL && operator === "=~");
   const mixesTenants = splitTenants(params.get("tenant") ?? "").length > 1;
   const defaultColumns = [mixesTenants ? TENANT_LABEL : "", mixesServices ? SERVICE_LABEL : ""];
   const columns = params.has("column") ? params.getAll("column") : defaultColumns;

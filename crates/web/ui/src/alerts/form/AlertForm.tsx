@@ -5,11 +5,12 @@ import { useData } from "../../api/useData";
 import { ActionForm } from "../../components/ActionForm";
 import { Choice } from "../../components/Choice";
 import { Loaded, Loading } from "../../components/Status";
+import { useOutline } from "../../logs/outline";
 import { useSession } from "../../shell/session";
 import { AlertPreview } from "./AlertPreview";
 import type { AlertOffer } from "./applicationAlerts";
 import { ConditionFields, QueryFields } from "./ConditionFields";
-import { type AlertDraft, valueQuery } from "./draft";
+import { type AlertDraft, logqlOf, valueQuery, withOutline } from "./draft";
 import { lastDay, loadHistory } from "./history";
 import { ReceiverChoice } from "./ReceiverChoice";
 import { saveAlert, type StoredAlert } from "./storage";
@@ -28,10 +29,14 @@ export function AlertForm({ draft: initial, suggest, note, stored, onSaved }: Al
   const [edits, setEdits] = useState<Partial<AlertDraft>>({});
   const [days, setDays] = useState("1");
   const typed = { ...initial, ...edits };
-  const query = valueQuery(typed);
-  const history = useData((signal) => loadHistory(typed, Number(days), signal), [query, typed.language, days]);
-  const loaded = history.data?.query === query ? history.data : undefined;
-  const draft = { ...initial, ...(loaded && suggest?.(lastDay(loaded))), ...edits };
+  const outlined = useOutline(logqlOf(typed));
+  const history = useData(
+    async (signal) => loadHistory(await withOutline(typed), Number(days), signal),
+    [typed.query, typed.language, typed.window, days],
+  );
+  const outline = outlined?.text === logqlOf(typed) ? outlined.outline : undefined;
+  const loaded = history.data?.query === valueQuery({ ...typed, outline }) ? history.data : undefined;
+  const draft = { ...initial, ...(loaded && suggest?.(lastDay(loaded))), ...edits, outline };
   const change = (fields: Partial<AlertDraft>) => setEdits((before) => ({ ...before, ...fields }));
 
   async function save() {
@@ -42,7 +47,7 @@ export function AlertForm({ draft: initial, suggest, note, stored, onSaved }: Al
   return (
     <ActionForm class="stack alert-form" label="Save alert" action={save}>
       <QueryFields draft={draft} isOpen={!initial.subject} onChange={change} />
-      <ConditionFields draft={draft} onChange={change} />
+      <ConditionFields draft={draft} isLines={outlined?.outline?.is_metric === false} onChange={change} />
       {note && draft.query === initial.query && <p class="muted small">{note}</p>}
       <section class="card stack alert-preview" aria-label="Preview" aria-busy={history.isLoading}>
         <div class="alert-preview-days">

@@ -2,7 +2,7 @@
 
 import { useEffect, useRef } from "preact/hooks";
 import { formatDuration, parseDuration } from "../../format/time";
-import { type AlertCondition, type AlertDraft, CONDITIONS, countsLines, subjectOf } from "./draft";
+import { type AlertCondition, type AlertDraft, CONDITIONS, subjectOf } from "./draft";
 
 const WINDOWS = ["1m", "5m", "15m", "1h", "6h", "1d"];
 const DURATIONS = ["0m", "1m", "2m", "5m", "10m", "15m", "30m", "1h", "2h", "6h", "1d"];
@@ -53,8 +53,7 @@ export function QueryFields({ draft, isOpen, onChange }: DraftFieldsProps & { is
   );
 }
 
-export function ConditionFields({ draft, onChange }: DraftFieldsProps) {
-  const isLines = countsLines(draft);
+export function ConditionFields({ draft, isLines, onChange }: DraftFieldsProps & { isLines: boolean }) {
   // No lines count as 0.
   const conditions = Object.entries(CONDITIONS).filter(
     ([condition]) => condition !== "absent" || !isLines || draft.condition === condition,

@@ -156,7 +156,7 @@ function listOffers(
 
   if (lines.hasLines) {
     const query = `${selector} | classify | line_level="error"`;
-    offer("Errors", { name: `${name} logs errors`, language: "logql", query });
+    offer("Errors", { name: `${name} logs errors`, language: "logql", query, threshold: "0", duration: "0m" });
   }
   if (counted) {
     const share = (status: string) => ({

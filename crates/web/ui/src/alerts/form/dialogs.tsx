@@ -4,17 +4,20 @@ import { useState } from "preact/hooks";
 import { useData } from "../../api/useData";
 import { Choice } from "../../components/Choice";
 import { Loaded } from "../../components/Status";
+import { outlineIfAvailable } from "../../logs/outline";
 import { pageUrl, route } from "../../shell/router";
 import { openManageDialog } from "../ManageDialog";
 import { TestButton } from "../notifications/TestButton";
 import { AlertForm } from "./AlertForm";
 import { type AlertedApplication, chooseOffer, loadOffers } from "./applicationAlerts";
-import { type AlertDraft, type AlertedQuery, newDraft } from "./draft";
+import { type AlertDraft, type AlertedQuery, logqlOf, newDraft } from "./draft";
 import { suggestAbovePeak } from "./history";
 import { ruleIdOf } from "./storage";
 
-export function openQueryAlert(alerted: AlertedQuery): void {
-  const draft = newDraft(alerted);
+export async function openQueryAlert(alerted: AlertedQuery): Promise<void> {
+  const outline = await outlineIfAvailable(logqlOf(alerted));
+  // Without an outline, the query may end in a label filter, which must not become the condition.
+  const draft = newDraft(alerted, logqlOf(alerted) !== "" && !outline?.is_metric);
   const suggest = draft.threshold ? undefined : suggestAbovePeak;
   openManageDialog({
     title: "New alert",

@@ -1,6 +1,8 @@
 // An alert as the form has it, and its expression.
 
-import { joinQuery, splitQuery, tokensOf, unquote } from "../../logs/query";
+import type { QueryOutline } from "../../api/types";
+import { asLogQuery, loadOutline } from "../../logs/outline";
+import { IGNORE_ERRORS, joinQuery } from "../../logs/query";
 import { splitComparison } from "../rules";
 
 export const CONDITIONS = {
@@ -21,6 +23,8 @@ export interface AlertedQuery {
 }
 
 export interface AlertDraft extends Required<AlertedQuery> {
+  /** Of a `query` in LogQL. `withOutline` adds it, and the functions that write the rule need it. */
+  outline?: QueryOutline;
   /** What the number means, for the message. */
   subject: string;
   /** The tile that a query of metrics is about, or "". LogQL names its application itself. */
@@ -38,13 +42,17 @@ export interface AlertDraft extends Required<AlertedQuery> {
 }
 
 export const INTERVAL_SECONDS = 60;
-export const IGNORE_ERRORS = " | drop __error__, __error_details__";
 
-export const countsLines = ({ language, query }: AlertedQuery) => language === "logql" && splitQuery(query) !== null;
+export const logqlOf = ({ language, query }: AlertedQuery) => (language === "logql" && query.trim() ? query : "");
 
-/** A query that ends in a comparison brings its own condition. */
-export function newDraft({ query, language, name = "" }: AlertedQuery): AlertDraft {
-  const isLines = countsLines({ query, language });
+/** Fails if the outline is not available, because the rule depends on it. */
+export const withOutline = async (draft: AlertDraft): Promise<AlertDraft> => ({
+  ...draft,
+  outline: logqlOf(draft) ? await loadOutline(draft.query) : undefined,
+});
+
+/** A metric query that ends in a comparison brings its own condition. */
+export function newDraft({ query, language, name = "" }: AlertedQuery, isLines = false): AlertDraft {
   const compared = isLines ? null : splitComparison(query);
   return {
     name,
@@ -63,10 +71,10 @@ export function newDraft({ query, language, name = "" }: AlertedQuery): AlertDra
 
 /** Returns the query of the number that the condition tests. No lines count as 0, so that "is below" can fire. */
 export function valueQuery(draft: AlertDraft): string {
-  const lines = draft.language === "logql" && splitQuery(draft.query);
+  const lines = asLogQuery(draft.outline);
   if (!lines) return draft.query.trim();
   // A single line that a parser rejects would fail the whole rule.
-  const canFail = lines.stages.some((stage) => /^\|[^=~>]/.test(stage));
+  const canFail = lines.stages.some((stage) => stage.kind !== "line_filter");
   return `sum(count_over_time(${joinQuery(lines)}${canFail ? IGNORE_ERRORS : ""} [${draft.window}])) or vector(0)`;
 }
 
@@ -79,16 +87,13 @@ export function ruleExpression(draft: AlertDraft): string {
 }
 
 export const subjectOf = (draft: AlertDraft) =>
-  draft.subject || (countsLines(draft) ? `The number of lines in ${draft.window}` : "The value");
+  draft.subject || (asLogQuery(draft.outline) ? `The number of lines in ${draft.window}` : "The value");
 
 /** Returns the application of an alert, or "". In LogQL, all selectors must name it. */
-export function serviceOf({ language, query, application }: AlertDraft): string {
+export function serviceOf({ language, outline, application }: AlertDraft): string {
   if (language !== "logql") return application;
-  const tokens = tokensOf(query);
-  const selectors = tokens.flatMap((token, at) => (token === "{" && splitQuery(tokens.slice(at).join(""))) || []);
-  const names = selectors.map(({ matchers }) => {
-    const matcher = matchers.find((text) => /^service_name=["`]/.test(text));
-    return unquote(matcher?.slice("service_name=".length) ?? "");
-  });
+  const names = (outline?.log_queries ?? []).map(
+    ({ matchers }) => matchers.find(({ name, operator }) => name === "service_name" && operator === "=")?.value ?? "",
+  );
   return new Set(names).size === 1 ? names[0] : "";
 }

@@ -1,16 +1,16 @@
 // The rule group that stores an alert. The group is the only copy: the form reads it back.
 
-import { quote, unquote } from "../../logs/query";
+import { IGNORE_ERRORS, quote, unquote } from "../../logs/query";
 import { RECEIVER_LABEL } from "../notifications/config";
 import {
   type AlertCondition,
   type AlertDraft,
-  IGNORE_ERRORS,
   INTERVAL_SECONDS,
   newDraft,
   ruleExpression,
   serviceOf,
   valueQuery,
+  withOutline,
 } from "./draft";
 import {
   type AlertOrigin,
@@ -48,7 +48,7 @@ function formatRule(draft: AlertDraft, service: string, annotations: Record<stri
 }
 
 /** Returns `null` unless the form would write the same text again, so that it never drops what was added by hand. */
-export function parseGroup(yaml: string): AlertDraft | null {
+export async function parseGroup(yaml: string): Promise<AlertDraft | null> {
   const field = (key: string) => unquote(new RegExp(`^ *${key}: (.*)$`, "m").exec(yaml)?.[1] ?? "");
   const compared = /^\((.*)\) ([<>]=?|[=!]=) (\S+)$/s.exec(field("expr"));
   const absent = /^(?:absent|vector\(1\) unless on \(\) )\((.*)\)$/s.exec(field("expr"));
@@ -65,8 +65,12 @@ export function parseGroup(yaml: string): AlertDraft | null {
     severity: field("severity"),
     receiver: unescapeTemplate(field(RECEIVER_LABEL)),
   };
-  const asLines = counted && { ...asTyped, query: counted[1].replace(IGNORE_ERRORS, ""), window: counted[2] };
-  const draft = asLines && valueQuery(asLines) === value ? asLines : asTyped;
+  const asLines =
+    counted &&
+    (await withOutline({ ...asTyped, query: counted[1].replace(IGNORE_ERRORS, ""), window: counted[2] }).catch(
+      () => null,
+    ));
+  const draft = asLines && valueQuery(asLines) === value ? asLines : await withOutline(asTyped);
 
   const sentence = field("description") || field("summary");
   const subject = unescapeTemplate(sentence.slice(0, -describeCondition(draft).length));

@@ -1,7 +1,8 @@
 // The annotations of an alert from the form. They say what broke and where to look; a notification adds since when.
 
-import { joinQuery, quote, splitQuery } from "../../logs/query";
-import { type AlertDraft, CONDITIONS, countsLines, serviceOf, subjectOf } from "./draft";
+import { asLogQuery } from "../../logs/outline";
+import { joinQuery, quote } from "../../logs/query";
+import { type AlertDraft, CONDITIONS, serviceOf, subjectOf } from "./draft";
 
 /** Where the form was used. Links lead there unless the ruler has an external URL. */
 export interface AlertOrigin {
@@ -35,11 +36,12 @@ export function annotationsOf(draft: AlertDraft, origin: AlertOrigin): Record<st
     return { summary: sentence, latest_error: `{{ or (eventText ${errors}) "none in 15 minutes" }}`, link };
   }
 
-  const query = countsLines(draft) ? joinQuery(splitQuery(draft.query)!) : draft.query.trim();
+  const lines = asLogQuery(draft.outline);
+  const query = lines ? joinQuery(lines) : draft.query.trim();
   const link = linkTo(origin, draft.language === "logql" ? "logs" : "metrics", { query });
   if (draft.language !== "logql" || !draft.condition.startsWith(">")) return { summary: sentence, link };
   const example = "{{ eventText }}";
-  if (!countsLines(draft)) return { summary: sentence, example, link };
+  if (!lines) return { summary: sentence, example, link };
   return { summary: "{{ eventTitle }}", description: sentence, example, link };
 }
 

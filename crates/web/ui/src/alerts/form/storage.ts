@@ -5,7 +5,7 @@ import type { RulerGroupState } from "../../api/types";
 import { deleteGroup, readGroup, saveGroup } from "../groupStorage";
 import { routeByLabel } from "../notifications/config";
 import { ruleId } from "../rules";
-import type { AlertDraft } from "./draft";
+import { type AlertDraft, withOutline } from "./draft";
 import { formatGroup } from "./group";
 
 const NAMESPACE = { source: "mimir", file: "alerts" } as const;
@@ -28,7 +28,8 @@ export async function saveAlert(draft: AlertDraft, tenant: string, edited?: Stor
     throw new Error("Someone else has changed or deleted this alert. Close the form and open it again.");
   if (name !== edited?.name && (await readAlert(name)) !== null)
     throw new Error(`There is already an alert “${name}”. Choose another name, or edit that one on the Alerts page.`);
+  const yaml = formatGroup(await withOutline(draft), { server: serverUrl("").replace(/\/$/, ""), tenant });
   if (draft.receiver) await routeByLabel(draft.receiver);
-  await saveGroup(NAMESPACE, formatGroup(draft, { server: serverUrl("").replace(/\/$/, ""), tenant }), name);
+  await saveGroup(NAMESPACE, yaml, name);
   if (edited && edited.name !== name) await deleteGroup({ ...NAMESPACE, name: edited.name });
 }

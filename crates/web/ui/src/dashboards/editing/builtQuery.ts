@@ -1,7 +1,7 @@
 // The choices of the query builder. The query is their only copy: the builder reads them back from it.
 
 import type { PromqlMatcher } from "../../api/types";
-import { quote, tokensOf, unquote } from "../../logs/query";
+import { quote, unquote } from "../../logs/query";
 import { NAME_LABEL, printLabelList } from "../../metrics/expression";
 import { type MetricInfo, metricSelector } from "../../metrics/suggestions";
 
@@ -22,6 +22,7 @@ export interface BuiltQuery {
 export const EMPTY_QUERY: BuiltQuery = { metric: "", matchers: [], measure: "value", aggregation: "", by: [] };
 
 const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
+const PROMQL_TOKEN = /"(?:[^"\\]|\\.)*"|`[^`]*`|#.*|![=~]|\w+|\S/g;
 const LABEL = new RegExp(String.raw`\w+|${STRING}`, "g");
 const MATCHER = new RegExp(`(${LABEL.source})(=~|!~|!=|=)(${STRING})`, "g");
 const QUERY_START = new RegExp(
@@ -74,6 +75,6 @@ export function readBuiltQuery(text: string): BuiltQuery | null {
 const readLabel = (token: string) => unquote(token) || token;
 
 function significantTokens(text: string): string[] {
-  const tokens = tokensOf(text).filter((token) => token.trim());
+  const tokens = text.match(PROMQL_TOKEN) ?? [];
   return tokens.map((token) => (/^`.*`$/s.test(token) ? quote(unquote(token)) : token));
 }

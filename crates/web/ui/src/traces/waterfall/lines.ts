@@ -32,7 +32,7 @@ export function rangeAround({ startNs }: Trace, { start, end }: Interval, margin
 }
 
 async function fetchLines(traceId: string, trace: Trace, range: Interval, signal: AbortSignal) {
-  const query = `{${anyValueMatcher(SERVICE_LABEL)}} | search ${quote(searchedId(traceId))}`;
+  const query = `{${anyValueMatcher(SERVICE_LABEL).text}} | search ${quote(searchedId(traceId))}`;
   const extra = { step: null, limit: MAX_LINES, direction: "forward" };
   const { data } = await loki.queryRange(query, { ...range, step: 1 }, signal, extra);
   return (data.resultType === "streams" ? data.result : []).flatMap(({ stream, values }) =>
