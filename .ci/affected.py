@@ -93,7 +93,7 @@ class SourceTree:
     def checks_of_package(self, package: CargoPackage, inner_path: str) -> set[str]:
         users = find_reachable(package.name, lambda name: (user.name for user in self.packages if name in user.dependencies))
         tested = users | {user.name for user in self.packages if user.dev_dependencies & users}
-        checks = {"format", TIDY, "engine_cases", "full_disks"}
+        checks = {"format", "rustdoc", TIDY, "engine_cases", "full_disks"}
 
         if re.search(r"/(tests|examples|benches)(/|\.rs$)", inner_path):
             # Other crates include such files in their tests, but no program has them.

@@ -6,7 +6,7 @@ from affected import TIDY, read_tree
 
 # A changed path, checks that it must select, and checks that it must not.
 CASES = [
-    ("crates/query/promql/src/lib.rs", "format build tests real test:ouro-promql test:ouro-fuzz test:ouro-tests", "test:ouro-model"),
+    ("crates/query/promql/src/lib.rs", "format rustdoc build tests real test:ouro-promql test:ouro-fuzz test:ouro-tests", "test:ouro-model"),
     ("crates/query/eval/tests/tables/format.rs", f"test:ouro-eval test:ouro-logql {TIDY}", "real test:ouro-tests"),
     ("crates/agent/source_fixture/src/lib.rs", "test:ouro-agent-sources", "real test:ouro"),
     ("tests/fuzz/src/lib.rs", f"test:ouro-fuzz {TIDY}", "real test:ouro-tests"),
