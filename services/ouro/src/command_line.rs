@@ -10,6 +10,7 @@ use crate::commands::rows::RulesSubcommand;
 use agent::AgentArgs;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use client::{CompareArgs, ConnectionArgs, ExportArgs, ImportArgs, PushArgs};
+use demo::DemoArgs;
 use doctor::DoctorArgs;
 use kubernetes::KubernetesSubcommand;
 use model::Role;
@@ -33,8 +34,8 @@ const COMMAND_GROUPS: [(&str, &[&str]); 4] = [
     (
         "Commands",
         &[
-            "agent", "push", "health", "errors", "changed", "query", "tail", "labels", "metrics", "export", "import",
-            "why", "rules",
+            "demo", "agent", "push", "health", "errors", "changed", "query", "tail", "labels", "metrics", "export",
+            "import", "why", "rules",
         ],
     ),
     ("Access", &["login", "tokens", "people", "groups", "sessions"]),
@@ -94,6 +95,8 @@ fn group_commands(command: clap::Command) -> clap::Command {
 
 #[derive(Debug, Subcommand)]
 pub enum OuroCommand {
+    /// Try Ouro: start a temporary server with made-up data.
+    Demo(DemoArgs),
     /// Collect the logs and metrics of a host or a Kubernetes node, and send them.
     Agent(AgentArgs),
     /// Send lines from a file or standard input.

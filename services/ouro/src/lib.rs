@@ -26,6 +26,7 @@ use std::process::ExitCode;
 pub fn run(args: OuroArgs) -> ExitCode {
     let Some(command) = args.command else { return run_server(&args.serve, None) };
     match command {
+        OuroCommand::Demo(args) => demo::run_demo(args),
         OuroCommand::Query(query) => run_command(rows::run_query(query)),
         OuroCommand::Changed(changed) => run_command(rows::show_changes(changed)),
         OuroCommand::Errors(errors) => run_command(rows::show_errors(errors)),

@@ -32,6 +32,7 @@ mod status;
 mod unknown_route;
 
 pub use self::settings::OuroSettings;
+pub use single_process::EmbeddedServer;
 
 use ::settings::SettingsSources;
 use data_lock::DataLock;
@@ -42,6 +43,7 @@ use node::process::{self, EXIT_BAD_SETTINGS, print_failure, print_message};
 use preflight::{PreflightFindings, check_resources};
 use std::path::Path;
 use std::process::ExitCode;
+use tokio::sync::oneshot;
 
 /// What happens once the settings are loaded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,7 +68,7 @@ pub fn run(sources: SettingsSources, fallback: Option<&Path>, role: Option<Role>
     };
 
     match mode {
-        StartMode::Serve => serve(start, role, fallback.is_some()),
+        StartMode::Serve => serve(start, role, fallback.is_some(), None),
         StartMode::PrintSettings => {
             print_warnings(&start, role);
             start.refusal.iter().for_each(print_message);
@@ -82,7 +84,20 @@ pub fn run(sources: SettingsSources, fallback: Option<&Path>, role: Option<Role>
     }
 }
 
-fn serve(start: StartSettings, role: Option<Role>, has_fallback: bool) -> ExitCode {
+/// Runs all services for a client in the same process. Instead of printing a banner, it sends its address to `announce`.
+pub fn run_embedded(sources: SettingsSources, announce: oneshot::Sender<EmbeddedServer>) -> ExitCode {
+    match StartSettings::load(sources, None, None) {
+        Ok(start) => serve(start, None, false, Some(announce)),
+        Err(why) => print_failure(why, ExitCode::from(EXIT_BAD_SETTINGS)),
+    }
+}
+
+fn serve(
+    start: StartSettings,
+    role: Option<Role>,
+    has_fallback: bool,
+    announce: Option<oneshot::Sender<EmbeddedServer>>,
+) -> ExitCode {
     let warnings = collect_warnings(&start, role);
     let StartSettings { settings, sources, refusal, .. } = start;
     // Other members keep only temporary files in the data folder.
@@ -107,7 +122,7 @@ fn serve(start: StartSettings, role: Option<Role>, has_fallback: bool) -> ExitCo
         let offered_limits = has_fallback.then(|| fallback::record_valid_settings(&settings, role, &node));
         match role {
             Some(role) => member::MemberServer { role, settings, node, offered_limits }.serve(captured).await,
-            None => single_process::serve(settings, node, captured).await,
+            None => single_process::serve(settings, node, captured, announce).await,
         }
     })
 }

@@ -13,9 +13,22 @@ use node::ProcessNode;
 use std::sync::Arc;
 use std::time::Instant;
 use telemetry::CapturedLog;
+use tokio::sync::oneshot;
+
+/// A server that has started in this process.
+pub struct EmbeddedServer {
+    /// Reaches the socket that it has bound.
+    pub url: String,
+    pub node: ProcessNode,
+}
 
 /// Runs the server until Ctrl-C or SIGTERM.
-pub async fn serve(settings: OuroSettings, node: ProcessNode, captured: CapturedLog) -> anyhow::Result<()> {
+pub async fn serve(
+    settings: OuroSettings,
+    node: ProcessNode,
+    captured: CapturedLog,
+    announce: Option<oneshot::Sender<EmbeddedServer>>,
+) -> anyhow::Result<()> {
     let start = Instant::now();
     let port = ApiPort::bind(&settings).await?;
     let opening = Box::pin(ServiceRoles::open(&settings, &node));
@@ -40,7 +53,11 @@ pub async fn serve(settings: OuroSettings, node: ProcessNode, captured: Captured
     observe::start(&settings, &node, ObservedProcess { role: None, captured, exposition, distributor })?;
 
     tracing::info!(version = env!("CARGO_PKG_VERSION"), listen = %port.url, data = %settings.data.display(), "ready");
-    banner::print_banner(&settings, &port.local_url(), &roles.gate, start.elapsed()).await;
+    if let Some(announce) = announce {
+        let _ = announce.send(EmbeddedServer { url: port.local_url(), node: node.clone() });
+    } else {
+        banner::print_banner(&settings, &port.local_url(), &roles.gate, start.elapsed()).await;
+    }
     port.serve(app, None, &roles.gate, &node).await;
 
     tracing::info!("stopping");

@@ -1,0 +1,95 @@
+//! A public page shows the state of all sites, and the most popular packages.
+
+use crate::client::{ADMINISTRATOR, DemoClient, PollTimer, SAMPLES_PATH};
+use crate::community::{APPLICATIONS, PACKAGES, TENANTS, project_name};
+use crate::traffic::downloads::DOWNLOAD_CONTAINER;
+use crate::traffic::metrics::put_series;
+use http::Method;
+use insights::ApplicationStatus;
+use model::clock::unix_millis;
+use sample_data::pypi::formats::DOWNLOAD_PARSER;
+use serde_json::{Value, json};
+use wire::prometheus::write::put_sample;
+
+const PUBLIC_PATH: &str = "/status/community";
+const API_PATH: &str = "/api/v1/ouro/status-pages/community";
+const DOWNLOAD_METRIC: &str = "downloads";
+
+pub async fn save_download_rule(client: &DemoClient) -> anyhow::Result<()> {
+    let lines = format!(r#"{{container="{DOWNLOAD_CONTAINER}"}} {DOWNLOAD_PARSER}"#);
+    let group = json!({
+        "name": "downloads",
+        "interval": "1h",
+        "exact": true,
+        "rules": [{"record": DOWNLOAD_METRIC, "expr": format!("sum by (project) (count_over_time({lines} [1h]))")}],
+    });
+    client.send_json(Method::POST, PACKAGES, "/loki/api/v1/rules/statistics", &group).await?;
+    Ok(())
+}
+
+/// The page reads stored verdicts, and the ruler takes up to two minutes for those of a new tenant. So the demo asks the
+/// server for its verdicts once, and pushes them as the series that the ruler then continues.
+pub async fn store_first_verdicts(client: &DemoClient) -> anyhow::Result<()> {
+    for tenant in TENANTS {
+        let mut health = client.get(tenant, "/api/v1/ouro/health").await?;
+        let statuses: Vec<ApplicationStatus> = serde_json::from_value(health["applications"].take())?;
+
+        // The page asks for the state at a whole second.
+        let mut sample = Vec::new();
+        put_sample(&mut sample, unix_millis() - 1000, 1.0);
+        let mut body = Vec::new();
+        for labels in statuses.iter().flat_map(ApplicationStatus::to_series) {
+            put_series(&mut body, &labels, &sample);
+        }
+        client.push(tenant, SAMPLES_PATH, &body).await?;
+    }
+    Ok(())
+}
+
+/// Returns the path of the page once it has its states and figures.
+pub async fn publish_page(client: &DemoClient) -> anyhow::Result<&'static str> {
+    let definition = define_page();
+    let timer = PollTimer::start();
+    loop {
+        // Each save reads the figures again.
+        client.send_json(Method::PUT, ADMINISTRATOR, API_PATH, &definition).await?;
+        if is_complete(&client.get(ADMINISTRATOR, &format!("{PUBLIC_PATH}/status.json")).await?) {
+            break;
+        }
+        timer.pause("the status page lacks states or figures").await?;
+    }
+
+    let notice = json!({"kind": "incident", "text": "The list of meetups does not load. We are looking into it."});
+    client.send_json(Method::PUT, ADMINISTRATOR, &format!("{API_PATH}/notice"), &notice).await?;
+    Ok(PUBLIC_PATH)
+}
+
+fn define_page() -> Value {
+    let mut applications = Vec::new();
+    for application in APPLICATIONS {
+        applications.push(json!({
+            "tenant": application.tenant,
+            "application": application.name,
+            "name": application.public_name,
+            "group": project_name(application.tenant),
+        }));
+    }
+
+    json!({
+        "title": "Example Community",
+        "description": "The sites that our volunteers run.",
+        "applications": applications,
+        "panels": [{
+            "tenant": PACKAGES,
+            "title": "Most downloaded packages",
+            "metric": DOWNLOAD_METRIC,
+            "top": {"label": "project", "days": 2, "limit": 8},
+        }],
+    })
+}
+
+fn is_complete(page: &Value) -> bool {
+    let Some(applications) = page["applications"].as_array() else { return false };
+    let has_ranking = page["panels"][0]["rows"][0].is_object();
+    has_ranking && applications.iter().all(|one| one["state"] != "unknown" && one["availability"].is_number())
+}
