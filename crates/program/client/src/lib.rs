@@ -15,15 +15,17 @@ mod import;
 mod interrupts;
 pub mod language;
 mod push;
+pub mod query_response;
 mod remote_read;
 mod source_access;
 mod source_lines;
 mod tls;
+pub mod trace_lines;
 
 pub use compare::{CompareArgs, EXIT_UNPROVEN};
 pub use connection::{ConnectionArgs, DEFAULT_ADDRESS};
 pub use export::ExportArgs;
-pub use export::range::parse_time;
+pub use export::range::{format_time, parse_time};
 pub use import::ImportArgs;
 pub use interrupts::InterruptSignals;
 pub use push::PushArgs;

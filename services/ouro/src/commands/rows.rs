@@ -6,7 +6,6 @@ mod log_insights;
 mod metrics;
 mod query;
 mod query_plan;
-mod query_response;
 mod refusals;
 mod result_table;
 mod rules;

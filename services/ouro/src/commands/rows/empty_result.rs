@@ -1,8 +1,8 @@
 //! Explains empty query results: names the metric, label or value that does not exist, and similar ones that do.
 
-use crate::commands::rows::query_response::fetch_names;
 use client::http::ApiClient;
 use client::language::QueryLanguage;
+use client::query_response::fetch_names;
 use logql::ast::{LogqlExpr, MetricExpr};
 use model::{MatchOp, Matcher};
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! `ouro labels`: lists the labels of a tenant's lines, and their values.
 
 use crate::args::LabelsArgs;
-use crate::commands::rows::query_response::fetch_names;
 use crate::output::table::format_table;
 use client::http::ApiClient;
+use client::query_response::fetch_names;
 
 /// Maximum number of values shown for a label.
 const MAX_EXAMPLES: usize = 5;

@@ -2,10 +2,10 @@
 
 use crate::args::InsightArgs;
 use crate::commands::rows::empty_result::list_similar;
-use crate::commands::rows::query_response::{fetch_names, format_local_time};
 use crate::output::print_warnings;
 use crate::output::table::format_table;
 use client::http::ApiClient;
+use client::query_response::{fetch_names, format_local_time};
 use insights::{
     ApplicationFinding, ChangeKind, ChangeReport, ErrorReport, FieldChange, HealthFinding, PatternChange, PatternReport,
 };

@@ -3,7 +3,6 @@
 use crate::args::QueryArgs;
 use crate::commands::rows::empty_result::{EmptyResult, search_advice};
 use crate::commands::rows::query_plan::format_explanation;
-use crate::commands::rows::query_response::QueryResponse;
 use crate::commands::rows::result_table::format_data;
 use crate::commands::rows::search_progress::search_lines;
 use crate::commands::rows::traces::{run_trace_query, show_trace};
@@ -13,6 +12,7 @@ use client::http::{ApiClient, parse_response};
 use client::language::{
     QueryLanguage, as_trace_id, choose_language, is_plain_text, is_traceql, resembles_traceql, with_double_quotes,
 };
+use client::query_response::QueryResponse;
 use model::clock::unix_time;
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! Formats lines and series for the terminal.
 
-use crate::commands::rows::query_response::{
+use crate::output::table::{format_sparkline, format_table};
+use client::query_response::{
     HistogramSummary, MatrixSeries, QueryData, VectorElement, format_local_time, lines_by_time, series_name,
 };
-use crate::output::table::{format_sparkline, format_table};
 
 pub fn format_data(data: QueryData) -> String {
     match data {
@@ -52,7 +52,7 @@ fn range_row(series: &MatrixSeries) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::rows::query_response::QueryResponse;
+    use client::query_response::QueryResponse;
 
     #[test]
     fn results_are_shown_as_tables() {

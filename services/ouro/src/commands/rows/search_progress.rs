@@ -1,9 +1,9 @@
 //! Shows the progress and the first lines of a long search on the terminal. Ctrl-C cancels it.
 
-use crate::commands::rows::query_response::{QueryData, StreamResult, format_local_time};
 use crate::commands::rows::result_table::format_data;
 use anyhow::{Context, anyhow, bail};
 use client::http::{ApiClient, parse_response};
+use client::query_response::{QueryData, StreamResult, format_local_time};
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use printing::printable;
 use serde::Deserialize;

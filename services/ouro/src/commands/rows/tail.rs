@@ -1,10 +1,10 @@
 //! `ouro tail`: prints new lines as they arrive, and reconnects if the connection is lost.
 
 use crate::args::TailArgs;
-use crate::commands::rows::query_response::{LabelStrings, format_local_time, series_name};
 use anyhow::{Context, bail};
 use client::http::{ApiClient, parse_response};
 use client::language::with_double_quotes;
+use client::query_response::{LabelStrings, format_local_time, series_name};
 use model::clock::unix_nanos;
 use outbound::backoff::RetryBackoff;
 use printing::printable;

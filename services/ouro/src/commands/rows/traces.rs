@@ -1,17 +1,16 @@
 //! `ouro query` for traces: lists those that TraceQL finds, shows one by its id, or prints the series of a metrics query.
 
 use crate::args::QueryArgs;
-use crate::commands::rows::query_response::{MatrixSeries, QueryData, format_local_time};
 use crate::commands::rows::result_table::format_data;
-use crate::commands::rows::trace_tree::{format_nanos, format_trace};
+use crate::commands::rows::trace_tree::format_trace;
 use crate::output::table::format_table;
 use anyhow::{Context, bail};
 use client::http::ApiClient;
+use client::query_response::{QueryData, format_local_time, to_matrix_series};
+use client::trace_lines::format_nanos;
 use spans::TraceId;
 use spans::api::Message;
-use spans::api::tempo::{
-    TempoRangeResponse, TempoRangeSeries, TempoSearchResponse, TempoTraceMatch, TempoTraceResponse,
-};
+use spans::api::tempo::{TempoRangeResponse, TempoSearchResponse, TempoTraceMatch, TempoTraceResponse};
 use traceql::{SpansetStage, TraceqlBody};
 
 type QueryParams<'p> = &'p [(&'p str, String)];
@@ -127,13 +126,4 @@ fn format_attributes(trace: &TempoTraceMatch) -> String {
     let first_span = trace.span_sets.iter().flat_map(|set| &set.spans).take(1);
     let attributes = first_span.flat_map(|span| &span.attributes);
     attributes.map(|attribute| format!("{}={:?}", attribute.key, attribute.value_text())).collect::<Vec<_>>().join(" ")
-}
-
-fn to_matrix_series(series: &TempoRangeSeries) -> MatrixSeries {
-    let values = series.samples.iter().map(|sample| (sample.timestamp_ms as f64 / 1000.0, sample.value.to_string()));
-    MatrixSeries {
-        metric: series.labels.iter().map(|label| (label.key.clone(), label.value_text())).collect(),
-        values: values.collect(),
-        histograms: Vec::new(),
-    }
 }

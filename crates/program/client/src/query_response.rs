@@ -1,7 +1,8 @@
 //! Responses of the query APIs, as far as the client shows them.
 
-use client::http::ApiClient;
+use crate::http::ApiClient;
 use serde::Deserialize;
+use spans::api::tempo::TempoRangeSeries;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Deserialize)]
@@ -78,6 +79,15 @@ struct NamesResponse {
 /// Fetches the names of labels, or the values of one.
 pub async fn fetch_names(client: &ApiClient, path: &str, params: &[(&str, String)]) -> anyhow::Result<Vec<String>> {
     Ok(client.get_json::<NamesResponse>(path, params).await?.data)
+}
+
+pub fn to_matrix_series(series: &TempoRangeSeries) -> MatrixSeries {
+    let values = series.samples.iter().map(|sample| (sample.timestamp_ms as f64 / 1000.0, sample.value.to_string()));
+    MatrixSeries {
+        metric: series.labels.iter().map(|label| (label.key.clone(), label.value_text())).collect(),
+        values: values.collect(),
+        histograms: Vec::new(),
+    }
 }
 
 /// Formats a label set as `name{a="1", b="2"}`.
