@@ -17,7 +17,7 @@
 {{- range $push -}}
 {{- $paths = append $paths (dict "service" "push" "type" "Exact" "path" .) -}}
 {{- end -}}
-{{- range list "/" "/ready" "/graph" "/openapi.json" -}}
+{{- range list "/" "/ready" "/graph" "/openapi.json" "/mcp" -}}
 {{- $paths = append $paths (dict "service" "query" "type" "Exact" "path" .) -}}
 {{- end -}}
 {{- range list "/loki" "/prometheus" "/api" "/alertmanager" "/ui" "/auth" "/config/tenant"

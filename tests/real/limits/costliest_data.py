@@ -11,7 +11,7 @@ import time
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from limits.worst_requests import GRPC, JSON, MIB, PROTOBUF, WorstRequest, attribute, fill, label, under
+from limits.worst_requests import GRPC, JSON, MIB, PROTOBUF, WorstRequest, attribute, fill, label, tool_call, under
 from queries.streamed import field as proto
 from queries.streamed import snappy
 
@@ -190,6 +190,13 @@ def read_documents() -> Iterator[WorstRequest]:
     yield read("all credentials", under(OURO, "people/{id}/creations tokens people whoami session refused"), {}, id="hostile")
 
 
+def read_with_tools() -> Iterator[WorstRequest]:
+    most = {"from": RANGE["start"], "to": RANGE["end"], "limit": "200"}
+    yield tool_call("long lines", "query", most | {"query": '{app=~".+"}'})
+    yield tool_call("long labels", "query", most | {"query": "long"})
+    yield tool_call("a large trace", "trace", most | {"id": TRACE_ID.hex()})
+
+
 def read_links(dashboard_secret: str, usage_secret: str) -> Iterator[WorstRequest]:
     for routes, secret in [("dashboard query", dashboard_secret), ("usage", usage_secret)]:
         yield WorstRequest("a large link", "GET", under(OURO + "public/", routes), {"index": "0"}, headers={"X-Ouro-Link": secret},
@@ -202,4 +209,4 @@ def store_all(divisor: int) -> Iterator[WorstRequest]:
 
 
 def read_all() -> list[WorstRequest]:
-    return [*read_lines(), *read_series(), *read_spans(), *read_documents()]
+    return [*read_lines(), *read_series(), *read_spans(), *read_documents(), *read_with_tools()]

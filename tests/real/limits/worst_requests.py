@@ -95,7 +95,7 @@ def queries() -> Iterator[WorstRequest]:
     metadata = under("/prometheus/api/v1/", "series labels label/{name}/values")
     logql = under("/loki/api/v1/", "query_range format_query labels label label/{name}/values patterns tail")
     logql += under("/loki/api/v1/", "index/stats index/volume index/volume_range detected_labels detected_fields")
-    logql += ["/loki/api/v1/detected_field/{name}/values", *under("/api/v1/ouro/", "overview errors changes")]
+    logql += ["/loki/api/v1/detected_field/{name}/values", *under("/api/v1/ouro/", "overview errors changes outline")]
     # By the parameter that has the selector.
     selector_routes = [("query", promql + logql), ("match[]", [*metadata, "/loki/api/v1/series"]), ("stream", ["/api/v1/ouro/event"]),
                        ("selector", under("/prometheus/api/v1/cardinality/", "label_names label_values active_series"))]
@@ -118,8 +118,9 @@ def queries() -> Iterator[WorstRequest]:
     yield post("a label that grows", [promql[0], "/loki/api/v1/query"], "longer than", query=growing)
     yield post("many selectors", metadata[:2], None, **{"match[]": [f"m{number}" for number in range(1900)]})
     yield WorstRequest("too many parameters", "POST", [metadata[0], logql[2]], {}, b"a&" * MIB, FORM, "parameters")
-    yield post("many stages", logql[:2], query='{app="a"}' + "|json" * 25_000)
-    yield post("many formats", logql[:2], query='{app="a"}|label_format ' + ",".join(f"a{number}=b" for number in range(13_000)))
+    yield post("many stages", [*logql[:2], "/api/v1/ouro/outline"], query='{app="a"}' + "|json" * 25_000)
+    yield post("many formats", [*logql[:2], "/api/v1/ouro/outline"],
+               query='{app="a"}|label_format ' + ",".join(f"a{number}=b" for number in range(13_000)))
     yield post("a line that grows", logql[:1], query='{app="a"}|line_format `{{$a := repeat 900000 "x"}}{{regexReplaceAll "" $a $a}}`')
     growing = '{app="a"}|line_format `{{repeat 1000000 "\\x01"}}`'
     yield post("lines that grow", logql[:1], query=growing, limit="150")
@@ -130,6 +131,8 @@ def queries() -> Iterator[WorstRequest]:
     yield post("a line of many labels", logql[:1], query=labels + "|line_format `" + "{{.a}}" * 20_000 + "`", limit="10")
     yield post("many labels of a label", logql[:1], limit="10",
                query=labels + "|label_format " + ",".join(f"b{number}=`{{{{.a}}}}`" for number in range(7000)))
+    yield tool_call("400 regexes", "query", {"query": selector(r"\w{30}", 400)})
+    yield tool_call("too large", "search", {"text": "x" * MIB}, "limit of this route")
     yield WorstRequest("completion", "GET", ["/api/v1/ouro/complete"], {"query": "{" + matchers(r"\pL{3}", 20) + "} "})
     read = proto(1, b"".join(proto(3, proto(1, 2) + proto(2, b"a") + proto(3, rb"\w{60}%d" % number)) for number in range(499)))
     yield WorstRequest("too many regexes", "POST", ["/prometheus/api/v1/read"], {}, snappy(read * 90), PROTOBUF, "8 MiB")
@@ -159,6 +162,11 @@ def trace_queries() -> Iterator[WorstRequest]:
     call = struct.pack(">BI", 1, len(message)) + message
     headers = GRPC | {"grpc-encoding": "zstd"}
     yield WorstRequest("too much in zstd", "POST", ["/tempopb.StreamingQuerier/Search"], {}, call, headers)
+
+
+def tool_call(name: str, tool: str, arguments: dict[str, str], refusal: str | None = None) -> WorstRequest:
+    message = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": tool, "arguments": arguments}}
+    return WorstRequest(name, "POST", ["/mcp"], {}, json.dumps(message).encode(), JSON, refusal)
 
 
 def fill(start: bytes, unit: bytes, end: bytes, size: int) -> bytes:

@@ -20,6 +20,7 @@ const VALID_CREDENTIALS: &str = "reader writer editor manager foreign monitor ad
 const ROUTES: &[(&str, &str, &str)] = &[
     (EVERYONE, "", "/ /graph /ready /.well-known/fastly/logging/challenge /auth /ui /ui/ /ui/{*path}"),
     (EVERYONE, "", "/openapi.json"),
+    (VALID_CREDENTIALS, "", "/mcp"),
     (EVERYONE, "/status/", "{id} {id}/ {id}/{file}"),
     (VALID_CREDENTIALS, "/api/v1/ouro/", "status-pages status-pages/{id} status-pages/{id}/notice status-page/preview"),
     ("reader admin", "/api/v1/ouro/", "status-page/choices"),
@@ -27,7 +28,7 @@ const ROUTES: &[(&str, &str, &str)] = &[
     (EVERYONE, "/auth/", "page.js page.css link login callback handover logout"),
     (EVERYONE, "/auth/", "token invitation invitation/accept github github/callback"),
     (VALID_CREDENTIALS, "/api/v1/ouro/", "people people/{id} people/{id}/creations"),
-    (VALID_CREDENTIALS, "/api/v1/ouro/", "whoami tokens tokens/{id} session usage health/all"),
+    (VALID_CREDENTIALS, "/api/v1/ouro/", "whoami tokens tokens/{id} session usage health/all outline"),
     (VALID_CREDENTIALS, "/loki/api/v1/", "format_query status/buildinfo"),
     (VALID_CREDENTIALS, "/prometheus/api/v1/", "format_query parse_query status/buildinfo"),
     ("writer admin", "", "/loki/api/v1/push /api/prom/push /ingest/lines"),
@@ -104,7 +105,7 @@ const MEMBER_ROUTES: [&str; 14] = [
     "/settings/limits",
 ];
 /// The paths below which a proxy for tenants passes requests, as in docs/operating/http.md.
-const PROXIED_PREFIXES: &str = "/graph /ready /openapi.json /loki /prometheus /tempo /jaeger /api /alertmanager /ui /auth /config/tenant /status /reports";
+const PROXIED_PREFIXES: &str = "/graph /ready /openapi.json /loki /prometheus /tempo /jaeger /api /alertmanager /ui /auth /config/tenant /status /reports /mcp";
 
 fn routes() -> impl Iterator<Item = (String, &'static str)> {
     ROUTES

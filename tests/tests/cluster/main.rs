@@ -5,6 +5,7 @@ mod access_routes;
 mod access_tokens;
 mod alerting_costs;
 mod api;
+mod assistants;
 mod backup;
 mod bucket_owner;
 mod catalog_rebuild;

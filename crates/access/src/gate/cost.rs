@@ -122,7 +122,7 @@ impl CostGuard {
         if work == RouteWork::Push {
             return Ok(next.run(Request::from_parts(parts, body)).await);
         }
-        let deadline = RequestDeadline::start(work, &limits);
+        let mut deadline = RequestDeadline::start(work, &limits);
         let body_bytes = body.size_hint().upper().unwrap_or(max_body.0);
         deadline.cover(claim.wait_for_turn(body_bytes), true).await?;
         let memory = match work {
@@ -130,6 +130,10 @@ impl CostGuard {
             _ => self.compute.memory().new_query(),
         };
         let body = deadline.cover(bodies::read_body(body, &parts.uri, max_body, &memory), false).await??;
+        if work == RouteWork::ToolCall {
+            // Each of its requests has the deadline of the tenant that it reads.
+            deadline.ends = None;
+        }
         let can_repeat = parts.method.is_safe() || work != RouteWork::Document;
         parts.extensions.insert(memory.clone());
         let handler = next.run(Request::from_parts(parts, body.into())).in_current_span();

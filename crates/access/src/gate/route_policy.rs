@@ -45,6 +45,8 @@ pub enum RouteWork {
     Tail,
     /// Reads or changes what a tenant saves: rules, alerts, silences, dashboards, links and tokens.
     Document,
+    /// An assistant's call of a tool. It makes queries and lookups, so it must not take from their shares.
+    ToolCall,
     /// For operators and other members. It has no deadline, and is answered when memory is short.
     Operator,
 }
@@ -60,6 +62,7 @@ const TAIL: CostPolicy = CostPolicy { work: RouteWork::Tail, ..QUERY };
 const ACCOUNT: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize(256 << 10) };
 const DOCUMENT: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize::mib(2) };
 const ALERTING: CostPolicy = CostPolicy { work: RouteWork::Document, max_body: ByteSize::mib(4) };
+const TOOL_CALL: CostPolicy = CostPolicy { work: RouteWork::ToolCall, max_body: ByteSize(64 << 10) };
 const OPERATOR: CostPolicy = CostPolicy { work: RouteWork::Operator, max_body: ByteSize::mib(2) };
 const IMPORT: CostPolicy = CostPolicy { max_body: control::catalog::imports::MAX_UPLOAD_BYTES, ..OPERATOR };
 const MEMBER: CostPolicy = CostPolicy { max_body: ByteSize(transport::link::MAX_MESSAGE_BYTES as u64), ..OPERATOR };
@@ -94,7 +97,7 @@ fn endpoint_policy(endpoint: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "detected_labels" | "detected_field/{name}/values" | "ouro/complete" => (Tenant(Read), LOOKUP),
         "cardinality/label_names" | "cardinality/label_values" | "cardinality/active_series" => (Tenant(Read), LOOKUP),
         "status/tsdb" | "status/config" | "status/flags" | "features" | "drilldown-limits" => (Tenant(Read), LOOKUP),
-        "format_query" | "parse_query" | "ouro/usage" => (Authenticated, LOOKUP),
+        "format_query" | "parse_query" | "ouro/outline" | "ouro/usage" => (Authenticated, LOOKUP),
         "ouro/changes/fields" | "ouro/usage/applications" => (Tenant(Read), QUERY),
         "ouro/traces/operations" | "ouro/traces/export" => (Tenant(Read), QUERY),
         "ouro/health" | "ouro/figures" | "ouro/objectives/budgets" => (Tenant(Read), QUERY),
@@ -130,6 +133,8 @@ fn other_route_policy(route: &str, editor: AccessPolicy) -> (AccessPolicy, CostP
         "/config/tenant/v1/limits" => (Tenant(Read), LOOKUP),
         "/api/dashboards/db" | "/api/dashboards/uid/{uid}" | "/api/search" => (editor, DOCUMENT),
         "/reports/{secret}" => (Public, ACCOUNT),
+        // The requests of its tools pass the gate again.
+        "/mcp" => (Authenticated, TOOL_CALL),
         "/metrics" => (OwnMetrics, OPERATOR),
         "/" | "/graph" | "/ui" | "/ui/" | "/ui/{*path}" => (Public, CONSTANT),
         "/ready" | "/openapi.json" | "/.well-known/fastly/logging/challenge" => (Public, CONSTANT),

@@ -51,7 +51,9 @@ impl LogSettings {
 
     fn to_filter(&self) -> Result<EnvFilter, InvalidSetting> {
         let read = log_level::parse_filter(&self.level).and_then(|text| {
-            EnvFilter::try_new(format!("{AUDIT_TARGET}=info,{SPAN_TARGET}=info,{text}")).map_err(|e| e.to_string())
+            // rmcp logs several lines for each request, with texts of the client.
+            let directives = format!("{AUDIT_TARGET}=info,{SPAN_TARGET}=info,rmcp=off,{text}");
+            EnvFilter::try_new(directives).map_err(|e| e.to_string())
         });
         read.map_err(|why| InvalidSetting::new("log.level", format!("{:?}: {why}", self.level)))
     }

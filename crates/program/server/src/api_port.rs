@@ -1,5 +1,6 @@
 //! The HTTP port of a single process or of a member. Every route on it is behind the access gate.
 
+use crate::observe::classify_route;
 use crate::readiness::readiness_page;
 use crate::settings::OuroSettings;
 use crate::{openapi, unknown_route};
@@ -101,7 +102,13 @@ impl ApiPort {
         let mut stopping = node.stop_signal();
         let routes = routes.merge(openapi::router());
         let routes = gate.protect(routes).fallback(move |uri| unknown_route::answer(role, uri));
-        let routes = self.server.metrics().measure(routes, crate::observe::classify_route);
+        let metrics = self.server.metrics();
+        let mut routes = metrics.measure(routes, classify_route);
+
+        if matches!(role, None | Some(Role::Querier)) {
+            let tools = gate.protect(mcp::router(routes.clone(), gate.settings.public_origin()));
+            routes = routes.merge(metrics.measure(tools, classify_route));
+        }
         self.server.serve(routes, async move { stopping.wait().await }).await;
     }
 }

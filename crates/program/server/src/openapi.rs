@@ -31,6 +31,7 @@ const PARTS: &[(&str, &str)] = embed! {
     "jaeger-components.yaml",
     "rules.yaml",
     "alertmanager.yaml",
+    "assistants.yaml",
     "deletion.yaml",
     "operations.yaml",
     "storage.yaml",

@@ -13,7 +13,7 @@ const SERVING_ROLES: &[(&[&str], &[Role])] = &[
     (&["/flush", "/snapshot", "/catalog/adopt", "/ring", "/auth"], &[Querier, Ingester]),
     (&["/catalog", "/compactor"], &[Querier, Compactor]),
     (&["/alertmanager", "/api/v1/alerts", "/api/v2/alerts", "/api/prom/rules"], &[Querier, Ruler]),
-    (&["/api/dashboards", "/api/search", "/reports", "/status"], &[Querier]),
+    (&["/api/dashboards", "/api/search", "/reports", "/status", "/mcp"], &[Querier]),
     (&["/tempo", "/tempopb.StreamingQuerier", "/jaeger"], &[Querier]),
     (&["/loki/api/v1", "/prometheus", "/api/v1/ouro", "/config/tenant", "/doctor", "/ui", "/graph", "/"], &[Querier]),
 ];
