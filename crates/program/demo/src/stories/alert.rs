@@ -17,7 +17,7 @@ pub async fn save_rules(client: &DemoClient) -> anyhow::Result<()> {
                 "alert": "ManyFailedRequests",
                 "expr": format!("{failed} / sum by (job) (rate({requests}[10m])) > 0.05"),
                 "labels": {"severity": "critical"},
-                "annotations": {"summary": "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail"},
+                "annotations": {"summary": "{{ $value | humanizePercentage }} of requests to {{ $labels.job }} fail"},
             },
             {
                 "alert": "HighMemory",

@@ -27,8 +27,8 @@ pub async fn save_download_rule(client: &DemoClient) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The page reads stored verdicts, and the ruler takes up to two minutes for those of a new tenant. So the demo asks the
-/// server for its verdicts once, and pushes them as the series that the ruler then continues.
+/// The page reads stored verdicts, and the ruler takes up to two minutes for those of a new tenant. So the demo asks
+/// the server for its verdicts once, and pushes them as the series that the ruler then continues.
 pub async fn store_first_verdicts(client: &DemoClient) -> anyhow::Result<()> {
     for tenant in TENANTS {
         let mut health = client.get(tenant, "/api/v1/ouro/health").await?;

@@ -9,7 +9,7 @@ use model::Labels;
 use sample_data::hashing::{hash_parts, unit_fraction};
 use wire::prometheus::write::{put_labels, put_sample};
 
-const BUCKET_SECONDS: [f64; 7] = [0.025, 0.05, 0.1, 0.25, 0.5, 1.0, f64::INFINITY];
+const BUCKET_SECONDS: [f64; 8] = [0.025, 0.05, 0.1, 0.25, 0.5, 0.75, 1.0, f64::INFINITY];
 const STATUSES: [u16; 2] = [200, 500];
 const CPU_SECONDS_PER_REQUEST: f64 = 0.02;
 
