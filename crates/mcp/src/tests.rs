@@ -57,6 +57,7 @@ async fn errors_say_how_to_correct_the_call() {
         ("query", json!({"query": "up", "language": "sql"}), "logql, promql, traceql"),
         ("query", json!({"query": "{status=error}", "language": "promql"}), "valid with language=traceql"),
         ("query", json!({"query": "{a=\"b\"} |="}), "not valid logql"),
+        ("query", json!({"query": "rate({a=\"b\"} | json [5m]"}), "not valid logql"),
         ("query", json!({"query": "connection refused"}), "use `search`"),
         ("query", json!({"query": "up", "step": "0s"}), "at least 1s"),
         ("trace", json!({"id": "../../flush"}), "hexadecimal"),

@@ -54,8 +54,14 @@ fn detect_language(query: &str) -> &'static str {
     }
     match choose_language(query, false, false) {
         QueryLanguage::Logs | QueryLanguage::LogMetrics => "logql",
+        QueryLanguage::Metrics if has_pipeline(query) && promql::parse(query).is_err() => "logql",
         QueryLanguage::Metrics => "promql",
     }
+}
+
+/// For a query that does not parse, so that it gets the error of the language that was meant.
+fn has_pipeline(query: &str) -> bool {
+    query.split('}').skip(1).any(|after| after.trim_start().starts_with('|'))
 }
 
 fn parse_query(query: &str, language: &str) -> Result<QueryKind, String> {
