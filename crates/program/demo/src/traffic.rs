@@ -16,7 +16,7 @@ use crate::community::{APPLICATIONS, MEETUPS, PACKAGES, WebApplication};
 use crate::stories::{lost_variable, repeated_query, suspicious_package};
 use crate::timeline::{DemoTimeline, SECOND_NANOS};
 use arrivals::list_arrivals;
-use lines::LineBatch;
+use lines::GeneratedLines;
 use metrics::RequestMetrics;
 use request::ServedRequest;
 use std::ops::Range;
@@ -45,7 +45,7 @@ impl TenantTraffic {
 
     /// `period` is in Unix seconds. Periods must ascend, because the counters add up their requests.
     pub fn generate(&mut self, period: Range<i64>) -> TrafficBodies {
-        let mut lines = LineBatch::default();
+        let mut lines = GeneratedLines::default();
         let mut spans = SpanExport::default();
         let mut from = period.start;
         while from < period.end {
@@ -92,7 +92,7 @@ impl TenantTraffic {
         requests
     }
 
-    fn add_other_lines(&self, period: Range<i64>, lines: &mut LineBatch) {
+    fn add_other_lines(&self, period: Range<i64>, lines: &mut GeneratedLines) {
         if self.tenant == MEETUPS {
             workers::add_mailer_lines(self.timeline, &period, lines);
             lost_variable::add_deploy_lines(self.timeline, &period, lines);

@@ -2,7 +2,7 @@
 
 use crate::community::{MEETUP_SITE, MEETUPS};
 use crate::timeline::{DemoTimeline, MILLI_NANOS, SECOND_NANOS};
-use crate::traffic::lines::{LineBatch, LogSource};
+use crate::traffic::lines::{ContainerStream, GeneratedLines};
 use crate::traffic::request::{RequestException, ServedRequest};
 use model::percent;
 use serde_json::{Value, json};
@@ -40,13 +40,13 @@ pub fn change_request(timeline: DemoTimeline, request: &mut ServedRequest) {
     }
 }
 
-pub fn add_deploy_lines(timeline: DemoTimeline, period: &Range<i64>, lines: &mut LineBatch) {
+pub fn add_deploy_lines(timeline: DemoTimeline, period: &Range<i64>, lines: &mut GeneratedLines) {
     let deploy = timeline.minutes_before_start(DEPLOY_AGE_MINUTES);
     if !period.contains(&deploy) {
         return;
     }
 
-    let source = LogSource { service: MEETUP_SITE.name, release: BROKEN_RELEASE, container: "web" };
+    let source = ContainerStream { service: MEETUP_SITE.name, release: BROKEN_RELEASE, container: "web" };
     for (millis, line) in (1..).zip(START_LINES) {
         lines.add_line(source, deploy * SECOND_NANOS + millis * MILLI_NANOS, line);
     }

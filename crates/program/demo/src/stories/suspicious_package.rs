@@ -4,7 +4,7 @@ use crate::community::PACKAGES;
 use crate::timeline::{DemoTimeline, SECOND_NANOS};
 use crate::traffic::arrivals::list_arrivals;
 use crate::traffic::downloads::{TOP_PACKAGE, add_download, wheel_file};
-use crate::traffic::lines::LineBatch;
+use crate::traffic::lines::GeneratedLines;
 use crate::traffic::workers::SCANNER;
 use serde_json::{Value, json};
 use std::ops::Range;
@@ -15,7 +15,7 @@ const UPLOADER_ADDRESS: &str = "203.0.113.66";
 const UPLOAD_AGE_MINUTES: i64 = 43;
 const DOWNLOADS_PER_MINUTE: f64 = 0.12;
 
-pub fn add_lines(timeline: DemoTimeline, period: &Range<i64>, lines: &mut LineBatch) {
+pub fn add_lines(timeline: DemoTimeline, period: &Range<i64>, lines: &mut GeneratedLines) {
     let upload = timeline.minutes_before_start(UPLOAD_AGE_MINUTES);
     if period.contains(&upload) {
         let findings = [

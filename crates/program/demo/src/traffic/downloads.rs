@@ -1,7 +1,7 @@
 //! The download log of the package index, in the format of the load generator.
 
 use super::arrivals::{TrafficArrival, list_arrivals};
-use super::lines::{LineBatch, LogSource};
+use super::lines::{ContainerStream, GeneratedLines};
 use crate::community::PACKAGE_INDEX;
 use crate::timeline::{DemoTimeline, SECOND_NANOS};
 use sample_data::pypi::clients::IndexClient;
@@ -18,7 +18,7 @@ pub const FIRST_INVENTED_RANK: u64 = popular_names::PACKAGES.len() as u64;
 const DOWNLOADS_PER_MINUTE: f64 = 1.5;
 const DOWNLOADED_PACKAGES: usize = 60;
 
-pub fn add_usual_downloads(timeline: DemoTimeline, period: &Range<i64>, lines: &mut LineBatch) {
+pub fn add_usual_downloads(timeline: DemoTimeline, period: &Range<i64>, lines: &mut GeneratedLines) {
     for mut arrival in list_arrivals(timeline, DOWNLOAD_CONTAINER, DOWNLOADS_PER_MINUTE, period) {
         let file = match arrival.rng.skewed_index(DOWNLOADED_PACKAGES) {
             0 => wheel_file(TOP_PACKAGE, "2.4.1"),
@@ -28,7 +28,7 @@ pub fn add_usual_downloads(timeline: DemoTimeline, period: &Range<i64>, lines: &
     }
 }
 
-pub fn add_download(arrival: TrafficArrival, file: &PackageFile, lines: &mut LineBatch) {
+pub fn add_download(arrival: TrafficArrival, file: &PackageFile, lines: &mut GeneratedLines) {
     let TrafficArrival { time_nanos, mut rng, .. } = arrival;
     let client = IndexClient::draw(0, false, &mut rng);
     let mut date = HttpDate::default();
@@ -36,7 +36,7 @@ pub fn add_download(arrival: TrafficArrival, file: &PackageFile, lines: &mut Lin
     IndexEvent::Download.write_line(&mut line, date.format(time_nanos / SECOND_NANOS), &client, file, &mut rng);
 
     let source =
-        LogSource { service: PACKAGE_INDEX.name, release: PACKAGE_INDEX.release, container: DOWNLOAD_CONTAINER };
+        ContainerStream { service: PACKAGE_INDEX.name, release: PACKAGE_INDEX.release, container: DOWNLOAD_CONTAINER };
     lines.add_line(source, time_nanos, &line);
 }
 

@@ -18,24 +18,24 @@ const BROWSERS: [&str; 3] = [
 const VISITOR_NETWORKS: [&str; 2] = ["192.0.2", "198.51.100"];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct LogSource {
+pub struct ContainerStream {
     pub service: &'static str,
     pub release: u32,
     pub container: &'static str,
 }
 
 #[derive(Default)]
-pub struct LineBatch {
-    entries: BTreeMap<LogSource, Vec<u8>>,
+pub struct GeneratedLines {
+    entries: BTreeMap<ContainerStream, Vec<u8>>,
 }
 
-impl LineBatch {
-    pub fn add_line(&mut self, source: LogSource, time_nanos: i64, line: &str) {
+impl GeneratedLines {
+    pub fn add_line(&mut self, source: ContainerStream, time_nanos: i64, line: &str) {
         put_entry::<&str, &str>(self.entries.entry(source).or_default(), time_nanos, line, &[]);
     }
 
     pub fn add_request(&mut self, request: &ServedRequest) {
-        let source = LogSource { service: request.application.name, release: request.release, container: "web" };
+        let source = ContainerStream { service: request.application.name, release: request.release, container: "web" };
         let entries = self.entries.entry(source).or_default();
         let mut metadata = Vec::new();
         if let Some(trace_id) = request.trace_id {
@@ -53,7 +53,7 @@ impl LineBatch {
 
     pub fn encode(&self) -> Vec<u8> {
         let mut body = Vec::new();
-        for (LogSource { service, release, container }, entries) in &self.entries {
+        for (ContainerStream { service, release, container }, entries) in &self.entries {
             let pod = CorpusRng::new(hash_name(service) ^ u64::from(*release)).pod_name(service);
             let labels =
                 format!(r#"{{container="{container}", pod="{pod}", release="{release}", service_name="{service}"}}"#);

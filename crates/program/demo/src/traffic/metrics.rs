@@ -14,27 +14,27 @@ const STATUSES: [u16; 2] = [200, 500];
 const CPU_SECONDS_PER_REQUEST: f64 = 0.02;
 
 pub struct RequestMetrics {
-    targets: Vec<ScrapeTarget>,
+    targets: Vec<SimulatedTarget>,
 }
 
-struct ScrapeTarget {
+struct SimulatedTarget {
     name: &'static str,
-    up: PendingSeries,
-    cpu_seconds: PendingSeries,
-    memory_bytes: PendingSeries,
-    response_bytes: PendingSeries,
-    histograms: Vec<DurationHistogram>,
+    up: SimulatedSeries,
+    cpu_seconds: SimulatedSeries,
+    memory_bytes: SimulatedSeries,
+    response_bytes: SimulatedSeries,
+    histograms: Vec<RouteHistogram>,
 }
 
-struct DurationHistogram {
+struct RouteHistogram {
     route: &'static str,
     status: u16,
-    count: PendingSeries,
-    sum: PendingSeries,
-    buckets: Vec<PendingSeries>,
+    count: SimulatedSeries,
+    sum: SimulatedSeries,
+    buckets: Vec<SimulatedSeries>,
 }
 
-struct PendingSeries {
+struct SimulatedSeries {
     labels: Labels,
     value: f64,
     /// The encoded samples since the last push.
@@ -43,7 +43,7 @@ struct PendingSeries {
 
 impl RequestMetrics {
     pub fn new(applications: &[&WebApplication]) -> RequestMetrics {
-        RequestMetrics { targets: applications.iter().map(|application| ScrapeTarget::new(application)).collect() }
+        RequestMetrics { targets: applications.iter().map(|application| SimulatedTarget::new(application)).collect() }
     }
 
     pub fn count_request(&mut self, request: &ServedRequest) {
@@ -82,11 +82,11 @@ impl RequestMetrics {
 
     pub fn take_samples(&mut self) -> Vec<u8> {
         let mut body = Vec::new();
-        for ScrapeTarget { up, cpu_seconds, memory_bytes, response_bytes, histograms, .. } in &mut self.targets {
+        for SimulatedTarget { up, cpu_seconds, memory_bytes, response_bytes, histograms, .. } in &mut self.targets {
             for series in [up, cpu_seconds, memory_bytes, response_bytes] {
                 series.move_samples(&mut body);
             }
-            for DurationHistogram { count, sum, buckets, .. } in histograms {
+            for RouteHistogram { count, sum, buckets, .. } in histograms {
                 for series in [count, sum].into_iter().chain(buckets) {
                     series.move_samples(&mut body);
                 }
@@ -96,23 +96,23 @@ impl RequestMetrics {
     }
 }
 
-impl ScrapeTarget {
-    fn new(application: &WebApplication) -> ScrapeTarget {
+impl SimulatedTarget {
+    fn new(application: &WebApplication) -> SimulatedTarget {
         let name = application.name;
         let labels = Labels::from_pairs([("job", name), ("instance", &format!("{name}.example.org:8000"))]);
         let mut histograms = Vec::new();
         for route in application.routes {
             for status in STATUSES {
-                histograms.push(DurationHistogram::new(&labels, route, status));
+                histograms.push(RouteHistogram::new(&labels, route, status));
             }
         }
 
-        ScrapeTarget {
+        SimulatedTarget {
             name,
-            up: PendingSeries { value: 1.0, ..PendingSeries::new("up", &labels) },
-            cpu_seconds: PendingSeries::new("process_cpu_seconds_total", &labels),
-            memory_bytes: PendingSeries::new("process_resident_memory_bytes", &labels),
-            response_bytes: PendingSeries::new("http_server_response_body_size_bytes_sum", &labels),
+            up: SimulatedSeries { value: 1.0, ..SimulatedSeries::new("up", &labels) },
+            cpu_seconds: SimulatedSeries::new("process_cpu_seconds_total", &labels),
+            memory_bytes: SimulatedSeries::new("process_resident_memory_bytes", &labels),
+            response_bytes: SimulatedSeries::new("http_server_response_body_size_bytes_sum", &labels),
             histograms,
         }
     }
@@ -128,8 +128,8 @@ impl ScrapeTarget {
     }
 }
 
-impl DurationHistogram {
-    fn new(target: &Labels, route: &WebRoute, status: u16) -> DurationHistogram {
+impl RouteHistogram {
+    fn new(target: &Labels, route: &WebRoute, status: u16) -> RouteHistogram {
         let labels = target
             .with("http_request_method", "GET")
             .with("http_route", route.pattern)
@@ -137,14 +137,15 @@ impl DurationHistogram {
         let mut buckets = Vec::new();
         for bound in BUCKET_SECONDS {
             let bound = if bound.is_finite() { bound.to_string() } else { "+Inf".to_owned() };
-            buckets.push(PendingSeries::new("http_server_request_duration_seconds_bucket", &labels.with("le", &bound)));
+            buckets
+                .push(SimulatedSeries::new("http_server_request_duration_seconds_bucket", &labels.with("le", &bound)));
         }
 
-        DurationHistogram {
+        RouteHistogram {
             route: route.pattern,
             status,
-            count: PendingSeries::new("http_server_request_duration_seconds_count", &labels),
-            sum: PendingSeries::new("http_server_request_duration_seconds_sum", &labels),
+            count: SimulatedSeries::new("http_server_request_duration_seconds_count", &labels),
+            sum: SimulatedSeries::new("http_server_request_duration_seconds_sum", &labels),
             buckets,
         }
     }
@@ -160,9 +161,9 @@ impl DurationHistogram {
     }
 }
 
-impl PendingSeries {
-    fn new(name: &str, labels: &Labels) -> PendingSeries {
-        PendingSeries { labels: labels.with("__name__", name), value: 0.0, samples: Vec::new() }
+impl SimulatedSeries {
+    fn new(name: &str, labels: &Labels) -> SimulatedSeries {
+        SimulatedSeries { labels: labels.with("__name__", name), value: 0.0, samples: Vec::new() }
     }
 
     fn add_sample(&mut self, time: i64) {

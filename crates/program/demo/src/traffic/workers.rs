@@ -2,18 +2,18 @@
 
 use super::arrivals::{TrafficArrival, list_arrivals};
 use super::downloads::FIRST_INVENTED_RANK;
-use super::lines::{LineBatch, LogSource, draw_address};
+use super::lines::{ContainerStream, GeneratedLines, draw_address};
 use crate::timeline::DemoTimeline;
 use sample_data::pypi::packages::{PURE_WHEEL_TAG, PackageFile};
 use std::ops::Range;
 
-pub const SCANNER: LogSource = LogSource { service: "upload-scanner", release: 31, container: "worker" };
-const MAILER: LogSource = LogSource { service: "mailer", release: 23, container: "worker" };
+pub const SCANNER: ContainerStream = ContainerStream { service: "upload-scanner", release: 31, container: "worker" };
+const MAILER: ContainerStream = ContainerStream { service: "mailer", release: 23, container: "worker" };
 
 const TASKS_PER_MINUTE: f64 = 0.8;
 const MAIL_TASKS: [&str; 3] = ["send_reminder", "send_invitation", "send_digest"];
 
-pub fn add_mailer_lines(timeline: DemoTimeline, period: &Range<i64>, lines: &mut LineBatch) {
+pub fn add_mailer_lines(timeline: DemoTimeline, period: &Range<i64>, lines: &mut GeneratedLines) {
     for arrival in list_arrivals(timeline, MAILER.service, TASKS_PER_MINUTE, period) {
         let TrafficArrival { time_nanos, mut rng, .. } = arrival;
         let task = rng.pick_skewed(&MAIL_TASKS);
@@ -23,7 +23,7 @@ pub fn add_mailer_lines(timeline: DemoTimeline, period: &Range<i64>, lines: &mut
     }
 }
 
-pub fn add_scanner_lines(timeline: DemoTimeline, period: &Range<i64>, lines: &mut LineBatch) {
+pub fn add_scanner_lines(timeline: DemoTimeline, period: &Range<i64>, lines: &mut GeneratedLines) {
     for arrival in list_arrivals(timeline, SCANNER.service, TASKS_PER_MINUTE, period) {
         let TrafficArrival { time_nanos, mut rng, .. } = arrival;
         let rank = FIRST_INVENTED_RANK + rng.below(5000);
