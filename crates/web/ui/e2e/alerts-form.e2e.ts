@@ -3,16 +3,7 @@
 import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { addWebhookReceiver, button, expectText, rowOf, startWebhook, submit } from "./alerts/page";
-import {
-  checkAccessibility,
-  checkFitsPhone,
-  nowSeconds,
-  openPage,
-  pushLogs,
-  pushMetrics,
-  savePicture,
-  startOuro,
-} from "./harness";
+import { checkAccessibility, checkFitsPhone, nowSeconds, openPage, pushLogs, pushMetrics, startOuro } from "./harness";
 import type { TestLine, TestSeries } from "./harness/push";
 
 const webhook = await startWebhook();
@@ -50,7 +41,6 @@ test("a new tenant gets from a tile to a delivered message, and edits the alert 
   await addWebhookReceiver(page, "Web team", webhook.url);
   expect(JSON.parse(webhook.bodies.at(-1)!).commonLabels).toEqual({ alertname: "TestNotification", tenant: "shop" });
   await checkAccessibility(page);
-  await savePicture(page, "alert-form", page.getByRole("dialog"));
   await checkFitsPhone(page);
   await button(page, "Save alert").click();
   await page.getByRole("link", { name: "Show the alert" }).click();

@@ -2,16 +2,7 @@
 
 import { expect, test } from "vitest";
 import { button, expectText, rowOf, startWebhook, submit } from "./alerts/page";
-import {
-  checkAccessibility,
-  checkFitsPhone,
-  nowSeconds,
-  openPage,
-  pushLogs,
-  pushMetrics,
-  savePicture,
-  startOuro,
-} from "./harness";
+import { checkAccessibility, checkFitsPhone, nowSeconds, openPage, pushLogs, pushMetrics, startOuro } from "./harness";
 import type { TestLine } from "./harness/push";
 
 const webhook = await startWebhook();
@@ -87,7 +78,6 @@ test("alerts are marked as silenced or inhibited, and one over logs leads to its
   await button(payments, "threshold").waitFor();
   await checkAccessibility(page);
   await checkFitsPhone(page);
-  await savePicture(page, "alerts");
 
   await payments.getByRole("link", { name: "Lines" }).click();
   await page.waitForURL((url) => url.searchParams.get("query") === '{app="checkout"} |= "payment failed"');

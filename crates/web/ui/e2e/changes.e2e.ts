@@ -1,4 +1,4 @@
-// The tiles and "What changed?" on two hours of six applications, of which one breaks, one stops and one slows down.
+// The tiles and "What changed?" on two hours of four applications, of which one breaks, one stops and one slows down.
 
 import type { Page } from "playwright-core";
 import { beforeAll, expect, test } from "vitest";
@@ -9,7 +9,6 @@ import {
   nowSeconds,
   openPage,
   pushLogs,
-  savePicture,
   startOuro,
   type TestLine,
 } from "./harness";
@@ -50,18 +49,10 @@ beforeAll(async () => {
   await push("blog", "17", linesBetween(120, 0, 12, access));
   const slow = (index: number) => access(index, 200, "/events");
   await push("tickets", "2.4.1", [...linesBetween(120, 20, 8, access), ...linesBetween(20, 0, 8, slow)]);
-  await push("wiki", "88", linesBetween(120, 0, 20, access));
   await push(
     "scheduler",
     "9",
     linesBetween(120, 25, 10, (index) => [`job ${index} finished`]),
-  );
-  await push(
-    "mailer",
-    "23",
-    linesBetween(120, 0, 15, (index) => [
-      index % 170 === 1 ? "TimeoutError: the mail server did not answer" : `sent message ${index}`,
-    ]),
   );
 });
 
@@ -71,7 +62,6 @@ test.each(["light", "dark"] as const)("the failing tile is first, and opens its 
   expect(await tile.innerText()).toMatch(/meetup-site.*failing.*Requests.*p95.*KeyError.*Release 42/s);
   await checkAccessibility(page);
   await checkFitsPhone(page);
-  if (colorScheme === "light") await savePicture(page, "home");
 
   await tile.click();
   await page.getByRole("heading", { name: "after release 42" }).first().waitFor();
@@ -79,7 +69,6 @@ test.each(["light", "dark"] as const)("the failing tile is first, and opens its 
   expect(await page.getByLabel("Example").innerText()).toContain(TRACEBACK.join("\n"));
   await checkAccessibility(page);
   await checkFitsPhone(page);
-  if (colorScheme === "dark") await savePicture(page, "changes");
 });
 
 test("a pattern and a field lead to their lines, and back", async () => {

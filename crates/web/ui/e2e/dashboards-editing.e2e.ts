@@ -4,7 +4,7 @@ import type { Locator, Page } from "playwright-core";
 import { beforeAll, expect, test } from "vitest";
 import { addPanel, click, createDashboard, draftPanel, panelOf, saveDashboard, typeQuery } from "./dashboards/page";
 import { checkAccessibility, checkFitsPhone, nowSeconds, openPage, pushLogs, pushMetrics } from "./harness";
-import { drawRange, savePicture, startOuro, type TestSeries } from "./harness";
+import { drawRange, startOuro, type TestSeries } from "./harness";
 
 const tenant = "editing";
 const now = nowSeconds();
@@ -61,9 +61,7 @@ beforeAll(async () => {
 });
 
 test("a dashboard is built from nothing, with a variable and a preview", async () => {
-  const page = await openPage(ouro.pageUrl("dashboards", { tenant, ...hour }), {
-    viewport: { width: 1280, height: 800 },
-  });
+  const page = await openPage(ouro.pageUrl("dashboards", { tenant, ...hour }));
   const dialog = page.getByRole("dialog");
   await createDashboard(page, "Shop");
   await click(page, "Variables");
@@ -84,9 +82,6 @@ test("a dashboard is built from nothing, with a variable and a preview", async (
   await dialog.getByRole("row", { name: /to west [45][.\d]* MB\/s/ }).waitFor();
   await click(dialog, "Add threshold");
   await dialog.getByRole("spinbutton", { name: "Threshold 1" }).fill("7000000");
-  // The picture has the size of the page, which is still empty.
-  await page.locator("#app").evaluate((app) => (app.style.minHeight = "740px"));
-  await savePicture(page, "panel-editor");
   await page.emulateMedia({ colorScheme: "dark" });
   await checkAccessibility(page);
   await checkFitsPhone(page);

@@ -5,16 +5,7 @@ import { expect, test } from "vitest";
 import type { Labels } from "../src/api/types";
 import { SHIPPED } from "../src/dashboards/shipped/all";
 import { panelOf, reveal } from "./dashboards/page";
-import {
-  checkAccessibility,
-  drawRange,
-  nowSeconds,
-  openPage,
-  pushLogs,
-  pushMetrics,
-  savePicture,
-  startOuro,
-} from "./harness";
+import { checkAccessibility, drawRange, nowSeconds, openPage, pushLogs, pushMetrics, startOuro } from "./harness";
 import type { TestLine, TestSeries } from "./harness";
 
 const tenant = "community";
@@ -69,7 +60,6 @@ test("the application's dashboard works with logs alone, and with both conventio
   await expect.poll(() => readPanels(page)).toEqual({ values: ["310", "10", "20", "190 ms", "190 ms"], empty: [] });
   await page.evaluate(() => scrollTo(0, 0));
   await checkAccessibility(page);
-  await savePicture(page, "dashboards");
 
   await page.keyboard.down("Shift");
   await drawRange(panelOf(page, "Lines by level"), 0.8, 0.95);

@@ -5,7 +5,7 @@ import type { Page } from "playwright-core";
 import { beforeAll, expect, test, vi } from "vitest";
 import { addMonths, monthTitle } from "../src/usage/reportForm";
 import { addDays, listDays, monthOf, sum, utcToday } from "../src/usage/totals";
-import { checkAccessibility, checkFitsPhone, openPage, pushLogs, savePicture, startOuro, TIMEOUT_MS } from "./harness";
+import { checkAccessibility, checkFitsPhone, openPage, pushLogs, startOuro, TIMEOUT_MS } from "./harness";
 import { accessLines, countLines, secondsOf } from "./usage/accessLog";
 
 const DAY = 86_400;
@@ -171,7 +171,7 @@ test("a closed month has the figures of the expired lines", async () => {
   const url = await page.getByLabel("Public link").inputValue();
   await checkAccessibility(page);
 
-  const sponsor = await openPage(url, { javaScriptEnabled: false, viewport: { width: 940, height: 900 } });
+  const sponsor = await openPage(url, { javaScriptEnabled: false });
   const rows = await downloadRows(sponsor);
   for (const [index, { name, lines }] of SITES.entries()) {
     const { requests, failed, bytes, availability, coverage } = countLines(lines, start, end);
@@ -203,7 +203,6 @@ test("a closed month has the figures of the expired lines", async () => {
   expect((await sponsor.content()) + JSON.stringify(rows)).not.toMatch(/org-index|org-conf|cdn-edge|ingress/);
   expect([await countPrintedPages(sponsor, "A4"), await countPrintedPages(sponsor, "Letter")]).toEqual([1, 1]);
   await checkFitsPhone(sponsor);
-  await savePicture(sponsor, "report", sponsor.locator("main"));
 
   await page.getByRole("button", { name: "Withdraw link" }).click();
   await page.getByRole("button", { name: "Withdraw", exact: true }).click();

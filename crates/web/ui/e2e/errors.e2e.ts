@@ -8,7 +8,6 @@ import {
   nowSeconds,
   openPage,
   pushLogs,
-  savePicture,
   startOuro,
   type TestLine,
 } from "./harness";
@@ -122,7 +121,6 @@ test("an error has a page with its history, its state and its own frames", async
   expect(await page.locator(".frames-own").textContent()).toMatch(/^ +File "\/app\/shop\/views.*cart\.py/s);
   expect(await page.getByLabel("History").textContent()).toMatch(/release 41.*release 42.*40 times/);
   await checkAccessibility(page);
-  await savePicture(page, "error");
   await checkFitsPhone(page);
 
   // The address outlasts the time range and the mark.

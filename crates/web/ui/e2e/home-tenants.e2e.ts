@@ -1,7 +1,7 @@
 // The health of many applications, in one tenant and in all.
 
 import { expect, test } from "vitest";
-import { checkAccessibility, checkFitsPhone, nowSeconds, openPage, pushLogs, savePicture, startOuro } from "./harness";
+import { checkAccessibility, checkFitsPhone, nowSeconds, openPage, pushLogs, startOuro } from "./harness";
 
 const ouro = await startOuro({ observe: { enabled: false } });
 const now = nowSeconds();
@@ -31,7 +31,6 @@ test("all tenants are listed worst first, and a reason leads to its error", asyn
   expect(await page.locator(".health-row .badge").allInnerTexts()).toEqual(["failing", "silent"]);
   await checkAccessibility(page);
   await checkFitsPhone(page);
-  await savePicture(page, "all-tenants");
 
   await page.getByRole("link", { name: /DATABASE_URL/ }).click();
   await page.waitForURL(/changes\?tenant=meetups/);

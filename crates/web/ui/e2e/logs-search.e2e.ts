@@ -9,7 +9,6 @@ import {
   drawRange,
   openPage,
   pushLogs,
-  savePicture,
   startOuro,
   type TestLine,
   waitUntilLoaded,
@@ -85,7 +84,6 @@ test("filters find fields in any format, and structured lines show their message
     expect.stringMatching(/^error POST \/pay 503 2 ?s charge failed order=17/),
   ]);
   await checkAccessibility(page);
-  await savePicture(page, "logs-structured", page.getByRole("region", { name: "Lines" }));
   await checkFitsPhone(page);
 
   await button(page, "Raw").click();
@@ -154,7 +152,6 @@ test("counts errors as Home does, and shows the patterns, a chart and a table of
   await pollTexts(legend).toEqual(["200", "502"]);
   await click(button(page, "Patterns"));
   await pollTexts(page.locator(".log-patterns :is(.number, a)").nth(5)).toEqual(["GET /orders/<_> 200"]);
-  await savePicture(page, "logs-patterns");
   await checkAccessibility(page);
   await checkFitsPhone(page);
 

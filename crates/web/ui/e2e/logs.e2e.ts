@@ -8,7 +8,6 @@ import {
   drawRange,
   openPage,
   pushLogs,
-  savePicture,
   startOuro,
   waitUntilLoaded,
 } from "./harness";
@@ -36,7 +35,6 @@ test("filters and arranges lines without a typed query", async () => {
   }
   await page.reload();
   await pollTexts(page.locator(".log-row").first().locator(".log-cell")).toEqual(["200", "/products/9"]);
-  await savePicture(page, "logs");
 
   await click(button(page, "Exclude status=200"));
   await pollTexts(status).toEqual(["Newest 50 of 280 lines"]);

@@ -9,7 +9,6 @@ import {
   openPage,
   pushLogs,
   pushMetrics,
-  savePicture,
   startOuro,
   type TestSeries,
 } from "./harness";
@@ -46,7 +45,6 @@ test("finds a metric by its help text, and filters and groups it by clicks", asy
     "http_requests_total counter · Requests that were answered.",
   ]);
   await click(page.locator(".metric-entry"));
-  await page.getByLabel("Find by name or help text").clear();
   await click(button(page, "Exclude status=502"));
   await button(page, 'Remove status!="502"').waitFor();
   await click(button(page, "Group by route"));
@@ -54,7 +52,6 @@ test("finds a metric by its help text, and filters and groups it by clicks", asy
   await pollTexts(page.locator(".chart-legend button")).toEqual(
     ["/cart", "/checkout", "/products"].map((route) => `{route="${route}"}`),
   );
-  await savePicture(page, "metrics");
   await checkAccessibility(page);
 
   await click(button(page, "Table"));
@@ -122,7 +119,6 @@ test("explains where and why an expression becomes empty", async () => {
     await pollTexts(page.locator(".explain .notice")).toEqual([expect.stringContaining(reason)]);
     await pollTexts(page.locator(".explain .badge")).toEqual(counts.split(" "));
   }
-  await savePicture(page, "metrics-explain");
   await checkAccessibility(page);
   await checkFitsPhone(page);
 });

@@ -49,7 +49,6 @@ test("of 500 tenants, those at a limit come first, with the setting that changes
   await page.keyboard.press("Escape");
   await page.getByLabel("Name, template or limit").fill("max_series");
   await expect.poll(() => rows.count()).toBe(2);
-  await savePicture(page, "operator-tenants");
 
   await click(page, "Cluster");
   expect(await rowOf(page, "Members", "the server").innerText()).toContain("ready");

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startMailServer } from "./alerts/mailServer";
 import { button, expectText, rowOf, submit } from "./alerts/page";
-import { checkAccessibility, checkFitsPhone, openPage, savePicture, startOuro } from "./harness";
+import { checkAccessibility, checkFitsPhone, openPage, startOuro } from "./harness";
 import { PROGRAM } from "./harness/server";
 
 const tenant = "pycon";
@@ -66,7 +66,6 @@ test("an invited editor turns on the switch alone, and gets one mail with the ca
 
   await tile.getByRole("switch").click();
   await page.getByLabel("Your address").fill("ada@example.org");
-  await savePicture(page, "subscription", page.getByRole("dialog"));
   await button(page, "Send me a code").click();
   await submit(page, "Turn on", { Code: "1234" }, /the code is wrong/);
   const confirmation = mails.pop()!;

@@ -11,7 +11,6 @@ import {
   nowSeconds,
   openPage,
   pushTraces,
-  savePicture,
   startOuro,
   type TestTrace,
 } from "./harness";
@@ -52,7 +51,6 @@ beforeAll(() => pushTraces(ouro, "shop", repeat(40, order)));
 test("each figure of the graph leads to the traces that it counts", async () => {
   const page = await openPage(urlOf("traces", { view: "graph" }));
   await page.getByRole("group", { name: "mailer" }).getByText("2.5% fail").waitFor();
-  await savePicture(page, "service-graph");
 
   for (const [call, figure, traces] of [
     ["shop → payments", "25%", "10 traces"],

@@ -2,7 +2,7 @@
 // tests/real/web/repeated_queries.py runs it with the recipes of "Send data".
 
 import { beforeAll, expect, test } from "vitest";
-import { nowSeconds, openPage, savePicture, startOuro, TIMEOUT_MS } from "./harness";
+import { nowSeconds, openPage, startOuro, TIMEOUT_MS } from "./harness";
 import { button, click } from "./logs/support";
 import { runStory, STORY_TIMEOUT_MS } from "./sites/python";
 
@@ -28,13 +28,11 @@ test("three clicks lead from the slow tile to the repeated statement, and the sp
   await operation.getByRole("rowheader", { name: `${VIEW} conference slowed down` }).waitFor();
   // The range may also have some requests from before the slowdown, which make it "up to 215".
   expect(await operation.innerText()).toMatch(/\s215\s/);
-  await savePicture(page, "traces");
   await click(operation.getByRole("link", { name: REPEATS }));
 
   const span = page.getByRole("region", { name: "Span", exact: true });
   await span.getByText(REPEATS).waitFor();
   await span.getByText('FROM "mysite_speaker" WHERE').waitFor();
-  await savePicture(page, "trace");
 
   await page.getByRole("treeitem").first().click();
   await span.getByText("is not final").waitFor();

@@ -11,7 +11,6 @@ import {
   openPage,
   pushLogs,
   pushMetrics,
-  savePicture,
   startOuro,
   type TestLine,
 } from "./harness";
@@ -56,9 +55,7 @@ beforeAll(async () => {
 });
 
 test("applications add up to their tenant, also on days whose rows are gone", async () => {
-  const page = await openPage(ouro.pageUrl("usage", { tenant: "shop", last: addDays(utcToday(), -1) }), {
-    viewport: { width: 1280, height: 930 },
-  });
+  const page = await openPage(ouro.pageUrl("usage", { tenant: "shop", last: addDays(utcToday(), -1) }));
   expect(await page.getByLabel("This month").innerText()).toMatch(/so far\s+\S+ EUR\s+about \S+ EUR by its end/);
   const total = await rowOf(page, "By application", "Total");
   expect(await rowOf(page, "By tenant", "shop")).toContain(total.replace("Total", ""));
@@ -66,7 +63,6 @@ test("applications add up to their tenant, also on days whose rows are gone", as
   expect(await rowOf(page, "By application", "Not attributed")).toMatch(/\t[\d.]+ GB\t/);
   await checkAccessibility(page);
   await checkFitsPhone(page);
-  await savePicture(page, "usage");
 
   await page.goto(ouro.pageUrl("usage", { tenant: "blog", first: utcToday() }));
   await page.getByLabel("By tenant").getByRole("link", { name: "shop" }).click();

@@ -79,8 +79,9 @@ export async function checkFitsPhone(page: Page): Promise<void> {
 export async function savePicture(page: Page, name: string, part?: Locator): Promise<void> {
   if (!process.env.UPDATE) return;
   await page.mouse.move(0, 0);
+  await page.evaluate(() => scrollTo(0, 0));
   await waitUntilLoaded(page);
-  const content = (await (part ?? page.locator("#app")).boundingBox())!;
+  const content = (await (part ?? page.locator("body")).boundingBox())!;
   await page.screenshot({ clip: content, path: join(ROOT, "docs/images", `${name}.png`) });
 }
 

@@ -14,6 +14,7 @@ export const PROGRAM = resolve(process.env.OURO ?? join(ROOT, "target/debug/ouro
 export const WEB_FOLDER = process.env.OURO_WEB_DIST ? resolve(process.env.OURO_WEB_DIST) : "";
 export const DIST = WEB_FOLDER || join(ROOT, "crates/web/dist");
 export const TIMEOUT_MS = 60_000;
+export const DEMO_ARGS = ["demo", "--listen", "127.0.0.1:0"];
 
 export interface OuroServer {
   url: string;
@@ -69,6 +70,20 @@ export async function startOuro(settings: Settings = {}, files: Record<string, s
     shell: (script) =>
       void execFileSync("sh", ["-ec", `ouro() { "$0" "$@"; }\n${script}`, PROGRAM], { cwd, stdio: "pipe" }),
   };
+}
+
+/** Like `startOuro`, but it always serves the embedded interface. Returns the addresses that the demo prints. */
+export async function startDemo() {
+  const folder = mkdtempSync(join(tmpdir(), "ouro-web-"));
+  const child = spawn(PROGRAM, DEMO_ARGS, { env: { ...process.env, TMPDIR: folder } });
+  afterAll(async () => {
+    await killServer(child);
+    rmSync(folder, { recursive: true });
+  });
+
+  const addresses = /The demo is ready.*?(http\S+\/status\/\S+).*?(http\S+\/reports\/\S+)\n/s;
+  const [, statusUrl, reportUrl] = await waitForOutput(child, addresses);
+  return { url: new URL(statusUrl).origin, statusUrl, reportUrl };
 }
 
 function spawnServer(cwd: string, settings: Settings): ChildProcess {
