@@ -33,7 +33,7 @@ const PASSED_HEADERS: [&str; 8] = [
     "user-agent",
 ];
 
-pub type QueryParams = Vec<(&'static str, String)>;
+pub type UrlParams = Vec<(&'static str, String)>;
 
 /// The HTTP API as one caller sees it.
 pub struct CallerApi {
@@ -123,12 +123,12 @@ impl CallerApi {
         Ok(names)
     }
 
-    pub async fn get_json<T: DeserializeOwned>(&self, path: &str, params: &QueryParams) -> Result<T, ToolError> {
+    pub async fn get_json<T: DeserializeOwned>(&self, path: &str, params: &UrlParams) -> Result<T, ToolError> {
         let body = self.get(with_params(path, params), self.tenant(), "application/json").await?;
         serde_json::from_slice(&body).map_err(ToolError::unreadable)
     }
 
-    pub async fn get_protobuf<M: Message + Default>(&self, path: &str, params: &QueryParams) -> Result<M, ToolError> {
+    pub async fn get_protobuf<M: Message + Default>(&self, path: &str, params: &UrlParams) -> Result<M, ToolError> {
         let body = self.get(with_params(path, params), self.tenant(), "application/protobuf").await?;
         M::decode(body.as_slice()).map_err(ToolError::unreadable)
     }
@@ -167,7 +167,7 @@ impl CallerApi {
     }
 }
 
-pub fn with_params(path: &str, params: &QueryParams) -> String {
+pub fn with_params(path: &str, params: &UrlParams) -> String {
     let mut target = path.to_owned();
     for (index, (name, value)) in params.iter().enumerate() {
         let separator = if index == 0 { '?' } else { '&' };

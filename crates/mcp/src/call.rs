@@ -1,7 +1,7 @@
 //! What the tools share: the tenant and range of a call, its links, and the reasons for an empty result.
 
 use crate::answer::{ToolAnswer, format_seconds};
-use crate::api::{CallerApi, QueryParams, with_params};
+use crate::api::{CallerApi, UrlParams, with_params};
 use crate::arguments::ToolArguments;
 use crate::error::{ToolError, list_near_names};
 use crate::marking::mark_name;
@@ -63,13 +63,13 @@ impl ToolCall {
     }
 
     /// For the routes of logs and metrics.
-    pub fn range_params(&self) -> QueryParams {
+    pub fn range_params(&self) -> UrlParams {
         let range = &self.arguments.range;
         vec![("start", format_time(range.start)), ("end", format_time(range.end))]
     }
 
     /// For the routes of traces, which take whole seconds.
-    pub fn tempo_range_params(&self) -> QueryParams {
+    pub fn tempo_range_params(&self) -> UrlParams {
         let range = self.arguments.range_seconds();
         vec![("start", range.start.to_string()), ("end", range.end.to_string())]
     }
@@ -80,7 +80,7 @@ impl ToolCall {
     }
 
     /// Selects the application, if any, in reports and on their pages.
-    pub fn application_params(&self) -> QueryParams {
+    pub fn application_params(&self) -> UrlParams {
         match self.application_selector() {
             Some(selector) => vec![("query", selector)],
             None => Vec::new(),
@@ -104,7 +104,7 @@ impl ToolCall {
     }
 
     /// Returns the address of a page of the interface, for the call's tenant and range.
-    pub fn link(&self, page: &str, mut params: QueryParams) -> String {
+    pub fn link(&self, page: &str, mut params: UrlParams) -> String {
         if let Some(tenant) = self.api.tenant() {
             params.insert(0, ("tenant", tenant.to_owned()));
         }
@@ -145,7 +145,7 @@ impl ToolCall {
         answer: &ToolAnswer,
         rows: &str,
         path: &str,
-        range: QueryParams,
+        range: UrlParams,
     ) -> Result<(), ToolError> {
         self.check_tenant(answer).await?;
         let Some(wanted) = self.arguments.get("application") else { return Ok(()) };

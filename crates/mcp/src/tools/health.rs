@@ -4,31 +4,12 @@ use crate::answer::{ToolAnswer, format_seconds};
 use crate::call::ToolCall;
 use crate::error::ToolError;
 use crate::marking::{mark_name, mark_text};
-use insights::{ApplicationHealth, ApplicationStatus};
-use serde::Deserialize;
+use client::health_listing::{HealthListing, ListedApplication, UnknownTenant};
+use insights::ApplicationHealth;
 
 const DEFAULT_LIMIT: usize = 15;
 /// The next call also covers this time before the trouble, for comparison.
 const LEAD_SECONDS: i64 = 900;
-
-#[derive(Deserialize)]
-struct HealthListing {
-    applications: Vec<ListedApplication>,
-    unknown_tenants: Vec<UnknownTenant>,
-}
-
-#[derive(Deserialize)]
-struct ListedApplication {
-    tenant: String,
-    #[serde(flatten)]
-    status: ApplicationStatus,
-}
-
-#[derive(Deserialize)]
-struct UnknownTenant {
-    tenant: String,
-    error: String,
-}
 
 pub async fn report_health(call: &ToolCall) -> Result<String, ToolError> {
     let (path, page_params) = match call.api.tenant() {

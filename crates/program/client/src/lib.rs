@@ -10,6 +10,7 @@ extern crate printing;
 mod compare;
 mod connection;
 mod export;
+pub mod health_listing;
 pub mod http;
 mod import;
 mod interrupts;

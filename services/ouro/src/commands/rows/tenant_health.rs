@@ -2,28 +2,9 @@
 
 use super::log_insights::{format_time, print_table};
 use crate::args::HealthArgs;
+use client::health_listing::{HealthListing, ListedApplication, UnknownTenant};
 use client::http::ApiClient;
-use insights::{ApplicationStatus, StatusDetails};
-use serde::Deserialize;
-
-#[derive(Deserialize)]
-struct HealthListing {
-    applications: Vec<ListedApplication>,
-    unknown_tenants: Vec<UnknownTenant>,
-}
-
-#[derive(Deserialize)]
-struct ListedApplication {
-    tenant: String,
-    #[serde(flatten)]
-    status: ApplicationStatus,
-}
-
-#[derive(Deserialize)]
-struct UnknownTenant {
-    tenant: String,
-    error: String,
-}
+use insights::StatusDetails;
 
 pub async fn show_health_of_tenants(HealthArgs { insight: args, all_tenants }: HealthArgs) -> anyhow::Result<()> {
     let path = if all_tenants { "/api/v1/ouro/health/all" } else { "/api/v1/ouro/health" };
