@@ -30,7 +30,8 @@ impl ToolArguments {
 
         let mut texts = BTreeMap::new();
         for (name, value) in given {
-            if !known.contains(&name.as_str()) {
+            // `health` does not offer `from`, but passes it on to the next call.
+            if !known.contains(&name.as_str()) && name != "from" {
                 return Err(ToolError::Invalid(format!("Unknown argument {}. {usage}", mark_name(&name))));
             }
             if let Some(text) = read_text(&name, value)? {
@@ -60,7 +61,7 @@ impl ToolArguments {
 fn read_text(name: &str, value: Value) -> Result<Option<String>, ToolError> {
     let text = match value {
         Value::Null => return Ok(None),
-        Value::String(text) => unmark(&text).to_owned(),
+        Value::String(text) => unmark(&text),
         Value::Number(number) => number.to_string(),
         _ => return Err(ToolError::Invalid(format!("`{name}` must be one text or number."))),
     };

@@ -79,6 +79,49 @@ impl ToolCall {
         Some(format!("{{service_name={}}}", model::quoted(application)))
     }
 
+    /// Selects the application, or else all of them.
+    pub fn stream_selector(&self) -> String {
+        self.application_selector().unwrap_or_else(|| r#"{service_name=~".+"}"#.to_owned())
+    }
+
+    /// Starts a suggested call for the same tenant.
+    pub fn suggest(&self, tool: &str) -> String {
+        match self.api.tenant() {
+            Some(tenant) => format!("`{tool}` tenant={}", mark_name(tenant)),
+            None => format!("`{tool}` with a `tenant` and"),
+        }
+    }
+
+    /// Starts a suggested call for the same tenant and range.
+    pub fn suggest_in_range(&self, tool: &str) -> String {
+        self.suggest(tool) + &self.format_given_range()
+    }
+
+    /// Returns `from` and `to` as far as they were given, each after a space.
+    pub fn format_given_range(&self) -> String {
+        let mut text = String::new();
+        for (name, nanos) in [("from", self.arguments.range.start), ("to", self.arguments.range.end)] {
+            if self.arguments.get(name).is_some() {
+                text += &format!(" {name}={}", format_time(nanos));
+            }
+        }
+        text
+    }
+
+    /// Among several tenants, the rows of the others would hide a misspelled one.
+    pub async fn warn_of_unknown_tenants(&self) -> Result<Option<String>, ToolError> {
+        let wanted = self.arguments.get("tenant").unwrap_or_default();
+        if !wanted.contains('|') {
+            return Ok(None);
+        }
+        let known = self.api.list_tenants().await?;
+        let unknown: Vec<_> = wanted.split('|').filter(|name| !known.iter().any(|tenant| tenant == name)).collect();
+        let Some(first) = unknown.first() else { return Ok(None) };
+
+        let near = list_near_names(first, &known);
+        Ok(Some(format!("Warning: no tenant {} was found. There are: {near}.", mark_name(&unknown.join("|")))))
+    }
+
     /// Selects the application, if any, in reports and on their pages.
     pub fn application_params(&self) -> UrlParams {
         match self.application_selector() {

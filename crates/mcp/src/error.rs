@@ -16,7 +16,7 @@ pub enum ToolError {
     Invalid(String),
     #[error("Status {}: {}. {}", status.as_u16(), mark(message, MAX_MESSAGE_BYTES), advise(*status))]
     Refused { status: StatusCode, message: String },
-    #[error("The result has more than {0}. Select fewer rows, aggregate them, or shorten the range.")]
+    #[error("The result has more than {0}. Select fewer rows, use topk or sum by, or shorten the range.")]
     TooLarge(ByteSize),
     #[error("{0}. Select fewer rows, or retry later.")]
     Memory(#[from] MemoryError),

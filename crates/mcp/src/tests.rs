@@ -23,7 +23,9 @@ fn query_result(kind: &str, result: &str) -> Router {
 
 /// Returns the text, and whether it is an error.
 async fn call_tool(api: Router, tool: &str, mut arguments: Value) -> (String, bool) {
-    arguments["tenant"] = json!("«shop»");
+    if arguments["tenant"].is_null() {
+        arguments["tenant"] = json!("«shop»");
+    }
     let message =
         json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": tool, "arguments": arguments}});
     let request = Request::post("/mcp")
@@ -103,11 +105,11 @@ async fn large_results_give_bounded_answers() {
 
     let chain: Vec<_> = (1..=50_000).map(|id| PlainSpan::new(1, id, id - 1, "step»")).collect();
     let trace = TempoTraceResponse { trace: encode_request(&chain).into(), ..TempoTraceResponse::default() };
-    let parts = ["step\\u{bb}»", "Left out: 49950 rows"];
+    let parts = ["step\\u{bb}»", "Left out: 49950 rows", "`search` tenant=«shop» text="];
     check_answer(responding(trace.encode_to_vec()), "trace", json!({"id": "1"}), &parts).await;
 
     let (text, is_error) = call_tool(responding(vec![b' '; 17 << 20]), "search", json!({"text": "a"})).await;
-    assert!(is_error && text.contains("Select fewer rows"), "{text}");
+    assert!(is_error && text.contains("topk"), "{text}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -123,4 +125,91 @@ async fn dropping_a_call_cancels_its_query() {
     let ended = queries.recv().await.unwrap();
     call.abort();
     assert!(tokio::time::timeout(std::time::Duration::from_secs(1), ended).await.is_ok());
+}
+
+/// Answers with the first document whose key is a part of the URL. The only tenant is `shop`.
+fn responding_by_url(documents: &[(&'static str, Value)]) -> Router {
+    let documents = [documents, &[("/session", json!({"tenants": [{"name": "shop"}]}))]].concat();
+    Router::new().fallback(move |uri: http::Uri| async move {
+        match documents.iter().find(|(part, _)| uri.to_string().contains(part)) {
+            Some((_, document)) => Ok(document.to_string()),
+            None => Err(http::StatusCode::NOT_FOUND),
+        }
+    })
+}
+
+fn query_document(kind: &str, result: Value) -> Value {
+    json!({"data": {"resultType": kind, "result": result}})
+}
+
+#[tokio::test]
+async fn a_range_ends_at_to_and_warns_of_gaps() {
+    let aligned = query_document("matrix", json!([{"metric": {}, "values": [[600, "9"], [1200, "1"]]}]));
+    let last = json!([{"metric": {}, "value": [900, "8"]}, {"metric": {"a": "new"}, "value": [900, "2"]}]);
+    let api = responding_by_url(&[
+        ("start=1970-01-01T00:05:00Z", aligned),
+        ("time=1970-01-01T00:15:00Z", query_document("vector", last)),
+    ]);
+    for query in [r#"sum(rate({a="b"}[5m]))"#, "sum(rate(a[5m]))"] {
+        let arguments = json!({"query": query, "from": "1970-01-01", "to": "1970-01-01T00:15:00Z", "step": "10m"});
+        let parts = ["10:00Z, 8 at 1970-01-01T00:15:00Z\n", "» 2 at", "only 300s of every 600s"];
+        check_answer(api.clone(), "query", arguments, &parts).await;
+    }
+
+    let api = query_result("matrix", r#"{"metric":{},"values":[[600,"9"],[1200,"1"]]}"#);
+    check_answer(api, "query", json!({"query": "a", "to": "1970-01-01T00:15:00Z"}), &["then 1 in a partial"]).await;
+}
+
+#[tokio::test]
+async fn series_have_the_order_of_the_query() {
+    let series = [2, 1, 3].map(|n| json!({"metric": {}, "value": [1, n.to_string()]}));
+    let api = responding_by_url(&[("limit=", Value::Null), ("/query", query_document("vector", json!(series)))]);
+    for (query, first) in [
+        ("bottomk(3, a) * 2", "» 1 at"),
+        (r#"sort(rate({a="b"}[5m]))"#, "» 1 at"),
+        (r#"sort_by_label(a, "b")"#, "» 2 at"),
+        ("sort_desc(bottomk(3, a))", "» 3 at"),
+    ] {
+        check_answer(api.clone(), "query", json!({"query": query, "limit": 1}), &[first]).await;
+    }
+}
+
+#[tokio::test]
+async fn answers_name_their_gaps_and_the_next_call() {
+    let field =
+        json!({"name": "status", "value": "500", "is_label": false, "share": 1, "baseline_share": 0, "score": 1});
+    let report = json!({
+        "start": 0, "end": 1, "step": 1, "selection": {"start": 0, "end": 1}, "history_start": 0, "omitted": 0,
+        "line_counts": [], "error_counts": [], "errors": [], "patterns": [], "largest": [], "releases": [],
+        "fields": vec![field; 10], "warnings": [],
+    });
+    let api = responding_by_url(&[
+        ("/query_range", query_document("streams", json!([]))),
+        ("/labels", json!({"data": ["service_name"]})),
+        ("/errors", report.clone()),
+        ("/changes", report),
+    ]);
+    for (tool, arguments, part) in [
+        ("query", json!({"query": r#"{app="x"}"#}), "label «app». There are: «service_name»"),
+        ("query", json!({"query": r#"{name="x"}"#}), "language=traceql"),
+        ("search", json!({"text": "a"}), "without service_name"),
+        ("search", json!({"text": "a", "tenant": "shop|typo"}), "no tenant «typo»"),
+        ("errors", json!({}), r#"tenant=«shop» query=«{service_name=~".+"} | classify | line_level="warning"»"#),
+        ("changes", json!({}), r#"} | classify | request_status="500"»"#),
+        ("changes", json!({"from": "2020-01-01"}), "`query` tenant=«shop» from=2020-01-01T00:00:00Z query="),
+        ("changes", json!({}), "only the top 10"),
+    ] {
+        check_answer(api.clone(), tool, arguments, &[part]).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn health_lists_firing_alerts() {
+    let health = ("/health", json!({"applications": [], "unknown_tenants": []}));
+    let mut alerts = vec![json!({"state": "firing", "labels": {}, "annotations": {"summary": "disk full"}}); 8];
+    alerts[0]["state"] = json!("pending");
+
+    let api = responding_by_url(&[health.clone(), ("/alerts", json!({"data": {"alerts": alerts}}))]);
+    check_answer(api, "health", json!({"from": "24h"}), &["«disk full»", "Left out: 2 firing", "one instant"]).await;
+    check_answer(responding_by_url(&[health]), "health", json!({}), &["Left out: alerts"]).await;
 }

@@ -7,6 +7,7 @@ mod lines;
 mod names;
 mod operations;
 mod query;
+mod query_shape;
 mod search;
 mod series;
 mod traces;
@@ -32,7 +33,7 @@ pub async fn run_tool(
     let covers_all_tenants = matches!(tool.kind, ToolKind::Health) || call.arguments.get("of") == Some("tenants");
     call.choose_tenant(!covers_all_tenants).await?;
 
-    match tool.kind {
+    let answer = match tool.kind {
         ToolKind::Health => health::report_health(&call).await,
         ToolKind::Errors => errors::list_errors(&call).await,
         ToolKind::Changes => changes::report_changes(&call).await,
@@ -43,5 +44,9 @@ pub async fn run_tool(
             None => operations::list_operations(&call).await,
         },
         ToolKind::Names => names::list_names(&call).await,
+    }?;
+    match call.warn_of_unknown_tenants().await? {
+        Some(warning) => Ok(format!("{answer}\n{warning}")),
+        None => Ok(answer),
     }
 }

@@ -70,7 +70,7 @@ async def read_logs_and_metrics(chat: Conversation) -> None:
     await chat.call("names", "«service_name»", of="log_labels", tenant=tenant)
     await chat.call("search", "Z «.*DATABASE_URL", text="database_url", tenant=tenant)
 
-    lines = await chat.call("errors", "`query` query=«(.*)»", tenant=tenant)
+    lines = await chat.call("errors", "`query` tenant=«meetups» query=«(.*)»", tenant=tenant)
     await chat.call("query", "Z «", query=lines[1], tenant=tenant)
     await chat.call("query", r"» \d+ at ", query='sum(count_over_time({service_name="meetup-site"}[1h]))', tenant=tenant)
 

@@ -1,6 +1,6 @@
 //! The tool `changes`.
 
-use super::errors::{format_pattern, suggest_lines};
+use super::errors::{format_pattern, suggest_lines, suggest_query};
 use crate::answer::format_seconds;
 use crate::call::ToolCall;
 use crate::error::ToolError;
@@ -9,6 +9,9 @@ use insights::{ApplicationFinding, ChangeKind, ChangeReport, FieldChange, Patter
 
 /// For each of the four lists.
 const DEFAULT_LIMIT: usize = 6;
+/// The route lists no more than these.
+const MAX_REPORTED_PATTERNS: usize = 50;
+const MAX_REPORTED_FIELDS: usize = 10;
 
 pub async fn report_changes(call: &ToolCall) -> Result<String, ToolError> {
     let mut page_params = call.application_params();
@@ -26,12 +29,23 @@ pub async fn report_changes(call: &ToolCall) -> Result<String, ToolError> {
     answer.add_list(format_releases(&report).into_iter(), limit, &rest("older releases"));
     answer.add_list(report.patterns.iter().map(format_change), limit, &rest("messages"));
     answer.add_list(report.fields.iter().map(format_field), limit, &rest("fields"));
+    for (what, count, max) in [
+        ("messages", report.patterns.len(), MAX_REPORTED_PATTERNS),
+        ("fields", report.fields.len(), MAX_REPORTED_FIELDS),
+    ] {
+        if count >= max {
+            answer.add_line(&format!("More {what} may have changed: only the top {max} are counted."));
+        }
+    }
 
+    if let Some(first) = report.fields.first() {
+        answer.add_line(&format!("Lines of the first field: {}", suggest_query(call, &build_field_query(call, first))));
+    }
     if let Some(first) = report.patterns.first() {
-        answer.add_line(&suggest_lines(&first.pattern));
+        answer.add_line(&suggest_lines(call, &first.pattern));
     } else if report.fields.is_empty() && report.findings.is_empty() {
         call.check_application(&answer).await?;
-        answer.add_line("Nothing unusual. Try an earlier `from`, or `errors`.");
+        answer.add_line(&format!("Nothing unusual. Try an earlier `from`, or {}", call.suggest_in_range("errors")));
     }
     Ok(answer.finish(&call.link("changes", page_params)))
 }
@@ -68,7 +82,17 @@ fn format_change(PatternChange { pattern, change, expected, .. }: &PatternChange
     format!("{kind} (expected {expected:.0}): {}", format_pattern(pattern))
 }
 
-fn format_field(FieldChange { name, value, share, baseline_share, .. }: &FieldChange) -> String {
-    let field = mark_text(&format!("{name}={value}"));
-    format!("field: {field} in {:.1}% of lines, before {:.1}%", 100.0 * share, 100.0 * baseline_share)
+fn format_field(field: &FieldChange) -> String {
+    let filter = mark_text(&build_field_filter(field));
+    format!("field: {filter} in {:.1}% of lines, before {:.1}%", 100.0 * field.share, 100.0 * field.baseline_share)
+}
+
+fn build_field_query(call: &ToolCall, field: &FieldChange) -> String {
+    format!("{} | {}", call.stream_selector(), build_field_filter(field))
+}
+
+/// A field that is no label is the method, route or status of a request.
+fn build_field_filter(field: &FieldChange) -> String {
+    let prefix = if field.is_label { "" } else { "classify | request_" };
+    format!("{prefix}{}={}", field.name, model::quoted(&field.value))
 }

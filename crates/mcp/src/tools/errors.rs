@@ -34,10 +34,14 @@ pub async fn list_errors(call: &ToolCall) -> Result<String, ToolError> {
             Err(error) => answer.add_line(&format!("No example of the first. {error}")),
         }
         answer.add_line("Next: `changes` with the same arguments, for what led to it.");
-        answer.add_line(&suggest_lines(first));
+        answer.add_line(&suggest_lines(call, first));
     } else {
         call.check_application(&answer).await?;
-        answer.add_line("No open errors. Try an earlier `from`, `changes`, or `query` with {status=error} for spans.");
+        answer.add_line("No open errors. Try an earlier `from`, or `changes` with the same arguments.");
+        let warnings = format!(r#"{} | classify | line_level="warning""#, call.stream_selector());
+        let longer_range = if call.format_given_range().is_empty() { " from=24h" } else { "" };
+        answer.add_line(&format!("Warnings in logs: {}{longer_range}", suggest_query(call, &warnings)));
+        answer.add_line(&format!("Failed spans: {}", suggest_query(call, "{status=error}")));
     }
     Ok(answer.finish(&call.link("errors", call.application_params())))
 }
@@ -53,8 +57,12 @@ pub fn format_pattern(pattern: &PatternReport) -> String {
     format!("{row}, seen {} to {}", format_seconds(pattern.first_seen), format_seconds(pattern.last_seen))
 }
 
-pub fn suggest_lines(first: &PatternReport) -> String {
-    format!("Lines of the first message: `query` query={}", mark(&first.query, MAX_QUERY_BYTES))
+pub fn suggest_lines(call: &ToolCall, first: &PatternReport) -> String {
+    format!("Lines of the first message: {}", suggest_query(call, &first.query))
+}
+
+pub fn suggest_query(call: &ToolCall, query: &str) -> String {
+    format!("{} query={}", call.suggest_in_range("query"), mark(query, MAX_QUERY_BYTES))
 }
 
 async fn fetch_example(call: &ToolCall, pattern: &PatternReport) -> Result<String, ToolError> {

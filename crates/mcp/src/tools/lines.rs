@@ -1,7 +1,8 @@
 //! Lists log lines, for `search` and `query`.
 
-use crate::call::ToolCall;
-use crate::error::ToolError;
+use crate::answer::ToolAnswer;
+use crate::call::{NameList, ToolCall};
+use crate::error::{ToolError, list_near_names};
 use crate::marking::{MAX_TEXT_BYTES, mark, mark_name, mark_text};
 use client::format_time;
 use client::query_response::{LabelStrings, QueryData, QueryResponse, StreamResult, lines_by_time, series_name};
@@ -10,7 +11,7 @@ const DEFAULT_LIMIT: usize = 10;
 /// The lines of an answer share this, so a lower limit shows more of each.
 const LINES_BYTES: usize = 8000;
 
-pub async fn list_lines(call: &ToolCall, query: &str) -> Result<String, ToolError> {
+pub async fn list_lines(call: &ToolCall, query: &str, note: Option<&str>) -> Result<String, ToolError> {
     let (response, limit) = fetch_lines(call, query).await?;
     let QueryData::Streams(mut streams) = response.data else { return Err(ToolError::unreadable("it has no lines")) };
 
@@ -39,10 +40,33 @@ pub async fn list_lines(call: &ToolCall, query: &str) -> Result<String, ToolErro
     }
     if lines.is_empty() {
         call.check_application(&answer).await?;
-        answer
-            .add_line("No lines. Try an earlier `from` such as 7d, fewer words or filters, or `names` of=log_labels.");
+        let names = call.suggest_in_range("names");
+        answer.add_line(&format!("No lines. Try an earlier `from`, fewer words or filters, or {names} of=log_labels"));
+        explain_empty_selector(call, &mut answer, query).await;
+    }
+    if let Some(note) = note {
+        answer.add_line(note);
     }
     Ok(answer.finish(&call.link("logs", vec![("query", query.to_owned())])))
+}
+
+/// Adds advice for LogQL without a result, as far as the labels can be read.
+pub async fn explain_empty_selector(call: &ToolCall, answer: &mut ToolAnswer, query: &str) {
+    if traceql::parse(query).is_ok() {
+        answer.add_line("This ran as LogQL. For spans, repeat it with language=traceql.");
+    }
+
+    let Ok(known) = call.api.get_json::<NameList>("/loki/api/v1/labels", &call.range_params()).await else { return };
+    if known.data.is_empty() || !known.warnings.is_empty() {
+        return;
+    }
+    let Ok(parsed) = logql::parse(query) else { return };
+    let matchers = parsed.first_selector().unwrap_or_default();
+    if let Some(missing) = matchers.iter().find(|one| !one.matches_absent() && !known.data.contains(&one.name)) {
+        let name = mark_name(&missing.name);
+        let near = list_near_names(&missing.name, &known.data);
+        answer.add_line(&format!("No stream in this range has the label {name}. There are: {near}."));
+    }
 }
 
 /// Also returns the limit, which is lowered if the lines are very long. One line beyond it shows that there are more.

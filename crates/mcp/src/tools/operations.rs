@@ -63,9 +63,9 @@ pub async fn list_operations(call: &ToolCall) -> Result<String, ToolError> {
     if listing.operations.is_empty() {
         let services = "/tempo/api/search/tag/service.name/values";
         call.check_application_among(&answer, "spans", services, call.tempo_range_params()).await?;
-        answer.add_line("No traced requests. Try an earlier `from`, or `changes`.");
+        answer.add_line("No traced requests. Try an earlier `from`, or `changes` with the same arguments.");
     } else {
-        answer.add_line("Next: `trace` with an id.");
+        answer.add_line(&format!("Next: {} with an id.", call.suggest("trace")));
     }
     Ok(answer.finish(&call.link("traces", page_params)))
 }

@@ -1,8 +1,12 @@
 //! Formats the numbers that a query returns.
 
+use super::query_shape::SeriesOrder;
 use crate::answer::{ToolAnswer, format_seconds};
 use crate::marking::mark_text;
-use client::query_response::{HistogramSummary, MatrixSeries, QueryData, TimedText, VectorElement, series_name};
+use client::query_response::{
+    HistogramSummary, LabelStrings, MatrixSeries, QueryData, TimedText, VectorElement, series_name,
+};
+use std::collections::BTreeMap;
 
 /// Enough for a day by the hour. Longer series are summarized.
 const MAX_LISTED_POINTS: usize = 25;
@@ -12,7 +16,29 @@ struct SeriesPoint {
     value: f64,
 }
 
-pub fn add_series(answer: &mut ToolAnswer, data: QueryData, limit: usize) {
+/// Replaces the points from `end_seconds` on with the result of an instant query for that time.
+pub fn append_instant(all: &mut Vec<MatrixSeries>, instant: QueryData, end_seconds: f64) {
+    let elements = match instant {
+        QueryData::Vector(elements) => elements,
+        QueryData::Scalar(value) => {
+            vec![VectorElement { metric: LabelStrings::new(), value: Some(value), histogram: None }]
+        }
+        _ => Vec::new(),
+    };
+    let mut by_labels: BTreeMap<_, _> = elements.into_iter().map(|one| (one.metric.clone(), one)).collect();
+
+    for series in all.iter_mut() {
+        series.values.retain(|point| point.0 < end_seconds);
+        if let Some(last) = by_labels.remove(&series.metric) {
+            series.values.extend(last.value);
+            series.histograms.extend(last.histogram);
+        }
+    }
+    all.retain(|series| !series.values.is_empty() || !series.histograms.is_empty());
+    all.extend(by_labels.into_values().map(to_series));
+}
+
+pub fn add_series(answer: &mut ToolAnswer, data: QueryData, order: SeriesOrder, end_seconds: i64, limit: usize) {
     let all = match data {
         QueryData::Matrix(all) => all,
         QueryData::Vector(elements) => elements.into_iter().map(to_series).collect(),
@@ -22,12 +48,17 @@ pub fn add_series(answer: &mut ToolAnswer, data: QueryData, limit: usize) {
 
     let mut ranked = Vec::new();
     for series in &all {
-        let peak = series.values.iter().map(|point| parse_number(&point.1)).fold(f64::NEG_INFINITY, f64::max);
-        ranked.push((peak, series));
+        let values = series.values.iter().map(|point| parse_number(&point.1));
+        let rank = match order {
+            SeriesOrder::HighestFirst => values.fold(f64::NEG_INFINITY, f64::max),
+            SeriesOrder::LowestFirst => -values.fold(f64::INFINITY, f64::min),
+            SeriesOrder::AsReturned => 0.0,
+        };
+        ranked.push((rank, series));
     }
     ranked.sort_by(|a, b| b.0.total_cmp(&a.0));
 
-    let rows = ranked.iter().map(|(_, series)| format_series(series));
+    let rows = ranked.iter().map(|(_, series)| format_series(series, end_seconds));
     answer.add_list(rows, limit, "series. Use topk or sum by, add matchers, or raise `limit`");
     if all.iter().any(|series| series.values.len() > MAX_LISTED_POINTS) {
         answer.add_line(&format!("Left out: single points. A `step` that gives up to {MAX_LISTED_POINTS} lists them."));
@@ -41,11 +72,16 @@ fn to_series(VectorElement { metric, value, histogram }: VectorElement) -> Matri
     MatrixSeries { metric, values: Vec::from_iter(value), histograms: Vec::from_iter(histogram) }
 }
 
-fn format_series(series: &MatrixSeries) -> String {
-    let points: Vec<_> = series.values.iter().map(parse_point).collect();
+fn format_series(series: &MatrixSeries, end_seconds: i64) -> String {
+    let mut points: Vec<_> = series.values.iter().map(parse_point).collect();
+    // TraceQL has steps only at multiples of their length.
+    let partial = points.pop_if(|point| point.seconds > end_seconds);
     let mut parts =
         if points.len() > MAX_LISTED_POINTS { summarize(&points) } else { points.iter().map(format_point).collect() };
 
+    if let Some(point) = partial {
+        parts.push(format!("then {} in a partial step across `to` (not comparable)", format_number(point.value)));
+    }
     if let Some((_, HistogramSummary { count, sum })) = series.histograms.last() {
         let count = format_number(parse_number(count));
         parts.push(format!("histogram with count {count} and sum {}", format_number(parse_number(sum))));

@@ -30,9 +30,12 @@ pub async fn show_trace(call: &ToolCall, id: &str) -> Result<String, ToolError> 
     }
     if response.trace.is_empty() {
         call.check_tenant(&answer).await?;
-        answer.add_line("No spans. Try another `tenant`, no `filter`, or `search` for the id in logs.");
+        answer.add_line(&format!(
+            "No spans. Try another `tenant`, no `filter`, or {} text={id}",
+            call.suggest_in_range("search")
+        ));
     } else {
-        add_tree(&mut answer, id, &response.trace, call.arguments.limit.unwrap_or(DEFAULT_SPANS))?;
+        add_tree(call, &mut answer, id, &response.trace)?;
     }
     Ok(answer.finish(&call.link("traces", vec![("id", id.to_string())])))
 }
@@ -50,7 +53,7 @@ async fn fetch_trace(call: &ToolCall, id: TraceId) -> Result<TempoTraceResponse,
     }
 }
 
-fn add_tree(answer: &mut ToolAnswer, id: TraceId, otlp: &[u8], limit: usize) -> Result<(), ToolError> {
+fn add_tree(call: &ToolCall, answer: &mut ToolAnswer, id: TraceId, otlp: &[u8]) -> Result<(), ToolError> {
     let table = SpanBatch::table_of(otlp).map_err(ToolError::unreadable)?;
     let lines = tree_lines(&table).map_err(ToolError::unreadable)?;
     let start = lines.iter().map(|line| line.start).min().unwrap_or_default();
@@ -59,12 +62,13 @@ fn add_tree(answer: &mut ToolAnswer, id: TraceId, otlp: &[u8], limit: usize) -> 
     let began = format_seconds(start / SECOND_NANOS);
     answer.add_line(&format!("Began {began}. Rows have offset, duration, service and span; equal spans are summed."));
     let rows = lines.iter().map(|line| format_span(line, start));
+    let limit = call.arguments.limit.unwrap_or(DEFAULT_SPANS);
     answer.add_list(rows, limit, &format!("rows. {FILTER_ADVICE}, or raise `limit`"));
 
     let from = format_seconds(start / SECOND_NANOS - LINE_MARGIN_SECONDS);
     let to = format_seconds(end / SECOND_NANOS + LINE_MARGIN_SECONDS);
     answer.add_line("Left out: attributes and events. The link shows them, as does `query` with select().");
-    answer.add_line(&format!("Its lines: `search` text={id} from={from} to={to}"));
+    answer.add_line(&format!("Its lines: {} text={id} from={from} to={to}", call.suggest("search")));
     Ok(())
 }
 
@@ -86,9 +90,12 @@ pub async fn find_traces(call: &ToolCall, query: &str) -> Result<String, ToolErr
     }
     if traces.is_empty() {
         call.check_tenant(&answer).await?;
-        answer.add_line("No traces. Try an earlier `from`, or `names` of=span_attributes.");
+        answer.add_line(&format!(
+            "No traces. Try an earlier `from`, or {} of=span_attributes",
+            call.suggest_in_range("names")
+        ));
     } else {
-        answer.add_line("Next: `trace` with an id.");
+        answer.add_line(&format!("Next: {} with an id.", call.suggest("trace")));
     }
     Ok(answer.finish(&call.link("traces", vec![("query", query.to_owned())])))
 }
