@@ -159,11 +159,17 @@ impl Querier {
 
     /// Returns the tenants with rows, as far as shard leaders and the catalog can be reached.
     pub async fn list_tenants(&self) -> BTreeSet<TenantId> {
+        self.list_tenants_checked().await.0
+    }
+
+    /// Also returns whether all leaders and the catalog answered.
+    pub async fn list_tenants_checked(&self) -> (BTreeSet<TenantId>, bool) {
         let QueryBackends { heads, catalog, .. } = self.backends();
-        let mut tenants = heads.list_tenants().await;
+        let (mut tenants, has_all_heads) = heads.list_tenants().await;
         let newest = tokio::time::timeout(CATALOG_TIMEOUT, catalog.newest()).await.ok().and_then(Result::ok);
+        let is_complete = has_all_heads && newest.is_some();
         tenants.extend(newest.unwrap_or_else(|| catalog.last_fetched()).tenants().into_iter().cloned());
-        tenants
+        (tenants, is_complete)
     }
 
     /// Writes this querier's metrics.

@@ -25,7 +25,7 @@ async fn send_call(client: &TestClient, headers: Headers<'_>, tool: &str, argume
 }
 
 /// `want` is a part of the answer, or of the tool's error. Returns the whole text.
-async fn check_call(
+pub async fn check_call(
     client: &TestClient,
     headers: Headers<'_>,
     tool: &str,

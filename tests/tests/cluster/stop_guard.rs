@@ -1,5 +1,6 @@
 //! Ingesters that are asked to stop leave no shard without a majority, and flush when all of them stop.
 
+use crate::assistants::check_call;
 use crate::new_cluster;
 use crate::recovery::{FIVE_INGESTERS, push_to_all_shards};
 use model::Role;
@@ -7,6 +8,7 @@ use ouro_tests::access::{TOKEN_SETTINGS, admin_token, create_token};
 use ouro_tests::client::wait_until;
 use ouro_tests::ledger::{PushGenerator, RowLedger};
 use ouro_tests::process_cluster::ClusterSpec;
+use serde_json::json;
 
 const LONG_STOP_TIMEOUT: &str = "ingester.stop_timeout = \"1h\"\n";
 
@@ -59,6 +61,10 @@ async fn a_cluster_that_stopped_together_needs_no_disks() {
     let mut ledger = RowLedger::default();
     ledger.send_many(&distributor, &generator, 4).await;
 
+    let reader = admin.with_token(&token);
+    check_call(&reader, &[], "names", json!({"of": "log_labels"}), Ok("«service_name»")).await;
+    check_call(&reader, &[], "errors", json!({"tenant": "other"}), Err("Status 403")).await;
+
     let ingesters = cluster.ingesters();
     ingesters.iter().for_each(|name| running[name].request_stop());
     // Rows that are acknowledged during the stop count too.
@@ -74,6 +80,7 @@ async fn a_cluster_that_stopped_together_needs_no_disks() {
         () = keep_pushing => {}
         () = wait_until("all ingesters have stopped", have_stopped) => {}
     }
+    check_call(&admin, &[], "names", json!({"of": "tenants"}), Ok("tenants may be missing")).await;
     running.clear();
     for name in &ingesters {
         std::fs::remove_dir_all(cluster.data_folder(name)).expect("the disk is deleted");

@@ -45,7 +45,7 @@ pub async fn report_health(call: &ToolCall) -> Result<String, ToolError> {
     let listing: HealthListing = call.api.get_json(path, &vec![("time", time.to_string())]).await?;
 
     let mut answer = ToolAnswer::new(&format!("Health at {}, worst first", format_seconds(time)));
-    let mut warnings = Vec::new();
+    let mut warnings = call.api.header_warnings();
     for UnknownTenant { tenant, error } in &listing.unknown_tenants {
         warnings.push(format!("the health of tenant {tenant} is unknown: {error}"));
     }

@@ -49,7 +49,11 @@ pub async fn list_names(call: &ToolCall) -> Result<String, ToolError> {
     names.dedup();
 
     let mut answer = match label {
-        _ if kind == "tenants" => ToolAnswer::new("Tenants that you may read"),
+        _ if kind == "tenants" => {
+            let mut answer = ToolAnswer::new("Tenants that you may read");
+            answer.add_warnings(&call.api.header_warnings());
+            answer
+        }
         Some(label) => call.start_answer(&format!("Values of {}", mark_name(label)), &warnings),
         None => call.start_answer(&format!("Names of {kind}"), &warnings),
     };

@@ -7,6 +7,7 @@ use crate::api::settings::WebSettings;
 use access::gate::AccessGate;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, header};
 use counts::CountKeeper;
 use model::{MemoryPool, QueryMemory, TenantId};
 use objects::ObjectStorage;
@@ -57,15 +58,22 @@ impl WebRequest {
         Ok(AccessGrants { admin, tenants, ..AccessGrants::default() })
     }
 
-    pub async fn list_readable_tenants(&self) -> Result<BTreeSet<TenantId>, WebError> {
+    /// Also returns headers for the response, which warn if tenants may be missing.
+    pub async fn list_readable_tenants(&self) -> Result<(BTreeSet<TenantId>, HeaderMap), WebError> {
+        let mut headers = HeaderMap::new();
         let grants = self.grants()?;
         let mut tenants: BTreeSet<TenantId> = grants.tenants.keys().cloned().collect();
         if grants.allows_everywhere(TenantRight::Read) {
-            tenants.extend(self.backends.querier.list_tenants().await);
+            let (with_rows, is_complete) = self.backends.querier.list_tenants_checked().await;
+            if !is_complete {
+                let warning = r#"199 - "tenants may be missing: a shard leader or the catalog did not answer""#;
+                headers.insert(header::WARNING, HeaderValue::from_static(warning));
+            }
+            tenants.extend(with_rows);
             tenants.insert(TenantId::ouro());
         }
         tenants.retain(|tenant| grants.allows(tenant, TenantRight::Read));
-        Ok(tenants)
+        Ok((tenants, headers))
     }
 
     /// Admits a read of `what`, which is for one tenant.

@@ -3,14 +3,15 @@
 use crate::api::error::WebError;
 use crate::api::request::WebRequest;
 use axum::Json;
+use axum::http::HeaderMap;
 use serde_json::{Value, json};
 use tenancy::TenantRight;
 
-pub async fn describe_session(request: WebRequest) -> Result<Json<Value>, WebError> {
+pub async fn describe_session(request: WebRequest) -> Result<(HeaderMap, Json<Value>), WebError> {
     let WebRequest { backends, caller, .. } = &request;
     let settings = &backends.settings;
     let grants = request.grants()?;
-    let tenants = request.list_readable_tenants().await?;
+    let (tenants, headers) = request.list_readable_tenants().await?;
 
     let describe = |tenant| {
         json!({
@@ -20,7 +21,7 @@ pub async fn describe_session(request: WebRequest) -> Result<Json<Value>, WebErr
         })
     };
     let url = |url: &str| (!url.is_empty()).then(|| url.trim_end_matches('/').to_owned());
-    Ok(Json(json!({
+    let session = json!({
         "version": env!("CARGO_PKG_VERSION"),
         "user": caller.credential().map(|credential| &credential.name),
         "is_admin": grants.admin,
@@ -30,5 +31,6 @@ pub async fn describe_session(request: WebRequest) -> Result<Json<Value>, WebErr
         "grafana_url": url(&settings.grafana_url),
         "alertmanager_url": url(&settings.alertmanager_url),
         "suggestions": settings.suggestions,
-    })))
+    });
+    Ok((headers, Json(session)))
 }

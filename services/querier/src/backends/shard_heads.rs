@@ -270,8 +270,8 @@ impl ShardHeads {
         answers
     }
 
-    /// Returns the tenants with rows in the heads whose leaders answer.
-    pub async fn list_tenants(&self) -> BTreeSet<TenantId> {
+    /// Returns the tenants with rows in the heads whose leaders answer, and whether all did.
+    pub async fn list_tenants(&self) -> (BTreeSet<TenantId>, bool) {
         let counts = self.directory.table().readable();
         let nobody = TenantId::anonymous();
         let shards: Vec<ShardId> = counts.all_shards().collect();
@@ -279,11 +279,14 @@ impl ShardHeads {
             let query = HeadQuery::new(&nobody, shard.signal, SelectKind::Tenants);
             match self.query_shard(shard, &query, TAIL_LEADER_TIMEOUT).await.ok()?.next_reply().await {
                 Ok(Some(Reply::Values(names))) => Some(names.values),
+                Ok(None) => Some(Vec::new()),
                 _ => None,
             }
         });
-        let names = futures::future::join_all(asked).await.into_iter().flatten().flatten();
-        names.filter_map(|name| TenantId::new(&name).ok()).collect()
+        let answers = futures::future::join_all(asked).await;
+        let is_complete = answers.iter().all(Option::is_some);
+        let names = answers.into_iter().flatten().flatten();
+        (names.filter_map(|name| TenantId::new(&name).ok()).collect(), is_complete)
     }
 
     /// See [`ShardDirectory::agreed_time_ms`].

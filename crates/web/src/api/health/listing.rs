@@ -8,6 +8,7 @@ use crate::api::error::WebError;
 use crate::api::request::WebRequest;
 use axum::Json;
 use axum::extract::Query;
+use axum::http::HeaderMap;
 use futures::{StreamExt, stream};
 use insights::{ApplicationHealth, ApplicationStatus};
 use model::TenantId;
@@ -69,13 +70,14 @@ pub async fn list_named_tenants(
 pub async fn list_all_tenants(
     request: WebRequest,
     Query(params): Query<ListingParams>,
-) -> Result<Json<HealthListing>, WebError> {
+) -> Result<(HeaderMap, Json<HealthListing>), WebError> {
+    let (tenants, headers) = request.list_readable_tenants().await?;
     let limits = request.backends.gate.store.limits();
     let mut admitted = Vec::new();
-    for tenant in request.list_readable_tenants().await? {
+    for tenant in tenants {
         admitted.push(counts::admit_trusted_read(limits, &tenant)?);
     }
-    Ok(Json(list_health(&request, admitted, params).await))
+    Ok((headers, Json(list_health(&request, admitted, params).await)))
 }
 
 async fn list_health(
