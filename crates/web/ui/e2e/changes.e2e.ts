@@ -111,6 +111,7 @@ test("any field can set an error apart, and last week can be the baseline", asyn
   const page = await openPage(ouro.pageUrl("changes", { tenant: "shop", from: now - 300, to: now }));
   await page.getByRole("heading", { name: "What sets “declined” apart" }).waitFor();
   await page.getByRole("link", { name: "bank=b3" }).first().waitFor();
+  await page.getByRole("cell", { name: "bank=b3 among lines with this field" }).first().waitFor();
 
   await page.goto(ouro.pageUrl("changes", { tenant: "shop", from: now - 300, to: now + 300 }));
   await page.getByRole("button", { name: "Against last week" }).click();

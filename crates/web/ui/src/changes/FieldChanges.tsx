@@ -9,7 +9,7 @@ import { pageUrl } from "../shell/router";
 import { rangeParams } from "../shell/timeRange";
 import { fieldQuery, selectorOf } from "./wording";
 
-type FieldRow = SampledChange & { query: string };
+type FieldRow = SampledChange & { query: string; isSampled?: boolean };
 
 interface FieldRows {
   lines: FieldRow[];
@@ -38,6 +38,7 @@ export function useFieldRows(changes: Changes, query?: string): FieldRows {
   );
   const withQuery = (field: SampledChange) => ({
     ...field,
+    isSampled: true,
     query: fieldQuery({ ...field, is_label: false }, sampledQuery),
   });
   const sampled = isLoading ? null : data;
@@ -87,12 +88,13 @@ function FieldTable({ title, headers, rows, changes }: FieldTableProps) {
           </tr>
         </thead>
         <tbody>
-          {rows.map(({ name, value, query, share, baseline_share }) => (
+          {rows.map(({ name, value, query, share, baseline_share, isSampled }) => (
             <tr key={query}>
               <td>
                 <a class="mono" href={pageUrl("logs", { ...rangeParams(changes), query })}>
                   {name}={value}
                 </a>
+                {isSampled && <span class="muted small"> among lines with this field</span>}
               </td>
               <ShareCell share={baseline_share} color="var(--neutral)" />
               <ShareCell share={share} color="var(--series-1)" />

@@ -15,7 +15,7 @@ import { useSession } from "../shell/session";
 import { OWN_TENANT } from "../shell/tenants";
 import { failedSpansUrl, serviceDashboardUrl, serviceTracesUrl } from "../traces/links";
 import { tileBars, tileFigures } from "./figures";
-import { describeEvidence, healthBadge, isQuiet, setDismissed } from "./health";
+import { describeEvidence, healthBadge, isQuiet, setDismissed, troubleParams } from "./health";
 
 interface TileProps {
   application: Application;
@@ -42,7 +42,10 @@ export function ApplicationTile(props: TileProps) {
   let link =
     hasSpans && application.lines === 0
       ? { href: tracesUrl, title: `The traces of ${name}` }
-      : { href: pageUrl("changes", { query, find: true }), title: `What changed in ${name}?` };
+      : {
+          href: pageUrl("changes", { query, ...troubleParams(finding?.since, now) }),
+          title: `What changed in ${name}?`,
+        };
   if (host && !hasFigures) link = { href: pageUrl("dashboards", host), title: `The dashboard of ${name}` };
 
   return (

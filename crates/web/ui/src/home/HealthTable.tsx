@@ -8,7 +8,7 @@ import { useFilter } from "../components/FilterInput";
 import { Empty } from "../components/Status";
 import { formatAgo } from "../format/time";
 import { currentUrl, pageUrl, setParams, useParams } from "../shell/router";
-import { healthTone } from "./health";
+import { healthTone, troubleParams } from "./health";
 import { HealthCounts } from "./HealthCounts";
 import { type Grouping, groupRows, type RowGroup } from "./rows";
 
@@ -132,7 +132,9 @@ function Group({ name, rows, layout }: RowGroup & { layout: TableLayout }) {
 
 function Row({ tenant, name, health, badge, details, layout }: ApplicationStatus & { layout: TableLayout }) {
   const tileUrl = pageUrl("", { tenant, search: name, view: "tiles" });
-  const reasonUrl = details?.selector ? pageUrl("changes", { tenant, query: details.selector, find: true }) : tileUrl;
+  const reasonUrl = details?.selector
+    ? pageUrl("changes", { tenant, query: details.selector, ...troubleParams(details.since, layout.now) })
+    : tileUrl;
   return (
     <tr class="health-row">
       <th scope="row">

@@ -2,6 +2,7 @@
 
 import { request } from "../api/http";
 import { getOuro, OURO_API } from "../api/ouro";
+import type { Params } from "../api/params";
 import type { Application, HealthFinding } from "../api/types";
 import { formatTime } from "../format/time";
 
@@ -31,6 +32,16 @@ export function healthTone(health: Application["health"], badge: string): Health
   if (health === "failing" || health === "silent") return "error";
   if (health !== "ok") return "warning";
   return badge === "no errors now" ? "ok" : "";
+}
+
+/** Older trouble leaves too little of the default hour to compare it with. */
+const RECENT_SECONDS = 3000;
+const LEAD_SECONDS = 1800;
+
+/** The parameters with which "What changed?" finds the start of a trouble. Times are Unix seconds. */
+export function troubleParams(since: number | null | undefined, now: number): Params {
+  if (!since || now - since < RECENT_SECONDS) return { find: true };
+  return { find: true, from: (since - LEAD_SECONDS) * 1000 };
 }
 
 export function describeEvidence({ evidence }: Application): string | undefined {
