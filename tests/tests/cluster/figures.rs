@@ -142,6 +142,24 @@ async fn requests_count_once_through_late_rows_and_deletes() {
 }
 
 #[tokio::test]
+async fn span_metrics_count_as_series_only_if_they_are_pushed() {
+    let home = new_home(SETTINGS);
+    let process = home.start();
+    let sender = FigureSender { client: process.client(), start_ms: (now_ms() / MINUTE_MS / 60 - 6) * 60 * MINUTE_MS };
+    sender.push_spans("shop", 0..1).await;
+    sender.push_series("traces_spanmetrics_calls_total", &[("service", "blog")], 0..1, |_| 1).await;
+    sender.client.flush().await;
+
+    let read_count = async || {
+        let params = [("query", "sum(max_over_time(ouro_application_series[1d]))")];
+        let answer = sender.client.get_json(TENANT, "/prometheus/api/v1/query", &params).await;
+        answer["data"]["result"][0]["value"][1].clone()
+    };
+    wait_until("the series are counted", async || !read_count().await.is_null()).await;
+    assert_eq!(read_count().await, "1");
+}
+
+#[tokio::test]
 async fn series_leave_out_exact_rules_and_measuring_outlasts_damaged_blocks() {
     let home = new_home(SETTINGS);
     let process = home.start();

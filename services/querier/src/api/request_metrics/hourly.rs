@@ -64,7 +64,7 @@ impl Querier {
         self.executor().run_query(vec![admitted.clone()], options, Arc::new(work)).await
     }
 
-    /// Measures only the series of these hours. It reads all series of the tenant, except the metrics of its counts.
+    /// Measures only the series of these hours. It reads all stored series, except the metrics of counts.
     pub async fn count_hourly_series(
         &self,
         admitted: &TenantAccess<ReadAccess>,
@@ -86,8 +86,10 @@ fn count_series(context: &QueryContext, selector: &str, ends: TimeRange) -> Resu
     let reader = RequestReader::new(context, ends.max / 1000)?;
     let range = SecondsInterval { start: ends.min / 1000, end: ends.max / 1000 };
 
+    // These counts divide the tenant's usage, which has no series that are computed from spans.
+    let stored = context.metrics.without_span_series();
     let mut hours = MeasuredHours::new();
-    for series in reader.metrics.read_range(&query, range, HOUR_MS / 1000)? {
+    for series in reader.metrics.read_range_from(&stored, &query, range, HOUR_MS / 1000)? {
         let labels = series.labels();
         let name = labels.get("service_name").unwrap_or(reader.jobs.application(labels.value("job")));
         context.budget.hold(name.len() + 2 * series.points.len() * size_of::<MeasuredHour>())?;

@@ -4,6 +4,7 @@ use super::conventions::RequestConvention;
 use crate::api::prometheus::query_options;
 use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
+use eval::source::SeriesSource;
 use eval::value::{QueryValue, SampleValue, SeriesPoints};
 use insights::{MeasuredRequests, SecondsInterval};
 use model::{Labels, MatchOp, Matcher, TimeRange};
@@ -62,9 +63,19 @@ impl MetricReader<'_> {
         range: SecondsInterval,
         step_seconds: i64,
     ) -> Result<Vec<SeriesPoints>, QueryError> {
+        self.read_range_from(&self.context.metrics, query, range, step_seconds)
+    }
+
+    pub fn read_range_from(
+        &self,
+        source: &dyn SeriesSource,
+        query: &str,
+        range: SecondsInterval,
+        step_seconds: i64,
+    ) -> Result<Vec<SeriesPoints>, QueryError> {
         let options = query_options(self.context, query, None);
         let [start_ms, end_ms, step_ms] = [range.start, range.end, step_seconds].map(|seconds| seconds * 1000);
-        match promql::range(&self.context.metrics, &parse(query)?, start_ms, end_ms, step_ms, &options)?.value {
+        match promql::range(source, &parse(query)?, start_ms, end_ms, step_ms, &options)?.value {
             QueryValue::Matrix(series) => Ok(series),
             _ => Ok(Vec::new()),
         }
