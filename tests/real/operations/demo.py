@@ -119,6 +119,9 @@ def check_early_ends(story: Story) -> None:
     for how, address in [(signal.SIGTERM, "127.0.0.1:0"), (signal.SIGHUP, "0.0.0.0:0")]:
         demo = Demo(story, how.name, "--listen", address, "--log", "info")
         demo.wait_for_output("rules set")
+        output = demo.child.output()
+        story.check("only an open port has a warning", ("keep the demo private" in output) == address.startswith("0."), output)
+        story.check("it advises no setting that the demo ignores", "access.mode" not in output, output)
         check_end(story, demo, how)
 
 

@@ -69,7 +69,13 @@ fn serve_in_temporary_folder(args: DemoArgs) -> anyhow::Result<ExitCode> {
 
 /// The client learns its address from the bound socket and ends with the server, so it never sends to another one.
 async fn play_until_stop(started: oneshot::Receiver<EmbeddedServer>, mut signals: EndSignals, timeline: DemoTimeline) {
-    let Ok(EmbeddedServer { url, node }) = started.await else { return };
+    let Ok(EmbeddedServer { url, node, is_open_to_network }) = started.await else { return };
+    if is_open_to_network {
+        eprintln!(
+            "Warning: whoever reaches this port is an administrator. To keep the demo private, listen on 127.0.0.1."
+        );
+    }
+
     let mut stopping = node.stop_signal();
     tokio::select! {
         biased;

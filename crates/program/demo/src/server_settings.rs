@@ -1,5 +1,6 @@
 //! The settings of the demo's server. Any operator can use them too.
 
+use crate::community::WEBSITE;
 use crate::stories::{lost_variable, repeated_query, suspicious_package};
 use crate::timeline::DemoTimeline;
 use anyhow::Context;
@@ -19,6 +20,8 @@ pub fn write_settings(folder: &Path, timeline: DemoTimeline) -> anyhow::Result<S
         // The data need not survive a crash.
         "ingester": {"consensus": {"journal": {"sync": false}}},
         "querier": {"slow_query": "1m"},
+        // It sends 68 series, so the operator's page shows it near a limit.
+        "tenants": {WEBSITE: {"max_series": 80}},
         "web": {
             "notice": "This is a demo, and its data is made up. Everything is deleted when it ends.",
             "suggestions": [
@@ -29,8 +32,7 @@ pub fn write_settings(folder: &Path, timeline: DemoTimeline) -> anyhow::Result<S
             "prices": {
                 "log_gb": 0.5,
                 "span_gb": 0.3,
-                "million_samples": 0.1,
-                "thousand_series_month": 1,
+                "million_samples": 0.5,
                 "stored_gb_month": 0.02,
             },
         },

@@ -47,6 +47,13 @@ impl DemoTimeline {
         round_down(self.start - 2 * DAY, HOUR)
     }
 
+    /// Workers have no past verdicts, so their lines in the last month would add unknown time to its report.
+    /// They reach into it only in the first hours of a month, because their tiles need some history.
+    pub fn workers_start(self) -> i64 {
+        let (year, month, _) = civil_from_days(self.start / DAY);
+        (days_from_civil(year, month, 1) * DAY).clamp(self.lines_start(), self.full_detail_start())
+    }
+
     pub fn full_detail_start(self) -> i64 {
         self.minutes_before_start(120)
     }

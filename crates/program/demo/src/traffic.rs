@@ -93,12 +93,13 @@ impl TenantTraffic {
     }
 
     fn add_other_lines(&self, period: Range<i64>, lines: &mut GeneratedLines) {
+        let worker_period = period.start.max(self.timeline.workers_start())..period.end;
         if self.tenant == MEETUPS {
-            workers::add_mailer_lines(self.timeline, &period, lines);
+            workers::add_mailer_lines(self.timeline, &worker_period, lines);
             lost_variable::add_deploy_lines(self.timeline, &period, lines);
         }
         if self.tenant == PACKAGES {
-            workers::add_scanner_lines(self.timeline, &period, lines);
+            workers::add_scanner_lines(self.timeline, &worker_period, lines);
             downloads::add_usual_downloads(self.timeline, &period, lines);
             suspicious_package::add_lines(self.timeline, &period, lines);
         }

@@ -34,9 +34,6 @@ impl ApiPort {
         let server = HttpServer::bind(settings.listen, &settings.http)
             .await
             .with_context(|| format!("cannot listen on {} (listen)", settings.listen))?;
-        if settings.is_open_to_network() {
-            tracing::warn!("{}", settings.describe_access().trim_end());
-        }
         let scheme = if settings.http.tls.is_enabled() { "https" } else { "http" };
         Ok(ApiPort { url: format!("{scheme}://{}", server.local_addr()?), server })
     }

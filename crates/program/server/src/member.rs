@@ -85,6 +85,7 @@ impl MemberServer {
     /// Joins the cluster and serves until the stop signal.
     pub async fn serve(self, captured: CapturedLog) -> anyhow::Result<()> {
         let port = ApiPort::bind(&self.settings).await?;
+        self.settings.warn_if_open_to_network();
         match port.answer_while_starting(&self.settings, &self.node, self.start()).await? {
             Some(member) => self.serve_api(port, member, captured).await,
             None => Ok(()),

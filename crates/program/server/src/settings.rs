@@ -171,6 +171,12 @@ impl OuroSettings {
         self.access.mode == AccessMode::Open && !self.listen.ip().to_canonical().is_loopback()
     }
 
+    pub(crate) fn warn_if_open_to_network(&self) {
+        if self.is_open_to_network() {
+            tracing::warn!("{}", self.describe_access().trim_end());
+        }
+    }
+
     /// A line for the start and for `/ready?verbose`.
     pub fn describe_access(&self) -> &'static str {
         match self.access.mode {

@@ -20,6 +20,8 @@ pub struct EmbeddedServer {
     /// Reaches the socket that it has bound.
     pub url: String,
     pub node: ProcessNode,
+    /// The caller must warn of this, with advice that its users can follow.
+    pub is_open_to_network: bool,
 }
 
 /// Runs the server until Ctrl-C or SIGTERM.
@@ -31,6 +33,9 @@ pub async fn serve(
 ) -> anyhow::Result<()> {
     let start = Instant::now();
     let port = ApiPort::bind(&settings).await?;
+    if announce.is_none() {
+        settings.warn_if_open_to_network();
+    }
     let opening = Box::pin(ServiceRoles::open(&settings, &node));
     let Some((roles, app)) = port.answer_while_starting(&settings, &node, opening).await? else { return Ok(()) };
     port.accept_local_logins(&roles.gate, &settings.data, &node);
@@ -54,7 +59,8 @@ pub async fn serve(
 
     tracing::info!(version = env!("CARGO_PKG_VERSION"), listen = %port.url, data = %settings.data.display(), "ready");
     if let Some(announce) = announce {
-        let _ = announce.send(EmbeddedServer { url: port.local_url(), node: node.clone() });
+        let is_open_to_network = settings.is_open_to_network();
+        let _ = announce.send(EmbeddedServer { url: port.local_url(), node: node.clone(), is_open_to_network });
     } else {
         banner::print_banner(&settings, &port.local_url(), &roles.gate, start.elapsed()).await;
     }

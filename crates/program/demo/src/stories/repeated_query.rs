@@ -28,7 +28,7 @@ pub fn suggestion(timeline: DemoTimeline) -> Value {
     let from_ms = timeline.minutes_before_start(60) * 1000;
     json!({
         "title": "See why a page became slow",
-        "text": "The conference's schedule takes ten times as long. Which query does it repeat?",
+        "text": "The conference's schedule is slow since its last release. Which query does it repeat?",
         "url": format!("/ui/traces?tenant={MEETUPS}&query={query}&route={route}&from={from_ms}"),
     })
 }

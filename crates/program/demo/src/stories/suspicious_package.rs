@@ -40,7 +40,7 @@ pub fn suggestion(timeline: DemoTimeline) -> Value {
     let from_ms = timeline.minutes_before_start(60) * 1000;
     json!({
         "title": "Track a suspicious package",
-        "text": format!("{NAME} is one letter away from a popular package. Who uploaded it, and who installs it?"),
-        "url": format!("/ui/logs?tenant={PACKAGES}&search={NAME}&from={from_ms}"),
+        "text": format!("{NAME} is one letter away from a popular package. Who uploaded it, and was it installed?"),
+        "url": format!("/ui/logs?tenant={PACKAGES}&search={NAME}&wrap=true&from={from_ms}"),
     })
 }
