@@ -161,3 +161,11 @@ test("queries run on a querier without the route, and the page asks again", asyn
   await click(button(page, "Run"));
   await pollTexts(page.locator(".log-status")).toEqual(["3 lines"]);
 });
+
+test("a search keeps its selector if the outline cannot be loaded", async () => {
+  const page = await openPage(logsUrl(), { expectedErrors: /status of 500.*outline/ });
+  await page.route(ROUTE, (route) => route.fulfill({ status: 500, body: "out of order" }));
+  await showParams(page, { query: '{app="worker"}', search: "served" });
+  await page.getByText("out of order").waitFor();
+  await pollQuery(page).toBe('{app="worker"}');
+});

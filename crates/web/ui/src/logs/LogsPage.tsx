@@ -3,9 +3,10 @@
 import "./logs.css";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { AlertButton } from "../alerts/AlertButton";
+import { ApiError } from "../api/http";
 import { loki } from "../api/query";
 import { useData } from "../api/useData";
-import { Loaded, Loading } from "../components/Status";
+import { ErrorNotice, Loaded, Loading } from "../components/Status";
 import { PinButton } from "../dashboards/PinButton";
 import { QueryEditor } from "../editor/QueryEditor";
 import { route, setParams, useParams } from "../shell/router";
@@ -16,7 +17,7 @@ import { FullScanHint } from "./FullScanHint";
 import { SERVICE_LABEL } from "./line";
 import { LogResults, PlainResults } from "./LogResults";
 import { MetricResult } from "./MetricResult";
-import { asLogQuery, type OutlinedText, outlineIfAvailable, useOutline } from "./outline";
+import { asLogQuery, loadOutline, type OutlinedText, useOutline } from "./outline";
 import { anyValueMatcher, joinQuery } from "./query";
 import { rememberQuery } from "./queryHistory";
 import { findSearch, withSearch } from "./search";
@@ -37,10 +38,16 @@ function useDefaultQuery(): { defaultQuery: string; isKnown: boolean } {
   };
 }
 
-/** Searches the lines that a log query or a metric query reads. Returns `undefined` if they are not known. */
+/** Searches the lines that a log query or a metric query reads. Returns `undefined` if the query is invalid. */
 async function searchIn(text: string, words: string, isWholeWords: boolean): Promise<string | undefined> {
-  const query = (await outlineIfAvailable(text))?.log_queries[0];
-  return query && joinQuery(withSearch(query, words, isWholeWords));
+  if (!text) return undefined;
+  try {
+    const query = (await loadOutline(text)).log_queries[0];
+    return query && joinQuery(withSearch(query, words, isWholeWords));
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 400) return undefined;
+    throw error;
+  }
 }
 
 export function LogsPage() {
@@ -55,8 +62,10 @@ export function LogsPage() {
   // The query says it, so saved searches keep it. The parameter holds it while there are no words.
   const isWholeWords = search?.isWholeWords ?? params.has("words");
   const [showsSearches, setShowsSearches] = useState(false);
+  const [searchError, setSearchError] = useState<Error>();
 
   function show(next: string, { replace = false, wholeWords = isWholeWords } = {}) {
+    setSearchError(undefined);
     rememberQuery(session, next);
     if (next === text && wholeWords === isWholeWords && !replace) refresh();
     else setParams({ query: next || null, search: null, words: wholeWords ? 1 : null, ...NOT_AROUND }, { replace });
@@ -65,9 +74,13 @@ export function LogsPage() {
   /** `selector` was typed with the words. If it is invalid, it runs alone, which shows its error. */
   async function showSearch(words: string, wholeWords: boolean, selector?: string, replace = false) {
     const startedAt = route.value;
-    let next = await searchIn(selector ?? logql, words, wholeWords);
-    next ??= selector ?? (await searchIn(defaultQuery, words, wholeWords))!;
-    if (route.value === startedAt) show(next, { replace, wholeWords });
+    try {
+      let next = await searchIn(selector ?? logql, words, wholeWords);
+      next ??= selector ?? (await searchIn(defaultQuery, words, wholeWords))!;
+      if (route.value === startedAt) show(next, { replace, wholeWords });
+    } catch (error) {
+      if (route.value === startedAt) setSearchError(error as Error);
+    }
   }
 
   /** Runs LogQL as it is. Words become a search. */
@@ -81,6 +94,7 @@ export function LogsPage() {
   const handedOver = params.get("search") ?? (logql ? null : text);
   const isReady = isKnown && outlined?.text === logql;
   useLayoutEffect(() => {
+    setSearchError(undefined);
     if (handedOver !== null && isReady) showTyped(handedOver, true);
   }, [params, isReady]);
 
@@ -105,7 +119,7 @@ export function LogsPage() {
         </QueryEditor>
       </div>
       {showsSearches && <SearchesDialog query={text} onClose={() => setShowsSearches(false)} />}
-      <Result {...(handedOver === null && outlined)} />
+      {searchError ? <ErrorNotice error={searchError} /> : <Result {...(handedOver === null && outlined)} />}
     </>
   );
 }
