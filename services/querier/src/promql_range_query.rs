@@ -1,6 +1,6 @@
 //! Evaluates a range query in periods of whole days, and reuses past ones from the [`ResultCache`].
 //!
-//! A step depends only on the samples that [`promql::sample_range`] names. If all samples of a period are in objects,
+//! A step depends only on the samples that [`promql::sample_range()`] names. If all samples of a period are in objects,
 //! and these are the same as when the period was cached, the answer is the same. Periods are cut between steps, so
 //! steps keep their times.
 

@@ -32,7 +32,7 @@ pub struct PeriodKey {
 pub struct QueryKey {
     /// All tenants, as the request names them.
     pub tenants: String,
-    /// The query as [`promql::Expr`] is displayed.
+    /// The query as [`promql::PromqlExpr`] is displayed.
     pub text: String,
     pub step: i64,
     /// The time of each step modulo `step`.

@@ -171,7 +171,7 @@ impl FilePool {
     }
 
     /// Recycles a file without live entries. Removes it instead if there are enough empty files, if the reserve is
-    /// missing, or if an [`EntryHandle`] still reads it.
+    /// missing, or if a [`crate::EntryHandle`] still reads it.
     pub(crate) fn recycle_or_remove(&self, segment: Arc<JournalFile>) {
         match Arc::try_unwrap(segment) {
             Ok(segment) if self.is_reusable(&segment) => self.recycle(segment),

@@ -178,7 +178,7 @@ impl Journal {
         self.reader.bounds(group).1
     }
 
-    /// See [`Reader::read`].
+    /// See [`JournalReader::read`].
     pub fn read(&self, group: GroupId, index: u64) -> Result<JournalEntry, JournalError> {
         self.reader.read(group, index)
     }

@@ -28,7 +28,7 @@ impl JournalDir {
         Ok(JournalDir { dir: dir.to_owned(), dir_file, synced_end_file, sync, syncs: AtomicU64::new(0), faults })
     }
 
-    /// See [`Faults::simulated`].
+    /// See [`DiskFaults::simulated`].
     pub(crate) fn is_simulated(&self) -> bool {
         self.faults.is_simulated()
     }

@@ -85,8 +85,8 @@ pub struct TenantLimits {
     #[serde(with = "unlimited")]
     pub max_concurrent_pushes: Option<u32>,
     /// `limits.max_concurrent_requests`: maximum number of other requests of one kind that run or wait on each member;
-    /// null or "unlimited" for no limit. The kinds are queries, lookups of names, tails that begin, and requests for
-    /// what tenants save.
+    /// null or "unlimited" for no limit. The kinds are queries, lookups of names, tails that begin, calls of tools,
+    /// and requests for what tenants save.
     #[serde(with = "unlimited")]
     pub max_concurrent_requests: Option<u32>,
     /// `limits.request_timeout`: maximum duration of a request for rules, alerts, silences, dashboards, links or tokens.

@@ -10,7 +10,7 @@ pub struct FollowerProgress {
     pub node: NodeId,
     pub is_voter: bool,
     /// The last index of the leader's log that is known to be on this member's disk. Compare with
-    /// [`GroupStatus::last`].
+    /// [`crate::GroupStatus::last`].
     pub matched: u64,
     /// The leader heard from it within an election timeout.
     pub is_active: bool,

@@ -2,8 +2,8 @@
 //!
 //! Members use mutual TLS 1.3. A certificate identifies a member by the URI `spiffe://CLUSTER/ROLE/NAME`, or by a DNS
 //! name that a rule in the [`TlsSettings`] maps to a role. An [`OwnIdentity`] is created from this member's certificate
-//! files. Its [`PeerAcceptor`] and [`PeerConnector`] turn a TCP stream into a TLS stream and the [`Peer`] at the other
-//! end. Certificates of other clusters are rejected during the handshake, even if the same authority issued them, so
+//! files. Its [`PeerAcceptor`] and [`PeerConnector`] turn a TCP stream into a TLS stream and the [`PeerIdentity`] at
+//! the other end. Certificates of other clusters are rejected during the handshake, even if the same authority issued them, so
 //! two clusters cannot merge.
 //!
 //! Changed files are loaded while the process runs ([`OwnIdentity::watch`]); open connections are not affected.

@@ -5,7 +5,7 @@
 //! In the order in which data pass through them:
 //! - [`source`] has the interfaces from which engines read series and log lines;
 //! - [`tenant_label`] tells the rows of several tenants apart;
-//! - [`column`] holds a series with one value per step, and [`histogram`] the arithmetic of native histograms;
+//! - [`mod@column`] holds a series with one value per step, and [`histogram`] the arithmetic of native histograms;
 //! - [`merged_columns`] merges series with equal labels;
 //! - [`aggregate`] and [`binary`] are the operators;
 //! - [`value`] and [`annotation`] are the result of a query and its warnings, which [`json`] writes;

@@ -53,7 +53,7 @@ pub struct LineReader {
     pub pattern: LinePattern,
     /// The duration of a request.
     pub seconds: Option<f64>,
-    /// As in [`MaskedValues`](crate::MaskedValues). Only errors have them.
+    /// As in [`MaskedValues`]. Only errors have them.
     pub values: String,
     titles: KnownTitles,
 }

@@ -2,7 +2,7 @@
 //!
 //! The crate does no I/O: it reads log pages from a [`LogSource`](eval::source::LogSource). In reading order:
 //!
-//! - [`parse`] parses a query into the tree of [`ast`]. `display` and `pretty` format it as text again.
+//! - [`parse()`] parses a query into the tree of [`ast`]. `display` and `pretty` format it as text again.
 //!   [`completion`] asks the parser what can follow the start of a query. `label_names` finds the labels it names.
 //!   [`outline`] lists its parts for the web interface.
 //! - `plan` decides which stages run, in which order, and what the index looks up. [`explain`] shows that.

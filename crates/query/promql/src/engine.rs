@@ -9,10 +9,10 @@
 //!
 //! Range functions move a window along the samples of a series. Both ends only move forward, and counter resets are
 //! found once per series, so that the cost of a step of `rate` does not depend on the length of its range. Equal
-//! subexpressions are evaluated once ([`shared_exprs`]).
+//! subexpressions are evaluated once (`shared_exprs`).
 //!
-//! Long times are read in slices that the source chooses: many steps by [`step_slices`], one window by
-//! [`long_windows`].
+//! Long times are read in slices that the source chooses: many steps by `step_slices`, one window by
+//! `long_windows`.
 
 mod aggregate;
 mod binary;

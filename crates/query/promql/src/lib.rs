@@ -1,12 +1,12 @@
 //! PromQL: a parser and an evaluator over any source of series.
 //!
-//! This crate does no I/O and has no tokio. [`parse`] parses a query to an [`ast::PromqlExpr`], and
-//! [`evaluate_instant`] and [`evaluate_range`] evaluate it.
+//! This crate does no I/O and has no tokio. [`parse()`] parses a query to an [`ast::PromqlExpr`], and
+//! [`evaluate_instant`] and [`range()`] evaluate it.
 //!
 //! In reading order:
 //! - [`lexer`], [`mod@parse`] and [`signature`] (the functions and their types) turn text into the tree of [`ast`];
 //! - [`engine`] evaluates a tree series by series, with the [`functions`] of the language;
-//! - [`print`] and [`json_tree`] convert trees to text and to JSON;
+//! - [`mod@print`] and [`json_tree`] convert trees to text and to JSON;
 //! - [`mod@sample_range`] finds out which samples a query can read, and [`sample_stats`] counts those that it does
 //!   read;
 //! - [`rule_batch`] evaluates several rules with shared reads.

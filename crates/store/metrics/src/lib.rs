@@ -2,7 +2,7 @@
 //! and the reader of such a part.
 //!
 //! In the order in which a sample passes through them: [`MetricHead`] keeps samples in small compressed chunks. A cut
-//! freezes them as [`FrozenMetrics`], which a [`MetricEncoder`] encodes as one [`block::Part`] per tenant.
+//! freezes them as [`FrozenMetrics`], which a [`MetricEncoder`] encodes as one [`block::TenantPart`] per tenant.
 //! [`MetricPartReader`] reads such a part. [`SeriesMerge`] merges sorted series of several sources, and [`MetricMerge`]
 //! merges several parts into one. FORMAT.md beside this crate describes the format of a part byte by byte.
 

@@ -14,7 +14,7 @@ Exit code: 0 if all lines are stored, 1 if not. Standard error says which lines 
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXIT_CODES)]
 pub struct PushArgs {
-    /// Text file, plain or compressed with gzip or zstd [default: standard input].
+    /// Text file, plain or compressed with gzip, zstd or framed snappy [default: standard input].
     pub file: Option<PathBuf>,
     /// Label of the stream, name=value; may be repeated [default: job=push].
     #[arg(long = "label", short = 'l', value_name = "NAME=VALUE")]

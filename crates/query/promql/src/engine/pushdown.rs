@@ -159,7 +159,7 @@ impl PromqlEngine<'_> {
     }
 }
 
-/// Evaluates an encoded [`AggregateTask`] over `source`, which has some of the series that the query selects. Only the
+/// Evaluates an encoded `AggregateTask` over `source`, which has some of the series that the query selects. Only the
 /// limits in `options` are used, since the task contains the other options. `emit` receives the messages for the sender
 /// of the task.
 pub fn evaluate_task(

@@ -45,7 +45,7 @@ pub struct RowGroupReader {
     channels: Vec<ChannelReader>,
     /// Times of the last page. The next page reuses the memory if no one else holds it.
     last_times: Arc<Vec<i64>>,
-    /// See [`row_counts::tick_ends`](crate::row_counts::tick_ends).
+    /// See [`row_counts::tick_ends`].
     tick_ends: Option<Vec<(u32, i64)>>,
     classes: Option<StoredClasses>,
     line_lengths: Option<RowNumbers>,
