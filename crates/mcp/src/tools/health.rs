@@ -26,11 +26,11 @@ struct AlertsResponse {
 #[derive(Deserialize)]
 struct AlertListing {
     #[serde(default)]
-    alerts: Vec<ListedAlert>,
+    alerts: Vec<ReportedAlert>,
 }
 
 #[derive(Deserialize)]
-struct ListedAlert {
+struct ReportedAlert {
     state: String,
     labels: LabelStrings,
     annotations: LabelStrings,
@@ -91,7 +91,7 @@ async fn add_firing_alerts(call: &ToolCall, answer: &mut ToolAnswer) {
     answer.add_warnings(&warnings);
 }
 
-fn format_alert(alert: &ListedAlert) -> String {
+fn format_alert(alert: &ReportedAlert) -> String {
     let mut row = format!("firing alert: {}", mark_text(&series_name(&alert.labels)));
     if let Some(summary) = alert.annotations.get("summary") {
         row += &format!(": {}", mark_text(summary));

@@ -5,19 +5,19 @@ use logql::ast::MetricExpr;
 use promql::ast::{ExprKind, PromqlExpr};
 
 #[derive(Clone, Copy, Default)]
-pub enum SeriesOrder {
+pub enum RankingOrder {
     #[default]
     HighestFirst,
     LowestFirst,
     AsReturned,
 }
 
-impl SeriesOrder {
+impl RankingOrder {
     pub fn describe(self) -> &'static str {
         match self {
-            SeriesOrder::HighestFirst => "highest first",
-            SeriesOrder::LowestFirst => "lowest first",
-            SeriesOrder::AsReturned => "by label",
+            RankingOrder::HighestFirst => "highest first",
+            RankingOrder::LowestFirst => "lowest first",
+            RankingOrder::AsReturned => "by label",
         }
     }
 }
@@ -25,7 +25,7 @@ impl SeriesOrder {
 #[derive(Default)]
 pub struct QueryShape {
     /// Of the outermost function that implies one.
-    pub order: Option<SeriesOrder>,
+    pub order: Option<RankingOrder>,
     /// Such as 300 for `[5m]`.
     pub windows_seconds: Vec<u64>,
 }
@@ -69,9 +69,9 @@ impl QueryShape {
 
     fn read_function(&mut self, name: &str) {
         let order = match name {
-            "sort" | "bottomk" => SeriesOrder::LowestFirst,
-            "sort_desc" | "topk" | "approx_topk" => SeriesOrder::HighestFirst,
-            "sort_by_label" | "sort_by_label_desc" => SeriesOrder::AsReturned,
+            "sort" | "bottomk" => RankingOrder::LowestFirst,
+            "sort_desc" | "topk" | "approx_topk" => RankingOrder::HighestFirst,
+            "sort_by_label" | "sort_by_label_desc" => RankingOrder::AsReturned,
             _ => return,
         };
         self.order.get_or_insert(order);

@@ -1,6 +1,6 @@
 //! Formats the numbers that a query returns.
 
-use super::query_shape::SeriesOrder;
+use super::query_shape::RankingOrder;
 use crate::answer::{ToolAnswer, format_seconds};
 use crate::marking::mark_text;
 use client::query_response::{
@@ -38,7 +38,7 @@ pub fn append_instant(all: &mut Vec<MatrixSeries>, instant: QueryData, end_secon
     all.extend(by_labels.into_values().map(to_series));
 }
 
-pub fn add_series(answer: &mut ToolAnswer, data: QueryData, order: SeriesOrder, end_seconds: i64, limit: usize) {
+pub fn add_series(answer: &mut ToolAnswer, data: QueryData, order: RankingOrder, end_seconds: i64, limit: usize) {
     let all = match data {
         QueryData::Matrix(all) => all,
         QueryData::Vector(elements) => elements.into_iter().map(to_series).collect(),
@@ -50,9 +50,9 @@ pub fn add_series(answer: &mut ToolAnswer, data: QueryData, order: SeriesOrder, 
     for series in &all {
         let values = series.values.iter().map(|point| parse_number(&point.1));
         let rank = match order {
-            SeriesOrder::HighestFirst => values.fold(f64::NEG_INFINITY, f64::max),
-            SeriesOrder::LowestFirst => -values.fold(f64::INFINITY, f64::min),
-            SeriesOrder::AsReturned => 0.0,
+            RankingOrder::HighestFirst => values.fold(f64::NEG_INFINITY, f64::max),
+            RankingOrder::LowestFirst => -values.fold(f64::INFINITY, f64::min),
+            RankingOrder::AsReturned => 0.0,
         };
         ranked.push((rank, series));
     }
