@@ -3,9 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// Names of files and hosts that look like keys.
-const KEY_LIKE_NAMES: [&str; 8] = [
+/// Names of files, hosts and span attributes that look like keys.
+const KEY_LIKE_NAMES: [&str; 11] = [
     "github.com",
+    "http.request.method",
+    "http.response.status_code",
+    "http.route",
     "journal.new",
     "otlp.yaml",
     "rules.yaml",

@@ -14,6 +14,7 @@ tls.names = [{ dns = "*.example.org", role = "querier" }]
 limits.retention.shorter = [{ logs = '{app="a"}', keep = "1d" }, { metrics = "up", keep = "1d" }, { traces = "{}", keep = "1d" }]
 limits.redact = { key_file = "secret", rules = [{ expression = "(a)", source = "address" }] }
 ruler.alertmanagers = [{ url = "https://alerts.example.org", http_config = {} }]
+web.suggestions = [{ title = "Logs", text = "All lines.", url = "/ui/logs" }]
 
 [http]
 max_connections = 1000
