@@ -2,7 +2,7 @@
 
 use crate::discard::DiscardCounters;
 use crate::tenant_counters::TenantPushCounters;
-use model::{PerSignal, Signal};
+use model::{PerSignal, Signal, TenantId};
 use std::sync::atomic::{AtomicU64, Ordering};
 use telemetry::{Exposition, TenantMetrics};
 
@@ -46,6 +46,13 @@ pub struct DistributorCounters {
 }
 
 impl DistributorCounters {
+    /// Ouro's own tenant starts at zero, so the counters of stored rows by tenant exist before the first push.
+    pub(crate) fn at_start() -> DistributorCounters {
+        let counters = DistributorCounters::default();
+        counters.by_tenant.update(TenantId::ouro().as_str(), |own| own.count_stored(Signal::Metrics, 0, 0));
+        counters
+    }
+
     pub(crate) fn write_metrics(&self, out: &mut Exposition) {
         let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         for (outcome, pushes) in [

@@ -110,7 +110,7 @@ impl Distributor {
         append: Arc<dyn ShardAppender>,
         control: ServiceLink,
     ) -> Distributor {
-        let counters = Arc::new(DistributorCounters::default());
+        let counters = Arc::new(DistributorCounters::at_start());
         let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get());
         Distributor {
             shard_queues: Arc::new(ShardQueues::new(&settings, append, Arc::clone(&counters))),

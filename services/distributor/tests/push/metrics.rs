@@ -272,3 +272,13 @@ async fn labels_that_series_share_count_for_each_of_them() {
     agent.push_metrics(V2_HEADER, &encode_v2(&series[..4], &[])).await.assert_status(204, &[]);
     agent.push_metrics(V2_HEADER, &encode_v2(&series, &[])).await.assert_status(413, &["after its translation"]);
 }
+
+#[tokio::test]
+async fn counters_by_tenant_exist_before_the_first_push() {
+    let mut out = telemetry::Exposition::default();
+    TestAgent::new().distributor.write_metrics(&mut out);
+    let text = out.to_text();
+    for name in ["ouro_tenant_rows_total", "ouro_tenant_pushed_bytes_total"] {
+        assert!(text.contains(&format!(r#"{name}{{tenant="ouro",signal="metrics"}} 0"#)), "{text}");
+    }
+}
