@@ -95,6 +95,11 @@ components:
       description: The value `no-store` skips cached results.
       schema: {type: string}
 
+  headers:
+    MissingTenants:
+      description: Present if tenants may be missing, because a shard leader or the catalog did not answer.
+      schema: {type: string}
+
   responses:
     Done:
       description: The operation succeeded.

@@ -34,7 +34,7 @@ paths:
       x-traits: [read, errors]
       parameters: &listing-parameters
         - {name: time, in: query, description: Unix seconds., schema: {type: integer, minimum: 0, maximum: 4294967295}}
-      responses: &listing-responses
+      responses:
         "200":
           description: The worst first. Dismissed silent applications are left out.
           content:
@@ -47,7 +47,13 @@ paths:
       tags: [Insights]
       x-traits: [authenticated, errors]
       parameters: *listing-parameters
-      responses: *listing-responses
+      responses:
+        "200":
+          description: As for `listHealth`.
+          headers:
+            Warning: {$ref: "#/components/headers/MissingTenants"}
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/HealthListing"}}
 
   /api/v1/ouro/errors:
     get:

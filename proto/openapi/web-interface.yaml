@@ -69,6 +69,8 @@ paths:
       responses:
         "200":
           description: What the interface offers to the caller.
+          headers:
+            Warning: {$ref: "#/components/headers/MissingTenants"}
           content:
             application/json: {schema: {$ref: "#/components/schemas/Session"}}
 
