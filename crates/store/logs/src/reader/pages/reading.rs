@@ -116,7 +116,8 @@ impl LogPageIter {
 
     /// Whether these times of a stream are past the last needed row, in the direction of reading.
     fn is_stream_finished(&self, times: &[i64], range: TimeRange) -> bool {
-        let (Some(first), Some(last)) = (times.first(), times.last()) else { return false };
+        let Some(first) = times.first() else { return false };
+        let last = times.last().unwrap_or(first);
         let is_past_range = if self.is_backward() { *last < range.min } else { range.max < *first };
         is_past_range || !self.quota_may_need(TimeRange::new(*first, *last))
     }
