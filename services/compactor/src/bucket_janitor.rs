@@ -15,7 +15,7 @@ use crate::tenant_deletion::find_missing_request;
 use crate::tenant_removal::TenantRemovals;
 use control::catalog::counts::{CountCommand, MAX_COMPACTOR_WAIT};
 use control::catalog::object_name::OBJECT_FOLDERS;
-use control::catalog::{Catalog, CatalogCommand, CatalogReply};
+use control::catalog::{Catalog, CatalogCommand, CatalogReply, MergeRecord};
 use control::deletes::{DeleteProgress, DeleteReply};
 use futures::TryStreamExt;
 use integrity::usage_reports::UsageReportSchedule;
@@ -38,8 +38,8 @@ pub struct BucketJanitor {
     /// The catalog version of the last backup.
     saved_version: Option<u64>,
     usage_reports: UsageReportSchedule,
-    /// Catalog versions of merges with damaged blocks that cannot be rebuilt, because their inputs are damaged too.
-    damaged_merges: HashSet<u64>,
+    /// Merges with damaged blocks that cannot be rebuilt, because their inputs are damaged too.
+    damaged_merges: Vec<Arc<MergeRecord>>,
     removals: TenantRemovals,
     remains: DerivedRemains,
 }
@@ -53,7 +53,7 @@ impl BucketJanitor {
             unnamed: UnnamedObjects::default(),
             saved_version: None,
             usage_reports: UsageReportSchedule::default(),
-            damaged_merges: HashSet::new(),
+            damaged_merges: Vec::new(),
             removals: TenantRemovals::default(),
             remains: DerivedRemains::default(),
         }
@@ -338,19 +338,18 @@ impl BucketJanitor {
         unnamed: &[&ListedObject],
     ) -> Result<bool, CompactorError> {
         let unnamed: HashSet<&str> = unnamed.iter().map(|object| object.name.as_str()).collect();
-        self.damaged_merges.retain(|version| catalog.merge_records().iter().any(|record| record.version == *version));
+        // A record that has changed is verified again: its damaged blocks may have been rewritten, or have expired.
+        self.damaged_merges.retain(|record| catalog.merge_records().contains(record));
         let mut is_settled = false;
         for record in catalog.merge_records() {
-            if self.damaged_merges.contains(&record.version)
-                || !record.of.iter().any(|name| unnamed.contains(name.as_str()))
-            {
+            if self.damaged_merges.contains(record) || !record.of.iter().any(|name| unnamed.contains(name.as_str())) {
                 continue;
             }
             lease.check_valid()?;
             let found = self.merger.repair_blocks(catalog, record).await?;
             self.counters.rebuilt_blocks.fetch_add(found.rebuilt_blocks, Ordering::Relaxed);
             if found.is_unrecoverable {
-                self.damaged_merges.insert(record.version);
+                self.damaged_merges.push(record.clone());
             }
             if found.is_damaged {
                 continue;

@@ -26,6 +26,7 @@ pub const REGRESSION_SEEDS: &[(u64, &str)] = &[
 /// The same for the scenario `lifecycle`.
 pub const LIFECYCLE_REGRESSION_SEEDS: &[(u64, &str)] = &[
     (90, "a damaged segment kept the expired rows of one tenant for as long as those of any other"),
+    (998, "the damaged input of a merge stayed in the bucket after its damaged block had left the catalog"),
     (1133, "the retry of a push that was refused in part was acknowledged, and dropped as a repeat"),
     (1647, "a delete request began early when the clock of the janitor caught up"),
 ];

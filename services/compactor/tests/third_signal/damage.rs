@@ -2,12 +2,14 @@
 
 use super::process::{ToyProcess, tenant, wait_until};
 use super::toy::TOY;
-use crate::{start_with_segments, three_signals};
+use crate::{start_with_segments, three_signals, wait_for_blocks};
 use bytes::Bytes;
 use control::deletes::DeleteCommand;
 use model::ByteSize;
 use model::clock::unix_millis;
 use ouro_compactor::Compactor;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 use telemetry::Exposition;
 
 /// Waits until the metric has exactly these tenants and conditions, all of one object.
@@ -28,11 +30,16 @@ async fn wait_for_report(compactor: &Compactor, object: &str, expected: &[(&str,
 /// Damages the part of `a` in a segment. Returns its name and its intact bytes.
 async fn damage_segment(process: &ToyProcess, position: usize) -> (String, Bytes) {
     let name = process.catalog().segments().nth(position).expect("a segment").name.clone();
-    let intact = process.store.get(&name).await.expect("read");
+    let intact = damage_object(process, &name).await;
+    (name, intact)
+}
+
+async fn damage_object(process: &ToyProcess, name: &str) -> Bytes {
+    let intact = process.store.get(name).await.expect("read");
     let mut data = intact.to_vec();
     data[8] ^= 1;
-    process.store.put(&name, data.into()).await.expect("written");
-    (name, intact)
+    process.store.put(name, data.into()).await.expect("written");
+    intact
 }
 
 pub async fn delete_word(process: &ToyProcess, compactor: &Compactor, name: &str, word: &str) {
@@ -78,6 +85,31 @@ async fn delete_requests_finish_and_the_loss_is_reported_until_it_is_accepted() 
     let compactor = process.start_compactor_with(|settings| settings.accepted_losses.push(name.clone()));
     wait_until("the marker is gone", async || process.catalog().blocks().all(|block| block.rows > 0)).await;
     wait_for_report(&compactor, &name, &[]).await;
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn inputs_are_deleted_once_the_block_that_they_could_not_rebuild_is_gone() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let process = start_with_segments(folder.path()).await;
+    process.start_compactor_with(|settings| settings.grace = Duration::from_hours(1));
+    wait_for_blocks(&process, 2).await;
+    process.stop().await;
+
+    let process = ToyProcess::start(folder.path(), three_signals()).await;
+    let merge = process.catalog().merge_records()[0].clone();
+    damage_object(&process, &merge.of[0]).await;
+    damage_object(&process, &merge.blocks[&tenant("a")][0]).await;
+    let compactor = process.start_compactor();
+    let damaged_merges = || compactor.counts().damaged_merges.load(Relaxed);
+    wait_until("the rebuild has failed", async || damaged_merges() == 1).await;
+
+    // The intact input still has this word, and the block of `b` still names that input.
+    delete_word(&process, &compactor, "a", "new").await;
+    wait_until("the inputs are deleted", async || process.store.list("segments").await.expect("listed").is_empty())
+        .await;
+    assert_eq!(damaged_merges(), 0);
+    assert_eq!(process.stored_words(), ["b/new", "b/old"]);
     process.stop().await;
 }
 
