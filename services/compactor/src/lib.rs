@@ -54,4 +54,5 @@ mod test_catalogs;
 pub use api::router;
 pub use compactor::Compactor;
 pub use error::CompactorError;
+pub use retention::LEDGER_FOLDER;
 pub use settings::CompactorSettings;

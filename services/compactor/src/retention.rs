@@ -19,4 +19,5 @@ pub use expired_objects::expired_objects;
 pub use guard::RetentionGuard;
 pub use held_rows::HeldRows;
 pub use ledger::RetentionLedger;
+pub use ledger_store::LEDGER_FOLDER;
 pub use uncounted_lines::UncountedLines;

@@ -5,9 +5,9 @@ use crate::random::SeededRandom;
 use crate::run_trace::RunTrace;
 use async_trait::async_trait;
 use bytes::Bytes;
+use compactor::LEDGER_FOLDER;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
-use integrity::catalog_copies::COPIES_FOLDER;
 use node::TaskGate;
 use object_store::memory::InMemory;
 use object_store::path::Path;
@@ -43,8 +43,8 @@ pub struct SimulatedBucket {
     pub is_away: AtomicBool,
     /// Whether delays and faults also apply to listings.
     pub disturbs_listings: AtomicBool,
-    /// Copies of the catalog that were written. The janitor writes one in each run, after it has applied the retention.
-    pub catalog_copies: AtomicU64,
+    /// Writes of the retention ledger. Only the janitor writes it, once in each run.
+    pub ledger_writes: AtomicU64,
 }
 
 impl SimulatedBucket {
@@ -58,7 +58,7 @@ impl SimulatedBucket {
             is_flaky: AtomicBool::new(false),
             is_away: AtomicBool::new(false),
             disturbs_listings: AtomicBool::new(false),
-            catalog_copies: AtomicU64::new(0),
+            ledger_writes: AtomicU64::new(0),
         })
     }
 
@@ -146,7 +146,7 @@ impl ObjectStore for SimulatedBucket {
             .map_err(|error| Error::Generic { store: "bucket", source: error.into() })?;
         // The store has its own clock, which is right.
         let done = TaskGate::default().wrap_future(self.objects.put_opts(at, payload, options)).await?;
-        self.catalog_copies.fetch_add(at.as_ref().starts_with(COPIES_FOLDER).into(), Relaxed);
+        self.ledger_writes.fetch_add(at.as_ref().starts_with(LEDGER_FOLDER).into(), Relaxed);
         self.trace.count_event("objects written", bytes.len() as u64);
         self.delay_response().await?;
         Ok(done)

@@ -11,7 +11,7 @@ use integrity::compression::{compress_json, decompress};
 use objects::{ObjectStorage, VersionedObject};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-const LEDGER_FOLDER: &str = "retention/ledger";
+pub const LEDGER_FOLDER: &str = "retention/ledger";
 const LEGACY_NAME: &str = "retention/ledger.json.zst";
 
 pub struct LedgerStore {

@@ -8,7 +8,7 @@ use super::clock_faults;
 use super::compactor_process::CompactorProcesses;
 use super::retention_changes::draw_change;
 use super::retention_model::RETENTION_DELAY_MS;
-use super::run_state::{COMPACTORS, COPIES_AFTER_CHANGE, LifecycleRun};
+use super::run_state::{COMPACTORS, LEDGER_WRITES_AFTER_CHANGE, LifecycleRun};
 use crate::faults::{self, CLUSTER_FAULTS, ClusterFault, FaultBudget};
 use crate::ingester_process::crash_ingester;
 use anyhow::Result;
@@ -121,7 +121,7 @@ impl FaultMix {
             LifecycleFault::ChangedRetention => self.change_retention(false).await?,
             LifecycleFault::OneWrongClock => self.set_one_clock().await?,
             LifecycleFault::AllClocksAhead => {
-                if clock_faults::may_set_clock(&run) && run.catalog_copies() >= COPIES_AFTER_CHANGE {
+                if clock_faults::may_set_clock(&run) && run.ledger_writes() >= LEDGER_WRITES_AFTER_CHANGE {
                     clock_faults::set_all_clocks(&run);
                 }
             }

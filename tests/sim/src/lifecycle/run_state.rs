@@ -19,8 +19,8 @@ use std::time::Duration;
 use tenancy::LimitTable;
 
 pub const COMPACTORS: [&str; 2] = ["c0", "c1"];
-/// The first copy of the catalog after a change may be from a run of the janitor that began before it.
-pub const COPIES_AFTER_CHANGE: u64 = 2;
+/// The first write of the ledger after a change may be from a run of the janitor that began before it.
+pub const LEDGER_WRITES_AFTER_CHANGE: u64 = 2;
 
 pub struct LifecycleRun {
     pub sim: Simulation,
@@ -33,8 +33,8 @@ pub struct LifecycleRun {
     /// The true time up to which some clock was or will be wrong.
     pub clocks_wrong_until: AtomicI64,
     pub querier: ShardDirectory,
-    /// The number of copies of the catalog at the last change of the policy.
-    copies_at_change: AtomicU64,
+    /// The number of writes of the ledger at the last change of the policy.
+    ledger_writes_at_change: AtomicU64,
     model: Mutex<RowModel>,
 }
 
@@ -50,7 +50,7 @@ impl LifecycleRun {
             is_stopping: AtomicBool::new(false),
             clocks_wrong_until: AtomicI64::new(0),
             querier,
-            copies_at_change: AtomicU64::new(0),
+            ledger_writes_at_change: AtomicU64::new(0),
             model: Mutex::new(RowModel::new(policy)),
         })
     }
@@ -63,17 +63,17 @@ impl LifecycleRun {
         self.sim.trace.record_event(format!("the retention is {policy:?}"));
         self.limits.replace(&build_overrides(&policy)?);
         self.model().policies.replace(policy, wall_clock::true_ms(), self.is_policy_seen());
-        self.copies_at_change.store(self.catalog_copies(), Relaxed);
+        self.ledger_writes_at_change.store(self.ledger_writes(), Relaxed);
         Ok(())
     }
 
     /// Whether a janitor has run with the current policy.
     pub fn is_policy_seen(&self) -> bool {
-        self.catalog_copies() >= self.copies_at_change.load(Relaxed) + COPIES_AFTER_CHANGE
+        self.ledger_writes() >= self.ledger_writes_at_change.load(Relaxed) + LEDGER_WRITES_AFTER_CHANGE
     }
 
-    pub fn catalog_copies(&self) -> u64 {
-        self.sim.bucket.catalog_copies.load(Relaxed)
+    pub fn ledger_writes(&self) -> u64 {
+        self.sim.bucket.ledger_writes.load(Relaxed)
     }
 
     /// Returns a reader with empty caches.
