@@ -236,17 +236,26 @@ fn transfer_lead(sim: &Simulation, process: Option<SimulatedIngester>) {
 }
 
 async fn lose_disk(sim: &Simulation, budget: &mut FaultBudget, process: Option<SimulatedIngester>) {
-    // A group with two voters, as formed while only two ingesters ran, would lose its majority.
-    let may_lose = |process: &SimulatedIngester| {
-        simulated::groups(&process.ingester).iter().all(|(group, _)| group.status().voters.len() != 2)
+    let Some(process) = process.filter(|process| !budget.has_failed_disk && !may_be_one_of_two_voters(sim, process))
+    else {
+        return;
     };
-    let Some(process) = process.filter(|process| !budget.has_failed_disk && may_lose(process)) else { return };
     budget.has_failed_disk = true;
     ingester_process::wipe_ingester(sim, &process.name).await;
     if sim.random.happens(300) && !sim.profile.settings.placement.control.contains(&process.name) {
         sim.trace.record_event(format!("{} is lost for good", process.name));
         sim.lock().expected.remove(&process.name);
     }
+}
+
+/// Such a group would lose its majority with the disk. Shards begin that way if only two ingesters run after `settle`,
+/// and an ingester that knows of no shard yet may have missed that.
+fn may_be_one_of_two_voters(sim: &Simulation, process: &SimulatedIngester) -> bool {
+    let knows_no_shard = process.ingester.control().table().borrow().groups().next().is_none();
+    if knows_no_shard && sim.trace.elapsed() >= sim.profile.settings.placement.settle {
+        return true;
+    }
+    simulated::groups(&process.ingester).iter().any(|(group, _)| group.status().voters.len() == 2)
 }
 
 async fn add_ingester(sim: &Simulation, budget: &mut FaultBudget) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// Later ones follow from the first, and would fill the pipe to the process that runs many seeds.
@@ -72,6 +73,10 @@ impl RunTrace {
         if state.violations.len() < MAX_VIOLATIONS {
             state.violations.push(what.to_string());
         }
+    }
+
+    pub fn elapsed(&self) -> Duration {
+        self.started.elapsed()
     }
 
     pub fn violations(&self) -> Vec<String> {
