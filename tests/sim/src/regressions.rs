@@ -29,4 +29,5 @@ pub const LIFECYCLE_REGRESSION_SEEDS: &[(u64, &str)] = &[
     (998, "the damaged input of a merge stayed in the bucket after its damaged block had left the catalog"),
     (1133, "the retry of a push that was refused in part was acknowledged, and dropped as a repeat"),
     (1647, "a delete request began early when the clock of the janitor caught up"),
+    (4835, "two short jumps of all clocks counted as a lasting one, because no janitor ran between them"),
 ];

@@ -71,6 +71,9 @@ impl RetentionLedger {
     /// Brings the ledger up to date. At least `elapsed` has passed since the last call.
     pub fn advance(&mut self, elapsed: Duration, inputs: &LedgerInputs<'_>) {
         let before_ms = self.clock.now_ms();
+        if elapsed > max_reading_gap(inputs.limits) {
+            self.clock = SteadyClock::new(before_ms);
+        }
         self.clock.advance(elapsed, inputs.wall_ms, inputs.limits);
         self.wall_ms = inputs.wall_ms;
         self.postpone_deletes(self.clock.now_ms() - before_ms - elapsed.as_millis() as i64);
@@ -209,6 +212,12 @@ impl RuleHistory {
         // Where the current rules keep as much as earlier ones, they take over the protection of those rows.
         self.replaced.retain(|earlier| !earlier.remaining.is_zero() && earlier.rules.keeps_more_than(configured));
     }
+}
+
+/// After a longer time without a reading, the wait for a jump begins again: the wall clock may have been right in
+/// between. The usual time between two runs of the janitor is never too long, so a lasting jump is still accepted.
+fn max_reading_gap(limits: ClockJumpLimits) -> Duration {
+    limits.max_step.max(limits.delay / 4)
 }
 
 #[cfg(test)]

@@ -98,6 +98,14 @@ impl TestJanitor {
         self.ledger = serde_json::from_str(&serde_json::to_string(&self.ledger).expect("encodes")).expect("decodes");
     }
 
+    /// Runs every second for the delay, with a clock that is a year ahead.
+    fn run_until_jump_is_accepted(&mut self) {
+        for _ in 0..DELAY_SECONDS {
+            self.run_after(1, PlainSettings::default(), YEAR_MS);
+        }
+        assert_eq!(self.ledger.expiry_time_ms(), self.true_ms + YEAR_MS);
+    }
+
     fn describe_held_rows(&self) -> String {
         let held = find_held_rows(&self.catalog, &self.ledger).into_iter();
         held.map(|held| {
@@ -205,6 +213,16 @@ fn no_wrong_clock_shortens_or_stalls_the_delay_of_a_delete_request() {
 }
 
 #[test]
+fn two_jumps_with_no_run_between_them_are_not_one_lasting_jump() {
+    let mut janitor = TestJanitor::start(PlainSettings::default());
+    janitor.run_after(1, PlainSettings::default(), YEAR_MS);
+    janitor.run_after(DELAY_SECONDS, PlainSettings::default(), YEAR_MS);
+    assert_eq!(janitor.ledger.expiry_time_ms(), janitor.true_ms);
+
+    janitor.run_until_jump_is_accepted();
+}
+
+#[test]
 fn a_request_does_not_age_when_a_jump_is_accepted() {
     for is_confirmed in [false, true] {
         let mut janitor = TestJanitor::start(PlainSettings::default());
@@ -214,7 +232,7 @@ fn a_request_does_not_age_when_a_jump_is_accepted() {
             janitor.ledger.confirm(None);
         }
 
-        janitor.run_after(DELAY_SECONDS, PlainSettings::default(), YEAR_MS);
+        janitor.run_until_jump_is_accepted();
         assert!(janitor.ledger.is_due(&request, LIMITS.delay));
         assert!(!janitor.ledger.is_due(&request, LIMITS.delay + Duration::from_secs(1)));
     }
