@@ -49,7 +49,9 @@ impl DistributorCounters {
     /// Ouro's own tenant starts at zero, so the counters of stored rows by tenant exist before the first push.
     pub(crate) fn at_start() -> DistributorCounters {
         let counters = DistributorCounters::default();
-        counters.by_tenant.update(TenantId::ouro().as_str(), |own| own.count_stored(Signal::Metrics, 0, 0));
+        for signal in Signal::INITIAL {
+            counters.by_tenant.update(TenantId::ouro().as_str(), |own| own.count_stored(signal, 0, 0));
+        }
         counters
     }
 
