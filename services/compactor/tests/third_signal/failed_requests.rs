@@ -15,7 +15,9 @@ use control::state::AnyPart;
 use fixture::{KEPT_GROUP, REMOVED_GROUP, SweepFixture};
 use futures::future::LocalBoxFuture;
 use futures::{FutureExt, StreamExt, stream};
-use objects::ObjectStorage;
+use integrity::IntegrityError;
+use integrity::part_copies::read_part_copy;
+use objects::{ObjectStorage, ObjectStorageError};
 use ouro_compactor::Compactor;
 use std::cell::OnceCell;
 use std::panic::AssertUnwindSafe;
@@ -100,7 +102,12 @@ async fn check_nothing_lost(process: &ToyProcess, compactor: &Compactor, words: 
     let snapshot = String::from_utf8_lossy(&snapshot);
     assert!(snapshot.contains(KEPT_GROUP) && !snapshot.contains(REMOVED_GROUP), "{snapshot}");
 
-    let copy = integrity::part_copies::read_part_copy(&process.store, &AnyPart::new(CredentialState::default())).await;
+    let kind = AnyPart::new(CredentialState::default());
+    let mut copy = read_part_copy(&process.store, &kind).await;
+    // The ingester may repeat a failed write just now, and delete the copy that was listed.
+    if matches!(copy, Err(IntegrityError::Store(ObjectStorageError::NotFound { .. }))) {
+        copy = read_part_copy(&process.store, &kind).await;
+    }
     let credentials = copy.expect("read").expect("a copy").value().downcast::<CredentialState>().expect("its type");
     assert_eq!(Vec::from_iter(credentials.groups.keys()), [KEPT_GROUP]);
 }
