@@ -153,9 +153,8 @@ async fn write_rows(
             finish_label_table(table, aggregates::ROW_NAME).await
         }
         ExportSelection::Spans(query) => {
-            let mut target = target;
             let mut progress = ExportProgress::new(&range, span_lines::ROW_NAME);
-            let rows = span_lines::export_spans(client, &query, &range, &mut target, &mut progress).await?;
+            let rows = span_lines::export_spans(client, &query, &range, &mut target.writer(), &mut progress).await?;
             Ok(ExportSummary { rows, name: span_lines::ROW_NAME, bytes: target.persist()? })
         }
     }

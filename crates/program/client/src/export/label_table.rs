@@ -6,7 +6,7 @@ use super::parquet_table::{
     ColumnCells, MAX_GROUP_BYTES, MAX_GROUP_ROWS, ParquetWriter, write_column, writer_properties,
 };
 use super::range::format_time;
-use super::target::ExportTarget;
+use super::target::{ExportTarget, ExportWriter};
 use anyhow::{Context, ensure};
 use encoding::csv::csv_text;
 use model::Labels;
@@ -95,16 +95,18 @@ impl LabelTable {
         let mut waiting = BufReader::new(self.waiting.into_inner()?);
         waiting.rewind()?;
         match self.format {
-            TableFormat::Csv => write_csv(self.target, &columns, waiting).await,
+            TableFormat::Csv => write_csv(self.target.writer(), &columns, waiting).await?,
             TableFormat::Parquet(notes) => {
                 let properties = Arc::new(writer_properties(notes));
-                let mut file = ParquetWriter::new(self.target, Arc::new(parquet_schema(&columns)?), properties)?;
+                let mut file =
+                    ParquetWriter::new(self.target.writer(), Arc::new(parquet_schema(&columns)?), properties)?;
                 while let Some(batch) = read_batch(&mut waiting).await? {
                     write_row_group(&mut file, &columns, &batch)?;
                 }
-                Ok(file.into_inner()?)
+                file.into_inner()?;
             }
         }
+        Ok(self.target)
     }
 
     fn label_columns(&self) -> Vec<ExportedLabelColumn> {
@@ -144,11 +146,11 @@ async fn read_batch(waiting: &mut BufReader<File>) -> anyhow::Result<Option<Vec<
 }
 
 async fn write_csv(
-    target: ExportTarget,
+    writer: ExportWriter,
     columns: &[ExportedLabelColumn],
     mut waiting: BufReader<File>,
-) -> anyhow::Result<ExportTarget> {
-    let mut file = BufWriter::new(target);
+) -> anyhow::Result<()> {
+    let mut file = BufWriter::new(writer);
     for column in columns {
         write!(file, "{},", csv_text(&column.title))?;
     }
@@ -163,7 +165,7 @@ async fn write_csv(
             }
         }
     }
-    Ok(file.into_inner()?)
+    Ok(file.flush()?)
 }
 
 fn parquet_schema(columns: &[ExportedLabelColumn]) -> anyhow::Result<Type> {

@@ -1,6 +1,6 @@
 //! Writes rows to a Parquet file. A full row group is written while the next one is collected.
 
-use super::target::ExportTarget;
+use super::target::{ExportTarget, ExportWriter};
 use anyhow::Context;
 use parquet::basic::{Compression, Encoding, ZstdLevel};
 use parquet::data_type::{ByteArray, ByteArrayType, DataType, DoubleType, Int64Type};
@@ -78,10 +78,12 @@ impl<T> ColumnCells<T> {
     }
 }
 
-pub type ParquetWriter = SerializedFileWriter<ExportTarget>;
+pub type ParquetWriter = SerializedFileWriter<ExportWriter>;
 
 /// A Parquet file that is being written.
 pub struct ParquetTable<R> {
+    /// Stays out of the encoding task, which cannot be cancelled and would keep the file of a failed export.
+    target: ExportTarget,
     rows: Vec<R>,
     /// Size of `rows` in bytes.
     size: usize,
@@ -93,11 +95,12 @@ pub struct ParquetTable<R> {
 impl<R: TableRow> ParquetTable<R> {
     /// Starts a file with key-value metadata.
     pub fn new(target: ExportTarget, notes: Vec<(String, String)>) -> ParquetTable<R> {
+        let writer = target.writer();
         let file = spawn_blocking(move || {
             let columns = Arc::new(parse_message_type(R::SCHEMA)?);
-            SerializedFileWriter::new(target, columns, Arc::new(writer_properties(notes)))
+            SerializedFileWriter::new(writer, columns, Arc::new(writer_properties(notes)))
         });
-        ParquetTable { rows: Vec::new(), size: 0, count: 0, file }
+        ParquetTable { target, rows: Vec::new(), size: 0, count: 0, file }
     }
 
     /// Returns the number of rows added.
@@ -131,7 +134,8 @@ impl<R: TableRow> ParquetTable<R> {
         if !self.rows.is_empty() {
             self.write_group().await?;
         }
-        Ok(self.file.await?.context("cannot write")?.into_inner()?)
+        self.file.await?.context("cannot write")?.into_inner()?;
+        Ok(self.target)
     }
 }
 
@@ -185,16 +189,30 @@ pub fn write_column<T: DataType, R>(
 
 #[cfg(test)]
 pub mod tests {
-    //! Reads files with the reader of the `parquet` crate.
-
+    use super::*;
+    use crate::export::logs::ExportedLine;
     use parquet::file::reader::{FileReader, SerializedFileReader};
     use std::path::Path;
 
-    /// Returns all rows as text.
+    /// Returns all rows as text, using the reader of the `parquet` crate.
     pub fn read_rows(path: &Path) -> Vec<String> {
         let file = std::fs::File::open(path).expect("a file");
         let reader = SerializedFileReader::new(file).expect("it is whole");
         let rows = reader.get_row_iter(None).expect("rows");
         rows.map(|row| row.expect("a row").to_string()).collect()
+    }
+
+    #[test]
+    fn a_dropped_table_leaves_no_file_while_its_encoder_is_busy() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let runtime = tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).build().expect("a runtime");
+        let _context = runtime.enter();
+        // Occupies the only thread until the test ends.
+        let (_release, released) = std::sync::mpsc::sync_channel::<()>(0);
+        spawn_blocking(move || released.recv());
+
+        let target = ExportTarget::new(&folder.path().join("a"), false).expect("a file");
+        drop(ParquetTable::<ExportedLine>::new(target, Vec::new()));
+        assert_eq!(std::fs::read_dir(folder.path()).expect("read").count(), 0);
     }
 }

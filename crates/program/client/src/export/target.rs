@@ -3,27 +3,36 @@
 use anyhow::{Context, bail};
 use std::fs::{File, Permissions};
 use std::io::{self, IsTerminal, Write};
+use std::os::fd::AsFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use tempfile::NamedTempFile;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use tempfile::TempPath;
 
-/// Without a call of `persist`, the file is removed.
+/// Without a call of `persist`, the file is removed, even if its writers still exist.
 #[derive(Debug)]
 pub struct ExportTarget {
     destination: TargetDestination,
-    /// Bytes written so far.
-    bytes_written: u64,
+    writer: ExportWriter,
 }
 
 #[derive(Debug)]
 enum TargetDestination {
     File {
         /// In the folder of the final file, so that it can be renamed.
-        file: NamedTempFile,
+        temporary: TempPath,
         path: PathBuf,
         force: bool,
     },
-    Stdout(io::Stdout),
+    Stdout,
+}
+
+/// Appends to an [`ExportTarget`] without a buffer. It can be given to a thread that outlives the export.
+#[derive(Clone, Debug)]
+pub struct ExportWriter {
+    file: Arc<File>,
+    bytes_written: Arc<AtomicU64>,
 }
 
 /// Returns whether the path stands for standard output.
@@ -39,7 +48,8 @@ impl ExportTarget {
             if output.is_terminal() {
                 bail!("standard output is a terminal; name a file, or redirect the output");
             }
-            return Ok(ExportTarget { destination: TargetDestination::Stdout(output), bytes_written: 0 });
+            let file = File::from(output.as_fd().try_clone_to_owned().context("cannot write to standard output")?);
+            return Ok(ExportTarget { destination: TargetDestination::Stdout, writer: ExportWriter::new(file) });
         }
         if !force && path.symlink_metadata().is_ok() {
             bail!("{} already exists; use --force to replace it", path.display());
@@ -53,48 +63,54 @@ impl ExportTarget {
             .permissions(Permissions::from_mode(0o666))
             .tempfile_in(folder)
             .with_context(|| format!("cannot write to {}", folder.display()))?;
+        let (file, temporary) = file.into_parts();
         Ok(ExportTarget {
-            destination: TargetDestination::File { file, path: path.to_owned(), force },
-            bytes_written: 0,
+            destination: TargetDestination::File { temporary, path: path.to_owned(), force },
+            writer: ExportWriter::new(file),
         })
+    }
+
+    pub fn writer(&self) -> ExportWriter {
+        self.writer.clone()
     }
 
     /// Creates a file without a name. It is beside the output, because the temporary folder may be in memory.
     pub fn create_scratch_file(&self) -> io::Result<File> {
         match &self.destination {
-            TargetDestination::File { file, .. } => tempfile::tempfile_in(file.path().with_file_name(".")),
-            TargetDestination::Stdout(_) => tempfile::tempfile(),
+            TargetDestination::File { temporary, .. } => tempfile::tempfile_in(temporary.with_file_name(".")),
+            TargetDestination::Stdout => tempfile::tempfile(),
         }
     }
 
     /// Renames the file to its final name. Returns its size in bytes.
     pub fn persist(self) -> anyhow::Result<u64> {
-        let TargetDestination::File { file, path, force } = self.destination else { return Ok(self.bytes_written) };
+        let bytes_written = self.writer.bytes_written.load(Ordering::Relaxed);
+        let TargetDestination::File { temporary, path, force } = self.destination else { return Ok(bytes_written) };
         // Sync first: after a power loss, the name must not refer to an incomplete file.
-        file.as_file().sync_all().with_context(|| path.display().to_string())?;
-        let named = if force { file.persist(&path) } else { file.persist_noclobber(&path) };
+        self.writer.file.sync_all().with_context(|| path.display().to_string())?;
+        let named = if force { temporary.persist(&path) } else { temporary.persist_noclobber(&path) };
         named
             .map_err(|error| error.error)
             .with_context(|| format!("cannot rename the output to {}", path.display()))?;
-        Ok(self.bytes_written)
+        Ok(bytes_written)
     }
 }
 
-impl Write for ExportTarget {
+impl ExportWriter {
+    fn new(file: File) -> ExportWriter {
+        ExportWriter { file: Arc::new(file), bytes_written: Arc::default() }
+    }
+}
+
+impl Write for ExportWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let count = match &mut self.destination {
-            TargetDestination::File { file, .. } => file.write(bytes)?,
-            TargetDestination::Stdout(output) => output.write(bytes)?,
-        };
-        self.bytes_written += count as u64;
+        let count = self.file.write(bytes)?;
+        self.bytes_written.fetch_add(count as u64, Ordering::Relaxed);
         Ok(count)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        match &mut self.destination {
-            TargetDestination::File { file, .. } => file.flush(),
-            TargetDestination::Stdout(output) => output.flush(),
-        }
+        self.file.flush()
     }
 }
 
@@ -108,14 +124,14 @@ mod tests {
         let path = folder.path().join("web.parquet");
         let files = || std::fs::read_dir(folder.path()).expect("read").count();
         let write = |text: &str, force| {
-            let mut target = ExportTarget::new(&path, force)?;
-            target.write_all(text.as_bytes())?;
+            let target = ExportTarget::new(&path, force)?;
+            target.writer().write_all(text.as_bytes())?;
             anyhow::Ok(target)
         };
         drop(write("half", false).expect("a file"));
         assert_eq!(files(), 0);
         let late = write("late", false).expect("a file");
-        write("first", false).expect("a file").persist().expect("kept");
+        assert_eq!(write("first", false).expect("a file").persist().expect("kept"), 5);
         assert!(format!("{:#}", late.persist().expect_err("the name is taken")).contains("web.parquet"));
         assert!(ExportTarget::new(&path, false).expect_err("it exists").to_string().contains("--force"));
         assert_eq!((std::fs::read_to_string(&path).expect("read"), files()), ("first".into(), 1));
