@@ -7,6 +7,7 @@ use crate::due_deletes::{self, DueDeletes};
 use crate::error::CompactorError;
 use crate::gaps;
 use crate::lease::{self, HeldLease};
+use crate::merge_verifier::MergeVerifier;
 use crate::merger::BlockMerger;
 use crate::orphans::{self, UnnamedObjects};
 use crate::retention::{RetentionLedger, expired_objects};
@@ -15,14 +16,14 @@ use crate::tenant_deletion::find_missing_request;
 use crate::tenant_removal::TenantRemovals;
 use control::catalog::counts::{CountCommand, MAX_COMPACTOR_WAIT};
 use control::catalog::object_name::OBJECT_FOLDERS;
-use control::catalog::{Catalog, CatalogCommand, CatalogReply, MergeRecord};
+use control::catalog::{Catalog, CatalogCommand, CatalogReply};
 use control::deletes::{DeleteProgress, DeleteReply};
 use futures::TryStreamExt;
 use integrity::usage_reports::UsageReportSchedule;
 use mesh::ShardDirectory;
 use node::StopSignal;
 use objects::ListedObject;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
@@ -38,8 +39,7 @@ pub struct BucketJanitor {
     /// The catalog version of the last backup.
     saved_version: Option<u64>,
     usage_reports: UsageReportSchedule,
-    /// Merges with damaged blocks that cannot be rebuilt, because their inputs are damaged too.
-    damaged_merges: Vec<Arc<MergeRecord>>,
+    verifier: MergeVerifier,
     removals: TenantRemovals,
     remains: DerivedRemains,
 }
@@ -47,13 +47,13 @@ pub struct BucketJanitor {
 impl BucketJanitor {
     pub fn new(merger: Arc<BlockMerger>, directory: ShardDirectory, counters: Arc<CompactorCounters>) -> BucketJanitor {
         BucketJanitor {
+            verifier: MergeVerifier::new(merger.clone(), counters.clone()),
             merger,
             directory,
             counters,
             unnamed: UnnamedObjects::default(),
             saved_version: None,
             usage_reports: UsageReportSchedule::default(),
-            damaged_merges: Vec::new(),
             removals: TenantRemovals::default(),
             remains: DerivedRemains::default(),
         }
@@ -224,6 +224,16 @@ impl BucketJanitor {
         clear.retain(|(tenant, request)| !due_deletes::has_rows_left(&catalog, tenant, request));
         clear.retain(|(tenant, request)| self.remains.are_gone(&catalog, tenant, request));
 
+        // A finished request gives up the inputs of all merges of its tenant, because they may have its rows.
+        let tenants = BTreeSet::from_iter(clear.iter().map(|(tenant, _)| tenant.clone()));
+        for tenant in tenants {
+            lease.check_valid()?;
+            if !self.verifier.verify_tenant(&catalog, &tenant).await? {
+                tracing::warn!(%tenant, "delete requests wait for the repair of damaged blocks");
+                clear.retain(|(owner, _)| *owner != tenant);
+            }
+        }
+
         let mut deleted_tenants = HashMap::new();
         for (tenant, _) in
             due.requests().filter(|(tenant, request)| catalog.deletes().deletes_tenant(tenant, request, shards))
@@ -338,20 +348,14 @@ impl BucketJanitor {
         unnamed: &[&ListedObject],
     ) -> Result<bool, CompactorError> {
         let unnamed: HashSet<&str> = unnamed.iter().map(|object| object.name.as_str()).collect();
-        // A record that has changed is verified again: its damaged blocks may have been rewritten, or have expired.
-        self.damaged_merges.retain(|record| catalog.merge_records().contains(record));
+        self.verifier.follow_catalog(catalog);
         let mut is_settled = false;
         for record in catalog.merge_records() {
-            if self.damaged_merges.contains(record) || !record.of.iter().any(|name| unnamed.contains(name.as_str())) {
+            if !record.of.iter().any(|name| unnamed.contains(name.as_str())) {
                 continue;
             }
             lease.check_valid()?;
-            let found = self.merger.repair_blocks(catalog, record).await?;
-            self.counters.rebuilt_blocks.fetch_add(found.rebuilt_blocks, Ordering::Relaxed);
-            if found.is_unrecoverable {
-                self.damaged_merges.push(record.clone());
-            }
-            if found.is_damaged {
+            if !self.verifier.verify_merge(catalog, record).await? {
                 continue;
             }
             let settle = CatalogCommand::Settle { version: record.version, epoch: lease.epoch };
@@ -361,7 +365,6 @@ impl BucketJanitor {
                 other => return Err(CompactorError::Refused(format!("{other:?}"))),
             }
         }
-        self.counters.damaged_merges.store(self.damaged_merges.len() as u64, Ordering::Relaxed);
         Ok(is_settled)
     }
 

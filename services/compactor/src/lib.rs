@@ -9,8 +9,8 @@
 //!   `peer_merges` includes them, and `merger` merges them. `delete_search` spares blocks without deleted rows.
 //! - `derived` keeps indexes and rollups over the objects of large tenants.
 //! - `bucket_janitor` runs the maintenance: it removes expired objects, `due_deletes` finds objects with deleted
-//!   rows, `orphans` finds objects to delete, and `repair` verifies merged blocks before their inputs are deleted.
-//!   `gaps` ends the gaps that a rebuild has left in the catalog.
+//!   rows, `orphans` finds objects to delete, and `merge_verifier` keeps the inputs of a merge until `repair` has
+//!   verified its blocks. `gaps` ends the gaps that a rebuild has left in the catalog.
 //! - `scrubber` reads all objects slowly. `damaged_objects` has those that it or a merge found damaged, and `salvage`
 //!   rewrites them when that is due.
 //! - `backfill` stores the blocks of `ouro import`.
@@ -37,6 +37,7 @@ mod lease;
 mod merge_loop;
 mod merge_planner;
 mod merge_progress;
+mod merge_verifier;
 mod merger;
 mod orphans;
 mod peer_merges;

@@ -8,7 +8,7 @@ use control::catalog::{Catalog, MergeInputs, MergeRecord};
 use integrity::loss_marker::is_loss_marker;
 use model::TenantId;
 
-/// The result of verifying the blocks of one merge.
+/// The result of verifying a tenant's blocks of one merge.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct RepairResult {
     /// Some blocks were damaged. Rebuilt blocks are verified the next time.
@@ -19,21 +19,26 @@ pub struct RepairResult {
 }
 
 impl BlockMerger {
-    /// Reads the blocks of a merge, and rebuilds damaged ones from the inputs of the merge.
-    pub async fn repair_blocks(&self, catalog: &Catalog, record: &MergeRecord) -> Result<RepairResult, CompactorError> {
+    /// Reads a tenant's blocks of a merge, and rebuilds damaged ones from the inputs of the merge.
+    pub async fn repair_blocks(
+        &self,
+        catalog: &Catalog,
+        record: &MergeRecord,
+        tenant: &TenantId,
+    ) -> Result<RepairResult, CompactorError> {
         let mut found = RepairResult::default();
-        for (tenant, names) in &record.blocks {
-            if self.are_intact(names).await? && !self.is_loss_restored(record, names).await? {
-                continue;
-            }
-            found.is_damaged = true;
-            match self.rebuild_blocks(catalog, record, tenant, names).await {
-                Ok(blocks) => found.rebuilt_blocks += blocks as u64,
-                Err(error) if error.is_transient() => return Err(error),
-                Err(error) => {
-                    tracing::error!(%tenant, blocks = ?names, %error, "damaged blocks cannot be rebuilt, keeping their inputs");
-                    found.is_unrecoverable = true;
-                }
+        let Some(names) = record.blocks.get(tenant) else { return Ok(found) };
+        if self.are_intact(names).await? && !self.is_loss_restored(record, names).await? {
+            return Ok(found);
+        }
+
+        found.is_damaged = true;
+        match self.rebuild_blocks(catalog, record, tenant, names).await {
+            Ok(blocks) => found.rebuilt_blocks = blocks as u64,
+            Err(error) if error.is_transient() => return Err(error),
+            Err(error) => {
+                tracing::error!(%tenant, blocks = ?names, %error, "damaged blocks cannot be rebuilt, keeping their inputs");
+                found.is_unrecoverable = true;
             }
         }
         Ok(found)

@@ -92,15 +92,16 @@ impl SalvageLoop {
         if is_loss_marker(name) || self.not_rebuilt.contains(name) {
             return Ok(false);
         }
-        let record = catalog.merge_records().iter().find(|record| record.blocks.values().any(|own| own.contains(name)));
-        let Some(record) = record else { return Ok(false) };
-
-        let result = self.merger.repair_blocks(catalog, record).await?;
-        self.counters.rebuilt_blocks.fetch_add(result.rebuilt_blocks, Ordering::Relaxed);
-        if result.is_unrecoverable {
-            self.not_rebuilt.insert(name.clone());
+        for record in catalog.merge_records() {
+            let Some((tenant, _)) = record.blocks.iter().find(|(_, own)| own.contains(name)) else { continue };
+            let result = self.merger.repair_blocks(catalog, record, tenant).await?;
+            self.counters.rebuilt_blocks.fetch_add(result.rebuilt_blocks, Ordering::Relaxed);
+            if result.is_unrecoverable {
+                self.not_rebuilt.insert(name.clone());
+            }
+            return Ok(!result.is_unrecoverable);
         }
-        Ok(!result.is_unrecoverable)
+        Ok(false)
     }
 
     fn is_rewrite_due(&self, object: &DamagedObject, inputs: &MergeInputs, due: &DueDeletes) -> bool {

@@ -215,7 +215,7 @@ impl RuleHistory {
 }
 
 /// After a longer time without a reading, the wait for a jump begins again: the wall clock may have been right in
-/// between. The usual time between two runs of the janitor is never too long, so a lasting jump is still accepted.
+/// between. If runs of the janitor often take this long, rows are kept until an operator confirms the jump.
 fn max_reading_gap(limits: ClockJumpLimits) -> Duration {
     limits.max_step.max(limits.delay / 4)
 }

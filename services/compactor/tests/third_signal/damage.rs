@@ -4,10 +4,13 @@ use super::process::{ToyProcess, tenant, wait_until};
 use super::toy::TOY;
 use crate::{start_with_segments, three_signals, wait_for_blocks};
 use bytes::Bytes;
+use control::catalog::MergeRecord;
 use control::deletes::DeleteCommand;
 use model::ByteSize;
 use model::clock::unix_millis;
 use ouro_compactor::Compactor;
+use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use telemetry::Exposition;
@@ -88,18 +91,68 @@ async fn delete_requests_finish_and_the_loss_is_reported_until_it_is_accepted() 
     process.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn inputs_are_deleted_once_the_block_that_they_could_not_rebuild_is_gone() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let process = start_with_segments(folder.path()).await;
+/// Returns a process without a compactor, and a merge whose block of `a` is damaged and was not read back yet.
+async fn start_with_damaged_block(folder: &Path) -> (ToyProcess, Arc<MergeRecord>) {
+    let process = start_with_segments(folder).await;
     process.start_compactor_with(|settings| settings.grace = Duration::from_hours(1));
     wait_for_blocks(&process, 2).await;
     process.stop().await;
 
-    let process = ToyProcess::start(folder.path(), three_signals()).await;
+    let process = ToyProcess::start(folder, three_signals()).await;
     let merge = process.catalog().merge_records()[0].clone();
-    damage_object(&process, &merge.of[0]).await;
     damage_object(&process, &merge.blocks[&tenant("a")][0]).await;
+    (process, merge)
+}
+
+/// A request for a time without rows.
+fn unrelated_delete(name: &str) -> DeleteCommand {
+    let created = unix_millis();
+    DeleteCommand::Request { tenant: tenant(name), signal: TOY, query: "old".into(), start: 0, end: 1, created }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_block_is_rebuilt_before_a_delete_request_gives_up_its_inputs() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (process, _) = start_with_damaged_block(folder.path()).await;
+    let compactor = process.start_compactor_with(|settings| {
+        settings.grace = Duration::from_hours(1);
+        settings.scrub_rate = ByteSize(0);
+    });
+
+    compactor.commit_delete(unrelated_delete("a")).await.expect("accepted");
+    wait_until("the request is done", async || process.catalog().deletes().open_requests().next().is_none()).await;
+    assert_eq!(process.stored_words(), ["a/new", "a/old", "b/new", "b/old"]);
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_block_that_cannot_be_rebuilt_holds_only_the_delete_requests_of_its_tenant() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (process, merge) = start_with_damaged_block(folder.path()).await;
+    let intact = damage_object(&process, &merge.of[0]).await;
+    let compactor = process.start_compactor();
+    for name in ["a", "b"] {
+        compactor.commit_delete(unrelated_delete(name)).await.expect("accepted");
+    }
+    wait_until("only the request of `a` is open", async || {
+        process.catalog().deletes().open_requests().map(|(owner, _)| owner.clone()).eq([tenant("a")])
+    })
+    .await;
+    process.store.put(&merge.of[0], intact).await.expect("restored");
+    process.stop().await;
+
+    let process = ToyProcess::start(folder.path(), three_signals()).await;
+    process.start_compactor();
+    wait_until("the request is done", async || process.catalog().deletes().open_requests().next().is_none()).await;
+    assert_eq!(process.stored_words(), ["a/new", "a/old", "b/new", "b/old"]);
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn inputs_are_deleted_once_the_block_that_they_could_not_rebuild_is_gone() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (process, merge) = start_with_damaged_block(folder.path()).await;
+    damage_object(&process, &merge.of[0]).await;
     let compactor = process.start_compactor();
     let damaged_merges = || compactor.counts().damaged_merges.load(Relaxed);
     wait_until("the rebuild has failed", async || damaged_merges() == 1).await;
