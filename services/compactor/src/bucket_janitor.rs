@@ -228,8 +228,7 @@ impl BucketJanitor {
         let tenants = BTreeSet::from_iter(clear.iter().map(|(tenant, _)| tenant.clone()));
         for tenant in tenants {
             lease.check_valid()?;
-            if !self.verifier.verify_tenant(&catalog, &tenant).await? {
-                tracing::warn!(%tenant, "delete requests wait for the repair of damaged blocks");
+            if self.verifier.needs_inputs(&catalog, &tenant).await {
                 clear.retain(|(owner, _)| *owner != tenant);
             }
         }

@@ -3,6 +3,7 @@
 use crate::counters::CompactorCounters;
 use crate::error::CompactorError;
 use crate::merger::BlockMerger;
+use crate::repair::RepairResult;
 use control::catalog::{Catalog, MergeRecord};
 use model::TenantId;
 use std::collections::HashSet;
@@ -13,7 +14,7 @@ use std::sync::atomic::Ordering;
 pub struct MergeVerifier {
     merger: Arc<BlockMerger>,
     counters: Arc<CompactorCounters>,
-    /// The version of the merge and the tenant, for blocks whose inputs are damaged too. They are not read again.
+    /// The version of the merge and the tenant, for blocks whose inputs are damaged too.
     unrecoverable: HashSet<(u64, TenantId)>,
 }
 
@@ -31,28 +32,32 @@ impl MergeVerifier {
         self.update_gauge();
     }
 
-    /// Returns whether the blocks of all tenants of a merge are intact.
+    /// Returns whether the blocks of all tenants of a merge are intact. A failed rebuild is not repeated.
     pub async fn verify_merge(&mut self, catalog: &Catalog, record: &MergeRecord) -> Result<bool, CompactorError> {
         if self.unrecoverable.iter().any(|(version, _)| *version == record.version) {
             return Ok(false);
         }
         let mut is_intact = true;
         for tenant in record.blocks.keys() {
-            is_intact &= self.verify_blocks(catalog, record, tenant).await?;
+            is_intact &= !self.verify_blocks(catalog, record, tenant).await?.is_damaged;
         }
         Ok(is_intact)
     }
 
-    /// Returns whether the blocks of a tenant are intact in all recorded merges.
-    pub async fn verify_tenant(&mut self, catalog: &Catalog, tenant: &TenantId) -> Result<bool, CompactorError> {
-        if self.unrecoverable.iter().any(|(_, owner)| owner == tenant) {
-            return Ok(false);
-        }
-        let mut is_intact = true;
+    /// Returns whether a tenant has a block that could not be read back yet, and that its inputs may still rebuild.
+    pub async fn needs_inputs(&mut self, catalog: &Catalog, tenant: &TenantId) -> bool {
+        let mut is_needed = false;
         for record in catalog.merge_records() {
-            is_intact &= self.verify_blocks(catalog, record, tenant).await?;
+            match self.verify_blocks(catalog, record, tenant).await {
+                Ok(found) => is_needed |= found.is_damaged && !found.is_unrecoverable,
+                Err(error) => {
+                    self.counters.failures.fetch_add(1, Ordering::Relaxed);
+                    tracing::warn!(%tenant, %error, "cannot verify new blocks, retrying after compactor.interval");
+                    return true;
+                }
+            }
         }
-        Ok(is_intact)
+        is_needed
     }
 
     async fn verify_blocks(
@@ -60,14 +65,14 @@ impl MergeVerifier {
         catalog: &Catalog,
         record: &MergeRecord,
         tenant: &TenantId,
-    ) -> Result<bool, CompactorError> {
+    ) -> Result<RepairResult, CompactorError> {
         let found = self.merger.repair_blocks(catalog, record, tenant).await?;
         self.counters.rebuilt_blocks.fetch_add(found.rebuilt_blocks, Ordering::Relaxed);
         if found.is_unrecoverable {
             self.unrecoverable.insert((record.version, tenant.clone()));
             self.update_gauge();
         }
-        Ok(!found.is_damaged)
+        Ok(found)
     }
 
     fn update_gauge(&self) {

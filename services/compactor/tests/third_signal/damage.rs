@@ -46,8 +46,15 @@ async fn damage_object(process: &ToyProcess, name: &str) -> Bytes {
 }
 
 pub async fn delete_word(process: &ToyProcess, compactor: &Compactor, name: &str, word: &str) {
+    delete_word_until(process, compactor, name, word, unix_millis() * TOY.units_per_milli()).await;
+}
+
+async fn delete_empty_range(process: &ToyProcess, compactor: &Compactor, name: &str) {
+    delete_word_until(process, compactor, name, "old", 1).await;
+}
+
+async fn delete_word_until(process: &ToyProcess, compactor: &Compactor, name: &str, word: &str, end: i64) {
     let created = unix_millis();
-    let end = created * TOY.units_per_milli();
     let request =
         DeleteCommand::Request { tenant: tenant(name), signal: TOY, query: word.into(), start: 0, end, created };
     compactor.commit_delete(request).await.expect("accepted");
@@ -104,12 +111,6 @@ async fn start_with_damaged_block(folder: &Path) -> (ToyProcess, Arc<MergeRecord
     (process, merge)
 }
 
-/// A request for a time without rows.
-fn unrelated_delete(name: &str) -> DeleteCommand {
-    let created = unix_millis();
-    DeleteCommand::Request { tenant: tenant(name), signal: TOY, query: "old".into(), start: 0, end: 1, created }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_block_is_rebuilt_before_a_delete_request_gives_up_its_inputs() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -119,32 +120,21 @@ async fn a_damaged_block_is_rebuilt_before_a_delete_request_gives_up_its_inputs(
         settings.scrub_rate = ByteSize(0);
     });
 
-    compactor.commit_delete(unrelated_delete("a")).await.expect("accepted");
-    wait_until("the request is done", async || process.catalog().deletes().open_requests().next().is_none()).await;
+    delete_empty_range(&process, &compactor, "a").await;
     assert_eq!(process.stored_words(), ["a/new", "a/old", "b/new", "b/old"]);
     process.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_block_that_cannot_be_rebuilt_holds_only_the_delete_requests_of_its_tenant() {
+async fn a_block_that_cannot_be_rebuilt_holds_no_delete_request() {
     let folder = tempfile::tempdir().expect("a folder");
     let (process, merge) = start_with_damaged_block(folder.path()).await;
-    let intact = damage_object(&process, &merge.of[0]).await;
+    damage_object(&process, &merge.of[0]).await;
     let compactor = process.start_compactor();
-    for name in ["a", "b"] {
-        compactor.commit_delete(unrelated_delete(name)).await.expect("accepted");
-    }
-    wait_until("only the request of `a` is open", async || {
-        process.catalog().deletes().open_requests().map(|(owner, _)| owner.clone()).eq([tenant("a")])
-    })
-    .await;
-    process.store.put(&merge.of[0], intact).await.expect("restored");
-    process.stop().await;
 
-    let process = ToyProcess::start(folder.path(), three_signals()).await;
-    process.start_compactor();
-    wait_until("the request is done", async || process.catalog().deletes().open_requests().next().is_none()).await;
-    assert_eq!(process.stored_words(), ["a/new", "a/old", "b/new", "b/old"]);
+    delete_empty_range(&process, &compactor, "b").await;
+    assert_eq!(process.store.list("segments").await.expect("listed").len(), 2);
+    delete_empty_range(&process, &compactor, "a").await;
     process.stop().await;
 }
 
