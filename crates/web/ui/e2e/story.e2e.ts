@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { beforeAll, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { openPage, PROGRAM, ROOT, startOuro } from "./harness";
 
 const ouro = await startOuro({ web: { settings_url: "https://platform.example/{service_name}/settings" } });
@@ -35,4 +35,14 @@ test("the site's spans have the exception too", async () => {
   const page = await openPage(ouro.pageUrl("traces", { tenant: "demo", query: "{ status = error }" }));
   await page.getByRole("link", { name: "GET /events" }).first().click();
   await page.getByRole("region", { name: "Span", exact: true }).getByText("DATABASE_URL").first().waitFor();
+});
+
+test("each request has its span, also the last ones before the site stops", async () => {
+  async function countMatches(path: string, params: Record<string, string>, pattern: RegExp): Promise<number> {
+    const response = await ouro.request("GET", `${path}?limit=500&${new URLSearchParams(params)}`, "demo");
+    return (await response.text()).match(pattern)!.length;
+  }
+
+  const lines = await countMatches("/loki/api/v1/query_range", { query: '{release=~".+"}' }, /method=GET/g);
+  expect(await countMatches("/tempo/api/search", { q: "{ kind = server }" }, /traceID/g)).toBe(lines);
 });
