@@ -51,10 +51,14 @@ impl ExportTarget {
             let file = File::from(output.as_fd().try_clone_to_owned().context("cannot write to standard output")?);
             return Ok(ExportTarget { destination: TargetDestination::Stdout, writer: ExportWriter::new(file) });
         }
+        let name = path.file_name().with_context(|| format!("{} is not a file name", path.display()))?;
+        // The rename would put a file in the place of a pipe or a device.
+        if path.metadata().is_ok_and(|existing| !existing.is_file()) {
+            bail!("{} is not a regular file; name a file, or use - and redirect the output", path.display());
+        }
         if !force && path.symlink_metadata().is_ok() {
             bail!("{} already exists; use --force to replace it", path.display());
         }
-        let name = path.file_name().with_context(|| format!("{} is not a file name", path.display()))?;
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
         // The umask of the process is applied, as for any new file.
         let file = tempfile::Builder::new()
@@ -117,6 +121,14 @@ impl Write for ExportWriter {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn special_files_are_not_replaced() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("socket");
+        std::os::unix::net::UnixListener::bind(&path).expect("a socket");
+        assert!(ExportTarget::new(&path, true).expect_err("refused").to_string().contains("not a regular file"));
+    }
 
     #[test]
     fn files_are_complete_or_do_not_exist() {
