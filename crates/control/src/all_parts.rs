@@ -14,6 +14,7 @@ pub fn new_state() -> ControlState {
         .with_part::<crate::alerting_store::AlertingStore>()
         .with_part::<crate::shard_tenants::ShardTenants>()
         .with_part::<crate::retention::AppliedRetention>()
+        .with_part::<crate::retention::StoredLedger>()
 }
 
 #[cfg(test)]

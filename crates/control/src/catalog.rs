@@ -4,7 +4,7 @@
 //! `Replace` replaces segments by blocks, under a [`CompactionLease`]. Every change increments the version.
 //! `object_selection` selects the objects to read so that a reader gets every row exactly once.
 //! A [`DerivedEntry`] lists an object that only makes reads of others faster.
-//! A [`CatalogGap`] stands for rows that a rebuild could not place.
+//! A [`CatalogGap`] stands for rows that it cannot place, and a [`HistoryId`] tells its own objects from others.
 //! [`counts`] records which objects the exact counts of each tenant include.
 
 mod block_index;
@@ -13,6 +13,7 @@ mod compaction_lease;
 pub mod counts;
 mod entry;
 mod gap;
+mod history;
 pub mod imports;
 mod installation_id;
 mod merge_records;
@@ -26,6 +27,7 @@ pub use command::{CatalogCommand, CatalogReply};
 pub use compaction_lease::CompactionLease;
 pub use entry::{BlockEntry, DerivedEntry, PartSize, RowPlace, SegmentEntry, ShardEntry, TenantEntry};
 pub use gap::{CatalogGap, GapKind, LogRange, SKIPPED_ENTRIES};
+pub use history::{HistoryCommand, HistoryEnd, HistoryId};
 pub use installation_id::InstallationId;
 pub use merge_records::MergeRecord;
 pub use object_name::ObjectName;

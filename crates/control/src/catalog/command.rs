@@ -4,6 +4,7 @@ use crate::catalog::compaction_lease::CompactionLease;
 use crate::catalog::counts::CountCommand;
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry};
 use crate::catalog::gap::CatalogGap;
+use crate::catalog::history::HistoryCommand;
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::state::Catalog;
 use model::TenantId;
@@ -23,7 +24,10 @@ pub enum CatalogCommand {
     /// version or the outcome of any other command.
     Identify { installation: InstallationId },
     /// Records that the log goes on without entries that members may have seen, and skips the epochs that these took.
+    /// From feature version 9 on, a new history does that.
     Fork,
+    /// A command that begins a history, or concerns the objects of another one.
+    History { command: HistoryCommand },
     /// Removes segments and blocks whose retention has passed. Skips objects that are being merged. With an epoch,
     /// accepted only under the maintenance lease of that epoch.
     Remove {

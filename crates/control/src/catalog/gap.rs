@@ -1,4 +1,4 @@
-//! What a rebuild of the catalog could not place.
+//! Rows that the catalog cannot place: after a rebuild, or because another history has written their objects.
 //!
 //! The catalog accounts for every log index below the flush position of a shard, and for every block of an ended lease.
 //! Either it has listed the rows, or it has a gap for them. The janitor deletes nothing that lies in a gap.
@@ -30,6 +30,8 @@ pub enum GapKind {
     /// No copy of the catalog lists this block, and no other object is known to have its rows. The tenant is `None` if
     /// its directory is damaged.
     UnlistedBlock { signal: Signal, tenant: Option<TenantId> },
+    /// A segment of another history. The tenants are `None` if its directory is damaged.
+    UnlistedSegment { signal: Signal, tenants: Option<Vec<TenantId>> },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,7 +83,7 @@ impl CatalogGap {
             GapKind::DamagedSegment(entries) | GapKind::MissingSegments(entries) | GapKind::SkippedEntries(entries) => {
                 Some(entries)
             }
-            GapKind::UnlistedBlock { .. } => None,
+            GapKind::UnlistedBlock { .. } | GapKind::UnlistedSegment { .. } => None,
         }
     }
 
@@ -90,7 +92,7 @@ impl CatalogGap {
             GapKind::DamagedSegment(entries) | GapKind::MissingSegments(entries) | GapKind::SkippedEntries(entries) => {
                 entries.shard.signal
             }
-            GapKind::UnlistedBlock { signal, .. } => signal,
+            GapKind::UnlistedBlock { signal, .. } | GapKind::UnlistedSegment { signal, .. } => signal,
         }
     }
 
@@ -99,12 +101,22 @@ impl CatalogGap {
         !matches!(self.kind, GapKind::SkippedEntries(_))
     }
 
+    /// The tenants with rows in its object. `None` unless it stands for an object with a readable directory.
+    pub fn tenants(&self) -> Option<&[TenantId]> {
+        match &self.kind {
+            GapKind::UnlistedBlock { tenant, .. } => tenant.as_ref().map(std::slice::from_ref),
+            GapKind::UnlistedSegment { tenants, .. } => tenants.as_deref(),
+            GapKind::DamagedSegment(_) | GapKind::MissingSegments(_) | GapKind::SkippedEntries(_) => None,
+        }
+    }
+
     pub fn may_concern(&self, tenant: &TenantId) -> bool {
         match &self.kind {
             GapKind::DamagedSegment(_) | GapKind::MissingSegments(_) => true,
             GapKind::SkippedEntries(_) => false,
             GapKind::UnlistedBlock { tenant: Some(own), .. } => own == tenant,
             GapKind::UnlistedBlock { tenant: None, .. } => self.name.starts_with(&block_prefix(tenant)),
+            GapKind::UnlistedSegment { tenants, .. } => tenants.as_ref().is_none_or(|own| own.contains(tenant)),
         }
     }
 
@@ -131,10 +143,12 @@ impl CatalogGap {
     /// Says what is wrong with the object of [`Self::name`].
     pub fn cause(&self) -> &'static str {
         match self.kind {
-            GapKind::DamagedSegment(_) | GapKind::UnlistedBlock { tenant: None, .. } => "is damaged",
+            GapKind::DamagedSegment(_)
+            | GapKind::UnlistedBlock { tenant: None, .. }
+            | GapKind::UnlistedSegment { tenants: None, .. } => "is damaged",
             GapKind::MissingSegments(_) => "stands for segments that are missing",
             GapKind::SkippedEntries(_) => "stands for log entries that a rebuild has skipped",
-            GapKind::UnlistedBlock { .. } => "is in no copy of the catalog",
+            GapKind::UnlistedBlock { .. } | GapKind::UnlistedSegment { .. } => "is in no copy of the catalog",
         }
     }
 }

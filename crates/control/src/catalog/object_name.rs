@@ -1,4 +1,4 @@
-//! The names of objects in the bucket. A name is never reused.
+//! The names of objects in the bucket. A name is never reused: its term or epoch includes the id of a history.
 
 use model::{ShardId, Signal, TenantId};
 use std::fmt;
@@ -27,6 +27,10 @@ pub fn document_folder(folder: &str, tenant: &TenantId) -> String {
 /// Returns how the names of a tenant's blocks and derived objects begin. Very long tenants can have the same prefix.
 pub fn block_prefix(tenant: &TenantId) -> String {
     format!("blocks/{}/", tenant_folder(tenant))
+}
+
+pub fn segment_folder(shard: ShardId) -> String {
+    format!("segments/{shard}")
 }
 
 pub fn is_derived(name: &str) -> bool {
@@ -88,7 +92,7 @@ impl fmt::Display for ObjectName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ObjectName::Segment { shard, after, through, term } => {
-                write!(f, "segments/{shard}/{after:016x}-{through:016x}-{term:x}.seg")
+                write!(f, "{}/{after:016x}-{through:016x}-{term:x}.seg", segment_folder(*shard))
             }
             ObjectName::Block { tenant, signal, epoch, serial } => {
                 write!(f, "blocks/{tenant}/{signal}/{epoch:016x}-{serial:08x}.blk")

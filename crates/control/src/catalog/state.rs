@@ -4,6 +4,7 @@ mod changes;
 mod counts;
 mod derived;
 mod gaps;
+mod histories;
 mod imports;
 mod removed_rows;
 
@@ -14,7 +15,8 @@ use crate::catalog::command::{CatalogCommand, CatalogReply};
 use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
 use crate::catalog::counts::{CountCommand, TenantCounts};
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry, ShardEntry};
-use crate::catalog::gap::CatalogGap;
+use crate::catalog::gap::{CatalogGap, GapKind};
+use crate::catalog::history::{HistoryEnd, HistoryId};
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::merge_records::{MergeRecord, MergeRecords};
 use crate::catalog::replacement;
@@ -31,6 +33,7 @@ use std::sync::Arc;
 const SEGMENT_JSON_BYTES: usize = 300;
 const TENANT_JSON_BYTES: usize = 150;
 const GAP_JSON_BYTES: usize = 250;
+const NAME_JSON_BYTES: usize = 80;
 /// Leaves the lower half of an epoch as it is, because that orders imported blocks.
 const EPOCHS_PER_FORK: u64 = 1 << 32;
 
@@ -62,6 +65,12 @@ pub struct Catalog {
     pub(crate) intake: RecentIntake,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     installation: Option<InstallationId>,
+    /// The histories that the current one continues, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    ended_histories: Arc<Vec<HistoryEnd>>,
+    /// Objects of other histories that may be deleted, with the version at which the catalog let them go.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    discarded: OrdMap<String, u64>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -150,7 +159,7 @@ impl Catalog {
         self.lease.epoch.max(self.merges.epoch)
     }
 
-    /// How often the log has forked. Log indexes and versions are comparable only between two forks.
+    /// Rises whenever the log forks. Log indexes and versions are comparable only between two forks.
     pub fn fork_count(&self) -> u64 {
         self.epoch() / EPOCHS_PER_FORK
     }
@@ -269,9 +278,15 @@ impl Catalog {
                 self.merges.epoch = self.epoch() + EPOCHS_PER_FORK;
                 CatalogReply::Done { version: self.version }
             }
-            Ok(CatalogCommand::Import { .. } | CatalogCommand::Count { .. } | CatalogCommand::Fork) => {
-                CatalogReply::Refused { why: format!("the cluster has feature version {features}") }
+            Ok(CatalogCommand::History { command }) if features >= FeatureVersion::HISTORY_IDS => {
+                self.apply_history_command(command)
             }
+            Ok(
+                CatalogCommand::Import { .. }
+                | CatalogCommand::Count { .. }
+                | CatalogCommand::Fork
+                | CatalogCommand::History { .. },
+            ) => CatalogReply::Refused { why: format!("the cluster has feature version {features}") },
             Ok(CatalogCommand::OpenGap { gap }) => self.open_gap(gap),
             Ok(CatalogCommand::FillGap { segment }) => self.fill_gap(segment),
             Ok(CatalogCommand::CloseGaps { names, .. }) => self.close_gaps(&names),
@@ -322,6 +337,7 @@ impl Catalog {
     pub fn forget_redundant_objects(&mut self) {
         self.merge_records = MergeRecords::default();
         self.derived.clear();
+        self.discarded.clear();
     }
 
     fn mark_unaffected(&mut self, epoch: u64, names: &[String], requests: &[u64]) -> CatalogReply {
@@ -376,8 +392,12 @@ impl Catalog {
     fn remove(&mut self, names: &[String]) {
         self.merge_records.forget_blocks(names);
         for name in names {
+            let was_listed = self.contains(name);
             self.segments.remove(name.as_str());
             self.blocks.remove(name);
+            if was_listed {
+                self.discard_if_unknown(name);
+            }
         }
     }
 
@@ -391,12 +411,22 @@ impl Catalog {
         let next = ShardEntry { through: segment.through, version: self.version };
         self.set_shard(segment.shard, next);
         self.intake.add_segment(&segment);
-        self.segments.insert(segment.name.as_str().into(), Arc::new(segment));
+        self.insert_segment(segment);
         CatalogReply::Done { version: self.version }
+    }
+
+    fn insert_segment(&mut self, segment: SegmentEntry) {
+        // If its history has ended since the upload, it may have been taken for an unknown object.
+        self.gaps.remove(&segment.name);
+        self.segments.insert(segment.name.as_str().into(), Arc::new(segment));
     }
 
     /// The lowest feature version of a cluster that can take it over.
     pub fn min_feature_version(&self) -> FeatureVersion {
+        let has_unlisted_segments = self.gaps().any(|gap| matches!(gap.kind, GapKind::UnlistedSegment { .. }));
+        if self.history() != HistoryId::UNNAMED || has_unlisted_segments || !self.discarded.is_empty() {
+            return FeatureVersion::HISTORY_IDS;
+        }
         if !self.counts.is_empty() || self.blocks().any(|block| block.counts.is_some()) {
             return FeatureVersion::EXACT_COUNTS;
         }
@@ -453,7 +483,7 @@ impl ControlPart for Catalog {
 
     fn size_bytes(&self) -> u64 {
         let segments = self.segments().map(|segment| SEGMENT_JSON_BYTES + segment.tenants.len() * TENANT_JSON_BYTES);
-        (segments.sum::<usize>() + self.gaps.len() * GAP_JSON_BYTES) as u64
+        (segments.sum::<usize>() + self.gaps.len() * GAP_JSON_BYTES + self.discarded.len() * NAME_JSON_BYTES) as u64
             + self.blocks.size_bytes()
             + self.derived_json_bytes()
             + self.counts_json_bytes()

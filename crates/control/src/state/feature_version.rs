@@ -72,8 +72,12 @@ impl FeatureVersion {
     pub const EXACT_COUNTS: FeatureVersion = FeatureVersion(8);
     /// The catalog records that the control group has lost log entries.
     pub const LOG_FORKS: FeatureVersion = FeatureVersion(8);
+    /// Names of objects carry the id of a history, and the janitor keeps those of other histories.
+    pub const HISTORY_IDS: FeatureVersion = FeatureVersion(9);
+    /// Compactors keep the retention ledger in the control group.
+    pub const REPLICATED_LEDGER: FeatureVersion = FeatureVersion(9);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion(8);
+    pub const SUPPORTED: FeatureVersion = FeatureVersion(9);
 
     /// Returns the text by which a member tells others its release and what it supports, such as
     /// `0.2.0+3b82795+features.7`. Gossip has no other field that older releases pass on.

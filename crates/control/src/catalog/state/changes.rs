@@ -5,6 +5,7 @@ use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
 use crate::catalog::counts::TenantCounts;
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry, ShardEntry};
 use crate::catalog::gap::CatalogGap;
+use crate::catalog::history::HistoryEnd;
 use crate::catalog::installation_id::InstallationId;
 use crate::catalog::merge_records::MergeRecord;
 use crate::catalog::usage::IntakeChange;
@@ -37,6 +38,8 @@ pub enum CatalogChange {
     MergeRecord(u64, Option<Arc<MergeRecord>>),
     Intake(IntakeChange),
     Installation(Option<InstallationId>),
+    EndedHistories(Arc<Vec<HistoryEnd>>),
+    Discarded(String, Option<u64>),
     Version(u64),
 }
 
@@ -47,6 +50,8 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
         .map(|(name, block)| block.map_or(CatalogChange::BlockRemoved(name), CatalogChange::Block));
     let derived = map_changes(&older.derived, &newer.derived).map(|(name, entry)| CatalogChange::Derived(name, entry));
     let gaps = map_changes(&older.gaps, &newer.gaps).map(|(name, gap)| CatalogChange::Gap(name, gap));
+    let discarded =
+        map_changes(&older.discarded, &newer.discarded).map(|(name, version)| CatalogChange::Discarded(name, version));
     let counts = map_changes(&older.counts, &newer.counts)
         .map(|own| CatalogChange::MaintenanceLease { lease: newer.lease.clone(), counts: Some(own) });
     let shards = (newer.shards().filter(|shard| !older.shards.contains(shard)))
@@ -60,9 +65,10 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
         value_change(&older.merges, &newer.merges).map(CatalogChange::MergeLeases),
         (!has_same_deletes).then(|| CatalogChange::Deletes(newer.deletes.clone())),
         value_change(&older.installation, &newer.installation).map(CatalogChange::Installation),
+        value_change(&older.ended_histories, &newer.ended_histories).map(CatalogChange::EndedHistories),
         value_change(&older.version, &newer.version).map(CatalogChange::Version),
     ];
-    let objects = segments.chain(blocks).chain(derived).chain(gaps).chain(counts);
+    let objects = segments.chain(blocks).chain(derived).chain(gaps).chain(discarded).chain(counts);
     objects.chain(shards).chain(merge_records).chain(intake).chain(values.into_iter().flatten())
 }
 
@@ -88,6 +94,8 @@ pub(super) fn apply_change(catalog: &mut Catalog, change: CatalogChange) {
         }
         CatalogChange::Intake(change) => catalog.intake.apply_change(change),
         CatalogChange::Installation(installation) => catalog.installation = installation,
+        CatalogChange::EndedHistories(ended) => catalog.ended_histories = ended,
+        CatalogChange::Discarded(name, version) => _ = set_in_map(&mut catalog.discarded, name, version),
         CatalogChange::Version(version) => catalog.version = version,
     }
 }

@@ -29,12 +29,11 @@ impl Catalog {
 
     /// Whether an object may have rows that the catalog could not place.
     pub fn is_in_gap(&self, name: &str) -> bool {
-        match LogRange::of_segment(name) {
-            Some(segment) => self
-                .gaps_under(SEGMENT_PREFIX.to_owned())
-                .any(|gap| gap.entries().is_some_and(|own| own.overlaps(segment))),
-            None => self.gaps.contains_key(name),
+        if self.gaps.contains_key(name) {
+            return true;
         }
+        let Some(segment) = LogRange::of_segment(name) else { return false };
+        self.gaps_under(SEGMENT_PREFIX.to_owned()).any(|gap| gap.entries().is_some_and(|own| own.overlaps(segment)))
     }
 
     /// Returns the gap that has room for a segment with these entries.
@@ -89,7 +88,7 @@ impl Catalog {
             self.gaps.insert(rest.name.clone(), Arc::new(rest));
         }
         segment.order = self.version + 1;
-        self.segments.insert(segment.name.as_str().into(), Arc::new(segment));
+        self.insert_segment(segment);
         self.announce_change()
     }
 
@@ -97,13 +96,14 @@ impl Catalog {
         for name in names {
             if let Some(gap) = self.gaps.remove(name) {
                 self.report_closed_gap(&gap);
+                self.discard_if_unknown(name);
             }
         }
         self.announce_change()
     }
 
     /// No head tells readers of these changes.
-    fn announce_change(&mut self) -> CatalogReply {
+    pub(super) fn announce_change(&mut self) -> CatalogReply {
         Arc::make_mut(&mut self.deletes).require_version(self.version + 1);
         self.increment_version()
     }
@@ -115,4 +115,4 @@ impl Catalog {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

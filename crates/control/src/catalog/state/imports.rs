@@ -35,13 +35,16 @@ impl Catalog {
             return CatalogReply::Refused { why };
         }
 
+        self.insert_imported(block);
+        self.announce_change()
+    }
+
+    pub(super) fn insert_imported(&mut self, block: BlockEntry) {
         // A merge of blocks on both sides of the new one can no longer be committed.
         if let Some(merge) = self.merges.held.iter().find(|lease| self.surrounds(lease, &block)) {
             self.merges.release(merge.epoch);
         }
         self.blocks.insert(Arc::new(block));
-        Arc::make_mut(&mut self.deletes).require_version(self.version + 1);
-        self.increment_version()
     }
 
     /// An earlier merge can have spread the rows of an upload over several blocks. If one of them drops the receipt, all

@@ -8,7 +8,7 @@ fn entries(after: u64, through: u64) -> LogRange {
     LogRange { shard: ShardId::new(Signal::Logs, 0), after, through }
 }
 
-fn segment(after: u64, through: u64) -> SegmentEntry {
+pub fn segment(after: u64, through: u64) -> SegmentEntry {
     let shard = entries(after, through).shard;
     SegmentEntry {
         name: ObjectName::Segment { shard, after, through, term: 1 }.to_string(),
@@ -26,7 +26,7 @@ fn segment(after: u64, through: u64) -> SegmentEntry {
     }
 }
 
-fn is_done(catalog: &mut Catalog, command: CatalogCommand) -> bool {
+pub fn is_done(catalog: &mut Catalog, command: CatalogCommand) -> bool {
     matches!(catalog.apply(&command.encode()), CatalogReply::Done { .. })
 }
 
