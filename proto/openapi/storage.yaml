@@ -108,6 +108,54 @@ paths:
       summary: Destroy the held rows without further delay
       x-traits: [admin, storage, held-rows, errors]
 
+  /compactor/reclaim:
+    get:
+      operationId: listGaps
+      summary: Show the objects in the bucket that the catalog cannot place
+      x-traits: [admin, storage, errors]
+      description: Compares the catalog with the bucket first, as the compactor's next run would.
+      responses:
+        "200":
+          description: The readable objects by tenant and signal, and the number of other gaps.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [reclaimable, other_gaps]
+                properties:
+                  reclaimable:
+                    type: array
+                    items:
+                      type: object
+                      required: [tenant, signal, objects, min_ms, max_ms]
+                      properties:
+                        tenant: {type: string}
+                        signal: {type: string}
+                        objects: {type: integer}
+                        min_ms: {type: integer}
+                        max_ms: {type: integer}
+                  other_gaps: {type: integer}
+    post:
+      operationId: reclaimObjects
+      summary: Make the objects of gaps readable, or give them up
+      x-traits: [admin, storage, errors]
+      description: Deleted rows can return. A request works for about ten seconds.
+      parameters:
+        - {name: discard, in: query, description: Give up all gaps instead., schema: {type: boolean}}
+        - {name: after, in: query, description: The last answer's `continue_after`., schema: {type: string}}
+      responses:
+        "200":
+          description: What this request has done.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [closed_gaps, failures, continue_after]
+                properties:
+                  closed_gaps: {type: integer}
+                  failures: {$ref: "#/components/schemas/Strings"}
+                  continue_after: {type: [string, "null"]}
+
   /compactor/import:
     get:
       operationId: getImportStatus

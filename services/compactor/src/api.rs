@@ -5,6 +5,7 @@ use crate::compactor::Compactor;
 use crate::counters::CompactorTotals;
 use crate::error::CompactorError;
 use crate::merge_progress::MergeStatus;
+use crate::reclaim;
 use crate::retention::{HeldRows, expired_objects};
 use crate::tenant_deletion;
 use axum::extract::{DefaultBodyLimit, Query, State};
@@ -30,6 +31,8 @@ pub fn router(compactor: Compactor) -> Router {
         .route("/compactor/expired", GET, list_expired)
         .route("/compactor/held", GET, list_held_rows)
         .route("/compactor/confirm", POST, confirm_expiry)
+        .route("/compactor/reclaim", GET, reclaim::show_plan)
+        .route("/compactor/reclaim", POST, reclaim::close_gaps)
         .route("/compactor/delete_tenant", POST, tenant_deletion::delete_tenant)
         .route("/compactor/delete_tenant_status", GET, tenant_deletion::deletion_status)
         .route("/compactor/import", POST, backfill::upload_block)

@@ -9,7 +9,7 @@ use axum::Extension;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use block::{BlockError, BlockMeta, SegmentReader, TenantPart};
+use block::{BlockError, BlockMeta, PartEntry, SegmentReader, TenantPart};
 use bytes::Bytes;
 use control::catalog::imports::{ImportReceipt, ImportStatus, ImportTarget, LevelDiscovery};
 use control::catalog::usage::DAY_MS;
@@ -122,60 +122,70 @@ impl CheckedUpload {
         let day = day.filter(|_| is_valid).ok_or(BackfillError::Contents)?;
         integrity::verify_object(object(), None, signals)?;
 
-        let source = reader.tenant_sections(&entry.tenant).ok_or(BackfillError::Contents)?;
-        let mut sections = Vec::new();
+        Ok(CheckedUpload { signal, part: read_part(&reader, entry)?, day, receipt })
+    }
+}
+
+/// Reads the sections of a part as they are. Blocks on I/O.
+pub fn read_part(reader: &SegmentReader, entry: &PartEntry) -> Result<TenantPart, BlockError> {
+    let mut sections = Vec::new();
+    if let Some(source) = reader.tenant_sections(&entry.tenant) {
         for section in &entry.sections {
             sections.push((section.kind, source.read(section.kind, 0..section.len)?));
         }
-        let tenant = entry.tenant.clone();
-        let part = TenantPart {
-            tenant,
-            rows: entry.rows,
-            raw_bytes: entry.raw_bytes,
-            series: 0,
-            free_rows: 0,
-            times: entry.times,
-            sections,
-        };
-        Ok(CheckedUpload { signal, part, day, receipt })
     }
+    let PartEntry { rows, raw_bytes, times, .. } = *entry;
+    Ok(TenantPart { tenant: entry.tenant.clone(), rows, raw_bytes, series: 0, free_rows: 0, times, sections })
+}
 
-    fn into_block(self, epoch: u64) -> (BlockEntry, UploadBody) {
-        let CheckedUpload { signal, part, day, receipt } = self;
-        let place = RowPlace::of_import(signal, day, epoch);
-        // Merges and derived objects group blocks by this time.
-        let created = part.times.max / signal.units_per_milli();
-        let RowPlace { order, after, shard } = place;
-        let meta =
-            BlockMeta { signal, level: 1, epoch, created, order, after, shard: shard.index, flushed: Vec::new() };
-        let data = UploadBody::Pieces(block::write_block_pieces(meta, part.clone()));
+/// Returns a block that replaces nothing. `day` is counted from 1970.
+pub fn encode_imported(
+    signal: Signal,
+    part: TenantPart,
+    day: u32,
+    epoch: u64,
+    serial: u32,
+) -> (BlockEntry, UploadBody) {
+    let place = RowPlace::of_import(signal, day, epoch);
+    // Merges and derived objects group blocks by this time.
+    let created = part.times.max / signal.units_per_milli();
+    let RowPlace { order, after, shard } = place;
+    let meta = BlockMeta { signal, level: 1, epoch, created, order, after, shard: shard.index, flushed: Vec::new() };
 
-        let entry = BlockEntry {
-            name: ObjectName::block(&part.tenant, signal, epoch, 0).to_string(),
-            signal,
-            tenant: part.tenant,
-            level: 1,
-            place,
-            created,
-            rows: part.rows,
-            raw_bytes: part.raw_bytes,
-            bytes: data.size_bytes() as u64,
-            min: part.times.min,
-            max: part.times.max,
-            flushed: Vec::new(),
-            without: Vec::new(),
-            shortened: Vec::new(),
-            imports: vec![receipt],
-            arrival: None,
-            counts: None,
-        };
-        (entry, data)
+    let name = ObjectName::block(&part.tenant, signal, epoch, serial).to_string();
+    let TenantPart { rows, raw_bytes, times, .. } = part;
+    let contents = PartEntry { tenant: part.tenant.clone(), rows, raw_bytes, times, sections: Vec::new() };
+    let data = UploadBody::Pieces(block::write_block_pieces(meta.clone(), part));
+    (imported_entry(name, data.size_bytes() as u64, &meta, &contents, place), data)
+}
+
+/// Returns the entry of a block whose rows are in no log of this catalog.
+pub fn imported_entry(name: String, bytes: u64, meta: &BlockMeta, part: &PartEntry, place: RowPlace) -> BlockEntry {
+    BlockEntry {
+        name,
+        signal: meta.signal,
+        tenant: part.tenant.clone(),
+        level: meta.level,
+        place,
+        created: meta.created,
+        rows: part.rows,
+        raw_bytes: part.raw_bytes,
+        bytes,
+        min: part.times.min,
+        max: part.times.max,
+        flushed: Vec::new(),
+        without: Vec::new(),
+        shortened: Vec::new(),
+        imports: Vec::new(),
+        arrival: None,
+        counts: None,
     }
 }
 
 async fn store_block(merger: &BlockMerger, upload: CheckedUpload, lease: &HeldLease) -> Result<(), CompactorError> {
     let epoch = lease.epoch;
-    let (block, data) = upload.into_block(epoch);
+    let (mut block, data) = encode_imported(upload.signal, upload.part, upload.day, epoch, 0);
+    block.imports.push(upload.receipt);
     merger.store.put_body(&block.name, data).await?;
     match lease.commit(&CatalogCommand::Import { epoch, block }).await? {
         CatalogReply::Done { .. } => Ok(()),
@@ -184,7 +194,8 @@ async fn store_block(merger: &BlockMerger, upload: CheckedUpload, lease: &HeldLe
     }
 }
 
-async fn acquire_lease(merger: &BlockMerger) -> Result<HeldLease, BackfillError> {
+/// Returns a lease that protects new blocks from the janitor.
+pub async fn acquire_lease(merger: &BlockMerger) -> Result<HeldLease, BackfillError> {
     let inputs = vec![CompactionLease::import_input(&lease::new_holder_name())];
     match lease::acquire_merge_lease(&merger.control, merger.settings.lease, inputs).await? {
         LeaseResult::Acquired(lease) => Ok(lease),
@@ -194,7 +205,7 @@ async fn acquire_lease(merger: &BlockMerger) -> Result<HeldLease, BackfillError>
 }
 
 /// An ingester may lag, but the renewal of a lease tells the current version.
-async fn read_current_catalog(merger: &BlockMerger) -> Result<Catalog, BackfillError> {
+pub async fn read_current_catalog(merger: &BlockMerger) -> Result<Catalog, BackfillError> {
     let lease = acquire_lease(merger).await?;
     let version = lease.run_while_held(lease.renew()).await?;
     Ok(merger.control.catalog(version).await?)

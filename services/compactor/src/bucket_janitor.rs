@@ -16,9 +16,10 @@ use crate::tenant_deletion::find_missing_request;
 use crate::tenant_removal::TenantRemovals;
 use control::catalog::counts::{CountCommand, MAX_COMPACTOR_WAIT};
 use control::catalog::object_name::OBJECT_FOLDERS;
-use control::catalog::{Catalog, CatalogCommand, CatalogReply};
+use control::catalog::{Catalog, CatalogCommand, CatalogReply, HistoryCommand};
 use control::deletes::{DeleteProgress, DeleteReply};
 use futures::TryStreamExt;
+use integrity::catalog_copies;
 use integrity::usage_reports::UsageReportSchedule;
 use mesh::ShardDirectory;
 use node::StopSignal;
@@ -36,8 +37,6 @@ pub struct BucketJanitor {
     directory: ShardDirectory,
     counters: Arc<CompactorCounters>,
     unnamed: UnnamedObjects,
-    /// The catalog version of the last backup.
-    saved_version: Option<u64>,
     usage_reports: UsageReportSchedule,
     verifier: MergeVerifier,
     removals: TenantRemovals,
@@ -52,7 +51,6 @@ impl BucketJanitor {
             directory,
             counters,
             unnamed: UnnamedObjects::default(),
-            saved_version: None,
             usage_reports: UsageReportSchedule::default(),
             removals: TenantRemovals::default(),
             remains: DerivedRemains::default(),
@@ -109,10 +107,12 @@ impl BucketJanitor {
         self.close_gaps(lease, &catalog, &ledger).await?;
         self.correct_deletes(lease, &catalog, &ledger).await?;
         self.begin_counted_deletes(&catalog, &ledger).await?;
-        self.save_catalog(lease).await?;
-        self.sweep_orphans(lease, &catalog).await?;
+
+        // A full bucket refuses these writes until the steps between them have made room.
+        let saved = self.save_catalog(lease).await;
+        self.sweep_orphans(lease, &catalog, saved.is_ok()).await?;
         let reported = self.save_usage(lease).await;
-        self.finish_deletes(lease, &ledger).await.and(reported)
+        self.finish_deletes(lease, &ledger).await.and(saved).and(reported)
     }
 
     async fn remove_expired(
@@ -267,13 +267,13 @@ impl BucketJanitor {
         }
     }
 
-    /// Writes a backup of the catalog to the bucket if it has changed. Objects that the last backup lists are not
-    /// deleted.
-    async fn save_catalog(&mut self, lease: &HeldLease) -> Result<(), CompactorError> {
+    /// Copies the catalog to the bucket, unless that has an intact copy of this version.
+    async fn save_catalog(&self, lease: &HeldLease) -> Result<(), CompactorError> {
         let catalog = self.current_catalog(lease).await?;
-        if catalog.version() > 0 && self.saved_version != Some(catalog.version()) {
-            integrity::catalog_copies::save_copy(&self.merger.store, &catalog).await?;
-            self.saved_version = Some(catalog.version());
+        if catalog.version() > 0 {
+            for fault in catalog_copies::ensure_copy(&self.merger.store, &catalog).await? {
+                tracing::warn!(fault, "a copy of the catalog was replaced");
+            }
         }
         Ok(())
     }
@@ -288,8 +288,13 @@ impl BucketJanitor {
         Ok(())
     }
 
-    /// `earlier` is a catalog from before this call.
-    async fn sweep_orphans(&mut self, lease: &HeldLease, earlier: &Catalog) -> Result<(), CompactorError> {
+    /// `earlier` is a catalog from before this call. `is_saved` says whether the bucket has got a copy since.
+    async fn sweep_orphans(
+        &mut self,
+        lease: &HeldLease,
+        earlier: &Catalog,
+        is_saved: bool,
+    ) -> Result<(), CompactorError> {
         let merger = self.merger.clone();
         let BlockMerger { store, settings, .. } = &*merger;
         // List the objects before reading the catalog: an object that is added after that is younger than the grace
@@ -297,7 +302,7 @@ impl BucketJanitor {
         let mut listed = Vec::new();
         for folder in OBJECT_FOLDERS {
             listed.extend(store.list(folder).await?);
-            store.delete_unfinished_files(folder, |name| orphans::is_obsolete(earlier, name));
+            store.delete_unfinished_files(folder, |name| earlier.is_obsolete(name));
         }
         if let Err(error) = derived::remove_lost(&merger, &self.counters, earlier, &listed).await {
             tracing::warn!(%error, "cannot remove lost derived objects, retrying after compactor.interval");
@@ -309,6 +314,10 @@ impl BucketJanitor {
         }
 
         let mut catalog = self.current_catalog(lease).await?;
+        if let Err(error) = gaps::keep_unknown_objects(&merger, &catalog, &listed).await {
+            self.counters.failures.fetch_add(1, Ordering::Relaxed);
+            tracing::warn!(%error, "cannot record unknown objects, retrying after compactor.interval");
+        }
         self.counters.segments_now.store(catalog.segments().count() as u64, Ordering::Relaxed);
         self.counters.blocks_now.store(catalog.blocks().count() as u64, Ordering::Relaxed);
         self.counters.set_stored_bytes(&catalog);
@@ -320,10 +329,39 @@ impl BucketJanitor {
             catalog = self.current_catalog(lease).await?;
         }
         let origins: HashSet<&String> = catalog.merge_records().iter().flat_map(|record| &record.of).collect();
-        let orphaned = unnamed
-            .into_iter()
-            .filter(|object| !origins.contains(&object.name) && orphans::is_obsolete(&catalog, &object.name));
-        self.delete_orphans(lease, orphaned.cloned().collect()).await
+        let orphaned =
+            unnamed.into_iter().filter(|object| !origins.contains(&object.name) && catalog.is_obsolete(&object.name));
+        let mut orphaned = Vec::from_iter(orphaned.cloned());
+
+        // An object stays while its replacement is missing, or while a rebuild would not find that.
+        let present: HashSet<&String> = listed.iter().map(|object| &object.name).collect();
+        let missing = earlier.blocks().filter(|block| !present.contains(&block.name) && catalog.contains(&block.name));
+        orphaned = orphans::without_inputs_of(store, &Vec::from_iter(missing.map(Arc::as_ref)), orphaned).await?;
+        if !is_saved {
+            orphaned = self.without_inputs_of_unsaved_blocks(&catalog, orphaned).await?;
+        }
+        self.delete_orphans(lease, orphaned).await?;
+
+        let deleted = Vec::from_iter(earlier.discarded_objects().filter(|name| !present.contains(name)).cloned());
+        for page in deleted.chunks(MAX_REMOVED_PER_COMMAND) {
+            let command = HistoryCommand::ForgetDiscarded { names: page.to_vec() };
+            merger.control.propose(&CatalogCommand::History { command }).await?;
+        }
+        Ok(())
+    }
+
+    async fn without_inputs_of_unsaved_blocks(
+        &self,
+        catalog: &Catalog,
+        mut obsolete: Vec<ListedObject>,
+    ) -> Result<Vec<ListedObject>, CompactorError> {
+        let store = &self.merger.store;
+        let copy = catalog_copies::read_newest_copy(store, drop).await?.unwrap_or_default();
+        let unsaved = Vec::from_iter(catalog.blocks().filter(|block| !copy.contains(&block.name)).map(Arc::as_ref));
+
+        let read_by_rebuild = obsolete.extract_if(.., |object| !copy.is_obsolete(&object.name)).collect();
+        obsolete.extend(orphans::without_inputs_of(store, &unsaved, read_by_rebuild).await?);
+        Ok(obsolete)
     }
 
     async fn delete_orphans(&self, lease: &HeldLease, objects: Vec<ListedObject>) -> Result<(), CompactorError> {

@@ -2,9 +2,9 @@
 
 use crate::error::CompactorError;
 use control::catalog::{Catalog, CatalogCommand, CatalogReply};
-use control::retention::{AppliedRetention, RulesByTenant};
-use control::state::ClusterReply;
-use mesh::control_client::{ControlGroupClient, PartCopy, WatchOptions};
+use control::retention::{AppliedRetention, RulesByTenant, StoredLedger};
+use control::state::{ClusterReply, ControlPart};
+use mesh::control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
 use model::TenantId;
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,8 +51,21 @@ impl ControlGroup {
             return Ok(());
         }
 
-        let command = AppliedRetention::encode_command(rules);
-        match ClusterReply::decode(&with_timeout(self.client.commit::<AppliedRetention>(command)).await?) {
+        self.commit::<AppliedRetention>(AppliedRetention::encode_command(rules)).await
+    }
+
+    /// Returns the last ledger that any compactor has stored.
+    pub async fn read_ledger(&self) -> Result<Arc<StoredLedger>, CompactorError> {
+        let options = WatchOptions::confirmed(Confirmation::Required(REQUEST_TIMEOUT));
+        Ok(self.client.update(&PartCopy::default(), options).await?.part)
+    }
+
+    pub async fn write_ledger(&self, json: Vec<u8>) -> Result<(), CompactorError> {
+        self.commit::<StoredLedger>(json).await
+    }
+
+    async fn commit<P: ControlPart>(&self, command: Vec<u8>) -> Result<(), CompactorError> {
+        match ClusterReply::decode(&with_timeout(self.client.commit::<P>(command)).await?) {
             ClusterReply::Done => Ok(()),
             ClusterReply::Refused { why } => Err(CompactorError::Refused(why)),
         }

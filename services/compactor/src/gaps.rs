@@ -1,9 +1,10 @@
-//! Ends the gaps of the catalog: their segments have returned, their rows have expired, or an operator gives them up.
+//! Opens gaps for unknown objects, and ends gaps whose segments have returned, whose rows have expired, or that an
+//! operator gives up.
 
 use crate::error::CompactorError;
 use crate::lease::HeldLease;
 use crate::merger::BlockMerger;
-use control::catalog::{Catalog, CatalogCommand, CatalogReply, GapKind};
+use control::catalog::{Catalog, CatalogCommand, CatalogReply, ObjectName};
 use model::{Signal, TenantId};
 use objects::ListedObject;
 
@@ -23,8 +24,29 @@ pub async fn place_segments(
     Ok(())
 }
 
+/// Opens a gap for each segment and block of another history. `listed` must be older than the catalog.
+pub async fn keep_unknown_objects(
+    merger: &BlockMerger,
+    catalog: &Catalog,
+    listed: &[ListedObject],
+) -> Result<(), CompactorError> {
+    let Some(first) = listed.iter().find(|object| catalog.is_unknown(&object.name)) else { return Ok(()) };
+    tracing::warn!(
+        first = first.name,
+        "the bucket has objects that this catalog did not write; see `ouro catalog reclaim`"
+    );
+
+    let commands = integrity::keep_unknown_objects(&merger.store, catalog, listed).await;
+    for command in commands.map_err(|source| CompactorError::Check { name: "unknown objects".into(), source })? {
+        if let CatalogReply::Refused { why } = merger.control.propose(&command).await? {
+            return Err(CompactorError::Refused(why));
+        }
+    }
+    Ok(())
+}
+
 /// Returns the gaps whose rows may be destroyed. `oldest_kept` gives the first time within a tenant's retention. A gap of
-/// unknown tenants never expires.
+/// unknown tenants or of an unknown history never expires.
 pub fn find_given_up(
     catalog: &Catalog,
     accepted_losses: &[String],
@@ -32,10 +54,10 @@ pub fn find_given_up(
 ) -> Vec<String> {
     let mut names = Vec::new();
     for gap in catalog.gaps() {
-        let has_expired = match &gap.kind {
-            GapKind::UnlistedBlock { signal, tenant: Some(tenant) } => gap.max < oldest_kept(tenant, *signal),
-            _ => false,
-        };
+        // Another installation may have had a longer retention for a tenant of the same name.
+        let is_own = ObjectName::parse(&gap.name).is_none_or(|name| catalog.has_history(name.history()));
+        let has_expired_for = |tenant| gap.max < oldest_kept(tenant, gap.signal());
+        let has_expired = is_own && gap.tenants().is_some_and(|tenants| tenants.iter().all(has_expired_for));
         if has_expired || accepted_losses.contains(&gap.name) {
             names.push(gap.name.clone());
         }
@@ -57,7 +79,7 @@ pub async fn close_gaps(merger: &BlockMerger, lease: &HeldLease, names: &[String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use control::catalog::{CatalogGap, LogRange};
+    use control::catalog::{CatalogGap, GapKind, LogRange};
     use model::ShardId;
 
     #[test]

@@ -10,10 +10,10 @@
 //! - `derived` keeps indexes and rollups over the objects of large tenants.
 //! - `bucket_janitor` runs the maintenance: it removes expired objects, `due_deletes` finds objects with deleted
 //!   rows, `orphans` finds objects to delete, and `merge_verifier` keeps the inputs of a merge until `repair` has
-//!   verified its blocks. `gaps` ends the gaps that a rebuild has left in the catalog.
+//!   verified its blocks. `gaps` opens and ends the gaps of the catalog.
 //! - `scrubber` reads all objects slowly. `damaged_objects` has those that it or a merge found damaged, and `salvage`
 //!   rewrites them when that is due.
-//! - `backfill` stores the blocks of `ouro import`.
+//! - `backfill` stores the blocks of `ouro import`, and `reclaim` lists the objects of gaps in the same way.
 //! - `backup_age` records backups, and measures the time without one.
 //! - `api` reports the state and `counters` the metrics.
 
@@ -41,6 +41,7 @@ mod merge_verifier;
 mod merger;
 mod orphans;
 mod peer_merges;
+mod reclaim;
 mod repair;
 mod retention;
 mod salvage;
@@ -55,5 +56,4 @@ mod test_catalogs;
 pub use api::router;
 pub use compactor::Compactor;
 pub use error::CompactorError;
-pub use retention::LEDGER_FOLDER;
 pub use settings::CompactorSettings;

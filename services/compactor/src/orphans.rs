@@ -1,7 +1,8 @@
-//! Finds objects that the catalog does not list and can never list again.
+//! Decides when an object that the catalog no longer lists is needed by nobody.
 
-use control::catalog::{Catalog, ObjectName};
-use objects::ListedObject;
+use crate::error::CompactorError;
+use control::catalog::{BlockEntry, Catalog, HistoryId, ObjectName};
+use objects::{ListedObject, ObjectStorage};
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -31,16 +32,45 @@ impl UnnamedObjects {
     }
 }
 
-/// Whether the catalog shows that an object has been replaced, has expired or was abandoned, so that not even a delayed
-/// command can add it. That holds for a segment if its shard has been flushed past its start, and for others if the lease
-/// of their epoch has ended. It never holds within a gap. Objects with other names are not Ouro's.
-pub fn is_obsolete(catalog: &Catalog, name: &str) -> bool {
-    let is_accounted_for = match ObjectName::parse(name) {
-        Some(ObjectName::Segment { shard, after, .. }) => after < catalog.shard(shard).through,
-        Some(ObjectName::Block { epoch, .. } | ObjectName::Derived { epoch, .. }) => catalog.has_lease_ended(epoch),
-        None => false,
-    };
-    is_accounted_for && !catalog.contains(name) && !catalog.is_in_gap(name)
+/// Returns the obsolete objects that none of these blocks can have replaced. Reads a directory only if a name leaves that
+/// open.
+pub async fn without_inputs_of(
+    store: &ObjectStorage,
+    blocks: &[&BlockEntry],
+    obsolete: Vec<ListedObject>,
+) -> Result<Vec<ListedObject>, CompactorError> {
+    let mut unneeded = Vec::new();
+    for object in obsolete {
+        let later = Vec::from_iter(blocks.iter().filter(|block| is_written_after(block, &object.name)));
+        if !later.is_empty() {
+            let directory = integrity::read_directory(store.clone(), object.name.clone()).await;
+            let directory = directory.map_err(|source| CompactorError::Check { name: object.name.clone(), source })?;
+            // Without its directory, none of its rows can be read.
+            let parts = directory.map(|directory| directory.parts).unwrap_or_default();
+            if parts.iter().any(|part| later.iter().any(|block| block.has_rows(&part.tenant, part.times))) {
+                continue;
+            }
+        }
+        unneeded.push(object);
+    }
+    Ok(unneeded)
+}
+
+/// Whether the names allow that the block was made from the object. Those of different histories have no order.
+fn is_written_after(block: &BlockEntry, name: &str) -> bool {
+    let Some(ObjectName::Block { tenant, signal, epoch, .. }) = ObjectName::parse(&block.name) else { return false };
+    let Some(object) = ObjectName::parse(name) else { return false };
+    let is_of_other_history = object.history() != HistoryId::of_number(epoch);
+    match object {
+        ObjectName::Segment { shard, through, .. } => {
+            let is_merged = block.flushed.iter().any(|&(own, end)| own == shard && through <= end);
+            shard.signal == signal && (is_merged || is_of_other_history)
+        }
+        ObjectName::Block { tenant: own_tenant, signal: own_signal, epoch: own_epoch, .. } => {
+            own_tenant == tenant && own_signal == signal && (own_epoch < epoch || is_of_other_history)
+        }
+        ObjectName::Derived { .. } => false,
+    }
 }
 
 #[cfg(test)]
@@ -96,7 +126,7 @@ mod tests {
             (of_epoch(3), false),
             ("segments/readme".to_owned(), false),
         ] {
-            assert_eq!(is_obsolete(&catalog, &name), want, "{name}");
+            assert_eq!(catalog.is_obsolete(&name), want, "{name}");
         }
     }
 }

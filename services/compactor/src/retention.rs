@@ -3,10 +3,11 @@
 //! Queries follow the settings and the wall clock at once. Either can be wrong, so a row is destroyed only if it has
 //! expired under all settings of the last `compactor.retention_delay`, by a clock that has not jumped in that time.
 //!
-//! - `ledger` remembers earlier rules and the time. `guard` keeps it in the bucket, and brings it up to date.
+//! - `ledger` remembers earlier rules and the time. `guard` brings it up to date, and `ledger_store` keeps it.
 //! - `expired_objects` finds the objects to remove, and `held_rows` counts the rows that wait.
 //! - `publisher` passes the rules on to distributors, which accept late rows by them.
 
+mod bucket_ledger;
 mod expired_objects;
 mod guard;
 mod held_rows;
@@ -19,5 +20,4 @@ pub use expired_objects::expired_objects;
 pub use guard::RetentionGuard;
 pub use held_rows::HeldRows;
 pub use ledger::RetentionLedger;
-pub use ledger_store::LEDGER_FOLDER;
 pub use uncounted_lines::UncountedLines;

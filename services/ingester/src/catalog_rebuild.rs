@@ -57,6 +57,9 @@ pub async fn rebuild_if_empty(
     if !found.faults.is_empty() {
         claims.accept_losses(found.catalog.version()).await?;
     }
+    if restore.supported >= FeatureVersion::HISTORY_IDS {
+        found.begin_history(store).await?;
+    }
     if let ShardLogs::Lost(shards) = shard_logs
         && restore.supported >= FeatureVersion::CATALOG_GAPS
     {

@@ -6,11 +6,13 @@
 //! - `home_shards` passes changes on to the one shard that every query of a tenant asks.
 //! - `state_copier` keeps the state in the object store, and `alerting_copy` does so for older releases.
 //! - `backup` takes the snapshot of a backup. `restore` fills a group from that or from the copies.
+//! - `history` begins a new history of the catalog.
 //! - `secret_removal` clears the disk of what was stored before its encryption.
 
 mod alerting_copy;
 mod backup;
 mod deletes;
+mod history;
 mod home_shards;
 mod initial_signals;
 mod released;

@@ -72,7 +72,7 @@ pub enum IngesterError {
     BucketNotOwned { why: String },
     #[error("cannot rebuild the catalog from the object store: {why}")]
     CatalogRebuild { why: String },
-    #[error("this ingester no longer leads the control group in term {term}")]
+    #[error("this ingester no longer leads the group in term {term}")]
     TermEnded { term: u64 },
     #[error("the catalog refused a segment of {shard}: {why}")]
     SegmentRefused { shard: ShardId, why: String },

@@ -8,6 +8,7 @@
 use crate::append::REPLAY_TIMEOUT;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
+use crate::rollback_check::RollbackCheck;
 use crate::select::CONFIRM_TIMEOUT;
 use crate::settings::FlushSettings;
 use crate::shard::{FrozenRows, LocalShard};
@@ -40,6 +41,7 @@ pub struct HeadFlusher {
     pub health: ProcessHealth,
 }
 
+const FIRST_RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// How long a flush request waits. The flush itself continues.
 const FLUSH_WAIT_TIMEOUT: Duration = Duration::from_secs(45);
 /// How often a waiting flush request checks that the object store is available.
@@ -151,6 +153,8 @@ impl HeadFlusher {
     }
 
     async fn write_segment(&self, shard: &LocalShard, frozen: Arc<FrozenRows>, term: u64) -> Result<(), IngesterError> {
+        self.wait_for_rollback_check(shard).await?;
+        let term = self.control.catalog().history().tag_term(term);
         let (entry, pieces) = self.encode_segment(shard, frozen, term).instrument(child_span!("encode")).await?;
         fail::fail_point!("flush::after_encode");
         let span = child_span!("upload", object = entry.name, rows = entry.rows, bytes = entry.bytes);
@@ -188,13 +192,36 @@ impl HeadFlusher {
 
     /// Retries until the upload succeeds. Meanwhile the rows stay readable in the head, and writes continue.
     async fn upload(&self, name: &str, pieces: Vec<Bytes>) {
-        let mut backoff = RetryBackoff::new(Duration::from_millis(200), self.settings.retry);
+        let mut backoff = RetryBackoff::new(FIRST_RETRY_PAUSE, self.settings.retry);
         while let Err(error) = self.store.put_body(name, UploadBody::Pieces(pieces.clone())).await {
-            self.counters.failures.fetch_add(1, Ordering::Relaxed);
-            self.health.report(ProcessFault::Upload, Some(error.to_string()));
-            tokio::time::sleep(backoff.next_pause()).await;
+            self.pause_after_failure(&error, &mut backoff).await;
         }
         self.health.report(ProcessFault::Upload, None);
+    }
+
+    pub fn rollback_check(&self) -> RollbackCheck {
+        RollbackCheck { control: self.control.clone(), store: self.store.clone() }
+    }
+
+    /// Waits for the object store as an upload does.
+    async fn wait_for_rollback_check(&self, shard: &LocalShard) -> Result<(), IngesterError> {
+        let mut backoff = RetryBackoff::new(FIRST_RETRY_PAUSE, self.settings.retry);
+        let check = self.rollback_check();
+        let mut checked = check.check_term(shard).await;
+        while let Err(IngesterError::Store(error)) = &checked {
+            self.pause_after_failure(error, &mut backoff).await;
+            checked = check.check_term(shard).await;
+            if !matches!(checked, Err(IngesterError::Store(_))) {
+                self.health.report(ProcessFault::Upload, None);
+            }
+        }
+        checked
+    }
+
+    async fn pause_after_failure(&self, error: &ObjectStorageError, backoff: &mut RetryBackoff) {
+        self.counters.failures.fetch_add(1, Ordering::Relaxed);
+        self.health.report(ProcessFault::Upload, Some(error.to_string()));
+        tokio::time::sleep(backoff.next_pause()).await;
     }
 
     /// Adds the segment to the catalog, and logs that the shard is flushed.

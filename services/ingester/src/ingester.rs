@@ -138,6 +138,7 @@ impl Ingester {
         if control.feature_version() < FeatureVersion::SUPPORTED {
             control.commit_to_cluster(&ClusterCommand::RaiseVersion { version: FeatureVersion::SUPPORTED }).await?;
         }
+        control.begin_first_history().await?;
         let recovery_ledger = RecoveryLedger::open(folder)?;
         let opened = OpenedLog { host, me: SINGLE_NODE_ID, control, peers: IngesterPeers::none(), recovery_ledger };
         let (supervisor, ingester) = Ingester::assemble(opened, settings, signals, limits, claims, node);

@@ -16,7 +16,7 @@
 //! `guest_tenants` tells queries which shards to ask. `sync_watcher` measures the disk for the placement loop.
 //!
 //! `bucket_owner` keeps all members from writing to the bucket of another installation. `cluster_identity` ties a disk
-//! to its cluster.
+//! to its cluster, and `rollback_check` notices that it is older than the bucket.
 //!
 //! For operators, `api` flushes everything, `drain_api` and `drain` move the replicas off a node, `recovery` lets groups
 //! continue without their majority, and `salvage` saves what is left of a log without other replicas.
@@ -52,6 +52,7 @@ mod peers;
 mod placement_loop;
 mod recovery;
 mod resent_batches;
+mod rollback_check;
 mod salvage;
 mod select;
 mod settings;

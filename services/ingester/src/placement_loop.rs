@@ -133,6 +133,7 @@ impl PlacementLoop {
         if self.control.awaits_repair() {
             return Ok(());
         }
+        self.control.begin_first_history().await?;
         let ingesters = self.current_ingesters(&live, &reports, now);
         self.probe_disks(&ingesters)?;
         self.shard_growth.observe(&ingesters, now.into_std());

@@ -34,6 +34,8 @@ pub struct LocalShard {
     decoded: Mutex<HashMap<BatchId, DecodedBatch>>,
     /// The term for which this node leads the shard and has replayed its log.
     pub leading_term: watch::Sender<Option<u64>>,
+    /// The last term in which the log was compared with the bucket. Locked during that comparison.
+    pub rollback_checked_term: tokio::sync::Mutex<u64>,
     /// Notified to request a flush now.
     pub flush_requested: Notify,
     /// The head's memory as of the last entry. Read at every append, which must not wait for the lock.
@@ -54,6 +56,8 @@ pub struct LocalShard {
 struct ShardState {
     head: Arc<dyn ShardHead>,
     applied: u64,
+    /// The last entry with data when this node began to lead.
+    inherited_through: u64,
     flushed: FlushPosition,
     recent_batches: RecentBatches,
     /// Batches after `flushed` that were logged again and not stored: the entry's index, and the batch's position in
@@ -93,6 +97,7 @@ impl ShardState {
         ShardState {
             head,
             applied: 0,
+            inherited_through: 0,
             flushed: FlushPosition::default(),
             recent_batches: RecentBatches::default(),
             repeated_batches: BTreeSet::new(),
@@ -143,6 +148,7 @@ impl LocalShard {
             group: OnceLock::new(),
             decoded: Mutex::default(),
             leading_term: watch::Sender::new(None),
+            rollback_checked_term: Default::default(),
             flush_requested: Notify::new(),
             memory: AtomicU64::new(0),
             flushed_through: watch::Sender::new(0),
@@ -197,6 +203,14 @@ impl LocalShard {
             group.propose(Bytes::new()).await.map_err(|source| IngesterError::Consensus { shard: self.id, source })?;
         }
         Ok(())
+    }
+
+    /// The term for which this node leads, and the last entry with data that earlier leaders have logged.
+    pub fn inherited_log(&self) -> Result<(u64, u64), IngesterError> {
+        let state = self.lock();
+        let term = *self.leading_term.borrow();
+        let term = term.ok_or_else(|| IngesterError::NotLeading { shard: self.id, leader: self.leader() })?;
+        Ok((term, state.inherited_through))
     }
 
     /// The leader, as far as this node knows.
@@ -394,7 +408,10 @@ impl LocalShard {
         let mut state = self.lock();
         let previous_head = state.head.clone();
         match term {
-            Some(_) => state.is_serving = true,
+            Some(_) => {
+                state.is_serving = true;
+                state.inherited_through = state.applied;
+            }
             None => *state = ShardState::empty(self.new_head()),
         }
         self.memory.store(state.head.stats().memory_bytes, Ordering::Relaxed);

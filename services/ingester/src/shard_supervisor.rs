@@ -108,6 +108,8 @@ impl ShardSupervisor {
 
         let handover = ShardHandover { shard: shard.clone(), group, context: self.handover.clone() };
         self.node.spawn_until_stop(&format!("ingester: handovers of {id}"), handover.run());
+        let checks = self.flusher.rollback_check().run(shard.clone());
+        self.node.spawn_until_stop(&format!("ingester: rollback checks of {id}"), checks);
         let flushes = self.flusher.clone().run(shard.clone(), self.node.stop_signal());
         self.node.spawn(format!("ingester: flushes of {id}"), flushes);
         self.shards.add(shard);

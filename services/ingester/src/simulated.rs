@@ -6,6 +6,8 @@ use crate::join::JoiningNode;
 use crate::node_id;
 use crate::settings::IngesterSettings;
 use consensus::{RaftGroup, RaftHost};
+use control::retention::StoredLedger;
+use control::state::ControlPart;
 use futures::future::join_all;
 use mesh::Mesh;
 use model::{ShardCounts, ShardId};
@@ -63,4 +65,9 @@ pub async fn begin_transfer(ingester: Ingester, group: RaftGroup, successor: con
 /// The open groups. The flag is true if this node leads the group and has replayed its log.
 pub fn groups(ingester: &Ingester) -> Vec<(RaftGroup, bool)> {
     ingester.groups()
+}
+
+/// How often a janitor has stored the retention ledger, as far as this ingester knows.
+pub fn ledger_version(ingester: &Ingester) -> u64 {
+    ingester.control().state().part::<StoredLedger>().version()
 }

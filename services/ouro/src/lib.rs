@@ -64,6 +64,7 @@ pub fn run(args: OuroArgs) -> ExitCode {
         OuroCommand::Verify(verify) => run_command(stored::verify_objects(verify)),
         OuroCommand::Catalog(CatalogSubcommand::Verify(verify)) => run_command(stored::verify_catalog(verify)),
         OuroCommand::Catalog(CatalogSubcommand::Adopt(adopt)) => run_command(stored::adopt_bucket(adopt)),
+        OuroCommand::Catalog(CatalogSubcommand::Reclaim(reclaim)) => run_command(stored::reclaim_objects(reclaim)),
         OuroCommand::Catalog(CatalogSubcommand::Rebuild(rebuild)) => run_command(stored::rebuild_catalog(rebuild)),
         OuroCommand::Plan(args) => run_command(async move { cluster::print_plan(&args) }),
         OuroCommand::Convert(args) => run_command(async move { cluster::print_converted_limits(&args) }),

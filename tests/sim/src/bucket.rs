@@ -5,7 +5,6 @@ use crate::random::SeededRandom;
 use crate::run_trace::RunTrace;
 use async_trait::async_trait;
 use bytes::Bytes;
-use compactor::LEDGER_FOLDER;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use node::TaskGate;
@@ -17,7 +16,7 @@ use object_store::{
 };
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -43,8 +42,6 @@ pub struct SimulatedBucket {
     pub is_away: AtomicBool,
     /// Whether delays and faults also apply to listings.
     pub disturbs_listings: AtomicBool,
-    /// Writes of the retention ledger. Only the janitor writes it, once in each run.
-    pub ledger_writes: AtomicU64,
 }
 
 impl SimulatedBucket {
@@ -58,7 +55,6 @@ impl SimulatedBucket {
             is_flaky: AtomicBool::new(false),
             is_away: AtomicBool::new(false),
             disturbs_listings: AtomicBool::new(false),
-            ledger_writes: AtomicU64::new(0),
         })
     }
 
@@ -146,7 +142,6 @@ impl ObjectStore for SimulatedBucket {
             .map_err(|error| Error::Generic { store: "bucket", source: error.into() })?;
         // The store has its own clock, which is right.
         let done = TaskGate::default().wrap_future(self.objects.put_opts(at, payload, options)).await?;
-        self.ledger_writes.fetch_add(at.as_ref().starts_with(LEDGER_FOLDER).into(), Relaxed);
         self.trace.count_event("objects written", bytes.len() as u64);
         self.delay_response().await?;
         Ok(done)

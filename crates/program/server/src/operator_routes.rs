@@ -44,6 +44,7 @@ pub fn proxy_router(mesh: Mesh) -> Router {
         .route("/compactor/expired", GET, forward_to(Role::Compactor))
         .route("/compactor/held", GET, forward_to(Role::Compactor))
         .route("/compactor/confirm", POST, forward_to(Role::Compactor))
+        .route("/compactor/reclaim", GET.or(POST), forward_to(Role::Compactor))
         .route("/compactor/delete_tenant", POST, forward_to(Role::Compactor))
         .route("/compactor/delete_tenant_status", GET, forward_to(Role::Compactor))
         .route("/compactor/import", GET.or(POST), forward_to(Role::Compactor))

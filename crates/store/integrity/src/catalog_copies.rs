@@ -5,11 +5,12 @@
 
 use crate::compression::{compress_json, decompress};
 use crate::error::IntegrityError;
+use crate::foreign_copies::set_aside;
 use crate::stored_directory::READS_OF_DAMAGE;
 use bytes::Bytes;
 use control::catalog::Catalog;
 use futures::future::BoxFuture;
-use objects::ObjectStorage;
+use objects::{ObjectStorage, ObjectStorageError};
 
 pub const COPIES_FOLDER: &str = "catalog";
 const COPY_SUFFIX: &str = ".json.zst";
@@ -40,10 +41,64 @@ async fn write_copies(store: &ObjectStorage, catalog: &Catalog, names: Vec<Strin
     for name in names {
         store.put(&name, data.clone()).await?;
     }
-    for old in list_copies(store).await?.into_iter().skip(MAX_COPIES) {
-        store.delete(&old).await?;
+
+    // A copy with a higher version may be damaged or another installation's, so it must not displace this one.
+    let mut earlier = list_copies(store).await?;
+    earlier.retain(|name| parse_copy_name(name) <= Some(catalog.version()));
+    for old in earlier.iter().skip(MAX_COPIES) {
+        store.delete(old).await?;
     }
     Ok(())
+}
+
+/// Makes sure that a rebuild begins with this catalog or a later one. Reads the copies that claim to be as new, and
+/// writes one unless they are intact. Returns what was wrong with them.
+pub async fn ensure_copy(store: &ObjectStorage, catalog: &Catalog) -> Result<Vec<String>, IntegrityError> {
+    let mut faults = Vec::new();
+    let mut is_saved = false;
+    // The copies that have all delete requests, imports and gaps.
+    let mut usable = 0;
+    let needed_version = catalog.deletes().changed_version();
+    for name in list_copies(store).await? {
+        let version = parse_copy_name(&name).unwrap_or(0);
+        if version < catalog.version() {
+            usable += usize::from(version >= needed_version);
+            continue;
+        }
+        match read_copy(store, &name).await {
+            Ok(Ok(copy)) if is_of_other_installation(&copy, catalog) => {
+                set_aside(store, &name).await?;
+                faults.push(format!("{name} was another installation's"));
+            }
+            Ok(Ok(_)) => {
+                is_saved = true;
+                usable += 1;
+            }
+            Ok(Err(why)) => {
+                store.delete(&name).await?;
+                faults.push(format!("{name} was damaged: {why}"));
+            }
+            // The leader of the control group has replaced it since the listing.
+            Err(IntegrityError::Store(ObjectStorageError::NotFound { .. })) => {}
+            Err(error) => return Err(error),
+        }
+    }
+
+    let lacks_spare = needed_version > 0 && usable + usize::from(!is_saved) < 2;
+    if lacks_spare {
+        save_copy_twice(store, catalog).await?;
+    } else if !is_saved {
+        save_copy(store, catalog).await?;
+    }
+    Ok(faults)
+}
+
+/// Releases without ids have written copies too, which only their history tells apart.
+pub fn is_of_other_installation(copy: &Catalog, own: &Catalog) -> bool {
+    match (copy.installation(), own.installation()) {
+        (Some(of_copy), Some(own)) => of_copy != own,
+        _ => !own.has_history(copy.history()),
+    }
 }
 
 /// Deletes the copies of higher versions, which another catalog has left. A rebuild would prefer them.
@@ -119,8 +174,35 @@ async fn list_copies(store: &ObjectStorage) -> Result<Vec<String>, IntegrityErro
 #[cfg(test)]
 mod tests {
     use super::*;
-    use control::catalog::{CatalogCommand, CompactionLease};
+    use control::catalog::{CatalogCommand, CompactionLease, InstallationId};
     use objects::ObjectStorageSettings;
+
+    fn catalog_of(installation: u64, version: u64) -> Catalog {
+        let mut catalog = Catalog::default();
+        catalog.apply(&CatalogCommand::Identify { installation: InstallationId::new(installation) }.encode());
+        catalog.resume(0, version);
+        catalog
+    }
+
+    #[tokio::test]
+    async fn a_lost_damaged_or_hidden_copy_is_written_again() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let store = ObjectStorage::open(&ObjectStorageSettings::default(), folder.path()).expect("opens");
+        let own = catalog_of(1, 5);
+        let check = async |faults: usize| {
+            assert_eq!(ensure_copy(&store, &own).await.expect("checked").len(), faults);
+            assert_eq!(read_newest_copy(&store, |why| panic!("{why}")).await.expect("read").as_ref(), Some(&own));
+        };
+        check(0).await;
+        store.put(&copy_name(5), "damaged".into()).await.expect("written");
+        check(1).await;
+
+        for version in 5..8 {
+            save_copy(&store, &catalog_of(2, version)).await.expect("written");
+        }
+        check(3).await;
+        assert_eq!(store.list("control/foreign").await.expect("listed").len(), 3);
+    }
 
     #[tokio::test]
     async fn the_newest_undamaged_copy_is_used() {

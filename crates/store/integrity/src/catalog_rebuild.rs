@@ -9,12 +9,14 @@
 mod later_blocks;
 mod later_segments;
 
+pub use later_blocks::{LaterBlockVerdicts, is_block_of_counts};
 pub use later_segments::find_returned_segments;
 
 use crate::catalog_copies;
 use crate::error::IntegrityError;
+use crate::unknown_objects::keep_unknown_objects;
 use control::catalog::object_name::OBJECT_FOLDERS;
-use control::catalog::{Catalog, CatalogCommand, CatalogReply, ObjectName};
+use control::catalog::{Catalog, CatalogCommand, CatalogReply, HistoryCommand, HistoryEnd, HistoryId, ObjectName};
 use futures::future::BoxFuture;
 use later_blocks::LaterBlocks;
 use objects::{ListedObject, ObjectStorage};
@@ -30,6 +32,23 @@ pub struct RebuiltCatalog {
     pub added_segments: usize,
     /// Missing, damaged or unusable objects.
     pub faults: Vec<String>,
+    /// How far the copy had followed its history.
+    copy_end: Option<HistoryEnd>,
+    /// Objects after the copy whose rows the catalog has in others.
+    redundant: Vec<String>,
+    listed: Vec<ListedObject>,
+}
+
+impl RebuiltCatalog {
+    /// Begins the history of the new control group. Objects that the rebuild has not seen then never count as its own.
+    pub async fn begin_history(&mut self, store: &ObjectStorage) -> Result<(), IntegrityError> {
+        check_done(self.catalog.begin_history(self.copy_end.take(), rand::random()))?;
+        let command = HistoryCommand::Discard { names: std::mem::take(&mut self.redundant) };
+        apply_all(&mut self.catalog, vec![CatalogCommand::History { command }])?;
+
+        let commands = keep_unknown_objects(store, &self.catalog, &self.listed).await?;
+        apply_all(&mut self.catalog, commands)
+    }
 }
 
 /// Reads the newest copy and adds the segments that continue it. Does not change the bucket.
@@ -39,6 +58,7 @@ pub fn rebuild_catalog(store: &ObjectStorage) -> BoxFuture<'_, Result<RebuiltCat
         let copy = catalog_copies::read_newest_copy(store, |fault| faults.push(fault)).await?;
         let copy_version = copy.as_ref().map(Catalog::version);
         let mut catalog = copy.unwrap_or_default();
+        let copy_end = catalog.history_end();
         let listed = list_stored_objects(store).await?;
 
         let present: HashSet<&str> = listed.iter().map(|object| object.name.as_str()).collect();
@@ -54,11 +74,13 @@ pub fn rebuild_catalog(store: &ObjectStorage) -> BoxFuture<'_, Result<RebuiltCat
         let last_version = if faults.is_empty() { None } else { catalog_copies::find_newest_version(store).await? };
         catalog.resume(highest_epoch(&listed), last_version.unwrap_or(0));
         apply_all(&mut catalog, steps)?;
-        let unplaced = blocks.find_gaps(&catalog, &present);
-        apply_all(&mut catalog, unplaced)?;
+        let LaterBlockVerdicts { commands, mut redundant } = blocks.compare_with(&catalog, &present);
+        apply_all(&mut catalog, commands)?;
+        let repeated = listed.iter().filter(|object| is_repeated_flush(&catalog, &object.name));
+        redundant.extend(repeated.map(|object| object.name.clone()));
 
         faults.extend(catalog.gaps().map(|gap| format!("{} {}", gap.name, gap.cause())));
-        Ok(RebuiltCatalog { catalog, copy_version, added_segments, faults })
+        Ok(RebuiltCatalog { catalog, copy_version, added_segments, faults, copy_end, redundant, listed })
     })
 }
 
@@ -81,26 +103,42 @@ pub async fn list_stored_objects(store: &ObjectStorage) -> Result<Vec<ListedObje
     Ok(listed)
 }
 
-/// Returns the commands that open a gap for each block of an unknown epoch whose rows the catalog may lack. `listed` must
-/// be older than the catalog, or it could have the block of a running import.
-pub async fn find_unknown_blocks(
+/// Judges the blocks that the catalog's history has written under epochs that the catalog has lost. `listed` must be older
+/// than the catalog, or it could have the block of a running import.
+pub async fn judge_lost_blocks(
     store: &ObjectStorage,
     catalog: &Catalog,
     listed: &[ListedObject],
-) -> Result<Vec<CatalogCommand>, IntegrityError> {
-    let unknown = Vec::from_iter(listed.iter().filter(|object| epoch_of(object) > Some(catalog.epoch())).cloned());
+) -> Result<LaterBlockVerdicts, IntegrityError> {
+    let is_lost = |epoch: u64| epoch > catalog.epoch() && HistoryId::of_number(epoch) == catalog.history();
+    let lost = Vec::from_iter(listed.iter().filter(|object| epoch_of(object).is_some_and(is_lost)).cloned());
     let present = listed.iter().map(|object| object.name.as_str()).collect();
-    Ok(LaterBlocks::read(store, catalog, &unknown).await?.find_gaps(catalog, &present))
+    Ok(LaterBlocks::read(store, catalog, &lost).await?.compare_with(catalog, &present))
+}
+
+/// Whether this is an unlisted segment that ends within a listed one of the same history, and so of the same log.
+fn is_repeated_flush(catalog: &Catalog, name: &str) -> bool {
+    let Some(ObjectName::Segment { shard, through, term, .. }) = ObjectName::parse(name) else { return false };
+    if catalog.contains(name) || catalog.is_in_gap(name) {
+        return false;
+    }
+    let mut around =
+        catalog.segments().filter(|own| own.shard == shard && own.after < through && through <= own.through);
+    around.any(|own| HistoryId::of_number(own.term) == HistoryId::of_number(term))
 }
 
 fn apply_all(catalog: &mut Catalog, commands: Vec<CatalogCommand>) -> Result<(), IntegrityError> {
     for command in commands {
-        match catalog.apply(&command.encode()) {
-            CatalogReply::Done { .. } => {}
-            reply => return Err(IntegrityError::RebuildRefused(Box::new(reply))),
-        }
+        check_done(catalog.apply(&command.encode()))?;
     }
     Ok(())
+}
+
+fn check_done(reply: CatalogReply) -> Result<(), IntegrityError> {
+    match reply {
+        CatalogReply::Done { .. } => Ok(()),
+        reply => Err(IntegrityError::RebuildRefused(Box::new(reply))),
+    }
 }
 
 /// No epoch may be used again, because it is part of names.

@@ -5,13 +5,16 @@
 //! JSON. The base has the increment 0, and starts from the empty part.
 //!
 //! No name is written twice, and the highest one is the newest. A write of a former leader that arrives late has a lower
-//! term, so it never hides a later state. A rebuilt group begins with low terms again, and therefore with a new series.
+//! term, so it never hides a later state. The term includes the id of the history. A leader whose term is lower all the
+//! same, as in a group that older releases have rebuilt, begins a new series.
 //!
 //! Older copies are deleted, and never stand in for a damaged one: they may have tokens that were revoked since.
 
 use crate::catalog_copies::run_blocking;
 use crate::error::IntegrityError;
+use crate::foreign_copies::set_aside;
 use crate::stored_directory::READS_OF_DAMAGE;
+use control::catalog::HistoryId;
 use control::state::{AnyPart, PartInfo};
 use futures::TryStreamExt;
 use objects::ObjectStorage;
@@ -78,6 +81,40 @@ impl PartCopyWriter {
     /// Lists the copies of a part. The caller must confirm afterwards that it still leads in `term`.
     pub async fn open(store: &ObjectStorage, part: PartInfo, term: u64) -> Result<PartCopyWriter, IntegrityError> {
         Ok(PartCopyWriter { term, stored: list_copies(store, part).await?, written: None })
+    }
+
+    /// The history that has written the newest copy.
+    pub fn newest_history(&self) -> Option<HistoryId> {
+        self.stored.last().map(|id| HistoryId::of_number(id.term))
+    }
+
+    /// Reads the last copy back. Returns false, and makes a write due, if it is lost, damaged or hidden by another one.
+    /// `is_own` tells the histories of this installation; the copies of others are set aside.
+    pub async fn verify(
+        &mut self,
+        store: &ObjectStorage,
+        is_own: impl Fn(HistoryId) -> bool,
+    ) -> Result<bool, IntegrityError> {
+        let (Some(written), Some(&newest)) = (&self.written, self.stored.last()) else { return Ok(true) };
+        let part = written.latest.info;
+        let listed = list_copies(store, part).await?;
+
+        let mut is_intact = listed.last() == Some(&newest);
+        for id in BTreeSet::from([newest.base_id(), newest]) {
+            is_intact = is_intact && listed.contains(&id) && read_checked(store, &id.name(part)).await?.is_some();
+        }
+        if !is_intact {
+            self.written = None;
+        }
+
+        for id in listed {
+            if self.stored.contains(&id) || is_own(HistoryId::of_number(id.term)) {
+                self.stored.insert(id);
+            } else {
+                set_aside(store, &id.name(part)).await?;
+            }
+        }
+        Ok(is_intact)
     }
 
     pub fn is_write_due(&self, part: &AnyPart) -> bool {

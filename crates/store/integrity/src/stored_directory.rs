@@ -24,10 +24,7 @@ pub(crate) async fn read_directories(
 ///
 /// # Errors
 /// A request has failed, the object is gone, or a newer release has written it. None of these is damage.
-pub(crate) async fn read_directory(
-    store: ObjectStorage,
-    name: String,
-) -> Result<Option<ContainerDirectory>, IntegrityError> {
+pub async fn read_directory(store: ObjectStorage, name: String) -> Result<Option<ContainerDirectory>, IntegrityError> {
     for _ in 0..READS_OF_DAMAGE {
         let object = store.object(&name);
         match run_blocking(move || SegmentReader::open_correcting(object)).await? {

@@ -1,4 +1,4 @@
-//! Keeps the ledger up to date, in memory and in the bucket.
+//! Keeps the ledger up to date, in memory and in the control group.
 //!
 //! The janitor writes it at each maintenance. Everyone else brings a copy up to date and drops it after use, so a
 //! compactor whose settings differ from the janitor's destroys only what both allow. If two writes race, a wait gets
@@ -62,8 +62,8 @@ impl RetentionGuard {
             settings,
             signals,
             limits,
+            store: LedgerStore::new(store, directory.clone()),
             directory,
-            store: LedgerStore::new(store),
             known: Default::default(),
             held: Mutex::default(),
             applied_rules: watch::Sender::new(None),
@@ -172,12 +172,12 @@ impl RetentionGuard {
         let mut next = self.advance(&mut known, catalog).await;
         change(&mut next.ledger);
 
-        self.store.write(&next.ledger, self.directory.feature_version().await).await?;
+        self.store.write(&next.ledger).await?;
         next.is_own = is_maintenance;
         Ok(known.insert(next).ledger.clone())
     }
 
-    /// Updates `known` from the bucket.
+    /// Updates `known` from the stored ledger.
     async fn refresh(&self, known: &mut Option<KnownLedger>) -> Result<(), CompactorError> {
         let stored = self.store.read().await?;
         if let Some(ledger) = stored.filter(|stored| known.as_ref().is_none_or(|known| known.ledger != *stored)) {

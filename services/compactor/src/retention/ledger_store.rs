@@ -1,93 +1,59 @@
-//! Reads and writes the ledger in the bucket, as JSON in one zstd frame with a checksum.
-//!
-//! Compactors of older releases know only one key, and must not destroy rows by an outdated ledger. So that key is
-//! written until all members are upgraded, and it is the current ledger for as long as it exists.
+//! Reads and writes the ledger in the control group. Until all members can, it stays in the bucket.
 
+use super::bucket_ledger::BucketLedger;
 use super::ledger::RetentionLedger;
+use crate::control_group::ControlGroup;
 use crate::error::CompactorError;
 use control::state::FeatureVersion;
-use integrity::IntegrityError;
-use integrity::compression::{compress_json, decompress};
-use objects::{ObjectStorage, VersionedObject};
+use mesh::ShardDirectory;
+use objects::ObjectStorage;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-pub const LEDGER_FOLDER: &str = "retention/ledger";
-const LEGACY_NAME: &str = "retention/ledger.json.zst";
-
 pub struct LedgerStore {
-    store: ObjectStorage,
-    versions: VersionedObject,
-    /// Whether the last read found the key of older releases.
-    has_legacy_object: AtomicBool,
+    control: ControlGroup,
+    directory: ShardDirectory,
+    in_bucket: BucketLedger,
+    /// Whether a read has seen the cluster at the feature version. It reports a lower one while it has no leader.
+    is_replicated: AtomicBool,
+    is_bucket_cleared: AtomicBool,
 }
 
 impl LedgerStore {
-    pub fn new(store: ObjectStorage) -> LedgerStore {
-        LedgerStore { store, versions: VersionedObject::new(LEDGER_FOLDER), has_legacy_object: AtomicBool::new(false) }
+    pub fn new(store: ObjectStorage, directory: ShardDirectory) -> LedgerStore {
+        LedgerStore {
+            control: ControlGroup::new(directory.control_link()),
+            directory,
+            in_bucket: BucketLedger::new(store),
+            is_replicated: AtomicBool::new(false),
+            is_bucket_cleared: AtomicBool::new(false),
+        }
     }
 
     /// Returns `None` if the ledger is missing or damaged.
     pub async fn read(&self) -> Result<Option<RetentionLedger>, CompactorError> {
-        let mut data = self.store.get_if_exists(LEGACY_NAME).await?;
-        self.has_legacy_object.store(data.is_some(), Ordering::Relaxed);
-        if data.is_none() {
-            data = self.versions.read(&self.store).await?;
-        }
+        let is_replicated = self.is_replicated.load(Ordering::Relaxed)
+            || self.directory.feature_version().await >= FeatureVersion::REPLICATED_LEDGER;
+        self.is_replicated.store(is_replicated, Ordering::Relaxed);
 
-        let Some(data) = data else { return Ok(None) };
-        let decoded = decompress(&data).and_then(|json| Ok(serde_json::from_slice(&json)?));
-        Ok(decoded.inspect_err(|error| tracing::warn!(%error, "damaged retention ledger ignored")).ok())
+        if is_replicated && let Some(json) = self.control.read_ledger().await?.text() {
+            let decoded = serde_json::from_str(json);
+            return Ok(decoded.inspect_err(|error| tracing::warn!(%error, "unreadable retention ledger ignored")).ok());
+        }
+        self.in_bucket.read().await
     }
 
-    /// Replaces the ledger that was just read. `version` is that of the cluster.
-    pub async fn write(&self, ledger: &RetentionLedger, version: FeatureVersion) -> Result<(), CompactorError> {
-        let data = compress_json(ledger).map_err(IntegrityError::from)?.into();
-        if version < FeatureVersion::VERSIONED_LEDGER {
-            return Ok(self.store.put(LEGACY_NAME, data).await?);
+    /// Replaces the ledger that was just read.
+    pub async fn write(&self, ledger: &RetentionLedger) -> Result<(), CompactorError> {
+        if !self.is_replicated.load(Ordering::Relaxed) {
+            return self.in_bucket.write(ledger, self.directory.feature_version().await).await;
         }
+        self.control.write_ledger(serde_json::to_vec(ledger).unwrap_or_default()).await?;
 
-        self.versions.write(&self.store, data).await?;
-        if self.has_legacy_object.load(Ordering::Relaxed) {
-            self.store.delete(LEGACY_NAME).await?;
+        // An outdated ledger must not stand in for a lost one: it lacks the longer retentions that came after it.
+        if !self.is_bucket_cleared.load(Ordering::Relaxed) {
+            self.in_bucket.delete().await?;
+            self.is_bucket_cleared.store(true, Ordering::Relaxed);
         }
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::retention::ledger::LedgerInputs;
-    use node::ClockJumpLimits;
-    use objects::ObjectStorageSettings;
-    use std::time::Duration;
-
-    fn ledger_at(wall_ms: i64) -> RetentionLedger {
-        let limits = ClockJumpLimits { max_step: Duration::ZERO, delay: Duration::ZERO };
-        RetentionLedger::new(&LedgerInputs {
-            wall_ms,
-            rules: &Default::default(),
-            deletes: &Default::default(),
-            limits,
-        })
-    }
-
-    #[tokio::test]
-    async fn older_releases_find_the_current_ledger_or_none() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let store = ObjectStorage::open(&ObjectStorageSettings::default(), folder.path()).expect("opens");
-        let ledgers = LedgerStore::new(store.clone());
-        assert_eq!(ledgers.read().await.expect("read"), None);
-
-        // The version falls when a new control group begins with older members.
-        for (wall_ms, version) in (1..).zip([7, 7, 8, 8, 7, 8].map(FeatureVersion)) {
-            let ledger = ledger_at(wall_ms);
-            ledgers.write(&ledger, version).await.expect("written");
-
-            let is_mixed = version < FeatureVersion::VERSIONED_LEDGER;
-            let for_older = store.get_if_exists(LEGACY_NAME).await.expect("read").map(Vec::from);
-            assert_eq!(for_older, is_mixed.then(|| compress_json(&ledger).expect("packed")), "write {wall_ms}");
-            assert_eq!(ledgers.read().await.expect("read"), Some(ledger));
-        }
     }
 }

@@ -60,6 +60,8 @@ pub struct FaultInjector(Arc<Mutex<InjectorState>>);
 #[derive(Debug, Default)]
 struct InjectorState {
     is_armed: bool,
+    /// Writes of names that begin with this are refused.
+    refused_prefix: Option<&'static str>,
     fault: Option<RequestFault>,
     numbered: usize,
     repeats: HashMap<String, usize>,
@@ -86,6 +88,10 @@ impl FaultInjector {
 
     pub fn heal(&self) {
         lock(&self.0).is_armed = false;
+    }
+
+    pub fn refuse_writes(&self, prefix: Option<&'static str>) {
+        lock(&self.0).refused_prefix = prefix;
     }
 
     pub fn numbered_requests(&self) -> usize {
@@ -116,6 +122,9 @@ impl FaultInjector {
 
 impl InjectorState {
     fn next_failure(&mut self, method: &'static str, name: &Path) -> Option<FailureKind> {
+        if method == "PUT" && self.refused_prefix.is_some_and(|prefix| name.as_ref().starts_with(prefix)) {
+            return Some(FailureKind::Refused);
+        }
         if !self.is_armed {
             return None;
         }

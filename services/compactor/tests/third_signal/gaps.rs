@@ -4,6 +4,7 @@ use super::process::{ToyProcess, open_store, tenant, wait_until};
 use super::toy::TOY;
 use crate::{start_with_segments, three_signals, wait_for_blocks};
 use bytes::Bytes;
+use control::catalog::ObjectName;
 use control::deletes::DeleteCommand;
 use integrity::ownership::OwnerMarker;
 use model::clock::unix_millis;
@@ -21,7 +22,7 @@ async fn restart_without(folder: &Path, position: usize, remains: Option<&'stati
     (restart_with_empty_disk(process, folder).await, name, intact)
 }
 
-async fn restart_with_empty_disk(process: ToyProcess, folder: &Path) -> ToyProcess {
+pub async fn restart_with_empty_disk(process: ToyProcess, folder: &Path) -> ToyProcess {
     process.stop().await;
     std::fs::remove_dir_all(folder.join("raft")).expect("the disk is lost");
     OwnerMarker::write_vacant(&open_store(folder)).await.expect("written");
@@ -29,13 +30,14 @@ async fn restart_with_empty_disk(process: ToyProcess, folder: &Path) -> ToyProce
 }
 
 /// Flushes a row, and waits until the janitor has deleted its segment after a merge.
-async fn let_janitor_run(process: &ToyProcess, word: &str) {
+pub async fn let_janitor_run(process: &ToyProcess, word: &str) {
     process.push("c", word, 1).await;
     process.flush().await;
     process.push("c", word, 2).await;
     process.flush().await;
     let listed = process.store.list("segments").await.expect("listed");
-    let newest = listed.into_iter().map(|object| object.name).max();
+    let is_own = |name: &str| ObjectName::parse(name).is_some_and(|name| name.history() == process.catalog().history());
+    let newest = listed.into_iter().map(|object| object.name).filter(|name| is_own(name)).max();
     let is_deleted = async || match &newest {
         Some(name) => process.store.get_if_exists(name).await.expect("read").is_none(),
         None => true,
@@ -43,7 +45,7 @@ async fn let_janitor_run(process: &ToyProcess, word: &str) {
     wait_until("the janitor has deleted a later segment", is_deleted).await;
 }
 
-fn words_of_a_and_b(process: &ToyProcess) -> Vec<String> {
+pub fn words_of_a_and_b(process: &ToyProcess) -> Vec<String> {
     process.stored_words().into_iter().filter(|word| !word.starts_with("c/")).collect()
 }
 

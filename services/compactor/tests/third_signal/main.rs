@@ -5,6 +5,8 @@ mod derived;
 mod failed_requests;
 mod faulty_bucket;
 mod gaps;
+mod histories;
+mod maintenance;
 mod process;
 mod toy;
 

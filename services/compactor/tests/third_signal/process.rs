@@ -6,6 +6,8 @@ use axum::body::{Body, Bytes};
 use axum::http::{Method, Request};
 use block::SegmentReader;
 use control::catalog::Catalog;
+use control::credentials::{CredentialCommand, CredentialState, GroupMapping};
+use control::state::ControlPart;
 use ingester::{Ingester, IngesterSettings};
 use mesh::ShardDirectory;
 use model::clock::unix_millis;
@@ -173,5 +175,22 @@ impl ToyProcess {
         }
         words.sort();
         words
+    }
+}
+
+pub async fn set_group(process: &ToyProcess, name: &str, mapping: Option<GroupMapping>) {
+    let command = CredentialCommand::SetGroup { name: name.to_owned(), mapping }.encode();
+    process.ingester.control().commit_command(CredentialState::TAG, command.into(), false).await.expect("committed");
+}
+
+/// Keeps the files that `to` has already.
+pub fn copy_folder(from: &Path, to: &Path) {
+    std::fs::create_dir_all(to).expect("a folder");
+    for entry in std::fs::read_dir(from).expect("listed").flatten() {
+        if entry.path().is_dir() {
+            copy_folder(&entry.path(), &to.join(entry.file_name()));
+        } else if !to.join(entry.file_name()).exists() {
+            std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copied");
+        }
     }
 }

@@ -9,7 +9,7 @@ use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::peers::IngesterPeers;
 use control::catalog::{CatalogCommand, InstallationId};
-use control::state::ControlPart;
+use control::state::{ControlPart, FeatureVersion};
 use integrity::backup::check_restore_finished;
 use integrity::catalog_copies::{delete_copies_after, save_copy};
 use integrity::ownership::{BucketClaim, BucketSurvey, HeartbeatTiming, HeartbeatWatch, OwnerActivity, OwnerMarker};
@@ -100,6 +100,10 @@ impl BucketClaims {
         check_restore_finished(store).await?;
         let installation = draw_id();
         self.commit_id(&installation, true).await?;
+        if self.control.feature_version() >= FeatureVersion::HISTORY_IDS {
+            // The bucket may have gone on under the same history, if these disks are an old copy.
+            self.control.record_fork(store, self.control.catalog().history()).await?;
+        }
         let catalog = self.control.confirmed_catalog().await?;
         delete_copies_after(store, catalog.version()).await?;
         save_copy(store, &catalog).await?;

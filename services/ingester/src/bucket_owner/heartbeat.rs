@@ -17,6 +17,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Longer, because the store may just be slow.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Operators learn of failures before these can cost the bucket.
+const MAX_UNREPORTED_FAILURE: Duration = Duration::from_secs(4);
 
 pub(super) struct OwnerHeartbeat {
     guard: BucketGuard,
@@ -106,9 +108,7 @@ impl OwnerHeartbeat {
             self.guard.health.report(ProcessFault::Heartbeat, None);
             return;
         };
-        // Failures that outlast the margin can cost the bucket.
-        let margin = self.timing.max_silence.saturating_sub(self.timing.interval);
-        if self.failing_since.get_or_insert(started_at).elapsed() >= margin {
+        if self.failing_since.get_or_insert(started_at).elapsed() >= MAX_UNREPORTED_FAILURE {
             self.guard.health.report(ProcessFault::Heartbeat, Some(error.to_string()));
         }
     }

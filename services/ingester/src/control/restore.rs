@@ -4,8 +4,12 @@ use super::alerting_copy::read_alerting_copy;
 use super::state_copier::copied_parts;
 use super::{ControlReplica, check_cluster_reply, run_blocking};
 use crate::error::IngesterError;
-use control::catalog::{Catalog, CatalogCommand, CatalogReply};
-use control::state::{AnyPart, CATCH_UP_TAG, ClusterCommand, ControlStateError, FeatureVersion, encode_restore_entry};
+use control::catalog::Catalog;
+use control::retention::StoredLedger;
+use control::state::{
+    AnyPart, CATCH_UP_TAG, ClusterCommand, ControlPart, ControlStateError, FeatureVersion, encode_restore_entry,
+};
+use integrity::IntegrityError;
 use integrity::backup::restored_part_object;
 use integrity::part_copies::{PartCopyWriter, read_part_copy};
 use objects::ObjectStorage;
@@ -25,7 +29,7 @@ impl StateRestore<'_> {
     pub async fn restore_saved_parts(&self, store: &ObjectStorage) -> Result<(), IngesterError> {
         let state = self.control.state();
         for kind in copied_parts(&state) {
-            if let Some(copy) = read_part_copy(store, kind).await? {
+            if let Some(copy) = read_needed_copy(store, kind).await? {
                 self.restore_part(copy.restored(now_millis()), FeatureVersion::PART_COPIES).await?;
             }
             self.restore_staged_part(store, kind).await?;
@@ -67,7 +71,7 @@ impl StateRestore<'_> {
         if current.version() > 0 || wanted.version() == 0 {
             return Ok(());
         }
-        self.raise_feature_version(needed.max(FeatureVersion::PAGED_RESTORE)).await?;
+        self.raise_feature_version(needed.max(wanted.info.min_version).max(FeatureVersion::PAGED_RESTORE)).await?;
         for page in wanted.pages_since(&current) {
             check_cluster_reply(&self.control.commit_entry(encode_restore_entry(tag, &page?).into()).await?)?;
             fail::fail_point!("restore::after_page");
@@ -95,42 +99,40 @@ impl ControlReplica {
         self.confirmed_catalog().await?;
         let state = self.state();
         for current in copied_parts(&state) {
-            let Some(copy) = read_part_copy(store, current).await? else { continue };
-            if copy.version() <= current.version() {
-                continue;
+            if let Some(copy) = read_needed_copy(store, current).await? {
+                self.catch_up_with_copy(current, &copy).await?;
             }
-            let wanted = copy.restored(now_millis());
-            for page in wanted.pages_since(current) {
-                let command = [&[current.info.tag], &*page?].concat();
-                check_cluster_reply(&self.commit_command(CATCH_UP_TAG, command.into(), true).await?)?;
-            }
-            tracing::warn!(part = current.info.name, "lost changes were taken from the object store");
         }
         Ok(())
     }
 
-    /// Makes members replace their copies, which may have lost entries. Call it when the catalog has all segments again.
-    pub(crate) async fn record_fork(&self, store: &ObjectStorage) -> Result<(), IngesterError> {
-        if self.feature_version() < FeatureVersion::LOG_FORKS {
-            tracing::warn!(
-                "members may still have changes that the control group has lost; restart all but the ingesters"
-            );
+    /// Does nothing unless the copy is newer.
+    pub(super) async fn catch_up_with_copy(&self, current: &AnyPart, copy: &AnyPart) -> Result<(), IngesterError> {
+        if copy.version() <= current.version() {
             return Ok(());
         }
-
-        // The fork ends the lost epochs, so the janitor would delete their blocks.
-        let listed = integrity::list_stored_objects(store).await?;
-        let gaps = integrity::find_unknown_blocks(store, &*self.confirmed_catalog().await?, &listed).await?;
-        for command in gaps.into_iter().chain([CatalogCommand::Fork]) {
-            if let CatalogReply::Refused { why } = self.commit_catalog(&command).await? {
-                return Err(IngesterError::CatalogRebuild { why });
-            }
+        let wanted = copy.restored(now_millis());
+        for page in wanted.pages_since(current) {
+            let command = [&[current.info.tag], &*page?].concat();
+            check_cluster_reply(&self.commit_command(CATCH_UP_TAG, command.into(), true).await?)?;
         }
+        tracing::warn!(part = current.info.name, "lost changes were taken from the object store");
         Ok(())
     }
 
-    fn find_part(&self, tag: u8) -> Result<AnyPart, ControlStateError> {
+    pub(super) fn find_part(&self, tag: u8) -> Result<AnyPart, ControlStateError> {
         self.state().find_part(tag).cloned().ok_or(ControlStateError::UnknownCommand)
+    }
+}
+
+/// A damaged ledger need not stop a start: without one, all retentions count as new, which only keeps rows longer.
+async fn read_needed_copy(store: &ObjectStorage, kind: &AnyPart) -> Result<Option<AnyPart>, IntegrityError> {
+    match read_part_copy(store, kind).await {
+        Err(IntegrityError::DamagedPartCopy { name, .. }) if kind.info.tag == StoredLedger::TAG => {
+            tracing::warn!(object = name, "damaged retention ledger ignored");
+            Ok(None)
+        }
+        copy => copy,
     }
 }
 

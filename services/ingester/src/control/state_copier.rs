@@ -2,15 +2,18 @@
 //!
 //! Each part that is backed up gets [`integrity::part_copies`]. The catalog is copied after the changes that its segments
 //! do not show: delete requests, imports and gaps.
+//!
+//! The leader reads the copies of the parts back after each maintenance of the bucket, which checks that of the catalog.
 
 use super::ControlReplica;
 use super::alerting_copy::{retire_alerting_copy, write_alerting_copy};
 use crate::error::IngesterError;
 use control::alerting_store::AlertingStore;
-use control::catalog::{Catalog, InstallationId};
+use control::catalog::{Catalog, HistoryId, InstallationId};
+use control::retention::StoredLedger;
 use control::state::{AnyPart, ControlPart, ControlState, FeatureVersion};
-use integrity::catalog_copies;
-use integrity::part_copies::PartCopyWriter;
+use integrity::part_copies::{PartCopyWriter, read_part_copy};
+use integrity::{IntegrityError, catalog_copies};
 use model::lock;
 use node::{ProcessFault, ProcessHealth};
 use objects::ObjectStorage;
@@ -18,7 +21,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 const COPY_INTERVAL: Duration = Duration::from_secs(2);
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
@@ -26,6 +29,8 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_UNSAVED_TIME: Duration = Duration::from_secs(20);
 /// How long a process that stops waits for the bucket.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The copies are read back after this time even if no compactor runs.
+const MAX_UNVERIFIED_TIME: Duration = Duration::from_hours(1);
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -37,11 +42,12 @@ pub(crate) struct StateCopier {
     last_error: Arc<Mutex<Option<String>>>,
 }
 
-/// What the bucket is known to have. A new term, or a bucket that was adopted, begins with nothing.
+/// What the bucket is known to have. A new term or history, or a bucket that was adopted, begins with nothing.
 #[derive(Default)]
 struct CopyProgress {
     term: u64,
     installation: Option<InstallationId>,
+    history: HistoryId,
     catalog_version: u64,
     /// By the tag of the part.
     writers: BTreeMap<u8, PartCopyWriter>,
@@ -56,6 +62,8 @@ impl StateCopier {
 
     /// Never returns.
     pub async fn run(self, health: ProcessHealth) {
+        let mut verified_at = Instant::now();
+        let mut verified_maintenance = 0;
         loop {
             node::sleep_aligned(COPY_INTERVAL).await;
             let mut saving = Box::pin(self.save_until_done());
@@ -65,7 +73,35 @@ impl StateCopier {
                 health.report(ProcessFault::UnsavedChanges, Some(cause));
             }
             health.report(ProcessFault::UnsavedChanges, None);
+
+            let maintenance = self.control.part::<StoredLedger>().version();
+            if maintenance != verified_maintenance || verified_at.elapsed() > MAX_UNVERIFIED_TIME {
+                verified_maintenance = maintenance;
+                verified_at = Instant::now();
+                if let Err(error) = self.verify_copies().await {
+                    tracing::warn!(%error, "cannot check the copies in the object store, retrying after compactor.interval");
+                }
+            }
         }
+    }
+
+    /// Makes the next round write the copies again that the bucket has lost or damaged.
+    async fn verify_copies(&self) -> Result<(), IngesterError> {
+        let mut progress = self.progress.lock().await;
+        if self.control.leading_term() != Some(progress.term) {
+            return Ok(());
+        }
+        // A start reads that object too.
+        progress.is_alerting_copy_retired = false;
+
+        let catalog = self.control.confirmed_catalog().await?;
+        for (tag, writer) in &mut progress.writers {
+            if !writer.verify(&self.store, |history| catalog.has_history(history)).await? {
+                let part = self.control.find_part(*tag)?.info.name;
+                tracing::warn!(part, "a copy in the object store is lost or damaged; writing it again");
+            }
+        }
+        Ok(())
     }
 
     /// For a process that stops, and may continue elsewhere without its disk.
@@ -95,8 +131,9 @@ impl StateCopier {
             return Ok(());
         };
         let installation = self.control.catalog().installation().cloned();
-        if (progress.term, &progress.installation) != (term, &installation) {
-            *progress = CopyProgress { term, installation, ..CopyProgress::default() };
+        let history = self.control.catalog().history();
+        if (progress.term, &progress.installation, progress.history) != (term, &installation, history) {
+            *progress = CopyProgress { term, installation, history, ..CopyProgress::default() };
         }
 
         // Each is tried even if the other fails.
@@ -109,30 +146,55 @@ impl StateCopier {
 
     async fn save_parts(&self, progress: &mut CopyProgress) -> Result<(), IngesterError> {
         let state = self.control.state();
-        let used_parts = Vec::from_iter(copied_parts(&state).filter(|part| part.version() > 0));
         let mut saved = Ok(());
-        for part in &used_parts {
-            saved = saved.and(self.save_part(progress, part).await);
+        for part in copied_parts(&state) {
+            let result = self.save_part(progress, part).await;
+            // A part that was never used has no changes that could be lost.
+            if part.version() > 0 {
+                saved = saved.and(result);
+            }
         }
         saved?;
 
-        if !progress.is_alerting_copy_retired && !used_parts.is_empty() {
+        if !progress.is_alerting_copy_retired && copied_parts(&state).any(|part| part.version() > 0) {
             retire_alerting_copy(&self.store).await?;
             progress.is_alerting_copy_retired = true;
         }
         Ok(())
     }
 
-    async fn save_part(&self, progress: &mut CopyProgress, part: &AnyPart) -> Result<(), IngesterError> {
-        let writer = match progress.writers.entry(part.info.tag) {
+    async fn save_part(&self, progress: &mut CopyProgress, kind: &AnyPart) -> Result<(), IngesterError> {
+        let writer = match progress.writers.entry(kind.info.tag) {
             Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => entry.insert(PartCopyWriter::open(&self.store, part.info, progress.term).await?),
+            Entry::Vacant(entry) => entry.insert(self.open_writer(kind, progress.term).await?),
         };
-        if writer.is_write_due(part) {
+        let part = self.control.find_part(kind.info.tag)?;
+        if part.version() > 0 && writer.is_write_due(&part) {
             self.confirm_leadership(progress.term).await?;
-            writer.write(&self.store, part.clone()).await?;
+            writer.write(&self.store, part).await?;
         }
         Ok(())
+    }
+
+    /// The first write replaces the copy in the bucket. That copy is the newer one if the disks were rolled back, and may
+    /// have revoked tokens, so it is taken over before.
+    async fn open_writer(&self, kind: &AnyPart, term: u64) -> Result<PartCopyWriter, IngesterError> {
+        let catalog = self.control.catalog();
+        let writer = PartCopyWriter::open(&self.store, kind.info, catalog.history().tag_term(term)).await?;
+        if !writer.newest_history().is_some_and(|history| catalog.has_history(history)) {
+            return Ok(writer);
+        }
+
+        self.store.check_owner().await?;
+        match read_part_copy(&self.store, kind).await {
+            Ok(Some(copy)) => {
+                self.confirm_leadership(term).await?;
+                self.control.catch_up_with_copy(&self.control.find_part(kind.info.tag)?, &copy).await?;
+            }
+            Ok(None) | Err(IntegrityError::DamagedPartCopy { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+        Ok(writer)
     }
 
     async fn save_for_older_members(&self, progress: &mut CopyProgress) -> Result<(), IngesterError> {

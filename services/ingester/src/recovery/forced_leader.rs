@@ -128,7 +128,7 @@ pub(crate) async fn repair_catalog(ingester: &Ingester) -> Result<(), IngesterEr
         let store = ingester.bucket_claims().store();
         ingester.control().catch_up_with_copies(&store).await?;
         add_later_segments(ingester).await?;
-        ingester.control().record_fork(&store).await?;
+        ingester.control().record_fork(&store, ingester.control().catalog().history()).await?;
         set_needs_repair(ingester, false)?;
     }
     Ok(())

@@ -46,10 +46,28 @@ pub enum CatalogSubcommand {
     Rebuild(CatalogRebuildArgs),
     /// Make a running installation the owner of a bucket that does not match it (fault bucket_owner).
     ///
-    /// The installation keeps its catalog. The compactor then deletes all segments and blocks that this catalog does
-    /// not list, and objects that the bucket lacks stay missing. The previous owner must be stopped. To continue with
-    /// the rows in the bucket instead, start with empty disks.
+    /// The installation keeps its catalog, tokens and rules, and replaces their copies in the bucket. Objects that the
+    /// bucket lacks stay missing. Those of another installation wait for `ouro catalog reclaim`, but are deleted if both
+    /// began before feature version 9. The previous owner must be stopped. To continue with the rows in the bucket
+    /// instead, start with empty disks.
     Adopt(CatalogAdoptArgs),
+    /// Show the objects in the bucket that the catalog does not know. With --force, make their rows readable.
+    ///
+    /// Use it after the folder catalog/ was lost with the disks, after a disk was rolled back, or after objects were
+    /// copied in. Deleted rows can return.
+    Reclaim(CatalogReclaimArgs),
+}
+
+#[derive(Debug, clap::Args)]
+pub struct CatalogReclaimArgs {
+    /// Do it. Without this flag, the command only shows the objects.
+    #[arg(long)]
+    pub force: bool,
+    /// Give up all gaps of the catalog instead. The compactor then deletes their objects.
+    #[arg(long)]
+    pub discard: bool,
+    #[command(flatten)]
+    pub server: ConnectionArgs,
 }
 
 #[derive(Debug, clap::Args)]

@@ -1,4 +1,4 @@
-//! Commands that concern stored data: flush, show, verify, salvage, rebuild, adopt and back up.
+//! Commands that concern stored data: flush, show, verify, salvage, rebuild, adopt, reclaim and back up.
 
 mod adopt;
 mod backup;
@@ -6,6 +6,7 @@ mod flush;
 mod inspect;
 mod object_location;
 mod rebuild;
+mod reclaim;
 mod salvage;
 mod verify;
 
@@ -15,5 +16,6 @@ pub use flush::flush_rows;
 pub use inspect::inspect_object;
 pub use object_location::data_folder;
 pub use rebuild::rebuild_catalog;
+pub use reclaim::reclaim_objects;
 pub use salvage::salvage_journal;
 pub use verify::{verify_catalog, verify_objects};

@@ -162,7 +162,7 @@ impl TenantRows {
     /// Marks the answer as partial if the catalog has a gap in the range. Returns an error if it must be complete.
     pub fn report_gap(&self, catalog: &Catalog, range: TimeRange) -> Result<(), QueryError> {
         let Some(gap) = catalog.find_gap(&self.tenant, self.signal, range) else { return Ok(()) };
-        let why = format!("rows may be missing since the catalog was rebuilt: {} {}", gap.name, gap.cause());
+        let why = format!("rows may be missing, because the catalog has a gap: {} {}", gap.name, gap.cause());
         self.partial.add_catalog_gap(why)
     }
 

@@ -121,7 +121,7 @@ impl FaultMix {
             LifecycleFault::ChangedRetention => self.change_retention(false).await?,
             LifecycleFault::OneWrongClock => self.set_one_clock().await?,
             LifecycleFault::AllClocksAhead => {
-                if clock_faults::may_set_clock(&run) && run.ledger_writes() >= LEDGER_WRITES_AFTER_CHANGE {
+                if clock_faults::may_set_clock(&run) && run.ledger_writes() >= Some(LEDGER_WRITES_AFTER_CHANGE) {
                     clock_faults::set_all_clocks(&run);
                 }
             }

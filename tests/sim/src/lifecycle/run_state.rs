@@ -63,17 +63,21 @@ impl LifecycleRun {
         self.sim.trace.record_event(format!("the retention is {policy:?}"));
         self.limits.replace(&build_overrides(&policy)?);
         self.model().policies.replace(policy, wall_clock::true_ms(), self.is_policy_seen());
-        self.ledger_writes_at_change.store(self.ledger_writes(), Relaxed);
+        self.ledger_writes_at_change.store(self.ledger_writes().unwrap_or(u64::MAX), Relaxed);
         Ok(())
     }
 
     /// Whether a janitor has run with the current policy.
     pub fn is_policy_seen(&self) -> bool {
-        self.ledger_writes() >= self.ledger_writes_at_change.load(Relaxed) + LEDGER_WRITES_AFTER_CHANGE
+        let Some(writes) = self.ledger_writes() else { return false };
+        // After a change without a leader, the count begins at the first look.
+        let at_change = self.ledger_writes_at_change.fetch_min(writes, Relaxed);
+        writes.saturating_sub(at_change) >= LEDGER_WRITES_AFTER_CHANGE
     }
 
-    pub fn ledger_writes(&self) -> u64 {
-        self.sim.bucket.ledger_writes.load(Relaxed)
+    /// Only the janitor writes the ledger, once in each run. `None` while the control group has no leader.
+    pub fn ledger_writes(&self) -> Option<u64> {
+        Some(ingester::simulated::ledger_version(&self.sim.control_leader()?.ingester))
     }
 
     /// Returns a reader with empty caches.

@@ -62,9 +62,10 @@ const ROWS_LOST: FindingKind = FindingKind {
 const CATALOG_GAPS: FindingKind = FindingKind {
     name: "catalog_gaps",
     severity: FindingSeverity::Problem,
-    message: "a rebuild of the catalog could not place some rows, so answers are partial and delete requests wait",
-    advice: "Their objects are kept. Copy damaged or missing segments back from a backup or an older version of the \
-             bucket; for blocks, the folder catalog/ is needed. To give the rows up, list each name in compactor.accepted_losses.",
+    message: "the catalog cannot place some rows, so answers are partial and delete requests wait",
+    advice: "Their objects are kept. `ouro catalog reclaim` shows which of them can be read again. Copy damaged or \
+             missing segments back from a backup or an older version of the bucket. To give rows up, list each name in \
+             compactor.accepted_losses.",
     docs: "docs/runbook.md#ourocataloggaps",
 };
 

@@ -45,6 +45,8 @@ fn describe_gap(gap: &CatalogGap) -> String {
     let tenant = match &gap.kind {
         GapKind::UnlistedBlock { tenant: Some(tenant), .. } => format!("tenant {tenant}"),
         GapKind::UnlistedBlock { tenant: None, .. } => "the tenant in its name".to_owned(),
+        // A tenant's own report must not name the others.
+        GapKind::UnlistedSegment { tenants: Some(_), .. } => "the tenants that `ouro catalog reclaim` names".to_owned(),
         _ => "unknown tenants".to_owned(),
     };
     format!("{}; {} of {tenant}", gap.cause(), gap.signal())

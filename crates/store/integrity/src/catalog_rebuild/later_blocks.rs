@@ -6,10 +6,11 @@
 
 use crate::error::IntegrityError;
 use crate::stored_directory::read_directories;
+use crate::unknown_objects::gap_of_object;
 use block::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry};
 use control::catalog::counts::COUNTED_SIGNAL;
-use control::catalog::{Catalog, CatalogCommand, CatalogGap, GapKind, ObjectName, RowPlace};
-use model::{ShardId, Signal, TimeRange};
+use control::catalog::{Catalog, CatalogCommand, ObjectName, RowPlace};
+use model::{ShardId, TimeRange};
 use objects::{ListedObject, ObjectStorage};
 use std::collections::{BTreeMap, HashSet};
 
@@ -17,9 +18,17 @@ pub(super) struct LaterBlocks(Vec<LaterBlock>);
 
 struct LaterBlock {
     name: String,
-    signal: Signal,
     /// `None` if its directory is damaged.
-    contents: Option<(BlockMeta, PartEntry)>,
+    directory: Option<ContainerDirectory>,
+}
+
+/// What a catalog does with the later blocks.
+#[derive(Default)]
+pub struct LaterBlockVerdicts {
+    /// Open a gap for each block whose rows the catalog may lack.
+    pub commands: Vec<CatalogCommand>,
+    /// The names of the others.
+    pub redundant: Vec<String>,
 }
 
 impl LaterBlocks {
@@ -30,20 +39,19 @@ impl LaterBlocks {
         listed: &[ListedObject],
     ) -> Result<LaterBlocks, IntegrityError> {
         let mut objects = Vec::new();
-        let mut signals = Vec::new();
         for object in listed.iter().filter(|object| !copy.contains(&object.name) && !copy.is_in_gap(&object.name)) {
-            if let Some(ObjectName::Block { signal, epoch, .. }) = ObjectName::parse(&object.name)
+            if let Some(ObjectName::Block { epoch, .. }) = ObjectName::parse(&object.name)
                 && !copy.has_lease_ended(epoch)
+                && !copy.is_obsolete(&object.name)
             {
                 objects.push(object);
-                signals.push(signal);
             }
         }
 
         let directories = read_directories(store, &objects).await?;
         let mut blocks = Vec::new();
-        for ((object, signal), directory) in objects.into_iter().zip(signals).zip(directories) {
-            blocks.push(LaterBlock { name: object.name.clone(), signal, contents: directory.and_then(block_contents) });
+        for (object, directory) in objects.into_iter().zip(directories) {
+            blocks.push(LaterBlock { name: object.name.clone(), directory });
         }
         Ok(LaterBlocks(blocks))
     }
@@ -51,7 +59,7 @@ impl LaterBlocks {
     /// The last log index of each shard that the blocks have rows of.
     pub fn flush_positions(&self) -> BTreeMap<ShardId, u64> {
         let mut positions = BTreeMap::new();
-        for (meta, _) in self.0.iter().filter_map(|block| block.contents.as_ref()) {
+        for (meta, _) in self.0.iter().filter_map(LaterBlock::contents) {
             for &(index, through) in &meta.flushed {
                 let position = positions.entry(ShardId::new(meta.signal, index)).or_insert(through);
                 *position = through.max(*position);
@@ -60,25 +68,32 @@ impl LaterBlocks {
         positions
     }
 
-    /// Returns a gap for each block whose rows `catalog` may lack. `present` has the names in the bucket.
-    pub fn find_gaps(self, catalog: &Catalog, present: &HashSet<&str>) -> Vec<CatalogCommand> {
-        let mut commands = Vec::new();
-        for LaterBlock { name, signal, contents } in self.0 {
-            let (tenant, TimeRange { min, max }) = match contents {
-                Some((meta, part)) if are_inputs_present(&meta, &part, catalog, present) => continue,
-                Some((_, part)) => (Some(part.tenant), part.times),
-                None => (None, TimeRange::ALL),
-            };
-            let gap = CatalogGap { name, kind: GapKind::UnlistedBlock { signal, tenant }, min, max };
-            commands.push(CatalogCommand::OpenGap { gap });
+    /// `present` has the names in the bucket.
+    pub fn compare_with(self, catalog: &Catalog, present: &HashSet<&str>) -> LaterBlockVerdicts {
+        let mut verdicts = LaterBlockVerdicts::default();
+        for block in self.0 {
+            if block.contents().is_some_and(|(meta, part)| are_inputs_present(meta, part, catalog, present)) {
+                verdicts.redundant.push(block.name);
+            } else if let Some(gap) = gap_of_object(&block.name, block.directory.as_ref()) {
+                verdicts.commands.push(CatalogCommand::OpenGap { gap });
+            }
         }
-        commands
+        verdicts
     }
 }
 
-fn block_contents(mut directory: ContainerDirectory) -> Option<(BlockMeta, PartEntry)> {
-    let ContainerMeta::Block(meta) = directory.meta else { return None };
-    Some((meta, directory.parts.pop()?))
+impl LaterBlock {
+    fn contents(&self) -> Option<(&BlockMeta, &PartEntry)> {
+        let directory = self.directory.as_ref()?;
+        let ContainerMeta::Block(meta) = &directory.meta else { return None };
+        Some((meta, directory.parts.last()?))
+    }
+}
+
+/// Whether a block has the samples of an exact count.
+pub fn is_block_of_counts(meta: &BlockMeta) -> bool {
+    let place = RowPlace { order: meta.order, after: meta.after, shard: ShardId::new(meta.signal, meta.shard) };
+    place == RowPlace::of_counts() && meta.flushed.is_empty()
 }
 
 /// Whether all objects that the block can have been merged from are in the catalog and in the bucket, and have at least
@@ -86,8 +101,7 @@ fn block_contents(mut directory: ContainerDirectory) -> Option<(BlockMeta, PartE
 fn are_inputs_present(meta: &BlockMeta, part: &PartEntry, catalog: &Catalog, present: &HashSet<&str>) -> bool {
     let PartEntry { tenant, times, .. } = part;
     // Counts go on from the blocks of the copy, and count later lines again.
-    let place = RowPlace { order: meta.order, after: meta.after, shard: ShardId::new(meta.signal, meta.shard) };
-    if place == RowPlace::of_counts() && meta.flushed.is_empty() {
+    if is_block_of_counts(meta) {
         let mut earlier = catalog.tenant_blocks(tenant, meta.signal).iter().filter(|block| block.counts.is_some());
         let has_lines = catalog.find_gap(tenant, COUNTED_SIGNAL, TimeRange::ALL).is_none();
         let can_go_on = has_lines || catalog.tenant_counts(tenant).is_some();

@@ -9,7 +9,7 @@ use model::ShardId;
 use model::clock::unix_millis;
 use objects::{ListedObject, ObjectStorage};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::time::UNIX_EPOCH;
 
 /// How far the time of a row can be after its flush: the default of `limits.creation_grace`.
@@ -42,7 +42,7 @@ pub(super) async fn continue_shards(
     // A segment that begins earlier is in the catalog, has been replaced, or has lost against another leader's flush.
     let is_later = |entries: LogRange| catalog.shard(entries.shard).through <= entries.after;
     let mut by_shard = BTreeMap::from_iter(known_ends.keys().map(|shard| (*shard, Vec::new())));
-    for segment in read_segments(store, listed, is_later).await? {
+    for segment in read_segments(store, catalog, listed, is_later).await? {
         by_shard.entry(segment.entries.shard).or_default().push(segment);
     }
 
@@ -62,7 +62,7 @@ pub async fn find_returned_segments(
     listed: &[ListedObject],
 ) -> Result<Vec<SegmentEntry>, IntegrityError> {
     let mut by_shard: BTreeMap<ShardId, Vec<LaterSegment>> = BTreeMap::new();
-    for segment in read_segments(store, listed, |entries| catalog.gap_around(entries).is_some()).await? {
+    for segment in read_segments(store, catalog, listed, |entries| catalog.gap_around(entries).is_some()).await? {
         by_shard.entry(segment.entries.shard).or_default().push(segment);
     }
 
@@ -79,15 +79,21 @@ pub async fn find_returned_segments(
 
 async fn read_segments(
     store: &ObjectStorage,
+    catalog: &Catalog,
     listed: &[ListedObject],
     is_wanted: impl Fn(LogRange) -> bool,
 ) -> Result<Vec<LaterSegment>, IntegrityError> {
+    // Their log indexes are those of another history.
+    let unlisted = catalog.gaps().filter(|gap| matches!(gap.kind, GapKind::UnlistedSegment { .. }));
+    let foreign: HashSet<&String> = unlisted.map(|gap| &gap.name).chain(catalog.discarded_objects()).collect();
+
     let mut objects = Vec::new();
     let mut ranges = Vec::new();
     for object in listed {
         if let Some(entries) = LogRange::of_segment(&object.name)
             && entries.after < entries.through
             && is_wanted(entries)
+            && !foreign.contains(&object.name)
         {
             objects.push(object);
             ranges.push(entries);

@@ -27,15 +27,16 @@ const MAX_POLL_DELAY: Duration = Duration::from_secs(2);
 pub struct HeartbeatTiming {
     /// How often the owner looks for challenges.
     pub interval: Duration,
-    /// After this time without an answer, the owner counts as lost. The margin covers an election or a retry. Later
-    /// releases cannot make the interval longer than this, because this one would take their buckets.
+    /// After this time without an answer, the owner counts as lost. The margin covers an election, or a store that
+    /// throttles only the owner. Later releases cannot make the interval longer than this, because this one would take
+    /// their buckets.
     pub max_silence: Duration,
 }
 
 impl HeartbeatTiming {
-    /// Its listings are most of the requests of an idle installation.
+    /// Its listings are most of the requests of an idle installation. Version 0.3.0 waits 20 s.
     pub(super) const BUCKET: HeartbeatTiming =
-        HeartbeatTiming { interval: Duration::from_secs(16), max_silence: Duration::from_secs(20) };
+        HeartbeatTiming { interval: Duration::from_secs(14), max_silence: Duration::from_secs(26) };
     /// Listings of a folder cost nothing, so a takeover need not wait as long.
     const FOLDER: HeartbeatTiming =
         HeartbeatTiming { interval: Duration::from_secs(4), max_silence: Duration::from_secs(12) };

@@ -2,7 +2,7 @@
 
 use super::conflict::OwnerConflict;
 use super::marker::OwnerMarker;
-use crate::catalog_copies::read_newest_copy;
+use crate::catalog_copies::{is_of_other_installation, read_newest_copy};
 use crate::error::IntegrityError;
 use crate::stored_directory::read_directory;
 use control::catalog::object_name::{OBJECT_FOLDERS, is_derived};
@@ -60,6 +60,10 @@ impl BucketSurvey {
         let conflict = match marker {
             OwnerMarker::Claimed(claim) if marker.is_owned_by(own) => {
                 expected.retain(|object| object.order >= claim.complete_from_version);
+                // Another installation would have replaced the marker, so its copy was put here by hand.
+                if self.newest_copy.as_ref().is_some_and(|copy| is_of_other_installation(copy, after)) {
+                    return Ok(self.find_missing(&expected, after));
+                }
                 self.find_missing(&expected, after).or_else(|| self.find_newer_catalog(after))
             }
             OwnerMarker::Claimed(claim) => {

@@ -121,3 +121,29 @@ async fn the_use_of_a_token_is_copied_only_after_a_while() {
     tokio::time::advance(MAX_BASE_AGE * 2).await;
     assert!(writer.is_write_due(&used));
 }
+
+#[tokio::test]
+async fn a_lost_damaged_or_hidden_copy_is_written_again() {
+    let (_folder, store) = open_store();
+    let mut documents = AlertingStore::default();
+    let part = save(&mut documents, "a", Some("own"));
+    let mut writer = open_writer(&store, 1).await;
+    let mut foreign_writer = open_writer(&store, 1 << 50).await;
+    let is_own = |history| history == HistoryId::UNNAMED;
+    writer.write(&store, part.clone()).await.expect("written");
+
+    for fault in ["lost", "damaged", "hidden"] {
+        assert!(writer.verify(&store, is_own).await.expect("read") && !writer.is_write_due(&part));
+        let name = list_names(&store).await.pop_last().expect("a copy");
+        match fault {
+            "lost" => store.delete(&name).await.expect("deleted"),
+            "damaged" => store.put(&name, "damaged".into()).await.expect("written"),
+            _ => foreign_writer.write(&store, part.empty()).await.expect("written"),
+        }
+
+        assert!(!writer.verify(&store, is_own).await.expect("read") && writer.is_write_due(&part), "{fault}");
+        writer.write(&store, part.clone()).await.expect("written");
+        assert_eq!(read_back(&store).await.expect("read"), documents, "{fault}");
+    }
+    assert_eq!(store.list("control/foreign").await.expect("listed").len(), 1);
+}

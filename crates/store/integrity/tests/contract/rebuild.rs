@@ -77,6 +77,7 @@ fn describe(catalog: &Catalog) -> String {
             format!("missing {}-{}", own.after, own.through)
         }
         GapKind::UnlistedBlock { .. } => "block".to_owned(),
+        GapKind::UnlistedSegment { .. } => "segment".to_owned(),
     });
     Vec::from_iter(segments.chain(gaps)).join(", ")
 }
@@ -151,4 +152,21 @@ async fn of_late_segments_the_longest_chain_is_taken() {
     let listed = store.list("segments").await.expect("listed");
     let returned = find_returned_segments(&store, &catalog, &listed).await.expect("read");
     assert_eq!(Vec::from_iter(returned.iter().map(|segment| (segment.after, segment.through))), [(0, 15), (15, 30)]);
+}
+
+#[tokio::test]
+async fn a_new_history_deletes_only_what_the_rebuild_has_judged() {
+    let (_folder, store) = store_with(&[Segment(0, 7), Segment(0, 5), Segment(5, 9), Block(2, 9)]).await;
+    let (of_other_log, data) = encode(Segment(0, 4), 1 << 50);
+    store.put(&of_other_log, data).await.expect("written");
+    let mut rebuilt = rebuild_catalog(&store).await.expect("rebuilt");
+    rebuilt.begin_history(&store).await.expect("begun");
+
+    assert_eq!(describe(&rebuilt.catalog), "0-5, 5-9, segment");
+    // The last two reach the bucket after the rebuild.
+    for (object, number, want) in
+        [(Segment(0, 7), 1, true), (Block(2, 9), 4, true), (Block(2, 9), 3, false), (Segment(0, 2), 1, false)]
+    {
+        assert_eq!(rebuilt.catalog.is_obsolete(&encode(object, number).0), want, "{object:?} {number}");
+    }
 }

@@ -1,12 +1,11 @@
 //! What all trials begin with: a bucket with blocks, a copy of the catalog, later segments and access control.
 
 use crate::faulty_bucket::FaultInjector;
-use crate::process::{ToyProcess, call, wait_until};
+use crate::process::{ToyProcess, call, copy_folder, set_group, wait_until};
 use crate::{three_signals, wait_for_blocks};
 use axum::http::Method;
 use bytes::Bytes;
-use control::credentials::{CredentialCommand, CredentialState, GroupMapping};
-use control::state::ControlPart;
+use control::credentials::GroupMapping;
 use integrity::ownership::OwnerMarker;
 use object_store::memory::InMemory;
 use objects::ObjectStorage;
@@ -88,21 +87,5 @@ async fn flush_words(process: &ToyProcess, words: [(&str, i64); 2]) {
         process.push("a", word, age_hours).await;
         process.push("b", word, age_hours).await;
         process.flush().await;
-    }
-}
-
-async fn set_group(process: &ToyProcess, name: &str, mapping: Option<GroupMapping>) {
-    let command = CredentialCommand::SetGroup { name: name.to_owned(), mapping }.encode();
-    process.ingester.control().commit_command(CredentialState::TAG, command.into(), false).await.expect("committed");
-}
-
-fn copy_folder(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).expect("a folder");
-    for entry in std::fs::read_dir(from).expect("listed").flatten() {
-        if entry.path().is_dir() {
-            copy_folder(&entry.path(), &to.join(entry.file_name()));
-        } else {
-            std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copied");
-        }
     }
 }

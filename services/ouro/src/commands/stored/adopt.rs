@@ -7,8 +7,8 @@ use reqwest::Method;
 pub async fn adopt_bucket(args: CatalogAdoptArgs) -> anyhow::Result<()> {
     anyhow::ensure!(
         args.force,
-        "the compactor will delete all segments and blocks that this installation's catalog does not list; confirm \
-         that with --force"
+        "this replaces the catalog, tokens and rules in the bucket, and the compactor may delete the rows of its \
+         previous owner; confirm that with --force"
     );
     print!("{}", ApiClient::new(&args.server)?.change(Method::POST, "/catalog/adopt", String::new()).await?);
     Ok(())
