@@ -29,6 +29,8 @@ pub struct MergeLoop {
     catalog_version: u64,
     /// Inputs of merges that failed although no damage was found.
     failed: FailedInputs,
+    /// Set from a failure until the next pause, because the bucket may be full.
+    avoids_writes: bool,
     /// After a merge, deletes come first for half as long as it took. So neither can starve the other.
     deletes_first_until: Instant,
     /// Objects that are damaged, or wait for a retry. They are skipped, so that they do not block other merges.
@@ -43,6 +45,7 @@ impl MergeLoop {
             peer_merges: PeerMerges::default(),
             catalog_version: 0,
             failed: FailedInputs::default(),
+            avoids_writes: false,
             deletes_first_until: Instant::now(),
             unmergeable: HashSet::new(),
         }
@@ -54,7 +57,13 @@ impl MergeLoop {
             if let Err(error) = self.merge_all(&mut stopping).await {
                 self.counters.failures.fetch_add(1, Ordering::Relaxed);
                 tracing::warn!(%error, "merging failed, retrying after compactor.interval");
+                if matches!(error, CompactorError::Store(_)) && !self.avoids_writes {
+                    self.avoids_writes = true;
+                    continue;
+                }
             }
+            self.avoids_writes = false;
+
             // Check the merges of others often enough to notice that one of them has failed.
             let interval = self.merger.settings.interval;
             let ttl = self.merger.settings.lease;
@@ -126,8 +135,18 @@ impl MergeLoop {
         let leased = &self.peer_merges.inputs();
         let signals: &Vec<_> = &self.merger.signals.signals().collect();
         let now = unix_millis();
-        MergePlanner { catalog, settings, signals, now, unmergeable, leased, due, prefers_deletes, retention: &kept }
-            .next_job()
+        let planner = MergePlanner {
+            catalog,
+            settings,
+            signals,
+            now,
+            unmergeable,
+            leased,
+            due,
+            prefers_deletes,
+            retention: &kept,
+        };
+        if self.avoids_writes { planner.job_without_writes() } else { planner.next_job() }
     }
 
     async fn update_unmergeable(&mut self, catalog: &Catalog) -> Result<(), CompactorError> {

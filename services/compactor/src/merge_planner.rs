@@ -102,6 +102,17 @@ impl MergePlanner<'_> {
         job.or_else(|| self.sampling_job())
     }
 
+    /// Returns a block of a deleted tenant. Its removal makes room without writing anything.
+    pub fn job_without_writes(&self) -> Option<MergeJob> {
+        for block in self.catalog.blocks().filter(|block| self.due.affects_block(block)) {
+            let inputs = MergeInputs { segments: Vec::new(), blocks: vec![block.clone()] };
+            if self.is_available(&block.name) && self.due.deletes_everything(&inputs, block.signal, &block.tenant) {
+                return Some(self.new_job(block.signal, inputs));
+            }
+        }
+        None
+    }
+
     fn sampling_job(&self) -> Option<MergeJob> {
         let mut due = self.catalog.blocks().filter(|block| self.due.sampling.is_due(block));
         let block = due.find(|block| self.is_available(&block.name))?;

@@ -63,7 +63,7 @@ pub async fn close_gaps(
     let mut missing = Vec::from_iter(catalog.gaps().map(|gap| &**gap));
     missing.retain(|gap| matches!(gap.kind, GapKind::MissingSegments(_)));
     let mut chosen = Vec::from_iter(catalog.gaps());
-    chosen.retain(|gap| gap.name > after && (discard || gap.tenants().is_some()));
+    chosen.retain(|gap| gap.name > after && (discard || gap.entries().is_none()));
 
     let mut step = ReclaimStep::default();
     for gap in chosen {

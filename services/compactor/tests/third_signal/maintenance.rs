@@ -5,6 +5,8 @@ use super::gaps::{let_janitor_run, restart_with_empty_disk};
 use super::process::{ToyProcess, call, set_group, wait_until};
 use crate::{start_with_segments, three_signals, wait_for_blocks};
 use axum::http::Method;
+use objects::VersionedObject;
+use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,6 +36,22 @@ async fn a_shorter_retention_makes_room_while_all_writes_fail() {
     call(ouro_compactor::router(compactor), Method::POST, "/compactor/confirm", "anonymous").await;
     wait_until("the expired segment is deleted", async || list_names(&process, "segments").await.len() == 1).await;
     assert_eq!(tokio::task::block_in_place(|| process.stored_words()), ["a/old"]);
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_tenant_makes_room_although_a_merge_keeps_failing() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (process, faults) = start_on_full_bucket(folder.path(), "blocks/c").await;
+    process.set_limits(r#"{"defaults": {"deletion": true}}"#);
+    let compactor = process.start_compactor();
+    wait_for_blocks(&process, 2).await;
+    process.push("c", "unmerged", 1).await;
+    process.flush().await;
+
+    faults.refuse_writes(Some(""));
+    call(ouro_compactor::router(compactor), Method::POST, "/compactor/delete_tenant", "b").await;
+    wait_until("its block is deleted", async || list_names(&process, "blocks/b").await.is_empty()).await;
     process.stop().await;
 }
 
@@ -111,5 +129,33 @@ async fn what_a_start_needs_is_written_again() {
     assert_eq!(process.stored_words(), ["a/new", "a/old", "b/new", "b/old"]);
     let state = call(process.ingester.control().snapshot_router(), Method::GET, "/snapshot", "anonymous").await;
     assert!(String::from_utf8_lossy(&state).contains("kept-group"));
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_ledger_of_an_older_release_is_continued_and_removed() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let process = start_with_segments(folder.path()).await;
+    let limits = r#"{"tenants": {"b": {"retention": {"signal8": "30m"}}}}"#;
+    process.set_limits(limits);
+    process.start_compactor();
+    wait_for_blocks(&process, 1).await;
+    let read_ledger = async || {
+        let state = call(process.ingester.control().snapshot_router(), Method::GET, "/snapshot", "anonymous").await;
+        let state: Value = serde_json::from_slice(&state).expect("JSON");
+        serde_json::from_str::<Value>(state["retention_ledger"]["text"].as_str()?).ok()
+    };
+    wait_until("the ledger is stored", async || read_ledger().await.is_some()).await;
+    let ledger = integrity::compression::compress_json(&read_ledger().await).expect("packed");
+    process.stop().await;
+
+    // Without that ledger, the retention would count as new, and wait.
+    let folder = tempfile::tempdir().expect("a folder");
+    let process = start_with_segments(folder.path()).await;
+    VersionedObject::new("retention/ledger").write(&process.store, ledger.into()).await.expect("written");
+    process.set_limits(limits);
+    process.start_compactor_with(|settings| settings.retention_delay = Duration::from_hours(48));
+    wait_for_blocks(&process, 1).await;
+    wait_until("the old ledger is deleted", async || list_names(&process, "retention").await.is_empty()).await;
     process.stop().await;
 }

@@ -217,3 +217,17 @@ async fn a_failed_request_is_no_silence() {
     newcomer.check_after(heartbeat::MIN_SILENCE_AFTER_ERROR / 2, OwnerActivity::Unknown).await;
     newcomer.check_after(heartbeat::MIN_SILENCE_AFTER_ERROR / 2, OwnerActivity::Absent).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_owner_that_is_throttled_at_its_heartbeat_keeps_the_bucket() {
+    let throttled = Duration::from_secs(8);
+    let longest_retry_pause = Duration::from_secs(3);
+    let mut newcomer = Newcomer::start().await;
+    let challenge = newcomer.listing().await.open_challenges().remove(0);
+    let store = newcomer.store.clone();
+    tokio::spawn(async move {
+        tokio::time::sleep(HEARTBEAT_INTERVAL + throttled + longest_retry_pause).await;
+        challenge.answer(&store).await.expect("written");
+    });
+    newcomer.check_after(MAX_OWNER_SILENCE, OwnerActivity::Running).await;
+}

@@ -15,7 +15,7 @@ pub async fn reclaim_objects(args: CatalogReclaimArgs) -> anyhow::Result<()> {
     let client = ApiClient::new(&args.server)?;
     let plan: ReclaimPlan = client.get_json(ROUTE, &[]).await?;
     print_plan(&plan);
-    if plan.reclaimable.is_empty() && !(args.discard && plan.other_gaps > 0) {
+    if plan.reclaimable.is_empty() && plan.other_gaps == 0 {
         return Ok(());
     }
 
@@ -27,7 +27,11 @@ pub async fn reclaim_objects(args: CatalogReclaimArgs) -> anyhow::Result<()> {
 
     let ReclaimStep { closed_gaps, failures, .. } = close_gaps(&client, args.discard).await?;
     println!("\n{}: {closed_gaps}", if args.discard { "gaps given up" } else { "objects reclaimed" });
-    anyhow::ensure!(failures.is_empty(), "these gaps stay open; run the command again:\n{}", failures.join("\n"));
+    anyhow::ensure!(
+        failures.is_empty(),
+        "these gaps stay open; mend the cause, and run the command again:\n{}",
+        failures.join("\n")
+    );
     print_plan(&client.get_json(ROUTE, &[]).await?);
     Ok(())
 }
