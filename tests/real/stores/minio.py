@@ -1,5 +1,6 @@
 """Installs MinIO from conda-forge, and runs it."""
 
+import hashlib
 import shutil
 import subprocess
 import urllib.parse
@@ -51,8 +52,14 @@ class Minio:
         form = {"Action": "AssumeRole", "Version": "2011-06-15", "Policy": policy}
         return self.curl("sts", "", urllib.parse.urlencode(form).encode())
 
-    def curl(self, service: str, path: str, body: bytes, *flags: str) -> str:
+    def administer(self, operation: str, parameters: dict[str, str], body: bytes) -> str:
+        """Changes a setting through MinIO's own API."""
+        digest = f"x-amz-content-sha256: {hashlib.sha256(body).hexdigest()}"
+        query = urllib.parse.urlencode(parameters)
+        return self.curl("s3", f"minio/admin/v3/{operation}", body, "--request", "PUT", "--header", digest, query=f"?{query}")
+
+    def curl(self, service: str, path: str, body: bytes, *flags: str, query: str = "") -> str:
         command = ["curl", "--silent", "--show-error", "--fail", "--insecure", "--noproxy", "*", "--user", f"{S3_USER}:{S3_PASSWORD}",
                    "--aws-sigv4", f"aws:amz:{self.region}:{service}", "--data-binary", "@-", *flags]
-        url = f"{self.url}/{urllib.parse.quote(path)}"
+        url = f"{self.url}/{urllib.parse.quote(path)}{query}"
         return subprocess.run([*command, url], input=body, capture_output=True, check=True, timeout=60).stdout.decode()
