@@ -55,7 +55,7 @@ pub fn find_given_up(
     let mut names = Vec::new();
     for gap in catalog.gaps() {
         // Another installation may have had a longer retention for a tenant of the same name.
-        let is_own = ObjectName::parse(&gap.name).is_none_or(|name| catalog.has_history(name.history()));
+        let is_own = ObjectName::parse(&gap.name).is_none() || catalog.has_history_of(&gap.name);
         let has_expired_for = |tenant| gap.max < oldest_kept(tenant, gap.signal());
         let has_expired = is_own && gap.tenants().is_some_and(|tenants| tenants.iter().all(has_expired_for));
         if has_expired || accepted_losses.contains(&gap.name) {

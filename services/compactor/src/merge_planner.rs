@@ -200,7 +200,7 @@ impl MergePlanner<'_> {
             if blocks.iter().any(|block| is_small_block(block, self.settings) && self.leased.contains(&block.name)) {
                 return None;
             }
-            let mut all = Vec::from_iter(blocks.iter().filter(|block| block.counts.is_none()));
+            let mut all = Vec::from_iter(blocks.iter().filter(|block| !block.has_counts()));
             all.sort_by(|a, b| (a.place, &a.name).cmp(&(b.place, &b.name)));
             let segments = self.catalog.segments().filter(|s| s.shard.signal == signal && s.tenant(tenant).is_some());
             let barriers = sort_places(segments.map(|s| s.place()));

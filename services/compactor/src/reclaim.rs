@@ -68,9 +68,11 @@ pub async fn close_gaps(
     let mut step = ReclaimStep::default();
     for gap in chosen {
         let lease = acquire_lease(merger).await?;
+        // The log indexes of another installation say nothing about these segments.
+        let missing = if catalog.has_history_of(&gap.name) { &mut missing } else { &mut Vec::new() };
         let closed = match discard {
             true => lease.run_while_held(commit(merger, lease.epoch, vec![gap.name.clone()], Vec::new())).await,
-            false => lease.run_while_held(reclaim_object(merger, lease.epoch, &gap.name, &mut missing)).await,
+            false => lease.run_while_held(reclaim_object(merger, lease.epoch, &gap.name, missing)).await,
         };
         match closed {
             Ok(()) => step.closed_gaps += 1,
@@ -146,8 +148,7 @@ async fn split_segment(
 
 fn place_of_block(meta: &BlockMeta) -> RowPlace {
     if integrity::is_block_of_counts(meta) {
-        // Of two samples, that with the lower place is kept. A later block of counts has the complete one.
-        return RowPlace::of_import(meta.signal, 0, !meta.epoch);
+        return RowPlace::of_reclaimed_counts(meta.epoch);
     }
     RowPlace::of_import(meta.signal, day_of(meta.created), meta.epoch)
 }

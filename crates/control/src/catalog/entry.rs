@@ -138,6 +138,12 @@ impl RowPlace {
         RowPlace { order: 0, after: 0, shard: ShardId::new(Signal::Metrics, 0) }
     }
 
+    /// For a block of counts whose catalog was lost. Of two samples, that with the lower place is kept, and the block with
+    /// the later epoch has the complete one.
+    pub fn of_reclaimed_counts(epoch: u64) -> RowPlace {
+        RowPlace::of_import(Signal::Metrics, 0, !epoch)
+    }
+
     /// Imported blocks precede all segments. They are ordered by day, so that merges join neighbouring days.
     pub fn of_import(signal: Signal, day: u32, epoch: u64) -> RowPlace {
         RowPlace { order: 0, after: u64::from(day) << 32 | epoch & u64::from(u32::MAX), shard: ShardId::new(signal, 0) }
@@ -151,6 +157,12 @@ impl DerivedEntry {
 }
 
 impl BlockEntry {
+    /// Whether it has the samples of a count, even if the catalog no longer knows of which.
+    pub fn has_counts(&self) -> bool {
+        let has_their_place = self.signal == Signal::Metrics && self.place <= RowPlace::of_reclaimed_counts(0);
+        self.counts.is_some() || (has_their_place && self.flushed.is_empty() && self.imports.is_empty())
+    }
+
     /// False if the catalog shows that none of its series matches.
     pub fn may_match(&self, matchers: &[Matcher]) -> bool {
         self.counts.as_ref().is_none_or(|cell| cell.may_match(matchers))

@@ -60,6 +60,11 @@ pub struct HistoryEnd {
 }
 
 impl HistoryEnd {
+    /// For a history that a catalog continues without a copy from it.
+    pub fn at_start(history: HistoryId) -> HistoryEnd {
+        HistoryEnd { epoch: u64::from(history.0) << ID_SHIFT, flushed: Vec::new() }
+    }
+
     pub fn history(&self) -> HistoryId {
         HistoryId::of_number(self.epoch)
     }

@@ -8,7 +8,7 @@ use super::pending::{PendingRows, times_in_millis};
 use crate::keeper::CountKeeper;
 use crate::status::count_statuses;
 use control::catalog::counts::{IncompleteRange, changes_counts};
-use control::catalog::{BlockEntry, Catalog, RowPlace};
+use control::catalog::{BlockEntry, Catalog};
 use control::deletes::DeleteProgress;
 use integrity::loss_marker::is_loss_marker;
 use model::clock::unix_millis;
@@ -102,7 +102,7 @@ impl CountKeeper {
 fn may_have_figures(block: &BlockEntry) -> bool {
     let is_built_in = match &block.counts {
         Some(cell) => [LINE_COUNT, MEASURED_COUNT].contains(&cell.count.as_str()),
-        None => block.place == RowPlace::of_counts(),
+        None => block.has_counts(),
     };
     is_built_in && !is_loss_marker(&block.name)
 }

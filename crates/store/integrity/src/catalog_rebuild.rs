@@ -16,11 +16,13 @@ use crate::catalog_copies;
 use crate::error::IntegrityError;
 use crate::unknown_objects::keep_unknown_objects;
 use control::catalog::object_name::OBJECT_FOLDERS;
-use control::catalog::{Catalog, CatalogCommand, CatalogReply, HistoryCommand, HistoryEnd, HistoryId, ObjectName};
+use control::catalog::{
+    Catalog, CatalogCommand, CatalogGap, CatalogReply, GapKind, HistoryCommand, HistoryEnd, HistoryId, ObjectName,
+};
 use futures::future::BoxFuture;
 use later_blocks::LaterBlocks;
 use objects::{ListedObject, ObjectStorage};
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 /// The result of a rebuild.
 #[derive(Debug, Default)]
@@ -32,8 +34,8 @@ pub struct RebuiltCatalog {
     pub added_segments: usize,
     /// Missing, damaged or unusable objects.
     pub faults: Vec<String>,
-    /// How far the copy had followed its history.
-    copy_end: Option<HistoryEnd>,
+    /// The histories that the rebuild continues.
+    ends: Vec<HistoryEnd>,
     /// Objects after the copy whose rows the catalog has in others.
     redundant: Vec<String>,
     listed: Vec<ListedObject>,
@@ -42,7 +44,7 @@ pub struct RebuiltCatalog {
 impl RebuiltCatalog {
     /// Begins the history of the new control group. Objects that the rebuild has not seen then never count as its own.
     pub async fn begin_history(&mut self, store: &ObjectStorage) -> Result<(), IntegrityError> {
-        check_done(self.catalog.begin_history(self.copy_end.take(), rand::random()))?;
+        check_done(self.catalog.begin_history(self.ends.drain(..), rand::random()))?;
         let command = HistoryCommand::Discard { names: std::mem::take(&mut self.redundant) };
         apply_all(&mut self.catalog, vec![CatalogCommand::History { command }])?;
 
@@ -58,7 +60,6 @@ pub fn rebuild_catalog(store: &ObjectStorage) -> BoxFuture<'_, Result<RebuiltCat
         let copy = catalog_copies::read_newest_copy(store, |fault| faults.push(fault)).await?;
         let copy_version = copy.as_ref().map(Catalog::version);
         let mut catalog = copy.unwrap_or_default();
-        let copy_end = catalog.history_end();
         let listed = list_stored_objects(store).await?;
 
         let present: HashSet<&str> = listed.iter().map(|object| object.name.as_str()).collect();
@@ -70,6 +71,7 @@ pub fn rebuild_catalog(store: &ObjectStorage) -> BoxFuture<'_, Result<RebuiltCat
         let blocks = LaterBlocks::read(store, &catalog, &listed).await?;
         let steps = later_segments::continue_shards(store, &catalog, &listed, &blocks.flush_positions()).await?;
         let added_segments = steps.iter().filter(|step| matches!(step, CatalogCommand::Add { .. })).count();
+        let ends = find_continued_histories(&catalog, &steps, &listed);
         // A damaged copy with a higher version would otherwise be taken for newer than all that follow.
         let last_version = if faults.is_empty() { None } else { catalog_copies::find_newest_version(store).await? };
         catalog.resume(highest_epoch(&listed), last_version.unwrap_or(0));
@@ -80,8 +82,27 @@ pub fn rebuild_catalog(store: &ObjectStorage) -> BoxFuture<'_, Result<RebuiltCat
         redundant.extend(repeated.map(|object| object.name.clone()));
 
         faults.extend(catalog.gaps().map(|gap| format!("{} {}", gap.name, gap.cause())));
-        Ok(RebuiltCatalog { catalog, copy_version, added_segments, faults, copy_end, redundant, listed })
+        Ok(RebuiltCatalog { catalog, copy_version, added_segments, faults, ends, redundant, listed })
     })
+}
+
+/// Returns the history of the copy, and those of the segments that `steps` add to it. Without a copy, nothing tells the
+/// histories in the bucket apart.
+fn find_continued_histories(copy: &Catalog, steps: &[CatalogCommand], listed: &[ListedObject]) -> Vec<HistoryEnd> {
+    let Some(copy_end) = copy.history_end() else {
+        let all =
+            BTreeSet::from_iter(listed.iter().filter_map(|object| Some(ObjectName::parse(&object.name)?.history())));
+        return all.into_iter().map(HistoryEnd::at_start).collect();
+    };
+
+    let mut later = BTreeSet::new();
+    for step in steps {
+        if let CatalogCommand::Add { segment } = step {
+            later.insert(HistoryId::of_number(segment.term));
+        }
+    }
+    later.retain(|history| !copy.has_history(*history));
+    [copy_end].into_iter().chain(later.into_iter().map(HistoryEnd::at_start)).collect()
 }
 
 /// Returns the commands that add the later segments in the bucket to a catalog, and the gaps between them.
@@ -114,6 +135,24 @@ pub async fn judge_lost_blocks(
     let lost = Vec::from_iter(listed.iter().filter(|object| epoch_of(object).is_some_and(is_lost)).cloned());
     let present = listed.iter().map(|object| object.name.as_str()).collect();
     Ok(LaterBlocks::read(store, catalog, &lost).await?.compare_with(catalog, &present))
+}
+
+/// Returns the commands that open a gap for each block that only a newer copy of the catalog lists. A catalog from an old
+/// disk goes on granting leases, so their epochs can look like its own.
+pub async fn keep_blocks_of_newer_copy(
+    store: &ObjectStorage,
+    catalog: &Catalog,
+) -> Result<Vec<CatalogCommand>, IntegrityError> {
+    let copy = catalog_copies::read_newest_copy(store, drop).await?;
+    let Some(newer) = copy.filter(|copy| copy.version() > catalog.version()) else { return Ok(Vec::new()) };
+
+    let mut commands = Vec::new();
+    for block in newer.blocks().filter(|block| !catalog.contains(&block.name) && catalog.has_history_of(&block.name)) {
+        let kind = GapKind::UnlistedBlock { signal: block.signal, tenant: Some(block.tenant.clone()) };
+        let gap = CatalogGap { name: block.name.clone(), kind, min: block.min, max: block.max };
+        commands.push(CatalogCommand::OpenGap { gap });
+    }
+    Ok(commands)
 }
 
 /// Whether this is an unlisted segment that ends within a listed one of the same history, and so of the same log.

@@ -64,6 +64,7 @@ impl CopyId {
 
 /// Writes the copies of one part during one term.
 pub struct PartCopyWriter {
+    part: PartInfo,
     term: u64,
     /// The objects that the bucket has, and those that it may have because their write has failed.
     stored: BTreeSet<CopyId>,
@@ -80,7 +81,7 @@ struct WrittenCopy {
 impl PartCopyWriter {
     /// Lists the copies of a part. The caller must confirm afterwards that it still leads in `term`.
     pub async fn open(store: &ObjectStorage, part: PartInfo, term: u64) -> Result<PartCopyWriter, IntegrityError> {
-        Ok(PartCopyWriter { term, stored: list_copies(store, part).await?, written: None })
+        Ok(PartCopyWriter { part, term, stored: list_copies(store, part).await?, written: None })
     }
 
     /// The history that has written the newest copy.
@@ -88,33 +89,54 @@ impl PartCopyWriter {
         self.stored.last().map(|id| HistoryId::of_number(id.term))
     }
 
+    /// Sets the copies aside that it was opened with, unless `is_own` holds for their history. A write would delete them.
+    pub async fn set_foreign_aside(
+        &mut self,
+        store: &ObjectStorage,
+        is_own: impl Fn(HistoryId) -> bool,
+    ) -> Result<(), IntegrityError> {
+        let listed = std::mem::take(&mut self.stored);
+        self.follow_listing(store, listed, is_own).await
+    }
+
     /// Reads the last copy back. Returns false, and makes a write due, if it is lost, damaged or hidden by another one.
-    /// `is_own` tells the histories of this installation; the copies of others are set aside.
+    /// Copies that have appeared are set aside unless `is_own` holds for their history.
     pub async fn verify(
         &mut self,
         store: &ObjectStorage,
         is_own: impl Fn(HistoryId) -> bool,
     ) -> Result<bool, IntegrityError> {
-        let (Some(written), Some(&newest)) = (&self.written, self.stored.last()) else { return Ok(true) };
-        let part = written.latest.info;
-        let listed = list_copies(store, part).await?;
-
-        let mut is_intact = listed.last() == Some(&newest);
-        for id in BTreeSet::from([newest.base_id(), newest]) {
-            is_intact = is_intact && listed.contains(&id) && read_checked(store, &id.name(part)).await?.is_some();
+        let listed = list_copies(store, self.part).await?;
+        let mut is_intact = true;
+        if let (Some(_), Some(&newest)) = (&self.written, self.stored.last()) {
+            is_intact = listed.last() == Some(&newest);
+            for id in BTreeSet::from([newest.base_id(), newest]) {
+                is_intact =
+                    is_intact && listed.contains(&id) && read_checked(store, &id.name(self.part)).await?.is_some();
+            }
         }
         if !is_intact {
             self.written = None;
         }
 
+        self.follow_listing(store, listed, is_own).await?;
+        Ok(is_intact)
+    }
+
+    async fn follow_listing(
+        &mut self,
+        store: &ObjectStorage,
+        listed: BTreeSet<CopyId>,
+        is_own: impl Fn(HistoryId) -> bool,
+    ) -> Result<(), IntegrityError> {
         for id in listed {
             if self.stored.contains(&id) || is_own(HistoryId::of_number(id.term)) {
                 self.stored.insert(id);
             } else {
-                set_aside(store, &id.name(part)).await?;
+                set_aside(store, &id.name(self.part)).await?;
             }
         }
-        Ok(is_intact)
+        Ok(())
     }
 
     pub fn is_write_due(&self, part: &AnyPart) -> bool {

@@ -28,6 +28,7 @@ async fn leave_installation(folder: &Path) {
     process.stop().await;
 
     let process = ToyProcess::start(folder, three_signals()).await;
+    set_group(&process, "old-team", Some(Default::default())).await;
     process.push("a", "last", 1).await;
     process.flush().await;
     process.stop().await;
@@ -71,6 +72,8 @@ async fn objects_that_are_copied_in_stay_until_an_operator_decides() {
         for word in ["one", "two", "three"] {
             let_janitor_run(&process, word).await;
         }
+        let moved_tokens = new.path().join("objects/control/foreign/control/state/credentials");
+        wait_until("the old tokens are set aside", async || moved_tokens.exists()).await;
         assert_eq!(process.catalog().gaps().count(), 3);
         assert_eq!(process.catalog().find_gap(&tenant("c"), TOY, TimeRange::ALL), None);
 
@@ -135,4 +138,30 @@ async fn a_disk_that_was_rolled_back_loses_neither_flushed_rows_nor_revocations(
         let all = ["a/new", "a/old", "b/new", "b/old", "b/x", "b/y", "b/z"];
         check_settled_words(process, folder.path(), &all[..4 + lost_words.len()]).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_disk_that_adopts_its_bucket_keeps_the_later_blocks() {
+    let [folder, snapshot] = [(); 2].map(|()| new_folder());
+    let disk = folder.path().join("raft");
+    ToyProcess::start(folder.path(), three_signals()).await.stop().await;
+    copy_folder(&disk, snapshot.path());
+    leave_installation(folder.path()).await;
+    std::fs::remove_dir_all(&disk).expect("removed");
+    copy_folder(snapshot.path(), &disk);
+    // This spares the wait for the heartbeat.
+    OwnerMarker::write_vacant(&open_store(folder.path())).await.expect("written");
+
+    // Each question of an import takes an epoch, until those of the later blocks are used again.
+    let process = ToyProcess::start(folder.path(), three_signals()).await;
+    let compactor = process.start_compactor_with(|settings| settings.fan_in = 1);
+    for _ in 0..10 {
+        let router = ouro_compactor::router(compactor.clone());
+        call(router, Method::GET, "/compactor/import?tenant=a&signal=logs", "anonymous").await;
+    }
+    call(process.ingester.bucket_claims().router(), Method::POST, "/catalog/adopt", "anonymous").await;
+    let_janitor_run(&process, "later").await;
+
+    reclaim(&compactor, false).await;
+    check_settled_words(process, folder.path(), &["a/last", "a/new", "a/old", "b/new", "b/old"]).await;
 }

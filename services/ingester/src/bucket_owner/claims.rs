@@ -102,7 +102,9 @@ impl BucketClaims {
         self.commit_id(&installation, true).await?;
         if self.control.feature_version() >= FeatureVersion::HISTORY_IDS {
             // The bucket may have gone on under the same history, if these disks are an old copy.
-            self.control.record_fork(store, self.control.catalog().history()).await?;
+            let catalog = self.control.confirmed_catalog().await?;
+            self.control.commit_all(integrity::keep_blocks_of_newer_copy(store, &catalog).await?).await?;
+            self.control.record_fork(store, catalog.history()).await?;
         }
         let catalog = self.control.confirmed_catalog().await?;
         delete_copies_after(store, catalog.version()).await?;

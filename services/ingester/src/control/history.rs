@@ -52,7 +52,7 @@ impl ControlReplica {
         self.commit_all(integrity::keep_unknown_objects(store, &*self.confirmed_catalog().await?, &listed).await?).await
     }
 
-    async fn commit_all(&self, commands: Vec<CatalogCommand>) -> Result<(), IngesterError> {
+    pub(crate) async fn commit_all(&self, commands: Vec<CatalogCommand>) -> Result<(), IngesterError> {
         for command in commands {
             if let CatalogReply::Refused { why } = self.commit_catalog(&command).await? {
                 return Err(IngesterError::CatalogRebuild { why });

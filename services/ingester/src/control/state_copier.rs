@@ -12,6 +12,7 @@ use control::alerting_store::AlertingStore;
 use control::catalog::{Catalog, HistoryId, InstallationId};
 use control::retention::StoredLedger;
 use control::state::{AnyPart, ControlPart, ControlState, FeatureVersion};
+use integrity::ownership::OwnerMarker;
 use integrity::part_copies::{PartCopyWriter, read_part_copy};
 use integrity::{IntegrityError, catalog_copies};
 use model::lock;
@@ -180,12 +181,23 @@ impl StateCopier {
     /// have revoked tokens, so it is taken over before.
     async fn open_writer(&self, kind: &AnyPart, term: u64) -> Result<PartCopyWriter, IngesterError> {
         let catalog = self.control.catalog();
-        let writer = PartCopyWriter::open(&self.store, kind.info, catalog.history().tag_term(term)).await?;
-        if !writer.newest_history().is_some_and(|history| catalog.has_history(history)) {
+        let mut writer = PartCopyWriter::open(&self.store, kind.info, catalog.history().tag_term(term)).await?;
+        if writer.newest_history().is_none() {
             return Ok(writer);
         }
-
         self.store.check_owner().await?;
+
+        // After a takeover, a copy of an unknown history is the one that this group has started from.
+        if matches!(OwnerMarker::read(&self.store).await?, OwnerMarker::Claimed(claim) if !claim.is_takeover) {
+            let confirmed = self.control.confirmed_catalog().await?;
+            writer.set_foreign_aside(&self.store, |history| confirmed.has_history(history)).await?;
+        }
+
+        // Any released installation may have written a copy without an id.
+        let is_own = |history| history != HistoryId::UNNAMED && catalog.has_history(history);
+        if !writer.newest_history().is_some_and(is_own) {
+            return Ok(writer);
+        }
         match read_part_copy(&self.store, kind).await {
             Ok(Some(copy)) => {
                 self.confirm_leadership(term).await?;

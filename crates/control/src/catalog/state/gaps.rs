@@ -108,7 +108,7 @@ impl Catalog {
         self.increment_version()
     }
 
-    fn gaps_under(&self, prefix: String) -> impl Iterator<Item = &Arc<CatalogGap>> {
+    pub(super) fn gaps_under(&self, prefix: String) -> impl Iterator<Item = &Arc<CatalogGap>> {
         let from_prefix = self.gaps.range(prefix.clone()..);
         from_prefix.take_while(move |(name, _)| name.starts_with(&prefix)).map(|(_, gap)| gap)
     }

@@ -17,6 +17,11 @@ impl Catalog {
         id == self.history() || self.ended_histories.iter().any(|end| end.history() == id)
     }
 
+    /// Whether one of those histories has written the object, even if the catalog has not seen that.
+    pub fn has_history_of(&self, name: &str) -> bool {
+        ObjectName::parse(name).is_some_and(|name| self.has_history(name.history()))
+    }
+
     /// How far the current history has come. `None` if it cannot have produced any object.
     pub fn history_end(&self) -> Option<HistoryEnd> {
         if self.version == 0 && self.merges.epoch == 0 {
@@ -26,13 +31,13 @@ impl Catalog {
         Some(HistoryEnd { epoch: self.epoch(), flushed })
     }
 
-    /// Begins a history that continues from `end`. Leases go on, and so the version stays the same.
-    pub fn begin_history(&mut self, end: Option<HistoryEnd>, random: u32) -> CatalogReply {
+    /// Begins a history that continues from `ends`. Leases go on, and so the version stays the same.
+    pub fn begin_history(&mut self, ends: impl IntoIterator<Item = HistoryEnd>, random: u32) -> CatalogReply {
         let Some(epoch) = epoch_of_next_history(self.epoch(), random) else {
             return CatalogReply::Refused { why: format!("no id is left for a history after epoch {}", self.epoch()) };
         };
         self.merges.epoch = epoch;
-        Arc::make_mut(&mut self.ended_histories).extend(end);
+        Arc::make_mut(&mut self.ended_histories).extend(ends);
         CatalogReply::Done { version: self.version }
     }
 
@@ -49,7 +54,8 @@ impl Catalog {
         }
         if !self.has_produced(&parsed) {
             // A derived object has no rows of its own, but may have deleted text. It goes once its sources are decided.
-            return matches!(parsed, ObjectName::Derived { .. }) && self.gaps().next().is_none();
+            let folder = name.trim_end_matches(|char| char != '/').to_owned();
+            return matches!(parsed, ObjectName::Derived { .. }) && self.gaps_under(folder).next().is_none();
         }
 
         let is_accounted_for = match parsed {

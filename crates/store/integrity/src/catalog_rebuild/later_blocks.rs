@@ -9,15 +9,17 @@ use crate::stored_directory::read_directories;
 use crate::unknown_objects::gap_of_object;
 use block::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry};
 use control::catalog::counts::COUNTED_SIGNAL;
-use control::catalog::{Catalog, CatalogCommand, ObjectName, RowPlace};
+use control::catalog::{Catalog, CatalogCommand, HistoryId, ObjectName, RowPlace};
 use model::{ShardId, TimeRange};
 use objects::{ListedObject, ObjectStorage};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 pub(super) struct LaterBlocks(Vec<LaterBlock>);
 
 struct LaterBlock {
     name: String,
+    /// Whether the copy of the catalog knows its history.
+    has_known_history: bool,
     /// `None` if its directory is damaged.
     directory: Option<ContainerDirectory>,
 }
@@ -51,7 +53,8 @@ impl LaterBlocks {
         let directories = read_directories(store, &objects).await?;
         let mut blocks = Vec::new();
         for (object, directory) in objects.into_iter().zip(directories) {
-            blocks.push(LaterBlock { name: object.name.clone(), directory });
+            let has_known_history = copy.has_history_of(&object.name);
+            blocks.push(LaterBlock { name: object.name.clone(), has_known_history, directory });
         }
         Ok(LaterBlocks(blocks))
     }
@@ -71,8 +74,13 @@ impl LaterBlocks {
     /// `present` has the names in the bucket.
     pub fn compare_with(self, catalog: &Catalog, present: &HashSet<&str>) -> LaterBlockVerdicts {
         let mut verdicts = LaterBlockVerdicts::default();
+        let flushing = BTreeSet::from_iter(catalog.segments().map(|segment| HistoryId::of_number(segment.term)));
         for block in self.0 {
-            if block.contents().is_some_and(|(meta, part)| are_inputs_present(meta, part, catalog, present)) {
+            // The block of another installation has other rows, however well its numbers fit.
+            if let Some((meta, part)) = block.contents()
+                && (block.has_known_history || flushing.contains(&HistoryId::of_number(meta.epoch)))
+                && are_inputs_present(meta, part, catalog, present)
+            {
                 verdicts.redundant.push(block.name);
             } else if let Some(gap) = gap_of_object(&block.name, block.directory.as_ref()) {
                 verdicts.commands.push(CatalogCommand::OpenGap { gap });
@@ -109,7 +117,8 @@ fn are_inputs_present(meta: &BlockMeta, part: &PartEntry, catalog: &Catalog, pre
     }
 
     let is_imported = meta.level == 1 && meta.flushed.is_empty();
-    if is_imported || catalog.find_gap(tenant, meta.signal, *times).is_some() {
+    let is_ahead = |&(index, through): &(u32, u64)| through > catalog.shard(ShardId::new(meta.signal, index)).through;
+    if is_imported || meta.flushed.iter().any(is_ahead) || catalog.find_gap(tenant, meta.signal, *times).is_some() {
         return false;
     }
 

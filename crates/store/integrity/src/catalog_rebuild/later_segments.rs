@@ -55,14 +55,17 @@ pub(super) async fn continue_shards(
     Ok(commands)
 }
 
-/// Returns the listed segments that are readable and fit into the gaps of a catalog. No two have an entry in common.
+/// Returns the readable segments of a catalog's histories that fit into its gaps. No two have an entry in common.
 pub async fn find_returned_segments(
     store: &ObjectStorage,
     catalog: &Catalog,
     listed: &[ListedObject],
 ) -> Result<Vec<SegmentEntry>, IntegrityError> {
+    let is_own = |object: &&ListedObject| !catalog.contains(&object.name) && catalog.has_history_of(&object.name);
+    let own = Vec::from_iter(listed.iter().filter(is_own).cloned());
+
     let mut by_shard: BTreeMap<ShardId, Vec<LaterSegment>> = BTreeMap::new();
-    for segment in read_segments(store, catalog, listed, |entries| catalog.gap_around(entries).is_some()).await? {
+    for segment in read_segments(store, catalog, &own, |entries| catalog.gap_around(entries).is_some()).await? {
         by_shard.entry(segment.entries.shard).or_default().push(segment);
     }
 

@@ -7,7 +7,7 @@ use model::{ShardCounts, ShardId, Signal, TenantId, TimeRange};
 use objects::ObjectStorage;
 use ouro_integrity::catalog_copies::save_copy;
 use ouro_integrity::compression::compress_json;
-use ouro_integrity::{find_returned_segments, rebuild_catalog};
+use ouro_integrity::{find_returned_segments, judge_lost_blocks, rebuild_catalog};
 
 #[derive(Debug, Clone, Copy)]
 enum TestObject {
@@ -169,4 +169,37 @@ async fn a_new_history_deletes_only_what_the_rebuild_has_judged() {
     {
         assert_eq!(rebuilt.catalog.is_obsolete(&encode(object, number).0), want, "{object:?} {number}");
     }
+}
+
+#[tokio::test]
+async fn objects_of_another_installation_are_neither_redundant_nor_placed() {
+    const FOREIGN: u64 = 1 << 50;
+    let (_folder, store) = store_with(&[Segment(0, 5), Segment(5, 9)]).await;
+    save_copy(&store, &rebuild_catalog(&store).await.expect("rebuilt").catalog).await.expect("written");
+    let (block, data) = encode(Block(2, 9), FOREIGN);
+    store.put(&block, data).await.expect("written");
+    let mut rebuilt = rebuild_catalog(&store).await.expect("rebuilt");
+    rebuilt.begin_history(&store).await.expect("begun");
+    assert!(rebuilt.catalog.is_in_gap(&block));
+
+    rebuilt.catalog.skip_entries(ShardCounts::none());
+    for (name, data) in [encode(Segment(9, 12), 1), encode(Segment(12, 20), FOREIGN)] {
+        store.put(&name, data).await.expect("written");
+    }
+    let listed = store.list("segments").await.expect("listed");
+    let returned = find_returned_segments(&store, &rebuilt.catalog, &listed).await.expect("read");
+    assert_eq!(Vec::from_iter(returned.iter().map(|segment| segment.through)), [12]);
+}
+
+#[tokio::test]
+async fn a_block_with_entries_beyond_the_catalog_is_not_redundant() {
+    let (_folder, store) = store_with(&[Segment(0, 5)]).await;
+    let catalog = rebuild_catalog(&store).await.expect("rebuilt").catalog;
+    let [merged, later] = [encode(Block(1, 5), 1), encode(Block(1, 9), 2)];
+    for (name, data) in [&merged, &later] {
+        store.put(name, data.clone()).await.expect("written");
+    }
+
+    let verdicts = judge_lost_blocks(&store, &catalog, &store.list("").await.expect("listed")).await.expect("read");
+    assert_eq!(verdicts.redundant, [merged.0]);
 }
