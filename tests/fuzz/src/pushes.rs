@@ -1,6 +1,7 @@
 //! The bodies of pushes.
 
 mod inflate;
+mod json_array;
 mod lines;
 mod loki_json;
 mod loki_push;
@@ -13,4 +14,4 @@ mod zipkin;
 use crate::target::{FuzzTarget, targets};
 
 pub const TARGETS: &[FuzzTarget] =
-    targets![inflate, lines, loki_json, loki_push, otlp, remote_write, span_check, stream_labels, zipkin];
+    targets![inflate, json_array, lines, loki_json, loki_push, otlp, remote_write, span_check, stream_labels, zipkin];

@@ -186,6 +186,13 @@ impl LineDecoder {
         assembler.flush(out);
     }
 
+    /// Like [`Self::flush`], for an input that has failed. An array ends here, because its open element can hide others.
+    pub fn salvage(&mut self, out: &mut Vec<LineEntry>) {
+        let LineDecoder { splitter, assembler } = self;
+        splitter.finish_array(&mut |line| assembler.add_line(line, out));
+        self.flush(out);
+    }
+
     /// Ends the input and returns the remaining entries.
     pub fn finish(&mut self, out: &mut Vec<LineEntry>) {
         let LineDecoder { splitter, assembler } = self;

@@ -62,6 +62,9 @@ impl EntryAssembler {
         if raw.dropped_bytes > 0 {
             self.notices.add(NoticeKind::TruncatedLine, self.line_number, text);
         }
+        if raw.is_damaged_json {
+            self.notices.add(NoticeKind::DamagedJson, self.line_number, text);
+        }
         let pending = self.read_line(text, raw.end_offset);
         let mut emit = |pending| out.push(complete_entry(pending, &mut self.times, &mut self.notices));
         match self.detect.traces {

@@ -1,7 +1,7 @@
 //! Splits bytes into lines, or into the elements of a JSON array, and reports the offset at which each ends.
 
 use super::charset::TextCharset;
-use super::json_array::{ArrayScanner, ScanStep, starts_with_array};
+use super::json_array::{ArrayPiece, ArraySplitter, InputProgress, LineJoiner, starts_with_array};
 use memchr::memchr2;
 
 /// A line as received, without its line break.
@@ -14,6 +14,8 @@ pub(super) struct RawLine<'a> {
     pub dropped_bytes: u64,
     /// The encoding, detected from the first bytes of the input.
     pub charset: TextCharset,
+    /// Whether this is an element of an array, and its quotes or brackets are wrong.
+    pub is_damaged_json: bool,
 }
 
 /// Splits input that arrives in pieces at `\n`, `\r\n` or `\r`.
@@ -34,7 +36,7 @@ enum SplitMode {
     /// The first bytes, until they determine the mode. The flag allows JSON arrays.
     Undecided(Vec<u8>, bool),
     Lines,
-    Array(ArrayScanner),
+    Array(ArraySplitter, LineJoiner),
 }
 
 impl InputSplitter {
@@ -72,11 +74,18 @@ impl InputSplitter {
         if matches!(&self.mode, SplitMode::Undecided(head, _) if head.ends_with(b"\n")) {
             self.determine_mode(true, each);
         }
+        self.split_array(&[], InputProgress::Paused, each);
+    }
+
+    /// Reports all that is held back of an array.
+    pub fn finish_array(&mut self, each: &mut impl FnMut(RawLine<'_>)) {
+        self.split_array(&[], InputProgress::Ended, each);
     }
 
     /// Ends the input, including a last line without a line break.
     pub fn finish(&mut self, each: &mut impl FnMut(RawLine<'_>)) {
         self.determine_mode(true, each);
+        self.finish_array(each);
         if !self.line.is_empty() {
             self.end_line(each);
         }
@@ -92,7 +101,11 @@ impl InputSplitter {
         };
         let Some(array) = array else { return false };
         let head = std::mem::take(head);
-        self.mode = if array { SplitMode::Array(ArrayScanner::default()) } else { SplitMode::Lines };
+        self.mode = if array {
+            SplitMode::Array(ArraySplitter::new(mark as u64), LineJoiner::default())
+        } else {
+            SplitMode::Lines
+        };
         self.charset = charset;
         self.offset = mark as u64;
         self.split(&head[mark..], each);
@@ -101,7 +114,7 @@ impl InputSplitter {
 
     fn split(&mut self, bytes: &[u8], each: &mut impl FnMut(RawLine<'_>)) {
         match &self.mode {
-            SplitMode::Array(_) => self.split_array(bytes, each),
+            SplitMode::Array(..) => self.split_array(bytes, InputProgress::Flowing, each),
             _ if self.charset.code_unit_bytes() == 2 => self.split_utf16(bytes, each),
             _ => self.split_lines(bytes, each),
         }
@@ -130,6 +143,7 @@ impl InputSplitter {
                     end_offset: self.offset,
                     dropped_bytes: 0,
                     charset: self.charset,
+                    is_damaged_json: false,
                 });
             } else {
                 self.append_to_line(&bytes[..end]);
@@ -166,33 +180,28 @@ impl InputSplitter {
         }
     }
 
-    fn split_array(&mut self, bytes: &[u8], each: &mut impl FnMut(RawLine<'_>)) {
-        let start = self.offset;
-        let mut next = 0;
-        while next < bytes.len() {
-            let SplitMode::Array(scanner) = &mut self.mode else { return };
-            let plain = scanner.string_len(&bytes[next..]);
-            if plain > 0 {
-                self.append_to_line(&bytes[next..next + plain]);
-                next += plain;
-                continue;
-            }
-            let step = scanner.step(bytes[next]);
-            if step == ScanStep::NotArray {
-                self.mode = SplitMode::Lines;
-                self.offset = start + next as u64;
-                return self.split_lines(&bytes[next..], each);
-            }
-            if matches!(step, ScanStep::Take | ScanStep::TakeAndEnd) {
-                self.append_to_line(&bytes[next..=next]);
-            }
-            next += 1;
-            if matches!(step, ScanStep::TakeAndEnd | ScanStep::End) {
-                self.offset = start + next as u64;
-                self.end_line(each);
-            }
+    /// Does nothing in other modes.
+    fn split_array(&mut self, bytes: &[u8], progress: InputProgress, each: &mut impl FnMut(RawLine<'_>)) {
+        let mut mode = std::mem::replace(&mut self.mode, SplitMode::Lines);
+        let mut has_plain_lines = false;
+        if let SplitMode::Array(splitter, joiner) = &mut mode {
+            splitter.feed(bytes, progress, |piece| match piece {
+                ArrayPiece::Part(text) => joiner.join_part(text, |run| self.append_to_line(run)),
+                ArrayPiece::Element { text, end_offset, is_damaged } => {
+                    std::mem::take(joiner).join_rest(text, |run| self.append_to_line(run));
+                    self.offset = end_offset;
+                    self.end_line(&mut |line| each(RawLine { is_damaged_json: is_damaged, ..line }));
+                }
+                ArrayPiece::Lines { text, offset } => {
+                    has_plain_lines = true;
+                    self.offset = offset;
+                    self.split_lines(text, each);
+                }
+            });
         }
-        self.offset = start + bytes.len() as u64;
+        if !has_plain_lines {
+            self.mode = mode;
+        }
     }
 
     fn append_to_line(&mut self, bytes: &[u8]) {
@@ -203,7 +212,13 @@ impl InputSplitter {
 
     fn end_line(&mut self, each: &mut impl FnMut(RawLine<'_>)) {
         let dropped_bytes = std::mem::take(&mut self.dropped_bytes);
-        each(RawLine { bytes: &self.line, end_offset: self.offset, dropped_bytes, charset: self.charset });
+        each(RawLine {
+            bytes: &self.line,
+            end_offset: self.offset,
+            dropped_bytes,
+            charset: self.charset,
+            is_damaged_json: false,
+        });
         self.line.clear();
     }
 }

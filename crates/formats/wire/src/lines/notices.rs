@@ -29,6 +29,8 @@ pub enum NoticeKind {
     InvalidBytes,
     /// The line is longer than the limit.
     TruncatedLine,
+    /// An element of a JSON array has stray quotes or brackets, or is cut off.
+    DamagedJson,
 }
 
 /// All notices of one kind.
@@ -126,6 +128,9 @@ impl fmt::Display for LineNotice {
                 ("with invalid bytes", "replaced by U+FFFD; set encoding if the text is not UTF-8")
             }
             NoticeKind::TruncatedLine => ("over the length limit", "truncated"),
+            NoticeKind::DamagedJson => {
+                ("of a JSON array with invalid syntax", "stored as text; check that the sender escapes every field")
+            }
         };
         let count = if *lines == 1 { "1 line".to_owned() } else { format!("{lines} lines") };
         write!(f, "{count} {what} (line {first_line}: {text:?}): {so}")

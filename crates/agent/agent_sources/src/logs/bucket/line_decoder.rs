@@ -43,9 +43,9 @@ impl ObjectDecoder {
         Ok(())
     }
 
-    /// After an error, appends the complete lines that are still held back.
+    /// After an error, appends the complete lines and the elements of an array that are still held back.
     pub fn salvage(&mut self, entries: &mut Vec<LineEntry>) {
-        self.lines.flush(entries);
+        self.lines.salvage(entries);
     }
 
     pub fn take_notices(&mut self) -> LineNotices {
