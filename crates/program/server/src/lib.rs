@@ -127,10 +127,11 @@ fn serve(
     })
 }
 
-/// Returns the warnings about the section `cluster`, short retentions and the fallback.
+/// Returns the warnings about the section `cluster`, short retentions, hidden redaction rules and the fallback.
 fn collect_warnings(start: &StartSettings, role: Option<Role>) -> Vec<String> {
     let mut warnings = if role.is_some() { start.settings.cluster.warnings() } else { Vec::new() };
     warnings.extend(start.settings.short_retention_warnings());
+    warnings.extend(start.settings.hidden_redaction_warnings());
     warnings.extend(start.fallback_warning.clone());
     warnings
 }

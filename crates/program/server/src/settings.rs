@@ -1,6 +1,7 @@
 //! The settings of a server. One file can configure all members of a cluster. Each section is defined in the crate
 //! that uses it.
 
+mod hidden_redaction;
 mod own_telemetry;
 mod short_retentions;
 mod zero_limits;
