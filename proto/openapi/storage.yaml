@@ -208,6 +208,13 @@ paths:
                   redacts_lines:
                     type: boolean
                     description: Whether `limits.redact` has rules.
+                  redaction:
+                    type: object
+                    description: Present if these rules apply to imports. The client must apply them before it uploads.
+                    required: [settings]
+                    properties:
+                      settings: {type: object, additionalProperties: true, description: "The tenant's `limits.redact`."}
+                      key_id: {type: string, description: "Identifies the key, if the compactor can read it."}
                   has_lost_rows:
                     type: boolean
                     description: Whether a damaged object makes some queries of the tenant partial.

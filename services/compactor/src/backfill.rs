@@ -11,19 +11,20 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use block::{BlockError, BlockMeta, PartEntry, SegmentReader, TenantPart};
 use bytes::Bytes;
-use control::catalog::imports::{ImportReceipt, ImportStatus, ImportTarget, LevelDiscovery};
+use control::catalog::imports::{ImportReceipt, ImportRedaction, ImportStatus, ImportTarget, LevelDiscovery};
 use control::catalog::usage::DAY_MS;
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply, CompactionLease, ObjectName, RowPlace};
 use control::state::FeatureVersion;
 use integrity::loss_marker::is_loss_marker;
 use integrity::{IntegrityError, LoadedObject};
+use log_stages::Redactor;
 use model::Signal;
 use model::clock::unix_millis;
 use node::WorkKind;
 use objects::UploadBody;
 use signals::SignalRegistry;
 use std::collections::BTreeSet;
-use tenancy::RequestCaller;
+use tenancy::{RedactionSettings, RequestCaller};
 
 #[derive(Debug, thiserror::Error)]
 pub enum BackfillError {
@@ -67,8 +68,18 @@ pub async fn import_status(
         shorter_retentions: delete_filter::expired_requests(&limits.retention, signal, unix_millis()),
         levels: LevelDiscovery::new(&limits.discover),
         redacts_lines: !limits.redact.rules.is_empty(),
+        redaction: describe_redaction(&limits.redact),
         has_lost_rows: catalog.tenant_blocks(&tenant, signal).iter().any(|block| is_loss_marker(&block.name)),
     })))
+}
+
+fn describe_redaction(settings: &RedactionSettings) -> Option<ImportRedaction> {
+    if !settings.imports || settings.rules.is_empty() {
+        return None;
+    }
+    // Only distributors must have the key.
+    let key_id = Redactor::load(settings).ok().map(|redactor| redactor.key_id());
+    Some(ImportRedaction { settings: settings.clone(), key_id })
 }
 
 /// `POST /compactor/import`. The body is a block, of which only the signal and the part count.

@@ -55,6 +55,13 @@ impl DistributorCounters {
         counters
     }
 
+    /// Takes the number of matches of each rule.
+    pub(crate) fn count_redactions(&self, tenant: &TenantId, match_counts: &[u64]) {
+        for (rule, count) in match_counts.iter().enumerate() {
+            self.by_tenant.update(tenant.as_str(), |own| *own.redaction_matches.entry(rule).or_default() += count);
+        }
+    }
+
     pub(crate) fn write_metrics(&self, out: &mut Exposition) {
         let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         for (outcome, pushes) in [

@@ -293,7 +293,7 @@ impl Distributor {
             self.enforce_rate(admitted, tenant, len)?;
         }
         add_to_counter(&self.counters.bytes_inflated, len);
-        let mut translated = translate(content, inflated, admitted, &self.redactors)?;
+        let mut translated = translate(content, inflated, admitted, &self.redactors, &self.counters)?;
         if translated.is_new {
             claim.grow_to(received + len + translated.body.len() as u64)?;
         }

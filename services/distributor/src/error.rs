@@ -38,7 +38,7 @@ pub enum PushError {
     Zipkin(#[from] spans::requests::zipkin::ZipkinError),
     #[error("the lines cannot be stored: {why}")]
     InvalidLines { why: String },
-    #[error("no logs are stored until they can be redacted: {why}")]
+    #[error("nothing is stored until it can be redacted: {why}")]
     RedactionUnavailable { why: String },
     #[error("at least one valid stream is required for ingestion")]
     NoStreams,

@@ -10,7 +10,6 @@ use tenancy::{RedactionSettings, TenantLimits};
 use tokio::time::Instant;
 
 const KEY_RELOAD_INTERVAL: Duration = Duration::from_secs(60);
-const MIN_KEY_BYTES: usize = 16;
 
 /// The redactors that were used recently, with the time at which each key was read.
 #[derive(Debug, Default)]
@@ -18,7 +17,7 @@ pub struct RedactorCache(Mutex<HashMap<RedactionSettings, (Instant, Arc<Redactor
 
 /// Checks the limits that only distributors apply. It reads no key, because other roles need not have it.
 pub fn check_limits(limits: &TenantLimits) -> Result<(), InvalidSetting> {
-    let RedactionSettings { key_file, rules } = &limits.redact;
+    let RedactionSettings { key_file, rules, .. } = &limits.redact;
     if rules.is_empty() {
         return Ok(());
     }
@@ -44,7 +43,7 @@ impl RedactorCache {
             return Ok(Some(Arc::clone(redactor)));
         }
 
-        let redactor = load_redactor(settings).map_err(|why| {
+        let redactor = Redactor::load(settings).map_err(|why| {
             let why = why.within("limits.redact").text;
             PushError::RedactionUnavailable { why }
         })?;
@@ -54,16 +53,4 @@ impl RedactorCache {
         cached.insert(settings.clone(), (Instant::now(), Arc::clone(&redactor)));
         Ok(Some(redactor))
     }
-}
-
-/// Senders see the errors, so these do not quote the path, which may be a key in the wrong place.
-fn load_redactor(settings: &RedactionSettings) -> Result<Redactor, InvalidSetting> {
-    let path = settings.key_file.as_ref().ok_or_else(|| InvalidSetting::new("key_file", "is missing"))?;
-    let key =
-        std::fs::read(path).map_err(|error| InvalidSetting::new("key_file", format!("cannot be read: {error}")))?;
-    let key = key.trim_ascii_end();
-    if key.len() < MIN_KEY_BYTES {
-        return Err(InvalidSetting::new("key_file", format!("has fewer than {MIN_KEY_BYTES} bytes")));
-    }
-    Redactor::new(&settings.rules, key)
 }

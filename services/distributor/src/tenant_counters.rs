@@ -11,6 +11,8 @@ pub struct TenantPushCounters {
     /// By reason.
     pub refused_pushes: BTreeMap<&'static str, u64>,
     pub refused_rows: BTreeMap<&'static str, u64>,
+    /// By the index of the rule.
+    pub redaction_matches: BTreeMap<usize, u64>,
 }
 
 impl TenantPushCounters {
@@ -24,6 +26,14 @@ impl TenantPushCounters {
             let labels = [("tenant", tenant), ("signal", signal.name())];
             out.counter("ouro_tenant_pushed_bytes_total", "Uncompressed bytes of stored pushes.", &labels, *bytes);
             out.counter("ouro_tenant_rows_total", "Lines, samples and spans stored.", &labels, *rows);
+        }
+        for (rule, count) in &self.redaction_matches {
+            out.counter(
+                "ouro_tenant_redaction_matches_total",
+                "Matches of each rule in pushes (limits.redact.rules).",
+                &[("tenant", tenant), ("rule", &rule.to_string())],
+                *count,
+            );
         }
         for (name, help, by_reason) in [
             ("ouro_tenant_refused_pushes_total", "Pushes that failed as a whole.", &self.refused_pushes),

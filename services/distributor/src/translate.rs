@@ -2,9 +2,10 @@
 
 use crate::body::{InflatedBody, PushContent};
 use crate::checked_push::RefusalSummary;
+use crate::counters::DistributorCounters;
 use crate::discard::DiscardReason;
 use crate::error::PushError;
-use crate::redaction::{redact_push, redacts_while_reading};
+use crate::redaction::{redact_push, redact_spans, redacts_while_reading};
 use crate::redactors::RedactorCache;
 use crate::time_rules::TimeUnit;
 use bytes::Bytes;
@@ -54,23 +55,35 @@ impl PushKind {
     }
 }
 
-/// Converts a body, and redacts its lines.
+/// Converts a body, and redacts its lines or spans. That precedes the checks, which can cut a text within a match.
 pub fn translate(
     content: PushContent,
     inflated: InflatedBody,
     admitted: &TenantAccess<WriteAccess>,
     redactors: &RedactorCache,
+    counters: &DistributorCounters,
 ) -> Result<TranslatedPush, PushError> {
     let limits = admitted.limits();
     let is_redacted = content == PushContent::Lines && redacts_while_reading(limits);
     let translated = convert_format(content, inflated, admitted)?;
-    if is_redacted || translated.kind != PushKind::Loki {
+    let needs_redaction = match translated.kind {
+        PushKind::Loki => !is_redacted,
+        PushKind::Spans => limits.redact.spans,
+        PushKind::NoLines | PushKind::RemoteWrite(_) => false,
+    };
+    if !needs_redaction {
         return Ok(translated);
     }
     let Some(redactor) = redactors.find(limits)? else { return Ok(translated) };
 
     let limit = limits.max_push_inflated.as_usize();
-    Ok(match with_sanitized_retry(&translated.body, admitted, |body| redact_push(&redactor, body, limit))? {
+    let redacted = if translated.kind == PushKind::Spans {
+        redact_spans(&redactor, &translated.body, limit).map_err(|error| translation_error(error, admitted))?
+    } else {
+        with_sanitized_retry(&translated.body, admitted, |body| redact_push(&redactor, body, limit))?
+    };
+    counters.count_redactions(admitted.tenant(), &redacted.match_counts);
+    Ok(match redacted.changed {
         Some(body) => TranslatedPush { body, payload: None, is_new: true, ..translated },
         None => translated,
     })

@@ -213,6 +213,34 @@ def check_retentions(story: Story, ouro: Ouro) -> None:
     move.run_and_check("after a repeat", loki.lines, "0 of 4 windows to read")
 
 
+def check_redaction(story: Story, ouro: Ouro) -> None:
+    lines = [Line(START + HOUR + offset, f"{name}=hush{number}", stream_of(service), (("url", f"{name}=hush"),))
+             for offset in (0, SECOND + 7) for service in ("web", "otlp") for name in ("token", "user") for number in range(40)]
+    loki = MockLoki(LokiLimits())
+    loki.flush(lines)
+    send_lines(ouro.url, "earlier", lines[::2])
+
+    rules = [{"expression": r"token=(\w+)", "replace": "***"}, {"expression": r"user=(\w+)", "hash": True}]
+    limits = {"redact": {"key_file": str(story.write("redact.key", "k" * 32)), "rules": rules, "imports": True}}
+    ouro.child.end(signal.SIGKILL)
+    story.write("ouro.yaml", json.dumps({**SETTINGS, "tenants": {"empty": limits, "pushed": limits, "earlier": limits}}))
+    ouro.start()
+    send_lines(ouro.url, "pushed", lines[::2])
+
+    for tenant, added, unredacted in [("empty", 320, 0), ("pushed", 160, 0), ("earlier", 160, 160)]:
+        move = TenantMove(story, ouro, tenant, loki.url)
+        check_output(story, f"{tenant}: redacted lines are added", move.run(), f"added {added}; Ouro has 320", "limits.redact: 640")
+        # With another option, no receipt lets the command skip the window.
+        check_output(story, f"{tenant}: a repeat adds none", move.run("--drop-label", "absent"), "added 0; Ouro has 320")
+        form = {"query": SELECTOR, "start": START, "end": END, "limit": 1000}
+        stored = list(read_lines(ask(f"{ouro.url}/loki/api/v1/query_range", form, {"X-Scope-OrgID": tenant, **CATEGORIZED})["result"]))
+        counts = (len(stored), sum("hush" in str(line) for line in stored))
+        story.check(f"{tenant}: each line once, and no new secret", counts == (320, unredacted), counts)
+
+    for key, text in [(story.write("other.key", "o" * 32), "another key"), ("absent.key", "cannot be read")]:
+        check_output(story, f"the import needs the key: {text}", move.run("--redact-key-file", str(key), code=1), text)
+
+
 def without_shard(labels: dict[str, str]) -> Pairs:
     return tuple(sorted(pair for pair in labels.items() if pair[0] != "__stream_shard__"))
 
@@ -278,6 +306,7 @@ def main() -> None:
         check_unproven_imports(story, ouro)
         check_odd_imports(story, ouro)
         check_retentions(story, ouro)
+        check_redaction(story, ouro)
         if program := os.environ.get("LOKI"):
             check_real_loki(story, ouro, program, args.seeds)
         else:

@@ -2,7 +2,7 @@
 //!
 //! - A [`LogJob`] relabels a target into a stream, and has the stages.
 //! - A [`PipelineRun`] takes the lines of one file, container or connection through them, into a [`LineSink`].
-//! - A [`Redactor`] runs the stage `replace` for the limits of a tenant, in distributors.
+//! - A [`Redactor`] runs the stage `replace` for the limits of a tenant, in distributors and imports.
 //! - `entry` is a line on its way. `pipeline` reads the list of stages, and `stages` has what each does.
 //! - `run` has the state between lines: held lines, and the streams that were used last.
 //! - `label_cap` limits the label values that the content of lines can create.
@@ -21,6 +21,6 @@ mod stages;
 
 pub use job::{LogJob, LogTargetError};
 pub use label_cap::DEFAULT_MAX_LABEL_VALUES;
-pub use redactor::{RedactionRun, Redactor};
+pub use redactor::{RedactionRun, Redactor, shift_range_nanos};
 pub use run::PipelineRun;
 pub use sink::{LineSink, PipelineLine};

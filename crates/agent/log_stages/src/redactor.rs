@@ -6,10 +6,17 @@ use crate::stages::{EntryTemplate, ReplaceStage, StageBuffers, hash_with_key};
 use agent_core::context::LogStream;
 use model::{InvalidSetting, Labels};
 use ring_crypto::hmac;
-use tenancy::RedactionRule;
+use tenancy::{RedactionRule, RedactionSettings};
+use wire::discover::DETECTED_LEVEL;
+use wire::lines::REPEAT_METADATA;
+use wire::loki::stored_name;
 
 /// No text begins with this byte, so the hash of a number never equals that of a value in a line.
 const NUMBER_PREFIX: u8 = 0xff;
+const MIN_KEY_BYTES: usize = 16;
+const MILLISECOND_NANOS: i64 = 1_000_000;
+/// A time that is no whole millisecond moves by less than this, which rarely changes the order of lines.
+const FINE_SHIFT_NANOS: i64 = 1_000;
 
 /// Compiled rules with their key. `Debug` does not show the key.
 #[derive(Debug)]
@@ -32,6 +39,7 @@ pub struct RedactionRun<'r> {
     entry: StageEntry,
     buffers: StageBuffers,
     has_lost_text: bool,
+    match_counts: Vec<u64>,
 }
 
 impl Redactor {
@@ -46,8 +54,24 @@ impl Redactor {
         Ok(Redactor { rules: compiled, key })
     }
 
-    pub fn changes_metadata(&self) -> bool {
-        self.rules.iter().any(|rule| rule.source.is_some())
+    /// Reads the key, and compiles the rules.
+    ///
+    /// # Errors
+    /// Senders see the errors, so these do not quote the path, which may be a key in the wrong place.
+    pub fn load(settings: &RedactionSettings) -> Result<Redactor, InvalidSetting> {
+        let path = settings.key_file.as_ref().ok_or_else(|| InvalidSetting::new("key_file", "is missing"))?;
+        let key =
+            std::fs::read(path).map_err(|error| InvalidSetting::new("key_file", format!("cannot be read: {error}")))?;
+        let key = key.trim_ascii_end();
+        if key.len() < MIN_KEY_BYTES {
+            return Err(InvalidSetting::new("key_file", format!("has fewer than {MIN_KEY_BYTES} bytes")));
+        }
+        Redactor::new(&settings.rules, key)
+    }
+
+    /// Tells keys apart without revealing them.
+    pub fn key_id(&self) -> String {
+        format!("{:016x}", hash_with_key(&self.key, &[NUMBER_PREFIX]))
     }
 
     /// Hashes a number that was derived from the original text, so that the result reveals nothing about that text.
@@ -60,7 +84,14 @@ impl Redactor {
     pub fn start_run(&self) -> RedactionRun<'_> {
         let stream = LogStream { tenant: None, labels: Labels::empty() };
         let entry = StageEntry::new(&stream);
-        RedactionRun { redactor: self, stream, entry, buffers: StageBuffers::default(), has_lost_text: false }
+        RedactionRun {
+            redactor: self,
+            stream,
+            entry,
+            buffers: StageBuffers::default(),
+            has_lost_text: false,
+            match_counts: vec![0; self.rules.len()],
+        }
     }
 }
 
@@ -85,14 +116,45 @@ fn compile_rule(rule: &RedactionRule, key: &hmac::Key) -> Result<CompiledRule, I
     Ok(CompiledRule { source: rule.source.clone(), is_hash: rule.hash, stage })
 }
 
+/// A pushed line that has lost text moves forward by less than this, unless an equal line has taken that time.
+pub fn shift_range_nanos(time: i64) -> i64 {
+    if time % MILLISECOND_NANOS == 0 { MILLISECOND_NANOS } else { FINE_SHIFT_NANOS }
+}
+
+/// Whether Ouro itself writes such metadata. A rule for card numbers or keys would match it by chance, and so break
+/// the links to traces.
+fn is_generated_metadata(name: &str, value: &str) -> bool {
+    let is_hex = |digits| value.len() == digits && value.bytes().all(|byte| byte.is_ascii_hexdigit());
+    match name {
+        "trace_id" => is_hex(32),
+        "span_id" => is_hex(16),
+        "observed_timestamp" => value.parse::<u64>().is_ok(),
+        "severity_number" | "flags" | REPEAT_METADATA => value.parse::<u32>().is_ok(),
+        DETECTED_LEVEL => {
+            matches!(value, "trace" | "debug" | "info" | "warn" | "error" | "critical" | "fatal" | "unknown")
+        }
+        _ => false,
+    }
+}
+
 impl RedactionRun<'_> {
-    /// Redacts a line, or the value of the metadata `source`. Returns `None` if it does not change.
-    pub fn redact(&mut self, source: Option<&str>, text: &str) -> Option<&str> {
+    /// Redacts a line, or the value of the metadata or attribute `name`. Returns `None` if it does not change.
+    pub fn redact(&mut self, name: Option<&str>, text: &str) -> Option<&str> {
+        // Empty metadata is not stored, and no rule may create it.
+        if name.is_some() && text.is_empty() {
+            return None;
+        }
+        let name = name.map(stored_name);
+        let is_generated = name.as_ref().is_some_and(|name| is_generated_metadata(name, text));
+
         self.entry.reset(&self.stream, 0, text, &[]);
         let mut has_replaced = false;
-        for rule in &self.redactor.rules {
-            if rule.source.as_deref() == source && rule.stage.apply(&mut self.entry, &mut self.buffers) {
-                has_replaced |= !rule.is_hash;
+        for (rule, total) in self.redactor.rules.iter().zip(&mut self.match_counts) {
+            let applies = if rule.source.is_some() { rule.source.as_deref() == name.as_deref() } else { !is_generated };
+            if applies {
+                let match_count = rule.stage.apply(&mut self.entry, &mut self.buffers);
+                *total += match_count;
+                has_replaced |= match_count > 0 && !rule.is_hash;
             }
         }
         if self.entry.line == text {
@@ -100,6 +162,11 @@ impl RedactionRun<'_> {
         }
         self.has_lost_text |= has_replaced;
         Some(&self.entry.line)
+    }
+
+    /// Returns how often each rule has matched.
+    pub fn into_match_counts(self) -> Vec<u64> {
+        self.match_counts
     }
 
     /// Returns whether other texts could have given the results since the last call. Hashes keep texts distinct.
@@ -128,10 +195,26 @@ mod tests {
             (None, "pw=a pw=b", Some("pw=*** pw=***"), true),
             (None, "pw=***", None, false),
             (Some("ip"), "192.0.2.7", Some("192."), true),
-            (Some("other"), "pw=a", None, false),
+            (Some("other"), "pw=a", Some("pw=***"), true),
+            (Some("other"), "192.0.2.7", None, false),
         ] {
             assert_eq!(run.redact(source, text), want);
             assert_eq!(run.take_has_lost_text(), has_lost_text, "{text}");
+        }
+        assert_eq!(run.into_match_counts(), [1, 4, 1]);
+    }
+
+    #[test]
+    fn generated_metadata_changes_only_by_its_name() {
+        let redactor =
+            compile(r#"[{"expression": "(\\d{16})"}, {"expression": "(1)", "source": "flags"}]"#).expect("valid");
+        for (name, value, want) in [
+            ("span.id", "1234567890123456", None),
+            ("observed_timestamp", "1767323045000000000", None),
+            ("span_id", "card 1234567890123456", Some("card ")),
+            ("flags", "1", Some("")),
+        ] {
+            assert_eq!(redactor.start_run().redact(Some(name), value), want, "{name}");
         }
     }
 

@@ -3,7 +3,7 @@
 use crate::deletes::DeleteRequest;
 use model::{ByteSize, Signal, TenantId};
 use serde::{Deserialize, Serialize};
-use tenancy::DiscoverySettings;
+use tenancy::{DiscoverySettings, RedactionSettings};
 
 pub const MAX_UPLOAD_BYTES: ByteSize = ByteSize::mib(128);
 
@@ -49,9 +49,21 @@ pub struct ImportStatus {
     /// Whether `limits.redact` has rules.
     #[serde(default)]
     pub redacts_lines: bool,
+    /// Set if these rules apply to imports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redaction: Option<ImportRedaction>,
     /// Whether a damaged object makes some queries of the tenant partial.
     #[serde(default)]
     pub has_lost_rows: bool,
+}
+
+/// How `ouro import` must redact lines. The key is never sent.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ImportRedaction {
+    pub settings: RedactionSettings,
+    /// Identifies the key, if the compactor can read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_id: Option<String>,
 }
 
 /// How distributors add `detected_level` to the tenant's lines.

@@ -1,6 +1,7 @@
 //! Prepares pushes of spans for the log of a shard, which has them as OTLP's `ExportTraceServiceRequest`.
 //!
 //! - [`zipkin`] translates Zipkin's JSON to such a request.
+//! - [`replace_texts`] lets the caller redact it.
 //! - [`drop_attributes`] removes the attributes that are not to be stored.
 //! - [`check_request`] removes the spans that cannot be stored, and repairs texts. `crate::SpanBatch` accepts its result,
 //!   and takes a bounded multiple of its size.
@@ -17,6 +18,7 @@ mod refusal;
 mod repair;
 mod schema;
 mod split;
+mod texts;
 pub mod zipkin;
 
 pub use check::{CheckedSpans, check_request};
@@ -24,3 +26,4 @@ pub use dropped::drop_attributes;
 pub use hidden::{RemainingSpans, remove_hidden};
 pub use refusal::{RefusedSpan, SpanDefect};
 pub use split::{SpanRequestPart, split_request};
+pub use texts::replace_texts;

@@ -16,7 +16,7 @@ pub use cri::{CriLine, parse_cri_line, unwrap_cri};
 pub use discovered::{add_discovered_fields, with_service_name};
 pub use json::{LokiJsonBody, LokiJsonError, from_json, from_json_within};
 pub use labels::{LabelTextError, label_text, parse_labels};
-pub use metadata_names::{is_label_name, stored_metadata};
+pub use metadata_names::{is_label_name, stored_metadata, stored_name};
 
 use encoding::error::{DecodeError, until_error};
 use encoding::protobuf::{ProtobufField, ProtobufFields};

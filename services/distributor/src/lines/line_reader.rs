@@ -47,6 +47,8 @@ pub enum ReadStep {
     Part {
         rows: u64,
         body: Bytes,
+        /// For each rule of redaction.
+        match_counts: Vec<u64>,
     },
     /// There is more to do with the input so far.
     Paused,
@@ -151,10 +153,15 @@ impl LineReader {
         let offset = self.offset.get_or_insert_with(|| BodyOffset::new(self.body_id, &batch.entries, redactor));
         offset.shift_times(&mut batch.entries);
         // Lines that become equal here are repeats for the window.
-        if let Some(redactor) = redactor {
-            redact_entries(redactor, &mut batch.entries);
-        }
+        let match_counts = match redactor {
+            Some(redactor) => redact_entries(redactor, &mut batch.entries),
+            None => Vec::new(),
+        };
         batch.assign_times(&mut self.previous_time, unix_nanos(), &mut self.window);
-        ReadStep::Part { rows: batch.entries.len() as u64, body: batch.encode_push(&self.labels, None).into() }
+        ReadStep::Part {
+            rows: batch.entries.len() as u64,
+            body: batch.encode_push(&self.labels, None).into(),
+            match_counts,
+        }
     }
 }

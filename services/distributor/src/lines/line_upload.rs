@@ -73,7 +73,8 @@ impl LineUpload {
             match step {
                 ReadStep::NeedsInput => reader.add_input(self.receive_piece(&mut body).await?),
                 ReadStep::Paused => {}
-                ReadStep::Part { rows, body } => {
+                ReadStep::Part { rows, body, match_counts } => {
+                    self.distributor.counters().count_redactions(self.admitted.tenant(), &match_counts);
                     self.caller.recheck(self.admitted.tenant(), TenantRight::Write)?;
                     let pushed = push_part(&self.distributor, &self.admitted, body, self.stored.parts == 0).await?;
                     self.stored.add(rows, pushed);

@@ -1,4 +1,4 @@
-//! Tests that `limits.redact` changes the lines of every log API, and keeps their number.
+//! Tests that `limits.redact` changes the lines and metadata of every log API, keeps their number, and covers spans.
 
 use crate::agent::{JSON_HEADER, LOKI_PATH, TestAgent, encode_logs};
 use serde_json::{Value, json};
@@ -141,5 +141,101 @@ fn rules_are_checked_without_their_key() {
     ] {
         let limits = serde_json::from_value(json!({"redact": redact})).expect("limits");
         assert_eq!(ouro_distributor::check_limits(&limits).err().map(|why| why.key).as_deref(), want);
+    }
+}
+
+fn start_with_manual(cri: bool, spans: bool) -> (TestAgent, NamedTempFile) {
+    let page = include_str!("../../../../docs/reference/push-api.md");
+    let (_, section) = page.split_once("### Redaction").expect("the section");
+    let example = section.split("```").nth(1).and_then(|block| block.strip_prefix("yaml")).expect("an example");
+    let example: Value = settings::yaml::from_str(example).expect("YAML");
+
+    let (_, key) = start_agent(KEY, json!([]), false);
+    let redact = json!({"key_file": key.path(), "rules": example["tenants"]["cdn"]["redact"]["rules"], "spans": spans});
+    let limits = json!({"redact": redact, "discover": {"cri": cri}});
+    (TestAgent::with_limits(&limits.to_string()), key)
+}
+
+fn read_last_body(agent: &TestAgent) -> String {
+    let (_, batch) = agent.shards.batches().pop().expect("a batch");
+    String::from_utf8_lossy(&batch.body().expect("reads")).into_owned()
+}
+
+fn read_match_counts(agent: &TestAgent) -> Vec<f64> {
+    let mut out = telemetry::Exposition::default();
+    agent.distributor.write_metrics(&mut out);
+    let counters = out.metrics().iter().filter(|metric| metric.name == "ouro_tenant_redaction_matches_total");
+    counters.map(|metric| metric.value).collect()
+}
+
+#[tokio::test]
+async fn the_rule_of_the_manual_hashes_addresses_and_nothing_else() {
+    let addresses = "192.0.2.7 192.0.2.7:443 2001:db8::7 2001:DB8:0:0:0:0:0:7 2001:db8:: ::1 ::ffff:192.0.2.7 \
+                     fe80::1%eth0 [2001:db8::7]:443";
+    let words = "bad face added: 404 1.5 1.2.3 12:30:45 2026.01.02 ... :: std::bad_alloc aa:bb:cc:dd:ee:ff";
+    for cri in [false, true] {
+        let (agent, _key) = start_with_manual(cri, false);
+        for prefix in ["", "2026-01-02T03:04:05.123456789Z stdout F ", "2026-01-02T03:04:05+01:00 stderr P "] {
+            for (texts, is_kept) in [(addresses, false), (words, true)] {
+                for text in texts.split(' ') {
+                    let line = format!("{prefix}{text} request");
+                    agent.push_logs(&encode_logs(&[(r#"{job="a"}"#, &[(1, &line)])])).await.assert_status(204, &[]);
+                    let stored = read_last_body(&agent);
+                    assert_eq!(stored.contains(&format!("{text} request")), is_kept, "{line}");
+                    assert_eq!(stored.contains("c241d1f39e1c2e59"), text.starts_with("192."), "{line}");
+                }
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn rules_cover_the_metadata_of_every_api() {
+    let metadata = json!({"a.b": "token=hush", "a_b": "token=hush", "c": "token=hush"});
+    let loki = json!({"streams": [{"stream": {"job": "a"}, "values": [["1", "failed", metadata]]}]});
+    // The record's attribute hides the others.
+    let part = json!({"attributes": [{"key": "exception.message", "value": {"stringValue": "token=hush"}}]});
+    let otlp = json!({"resourceLogs": [{"resource": part, "scopeLogs": [{"scope": part, "logRecords": [part]}]}]});
+    let syslog = r#"<134>1 - web app - - [a@1 b="token=hush" c="token=hush"] token=hush"#;
+    for (path, body) in
+        [(LOKI_PATH, loki.to_string()), ("/otlp/v1/logs", otlp.to_string()), (LINES_PATH, syslog.into())]
+    {
+        for cri in [false, true] {
+            let (agent, _key) = start_with_manual(cri, false);
+            assert!(agent.post(path, &[JSON_HEADER], body.clone()).await.status.is_success());
+            let stored = read_last_body(&agent);
+            assert!(stored.contains("token=***") && !stored.contains("hush"), "{stored}");
+            assert_eq!(read_match_counts(&agent), [0.0, 3.0, 0.0], "{path}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn spans_are_redacted_on_request() {
+    let now = model::clock::unix_nanos();
+    let text = "token=hush";
+    let attributes = json!([
+        {"key": "list", "value": {"arrayValue": {"values": [{"stringValue": text}]}}},
+        {"key": "user", "value": {"kvlistValue": {"values": [{"key": "email", "value": {"stringValue": "hush@a"}}]}}},
+    ]);
+    let named = json!({"name": text, "attributes": attributes});
+    let span = json!({
+        "traceId": "ab".repeat(16), "spanId": "cd".repeat(8), "startTimeUnixNano": now, "name": text, "traceState": text,
+        "attributes": attributes, "events": [named], "status": {"message": text},
+        "links": [{"traceId": "ab".repeat(16), "spanId": "ef".repeat(8), "attributes": attributes}],
+    });
+    let resource = json!({"resource": {"attributes": attributes}, "scopeSpans": [{"scope": named, "spans": [span]}]});
+    let zipkin =
+        json!([{"traceId": "ab", "id": "cd", "timestamp": now / 1000, "name": text, "tags": {"user.email": "hush@a"}}]);
+
+    for (path, body) in [("/otlp/v1/traces", json!({"resourceSpans": [resource]})), ("/api/v2/spans", zipkin)] {
+        let sent = body.to_string().matches("hush").count();
+        for (spans, redacted) in [(false, 0), (true, sent)] {
+            let (agent, _key) = start_with_manual(false, spans);
+            assert!(agent.post(path, &[JSON_HEADER], body.to_string()).await.status.is_success());
+            let stored = read_last_body(&agent);
+            assert_eq!([stored.matches("hush").count(), stored.matches("***").count()], [sent - redacted, redacted]);
+            assert_eq!(read_match_counts(&agent).iter().sum::<f64>(), redacted as f64);
+        }
     }
 }

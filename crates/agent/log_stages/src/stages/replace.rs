@@ -53,13 +53,13 @@ impl ReplaceStage {
         self.group_names.len() > 1
     }
 
-    /// Returns whether the expression has matched.
-    pub fn apply(&self, entry: &mut StageEntry, buffers: &mut StageBuffers) -> bool {
+    /// Returns the number of matches.
+    pub fn apply(&self, entry: &mut StageEntry, buffers: &mut StageBuffers) -> u64 {
         let StageBuffers { input, output, .. } = buffers;
         let input = entry.copy_input(self.source.as_deref(), input);
-        let Some(input) = input.filter(|input| self.regex.is_match(*input)) else { return false };
+        let Some(input) = input.filter(|input| self.regex.is_match(*input)) else { return 0 };
         output.clear();
-        let named_groups = self.replace_groups(entry, input, output);
+        let (match_count, named_groups) = self.replace_groups(entry, input, output);
         match &self.source {
             Some(source) => entry.extracted.set(source, output),
             None => entry.set_line(output),
@@ -67,23 +67,30 @@ impl ReplaceStage {
         for (name, text) in named_groups {
             entry.extracted.set(name, &text);
         }
-        true
+        match_count
     }
 
     /// The stage often hides secrets. So a template that fails gives an empty text, and a result that grows too long
     /// is cut: neither leaves the original.
     ///
-    /// Alloy extracts named groups last, so they are returned.
-    fn replace_groups(&self, entry: &mut StageEntry, input: &str, output: &mut String) -> Vec<(&str, Cow<'_, str>)> {
+    /// Alloy extracts named groups last, so they are returned, after the number of matches.
+    fn replace_groups(
+        &self,
+        entry: &mut StageEntry,
+        input: &str,
+        output: &mut String,
+    ) -> (u64, Vec<(&str, Cow<'_, str>)>) {
         let is_alloy = self.dialect.is_alloy();
         let mut named_groups = Vec::new();
         let mut copied = 0;
-        for (match_number, groups) in self.regex.captures_iter(input).enumerate() {
+        let mut match_count = 0;
+        for groups in self.regex.captures_iter(input) {
+            match_count += 1;
             for (number, name) in self.group_names.iter().enumerate().skip(1) {
                 let Some(group) = groups.get_group(number) else { continue };
                 let line = if is_alloy { None } else { Some(entry.line.as_str()) };
                 let text = self.replacement.render(entry, input.get(group.range()), line).unwrap_or_default();
-                if match_number == 0
+                if match_count == 1
                     && let Some(name) = name
                 {
                     if is_alloy {
@@ -100,12 +107,12 @@ impl ReplaceStage {
                 }
                 if output.len() > MAX_TEXT_BYTES {
                     output.truncate(output.floor_char_boundary(MAX_TEXT_BYTES));
-                    return named_groups;
+                    return (match_count, named_groups);
                 }
             }
         }
         output.push_str(input.get(copied..).unwrap_or_default());
-        named_groups
+        (match_count, named_groups)
     }
 }
 

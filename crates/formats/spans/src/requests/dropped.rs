@@ -13,24 +13,33 @@ pub fn drop_attributes(body: &[u8], settings: &OtlpSettings) -> Option<Vec<u8>> 
 
 /// Does not enter the values of attributes, so the schema bounds the recursion.
 fn drop_from(kind: SpanMessage, message: &[u8], settings: &OtlpSettings) -> Option<Vec<u8>> {
+    rewrite_fields(message, |number, bytes| match kind.field_type(number) {
+        SpanFieldType::Attribute if settings.drops_attribute(key_of(bytes)) => Some(Vec::new()),
+        SpanFieldType::Nested(inner) => {
+            let mut field = Vec::new();
+            put_bytes(&mut field, number, &drop_from(inner, bytes, settings)?);
+            Some(field)
+        }
+        _ => None,
+    })
+}
+
+/// Calls `rewrite` with the number and content of each field that has a length. What it returns takes the place of the
+/// whole field. Returns `None` if no field changes.
+pub fn rewrite_fields(message: &[u8], mut rewrite: impl FnMut(u32, &[u8]) -> Option<Vec<u8>>) -> Option<Vec<u8>> {
     let mut out = Vec::new();
     let mut copied = 0;
     let mut end = 0;
     for_each_field(message, |field, raw| {
         let unchanged = &message[copied..end];
         end += raw.len();
-        match (kind.field_type(field.number), field.bytes()) {
-            (SpanFieldType::Attribute, Ok(attribute)) if settings.drops_attribute(key_of(attribute)) => {
-                out.extend_from_slice(unchanged);
-            }
-            (SpanFieldType::Nested(inner), Ok(nested)) => {
-                let Some(changed) = drop_from(inner, nested, settings) else { return };
-                out.extend_from_slice(unchanged);
-                put_bytes(&mut out, field.number, &changed);
-            }
-            _ => return,
+        if let Ok(bytes) = field.bytes()
+            && let Some(changed) = rewrite(field.number, bytes)
+        {
+            out.extend_from_slice(unchanged);
+            out.extend_from_slice(&changed);
+            copied = end;
         }
-        copied = end;
     });
 
     if copied == 0 {
@@ -40,6 +49,6 @@ fn drop_from(kind: SpanMessage, message: &[u8], settings: &OtlpSettings) -> Opti
     Some(out)
 }
 
-fn key_of(attribute: &[u8]) -> &[u8] {
+pub fn key_of(attribute: &[u8]) -> &[u8] {
     repeated(attribute, 1).flatten().last().unwrap_or_default()
 }

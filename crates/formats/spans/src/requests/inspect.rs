@@ -13,7 +13,7 @@ use model::ByteSize;
 use tenancy::TraceLimits;
 
 /// Of arrays and maps. Readers of values recurse.
-const MAX_DEPTH: u32 = 32;
+pub const MAX_DEPTH: u32 = 32;
 /// An event with its time has 11 bytes, and a link with its ids 30. Empty ones have 2, and up to 48 as columns.
 const MIN_BYTES_PER_EVENT: u64 = 8;
 

@@ -7,6 +7,7 @@ use anyhow::{Context, ensure};
 use control::catalog::usage::DAY_MS;
 use model::clock::{unix_millis, unix_nanos};
 use model::{Labels, Signal, TenantId, TimeRange};
+use std::path::PathBuf;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -50,6 +51,9 @@ pub struct ImportArgs {
     /// Give a tenant another name in Ouro. Can be repeated.
     #[arg(long, value_name = "OLD=NEW", value_parser = parse_pair, conflicts_with = "tenant")]
     pub rename: Vec<(String, String)>,
+    /// A copy of the key, for tenants with `limits.redact.imports` [default: the path in `limits.redact.key_file`].
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["blocks", "remote_read"])]
+    pub redact_key_file: Option<PathBuf>,
     /// Read, check and count everything, but store nothing.
     #[arg(long)]
     pub dry_run: bool,

@@ -5,6 +5,8 @@
 //! source's own count shows whether its pages had all lines (`source_lines`).
 
 mod part;
+mod redacted_copies;
+mod redaction;
 mod stored_lines;
 mod window_copy;
 
@@ -21,6 +23,7 @@ use logql::ast::LogExpr;
 use model::TimeRange;
 use model::clock::unix_millis;
 use model::duration::saturating_millis;
+use redaction::ImportRedactor;
 use std::time::Duration;
 use stored_lines::StoredLineFinder;
 use window_copy::{LokiSource, WindowCopy};
@@ -29,6 +32,7 @@ pub struct LogImport<'a> {
     source: LokiSource,
     target: UploadTarget<'a>,
     stored: StoredLineFinder,
+    redactor: Option<ImportRedactor>,
     range: TimeRange,
     missing: Vec<SourceWindow>,
     tally: ImportTally,
@@ -42,18 +46,13 @@ pub fn parse_selector(args: &ImportArgs) -> anyhow::Result<LogExpr> {
 
 impl<'a> LogImport<'a> {
     pub async fn plan(source: UrlSource, query: LogExpr, target: UploadTarget<'a>) -> anyhow::Result<LogImport<'a>> {
-        if target.status.redacts_lines {
-            target.progress.print(&format!(
-                "warning: {}: limits.redact does not apply to imports; a pushed line that it changed is added unchanged",
-                target.tenant
-            ));
-        }
-
+        let redactor = ImportRedactor::load(&target)?;
         let mut windows = equal_windows(target.range, target.args.window_ms * 1_000_000, &source.origin);
         target.skip_expired(&mut windows);
         let mut import = LogImport {
             source: LokiSource { client: source.client, query },
             stored: StoredLineFinder::connect(&target).await?,
+            redactor,
             target,
             range: total_range(&windows),
             missing: Vec::new(),
@@ -104,6 +103,14 @@ impl<'a> LogImport<'a> {
         }
 
         self.target.print_tally(self.range, self.tally);
+        if let Some(ImportRedactor { match_count, .. }) = &self.redactor {
+            self.target.progress.print(&format!("{}: matches of limits.redact: {match_count}", self.target.tenant));
+        }
+        if self.stored.has_met_originals {
+            self.target
+                .progress
+                .warn_once("Ouro already had some lines without redaction; delete them, and import again".into());
+        }
         if self.stored.has_met_variants {
             self.target
                 .progress
@@ -130,7 +137,7 @@ impl<'a> LogImport<'a> {
     }
 
     async fn copy_window(&mut self, pager: &mut LinePager, window: &SourceWindow) -> anyhow::Result<()> {
-        let mut copy = WindowCopy::new(&self.source, &self.target, &mut self.stored, window);
+        let mut copy = WindowCopy::new(&self.source, &self.target, &mut self.stored, self.redactor.as_mut(), window);
         let TimeRange { min, max } = widen_to_milliseconds(window.range);
         let times = min..max + 1;
         pager.read(&self.source.query, &times, &mut copy, &mut ExportProgress::without_bar()).await?;

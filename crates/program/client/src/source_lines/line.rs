@@ -14,6 +14,7 @@ pub const SHARD_LABELS: [&str; 2] = ["__stream_shard__", "__time_shard__"];
 /// When the sender of a record of OTLP has seen it, in nanoseconds.
 pub const OBSERVED_TIME: &str = "observed_timestamp";
 
+#[derive(Clone)]
 pub struct ReturnedLine {
     pub time: i64,
     pub text: String,
@@ -22,12 +23,21 @@ pub struct ReturnedLine {
     pub metadata: Labels,
     /// Empty if there is none.
     pub level: String,
+    /// The source's line, if an import has redacted it.
+    pub original: Option<Box<ReturnedLine>>,
 }
 
 impl ReturnedLine {
     pub fn new(time: i64, text: String, stream: Labels, metadata: &Labels) -> ReturnedLine {
         let level = metadata.value(DETECTED_LEVEL).to_owned();
-        ReturnedLine { time, text, stream, metadata: metadata.without(|name| name == DETECTED_LEVEL), level }
+        ReturnedLine {
+            time,
+            text,
+            stream,
+            metadata: metadata.without(|name| name == DETECTED_LEVEL),
+            level,
+            original: None,
+        }
     }
 
     pub fn from_page(page: &[ExportedLine]) -> Vec<ReturnedLine> {

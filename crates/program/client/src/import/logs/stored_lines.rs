@@ -1,5 +1,6 @@
 //! Asks Ouro which lines it has, with the queries that its users send.
 
+use super::redacted_copies::{RedactedCopies, times_of_copies};
 use crate::connection::ConnectionArgs;
 use crate::export::logs::split_filters::escape_text;
 use crate::export::logs::{AcceptedLosses, ExportedLine, LinePager, LineSink, count_lines};
@@ -10,6 +11,7 @@ use crate::import::target::UploadTarget;
 use crate::source_lines::ReturnedLine;
 use anyhow::Context;
 use futures::future::LocalBoxFuture;
+use log_stages::shift_range_nanos;
 use logql::ast::LogExpr;
 use model::{Labels, MatchOp, Matcher, TimeRange};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -22,6 +24,8 @@ pub struct StoredLineFinder {
     client: ApiClient,
     pager: LinePager,
     pub has_met_variants: bool,
+    /// Whether Ouro has a line as it was before its redaction.
+    pub has_met_originals: bool,
 }
 
 impl StoredLineFinder {
@@ -31,7 +35,7 @@ impl StoredLineFinder {
         // An import brings lost lines back, but waits for a shard that has no leader.
         let losses = if target.status.has_lost_rows { AcceptedLosses::All } else { AcceptedLosses::Gaps };
         let pager = LinePager::new(&client, losses, &mut ExportProgress::without_bar()).await?;
-        Ok(StoredLineFinder { client, pager, has_met_variants: false })
+        Ok(StoredLineFinder { client, pager, has_met_variants: false, has_met_originals: false })
     }
 
     /// Counts the lines of a query of the source, under the labels that the import gives them.
@@ -42,12 +46,18 @@ impl StoredLineFinder {
         count_lines(&self.client, &query, range).await
     }
 
-    /// The lines must differ from each other.
-    pub async fn find_missing<'l>(&mut self, lines: &'l [ReturnedLine]) -> anyhow::Result<Vec<&'l ReturnedLine>> {
+    /// The lines must differ from each other, and be all that the source has in `range`.
+    pub async fn find_missing<'l>(
+        &mut self,
+        lines: &'l [ReturnedLine],
+        range: TimeRange,
+    ) -> anyhow::Result<Vec<&'l ReturnedLine>> {
         let mut times = TimeRange::EMPTY;
         for line in lines {
-            times.include(line.time);
+            times = times.union(times_of_copies(line));
         }
+        // Later lines can be the copies of lines that are not among these.
+        times.max = times.max.min(range.max + shift_range_nanos(range.max));
 
         let mut checklist = LineChecklist::new(lines);
         let mut retries = ExportProgress::without_bar();
@@ -59,6 +69,7 @@ impl StoredLineFinder {
         let variant_count = checklist.variants.len();
         let missing = checklist.take_missing();
         self.has_met_variants |= checklist.variants.len() < variant_count;
+        self.has_met_originals |= checklist.redacted.has_met_originals;
         Ok(missing)
     }
 }
@@ -85,7 +96,7 @@ fn choose_queries(lines: &[ReturnedLine]) -> anyhow::Result<Vec<LogExpr>> {
 /// Checks off the wanted lines as Ouro returns them.
 struct LineChecklist<'l> {
     wanted: &'l [ReturnedLine],
-    /// By the id of each wanted line.
+    /// By the id of each wanted line that is not redacted.
     is_found: HashMap<u128, bool>,
     /// For wanted lines that differ only in their level, the levels that Ouro has.
     twin_levels: HashMap<u128, Vec<String>>,
@@ -93,6 +104,7 @@ struct LineChecklist<'l> {
     text_ids: Option<HashSet<u64>>,
     /// Stored lines that have the time and text of a wanted one, but other fields. By text id and id.
     variants: BTreeMap<(u64, u128), ReturnedLine>,
+    redacted: RedactedCopies<'l>,
     line_count: u64,
 }
 
@@ -100,12 +112,20 @@ impl<'l> LineChecklist<'l> {
     fn new(wanted: &'l [ReturnedLine]) -> LineChecklist<'l> {
         let mut is_found = HashMap::with_capacity(wanted.len());
         let mut twin_levels = HashMap::new();
-        for id in wanted.iter().map(ReturnedLine::id) {
+        for id in wanted.iter().filter(|line| line.original.is_none()).map(ReturnedLine::id) {
             if is_found.insert(id, false).is_some() {
                 twin_levels.insert(id, Vec::new());
             }
         }
-        LineChecklist { wanted, is_found, twin_levels, text_ids: None, variants: BTreeMap::new(), line_count: 0 }
+        LineChecklist {
+            wanted,
+            is_found,
+            twin_levels,
+            text_ids: None,
+            variants: BTreeMap::new(),
+            redacted: RedactedCopies::new(wanted),
+            line_count: 0,
+        }
     }
 
     fn check_off(&mut self, stored: ReturnedLine) {
@@ -119,6 +139,7 @@ impl<'l> LineChecklist<'l> {
             return;
         }
 
+        self.redacted.add_stored(&stored);
         let text_ids = self.text_ids.get_or_insert_with(|| self.wanted.iter().map(ReturnedLine::text_id).collect());
         let text_id = stored.text_id();
         if text_ids.contains(&text_id) {
@@ -127,7 +148,13 @@ impl<'l> LineChecklist<'l> {
     }
 
     fn take_missing(&mut self) -> Vec<&'l ReturnedLine> {
-        self.wanted.iter().filter(|line| !self.has_found(line) && !self.take_variant(line)).collect()
+        let missing_redacted = self.redacted.take_missing_ids();
+        let mut missing = Vec::from_iter(self.wanted);
+        missing.retain(|line| match line.original {
+            Some(_) => missing_redacted.contains(&line.id()),
+            None => !self.has_found(line) && !self.take_variant(line),
+        });
+        missing
     }
 
     fn has_found(&self, line: &ReturnedLine) -> bool {

@@ -1,6 +1,7 @@
 //! Copies the lines of one window that Ouro lacks, in batches that fit into memory.
 
 use super::part::encode_part;
+use super::redaction::ImportRedactor;
 use super::stored_lines::StoredLineFinder;
 use crate::export::logs::{ExportedLine, LineSink, count_lines};
 use crate::export::range::format_time;
@@ -30,6 +31,7 @@ pub struct WindowCopy<'a> {
     source: &'a LokiSource,
     target: &'a UploadTarget<'a>,
     stored: &'a mut StoredLineFinder,
+    redactor: Option<&'a mut ImportRedactor>,
     window_id: u64,
     range: TimeRange,
     batcher: LineBatcher,
@@ -61,12 +63,14 @@ impl<'a> WindowCopy<'a> {
         source: &'a LokiSource,
         target: &'a UploadTarget<'a>,
         stored: &'a mut StoredLineFinder,
+        redactor: Option<&'a mut ImportRedactor>,
         window: &SourceWindow,
     ) -> WindowCopy<'a> {
         WindowCopy {
             source,
             target,
             stored,
+            redactor,
             window_id: target.window_id(window),
             range: window.range,
             batcher: LineBatcher::new(widen_to_milliseconds(window.range), BATCH_BYTES),
@@ -94,9 +98,12 @@ impl<'a> WindowCopy<'a> {
             // The audit has read the copies that only the count includes.
             read = read.max(stated.unwrap_or(0));
         }
-        let lines = self.keep_wanted(batch.lines);
+        let mut lines = self.keep_wanted(batch.lines);
+        if let Some(redactor) = &mut self.redactor {
+            redactor.redact_lines(&mut lines)?;
+        }
         self.tally.add(ImportTally { stated, read, skipped: read - lines.len() as u64, added: 0, stored: 0 });
-        self.store_lines(&lines).await
+        self.store_lines(&lines, batch.range).await
     }
 
     async fn count_in_source(&self, range: TimeRange) -> Option<u64> {
@@ -139,8 +146,8 @@ impl<'a> WindowCopy<'a> {
         lines
     }
 
-    async fn store_lines(&mut self, lines: &[ReturnedLine]) -> anyhow::Result<()> {
-        let mut missing = self.stored.find_missing(lines).await?;
+    async fn store_lines(&mut self, lines: &[ReturnedLine], range: TimeRange) -> anyhow::Result<()> {
+        let mut missing = self.stored.find_missing(lines, range).await?;
         self.tally.added += missing.len() as u64;
 
         if !missing.is_empty() && !self.target.server.is_dry_run {
@@ -148,7 +155,7 @@ impl<'a> WindowCopy<'a> {
             for part in missing.chunks(missing.len().div_ceil(bytes.div_ceil(MAX_PART_BYTES))) {
                 self.upload(part).await?;
             }
-            missing = self.stored.find_missing(lines).await?;
+            missing = self.stored.find_missing(lines, range).await?;
             self.report_missing(&missing).await?;
         }
         self.tally.stored += (lines.len() - missing.len()) as u64;
