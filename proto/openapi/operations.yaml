@@ -134,6 +134,12 @@ paths:
       operationId: getSnapshot
       summary: Take a snapshot of the control group for `ouro backup`
       x-traits: [admin, operations, errors]
+      parameters:
+        - name: mark
+          in: query
+          description: A random number of 64 bits that the catalog records first. Later backups prove by it that they continue this one.
+          schema: {type: integer, minimum: 0}
+          example: 7305812946
       responses:
         "200":
           description: The snapshot, with every change that was committed before the request.

@@ -33,4 +33,4 @@ pub use merge_records::MergeRecord;
 pub use object_name::ObjectName;
 pub use object_selection::StaleHead;
 pub use replacement::{MergeInputs, NotInCatalog};
-pub use state::{Catalog, CatalogChange, CatalogError};
+pub use state::{BackupMark, Catalog, CatalogChange, CatalogError};

@@ -6,7 +6,7 @@ use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry};
 use crate::catalog::gap::CatalogGap;
 use crate::catalog::history::HistoryCommand;
 use crate::catalog::installation_id::InstallationId;
-use crate::catalog::state::Catalog;
+use crate::catalog::state::{BackupMark, Catalog};
 use model::TenantId;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -69,6 +69,8 @@ pub enum CatalogCommand {
     FillGap { segment: SegmentEntry },
     /// Gives up the rows of gaps. Accepted only under the maintenance lease of this epoch.
     CloseGaps { names: Vec<String>, epoch: u64 },
+    /// Records that a backup of this catalog begins.
+    MarkBackup { mark: BackupMark },
     /// A command for the exact counts of a tenant.
     Count { tenant: TenantId, command: CountCommand },
     /// A command for the delete requests. With an epoch, accepted only under the maintenance lease of that epoch.

@@ -1,5 +1,6 @@
 //! The catalog's state machine.
 
+mod backup_marks;
 mod changes;
 mod counts;
 mod derived;
@@ -8,6 +9,7 @@ mod histories;
 mod imports;
 mod removed_rows;
 
+pub use backup_marks::BackupMark;
 pub use changes::CatalogChange;
 
 use crate::catalog::block_index::BlockIndex;
@@ -52,6 +54,9 @@ pub struct Catalog {
     gaps: OrdMap<String, Arc<CatalogGap>>,
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     counts: OrdMap<TenantId, Arc<TenantCounts>>,
+    /// Oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    backup_marks: Arc<Vec<BackupMark>>,
     /// The maintenance lease.
     #[serde(default)]
     lease: CompactionLease,
@@ -281,11 +286,15 @@ impl Catalog {
             Ok(CatalogCommand::History { command }) if features >= FeatureVersion::HISTORY_IDS => {
                 self.apply_history_command(command)
             }
+            Ok(CatalogCommand::MarkBackup { mark }) if features >= FeatureVersion::BACKUP_MARKS => {
+                self.mark_backup(mark)
+            }
             Ok(
                 CatalogCommand::Import { .. }
                 | CatalogCommand::Count { .. }
                 | CatalogCommand::Fork
-                | CatalogCommand::History { .. },
+                | CatalogCommand::History { .. }
+                | CatalogCommand::MarkBackup { .. },
             ) => CatalogReply::Refused { why: format!("the cluster has feature version {features}") },
             Ok(CatalogCommand::OpenGap { gap }) => self.open_gap(gap),
             Ok(CatalogCommand::FillGap { segment }) => self.fill_gap(segment),

@@ -76,6 +76,8 @@ impl FeatureVersion {
     pub const HISTORY_IDS: FeatureVersion = FeatureVersion(9);
     /// Compactors keep the retention ledger in the control group.
     pub const REPLICATED_LEDGER: FeatureVersion = FeatureVersion(9);
+    /// The catalog records which backups were taken of it.
+    pub const BACKUP_MARKS: FeatureVersion = FeatureVersion(9);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(9);
 

@@ -3,14 +3,23 @@
 use super::{ControlReplica, run_blocking};
 use crate::error::IngesterError;
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Query, State};
 use axum::http::StatusCode;
+use control::catalog::{BackupMark, CatalogCommand};
+use control::state::FeatureVersion;
 use http_server::{GET, RouteTable};
 use integrity::backup::{BackupError, ControlSnapshot};
+use serde::Deserialize;
 use std::time::Duration;
 
 /// How long a snapshot waits for a majority to confirm this node's copy.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Deserialize)]
+struct SnapshotParams {
+    /// Added to the catalog first, if the cluster's feature version allows it.
+    mark: Option<BackupMark>,
+}
 
 impl ControlReplica {
     /// `GET /snapshot`: the parts that are backed up, with every change that was committed before the request.
@@ -30,7 +39,15 @@ impl ControlReplica {
     }
 }
 
-async fn serve_snapshot(State(control): State<ControlReplica>) -> Result<Vec<u8>, (StatusCode, String)> {
-    let snapshot = control.encode_snapshot().await;
-    snapshot.map_err(|error| (StatusCode::SERVICE_UNAVAILABLE, format!("cannot read the control group: {error}\n")))
+async fn serve_snapshot(
+    State(control): State<ControlReplica>,
+    Query(params): Query<SnapshotParams>,
+) -> Result<Vec<u8>, (StatusCode, String)> {
+    let unavailable = |error| (StatusCode::SERVICE_UNAVAILABLE, format!("cannot read the control group: {error}\n"));
+    if let Some(mark) = params.mark
+        && control.feature_version() >= FeatureVersion::BACKUP_MARKS
+    {
+        control.commit_catalog(&CatalogCommand::MarkBackup { mark }).await.map_err(unavailable)?;
+    }
+    control.encode_snapshot().await.map_err(unavailable)
 }

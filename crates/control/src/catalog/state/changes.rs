@@ -1,6 +1,6 @@
 //! The differences between two catalogs. A flush is one segment, the position of its shard, and its tenants' usage.
 
-use super::Catalog;
+use super::{BackupMark, Catalog};
 use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
 use crate::catalog::counts::TenantCounts;
 use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry, ShardEntry};
@@ -25,13 +25,15 @@ pub enum CatalogChange {
     Derived(String, Option<Arc<DerivedEntry>>),
     Gap(String, Option<Arc<CatalogGap>>),
     Shard(ShardId, ShardEntry),
-    /// Also carries the counts of a tenant. A querier of an older release ignores this field, but would fail at a variant
-    /// of their own.
+    /// Also carries the counts of a tenant, and the marks of backups. A querier of an older release ignores these fields,
+    /// but would fail at a variant of their own.
     MaintenanceLease {
         #[serde(flatten)]
         lease: CompactionLease,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         counts: Option<(TenantId, Option<Arc<TenantCounts>>)>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        backup_marks: Option<Arc<Vec<BackupMark>>>,
     },
     MergeLeases(MergeLeases),
     Deletes(Arc<DeleteRequests>),
@@ -52,16 +54,21 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
     let gaps = map_changes(&older.gaps, &newer.gaps).map(|(name, gap)| CatalogChange::Gap(name, gap));
     let discarded =
         map_changes(&older.discarded, &newer.discarded).map(|(name, version)| CatalogChange::Discarded(name, version));
-    let counts = map_changes(&older.counts, &newer.counts)
-        .map(|own| CatalogChange::MaintenanceLease { lease: newer.lease.clone(), counts: Some(own) });
+    let counts = map_changes(&older.counts, &newer.counts).map(|own| CatalogChange::MaintenanceLease {
+        lease: newer.lease.clone(),
+        counts: Some(own),
+        backup_marks: None,
+    });
     let shards = (newer.shards().filter(|shard| !older.shards.contains(shard)))
         .map(|(shard, entry)| CatalogChange::Shard(shard, entry));
     let merge_records = list_changes(&older.merge_records.0, &newer.merge_records.0, |record| &record.version)
         .map(|(version, record)| CatalogChange::MergeRecord(*version, record.cloned()));
     let intake = newer.intake.changes_since(&older.intake).map(CatalogChange::Intake);
     let has_same_deletes = Arc::ptr_eq(&older.deletes, &newer.deletes) || older.deletes == newer.deletes;
+    let backup_marks = value_change(&older.backup_marks, &newer.backup_marks);
+    let sends_lease = older.lease != newer.lease || backup_marks.is_some();
     let values = [
-        value_change(&older.lease, &newer.lease).map(|lease| CatalogChange::MaintenanceLease { lease, counts: None }),
+        sends_lease.then(|| CatalogChange::MaintenanceLease { lease: newer.lease.clone(), counts: None, backup_marks }),
         value_change(&older.merges, &newer.merges).map(CatalogChange::MergeLeases),
         (!has_same_deletes).then(|| CatalogChange::Deletes(newer.deletes.clone())),
         value_change(&older.installation, &newer.installation).map(CatalogChange::Installation),
@@ -81,8 +88,11 @@ pub(super) fn apply_change(catalog: &mut Catalog, change: CatalogChange) {
         CatalogChange::Derived(name, entry) => drop(set_in_map(&mut catalog.derived, name, entry)),
         CatalogChange::Gap(name, gap) => drop(set_in_map(&mut catalog.gaps, name, gap)),
         CatalogChange::Shard(shard, entry) => catalog.set_shard(shard, entry),
-        CatalogChange::MaintenanceLease { lease, counts } => {
+        CatalogChange::MaintenanceLease { lease, counts, backup_marks } => {
             catalog.lease = lease;
+            if let Some(marks) = backup_marks {
+                catalog.backup_marks = marks;
+            }
             if let Some((tenant, own)) = counts {
                 set_in_map(&mut catalog.counts, tenant, own);
             }
