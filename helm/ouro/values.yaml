@@ -53,7 +53,7 @@ backup:
   secret: ""
   # In the time zone of Kubernetes, usually UTC.
   schedule: "47 2 * * *"
-  # Older backups are deleted.
+  # Older backups are deleted, unless they may have rows that the server has lost.
   keep: 7
   # `ouro doctor` and an alert warn after this time without a backup, also if `url` is empty. 0s turns that off.
   maxAge: 48h
@@ -67,7 +67,7 @@ backup:
 # (docs/operating/backup.md#restore-on-kubernetes).
 restore:
   enabled: false
-  # For `ouro restore`: --list, --check, or --id=ID for an older backup.
+  # For `ouro restore`: --list, --check, --delete=ID, --id=ID for an older backup, or --allow-missing after damage.
   flags: []
 
 # A Job that loads the installed server with the image's generator. Like the restore, it is no part of the release:

@@ -166,7 +166,7 @@ pub enum OuroCommand {
     Flush(ConnectionArgs),
     /// Copy all rows, tokens and dashboards of a running server or cluster to a repository.
     Backup(BackupArgs),
-    /// Fill an empty object store from a backup, or list and check backups.
+    /// Fill an empty object store from a backup, or list, check and delete backups.
     Restore(RestoreArgs),
     /// Show the contents of a segment or block, and the size of each part.
     Inspect(InspectArgs),

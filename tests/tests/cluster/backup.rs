@@ -153,6 +153,32 @@ async fn a_single_process_is_backed_up_to_a_folder() {
     ledger.check_rows(&new.start().client(), "after the restore").await;
 }
 
+#[tokio::test]
+async fn an_empty_server_holds_the_backup_of_the_lost_one_until_it_is_deleted() {
+    let homes = [new_home(""), new_home("")];
+    let backups = homes[0].sibling_path("backups");
+    let mut ids = Vec::new();
+    for home in &homes {
+        let process = home.start();
+        RowLedger::default().send_many(&process.client(), &PushGenerator::new("team"), 2).await;
+        let backup = ["backup", text(&backups), "--keep", "1", "--address", &process.url, "--data", text(home.data())];
+        for _ in 0..2 {
+            let output = run_client(&backup).expect("a backup");
+            ids.push(output.split(' ').nth(1).expect("an id").to_owned());
+        }
+        assert!(process.client().get_text("/snapshot").await.contains("backup_marks"));
+    }
+
+    let are_listed = || {
+        let listed = run_client(&["restore", text(&backups), "--list"]).expect("listed");
+        Vec::from_iter(ids.iter().map(|id| listed.contains(id)))
+    };
+    assert_eq!(are_listed(), [false, true, false, true]);
+    run_client(&["restore", text(&backups), "--delete", &ids[1]]).expect("deleted");
+    assert_eq!(are_listed(), [false, false, false, true]);
+    run_client(&["restore", text(&backups), "--check"]).expect("intact");
+}
+
 /// Some 26 MB of JSON, which is more than one log entry holds. The objects do not exist.
 fn large_catalog() -> String {
     let block = |number: usize| {

@@ -8,7 +8,7 @@
 {{- $_ := required "backup.url: name the repository to restore from" (include "ouro.backup.values" . | fromJson).url }}
 {{- $name := printf "%s-restore" (include "ouro.fullname" .) }}
 {{- $flags := .Values.restore.flags | default list }}
-{{- $claim := ternary "" (include "ouro.backup.claim" .) (or (has "--list" $flags) (has "--check" $flags)) }}
+{{- $claim := ternary "" (include "ouro.backup.claim" .) (regexMatch "--(list|check|delete)" (join " " $flags)) }}
 {{- if .Values.serviceAccount.create }}
 ---
 # The account of the release, for workload identity. With these annotations, the next install takes it over.

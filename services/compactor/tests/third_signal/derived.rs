@@ -6,7 +6,7 @@ use super::toy::ToyRow;
 use crate::{three_signals, wait_for_blocks};
 use axum::http::Method;
 use control::catalog::object_name::is_derived;
-use integrity::backup::{BackupRepository, copy_snapshot, restore_backup};
+use integrity::backup::{BackupRepository, BackupRun, finish_restore, restore_objects};
 use model::ByteSize;
 use ouro_compactor::Compactor;
 use std::path::Path;
@@ -129,12 +129,14 @@ async fn a_rebuilt_catalog_keeps_them_and_a_backup_does_not() {
 
     let snapshot = call(process.ingester.control().snapshot_router(), Method::GET, "/snapshot", "anonymous").await;
     let snapshot = serde_json::from_slice(&snapshot).expect("a snapshot");
-    let repository = BackupRepository::new(open_store(backups.path()));
-    let manifest = copy_snapshot(snapshot, &process.store, &repository, &|_| {}).await.expect("copied");
+    let repository = BackupRepository::new(open_store(backups.path()), three_signals());
+    let run = BackupRun::begin(&process.store, &repository).await.expect("begun");
+    let manifest = run.copy_snapshot(snapshot, None, &|_| {}).await.expect("copied").manifest;
     process.stop().await;
 
     let store = open_store(target.path());
-    restore_backup(&manifest, &repository, &store, &|_| {}).await.expect("restored");
+    restore_objects(&manifest, &repository, &store, &|_| {}).await.expect("restored");
+    finish_restore(&manifest, &store).await.expect("finished");
     assert!(!integrity::rebuild_catalog(&store).await.expect("rebuilt").catalog.contains(&name));
     assert!(store.get(&name).await.is_err());
 }

@@ -14,7 +14,7 @@ use axum::http::Method;
 use control::catalog::usage::{DayUsage, SignalUsage};
 use control::deletes::DeleteCommand;
 use control::state::FeatureVersion;
-use integrity::backup::BackupRepository;
+use integrity::backup::{BackupRepository, BackupRun, finish_restore, restore_objects};
 use model::Signal;
 use model::clock::unix_millis;
 use process::{ToyProcess, call, open_store, tenant, wait_until};
@@ -129,14 +129,13 @@ async fn a_backup_is_restored_and_continued() {
     process.flush().await;
     let snapshot = call(process.ingester.control().snapshot_router(), Method::GET, "/snapshot", "anonymous").await;
     let snapshot = serde_json::from_slice(&snapshot).expect("a snapshot");
-    let repository = BackupRepository::new(open_store(backups.path()));
-    let manifest =
-        integrity::backup::copy_snapshot(snapshot, &process.store, &repository, &|_| {}).await.expect("copied");
+    let repository = BackupRepository::new(open_store(backups.path()), three_signals());
+    let run = BackupRun::begin(&process.store, &repository).await.expect("begun");
+    let manifest = run.copy_snapshot(snapshot, None, &|_| {}).await.expect("copied").manifest;
     process.stop().await;
 
-    integrity::backup::restore_backup(&manifest, &repository, &open_store(target.path()), &|_| {})
-        .await
-        .expect("restored");
+    restore_objects(&manifest, &repository, &open_store(target.path()), &|_| {}).await.expect("restored");
+    finish_restore(&manifest, &open_store(target.path())).await.expect("finished");
     let process = ToyProcess::start(target.path(), three_signals()).await;
     process.push("b", "later", 0).await;
     process.flush().await;

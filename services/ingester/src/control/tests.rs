@@ -1,7 +1,7 @@
 //! A real replica with one more part than Ouro has, used through its service as other members would.
 
 use super::*;
-use ::integrity::backup::{BackupRepository, copy_snapshot, restore_backup};
+use ::integrity::backup::{BackupRepository, BackupRun, finish_restore, restore_objects};
 use consensus::{NoPeers, NodeId};
 use control::alerting_store::{AlertingCommand, AlertingStore, DocumentKey};
 use control::catalog::{CatalogCommand, InstallationId};
@@ -208,10 +208,13 @@ async fn a_new_part_is_committed_copied_stored_backed_up_and_cleaned() {
     assert_eq!(copy.part.by_tenant, BTreeMap::from([(tenant("stays"), "onward".to_owned())]));
 
     let snapshot = serde_json::from_slice(&group.control.encode_snapshot().await.expect("encodes")).expect("decodes");
-    let repository = BackupRepository::new(group.store("backups"));
-    let manifest = copy_snapshot(snapshot, &group.store("objects"), &repository, &|_| {}).await.expect("copied");
+    let repository = BackupRepository::new(group.store("backups"), Default::default());
+    let source = group.store("objects");
+    let run = BackupRun::begin(&source, &repository).await.expect("begun");
+    let manifest = run.copy_snapshot(snapshot, None, &|_| {}).await.expect("copied").manifest;
     let restored = TestGroup::new(2).await;
-    restore_backup(&manifest, &repository, &restored.store("objects"), &|_| {}).await.expect("restored");
+    restore_objects(&manifest, &repository, &restored.store("objects"), &|_| {}).await.expect("restored");
+    finish_restore(&manifest, &restored.store("objects")).await.expect("finished");
     assert_eq!(
         restored.save_silence("early", "1", Some("quiet")).await.expect_err("it would end the restore").code(),
         Code::Unavailable

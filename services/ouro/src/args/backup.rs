@@ -9,7 +9,7 @@ use std::path::PathBuf;
 pub struct BackupArgs {
     #[command(flatten)]
     pub repository: RepositoryArgs,
-    /// Afterwards, delete all but this many backups [default: keep all].
+    /// Afterwards, delete all but this many of the backups that the new one continues [default: keep all].
     #[arg(long, value_name = "COUNT")]
     pub keep: Option<NonZeroUsize>,
     /// Complete the backup even if the object store has lost objects.
@@ -34,6 +34,12 @@ pub struct RestoreArgs {
     /// Only read the whole backup and compare its checksums.
     #[arg(long)]
     pub check: bool,
+    /// Finish the restore even if damage to the repository has cost rows or documents.
+    #[arg(long, conflicts_with_all = ["list", "check"])]
+    pub allow_missing: bool,
+    /// Only delete these backups, even if they have the last copy of some rows.
+    #[arg(long, value_name = "ID,...", value_delimiter = ',', conflicts_with_all = ["id", "list", "check", "allow_missing"])]
+    pub delete: Vec<String>,
     #[command(flatten)]
     pub store: StoreArgs,
 }

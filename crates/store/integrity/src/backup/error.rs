@@ -16,6 +16,10 @@ pub enum BackupError {
     BackupFormat(#[from] serde_json::Error),
     #[error("{name} in the repository is damaged or missing")]
     DamagedBackup { name: String },
+    #[error(
+        "the manifest of backup {id} is damaged, so the copies that it needs are unknown; put it back, or give it up with `ouro restore --delete {id}`"
+    )]
+    UnknownCopies { id: String },
     #[error("backup {by_id} has the latest id, but {by_catalog} has a later catalog; choose one with --id")]
     UnclearOrder { by_id: String, by_catalog: String },
     #[error("{store} is not empty, it has {name}; restore to a new bucket, prefix or folder")]

@@ -1,36 +1,64 @@
 //! The layout of a repository: `backup-manifests/ID.json.zst` and `backup-objects/NAME.CREATED.CHECKSUM`.
+//!
+//! A manifest has the catalog and the tokens, so it is stored twice. A backup exists while either object does.
 
 use crate::backup::backup_id::parse_id;
 use crate::backup::error::BackupError;
 use crate::backup::manifest::{BackupManifest, ObjectCopy};
-use crate::backup::{MAX_CONCURRENT_COPIES, TransferProgress};
 use crate::compression::{compress_json, decompress};
+use crate::stored_directory::READS_OF_DAMAGE;
 use bytes::Bytes;
-use futures::{StreamExt, TryStreamExt, stream};
 use jiff::Timestamp;
 use objects::{ListedObject, ObjectStorage};
+use signals::SignalRegistry;
 use std::collections::HashSet;
-use xxhash_rust::xxh3::xxh3_64;
 
 pub(crate) const MANIFEST_FOLDER: &str = "backup-manifests";
 pub(crate) const COPY_FOLDER: &str = "backup-objects";
+/// Older releases neither list nor delete what lies here.
+const SPARE_FOLDER: &str = "backup-objects/spare-manifests";
 const MANIFEST_SUFFIX: &str = ".json.zst";
 
 pub struct BackupRepository {
-    store: ObjectStorage,
+    pub(crate) store: ObjectStorage,
+    /// Decode the rows of segments and blocks.
+    pub(crate) signals: SignalRegistry,
+}
+
+pub(crate) struct ManifestFile {
+    pub compressed: Bytes,
+    json: Vec<u8>,
+}
+
+/// How a copy compares with its checksum.
+pub(crate) enum CopyContents {
+    AsWritten(Bytes),
+    Changed(Bytes),
+    Missing,
+}
+
+impl CopyContents {
+    pub fn into_data(self) -> Option<Bytes> {
+        match self {
+            CopyContents::AsWritten(data) | CopyContents::Changed(data) => Some(data),
+            CopyContents::Missing => None,
+        }
+    }
 }
 
 impl BackupRepository {
-    pub fn new(store: ObjectStorage) -> BackupRepository {
-        BackupRepository { store }
+    pub fn new(store: ObjectStorage, signals: SignalRegistry) -> BackupRepository {
+        BackupRepository { store, signals }
     }
 
     /// The ids of all complete backups, oldest first.
     pub async fn list_backups(&self) -> Result<Vec<String>, BackupError> {
-        let listed = self.store.list(MANIFEST_FOLDER).await?;
+        let mut listed = self.store.list(MANIFEST_FOLDER).await?;
+        listed.extend(self.store.list(SPARE_FOLDER).await?);
         let ids = listed.iter().filter_map(|object| object.name.rsplit('/').next()?.strip_suffix(MANIFEST_SUFFIX));
         let mut ids: Vec<String> = ids.map(str::to_owned).collect();
         ids.sort_by_key(|id| (parse_id(id), id.clone()));
+        ids.dedup();
         Ok(ids)
     }
 
@@ -80,56 +108,48 @@ impl BackupRepository {
         Ok(later)
     }
 
+    /// Reads the manifest, or its spare if that fails.
     pub async fn read_manifest(&self, id: &str) -> Result<BackupManifest, BackupError> {
-        let name = manifest_name(id);
-        match decompress(&self.store.get(&name).await?) {
-            Ok(json) if !json.is_empty() => Ok(serde_json::from_slice(&json)?),
-            _ => Err(BackupError::DamagedBackup { name }),
+        let [name, spare] = manifest_names(id);
+        let mut failure = BackupError::DamagedBackup { name: name.clone() };
+        for name in [name, spare] {
+            match self.read_manifest_file(&name).await {
+                Ok(Some(file)) => return Ok(serde_json::from_slice(&file.json)?),
+                Ok(None) => {}
+                Err(error) => failure = error,
+            }
         }
+        Err(failure)
+    }
+
+    /// Returns `None` if it is damaged or missing.
+    pub(crate) async fn read_manifest_file(&self, name: &str) -> Result<Option<ManifestFile>, BackupError> {
+        for _ in 0..READS_OF_DAMAGE {
+            if let Some(compressed) = self.store.get_if_exists(name).await?
+                && let Ok(json) = decompress(&compressed)
+                && !json.is_empty()
+            {
+                return Ok(Some(ManifestFile { compressed, json }));
+            }
+        }
+        Ok(None)
     }
 
     /// Completes a backup.
     pub async fn write_manifest(&self, manifest: &BackupManifest) -> Result<(), BackupError> {
-        self.check_copies_exist(manifest).await?;
-        Ok(self.store.put(&manifest_name(&manifest.id), compress_json(manifest)?.into()).await?)
-    }
-
-    /// Reads all objects of a backup and compares their checksums.
-    pub async fn verify(&self, manifest: &BackupManifest, progress: TransferProgress<'_>) -> Result<(), BackupError> {
-        let reads =
-            stream::iter(&manifest.objects).map(async |copy| self.read_copy(copy).await.map(|_| progress(copy.bytes)));
-        reads.buffer_unordered(MAX_CONCURRENT_COPIES).try_collect().await
-    }
-
-    /// Deletes all backups but `created` and the newest others, so that `keep` remain, and then the copies that none of
-    /// those uses. Renamed manifests stay too. Returns the deleted ids. No other backup may be written meanwhile.
-    ///
-    /// # Errors
-    /// Nothing is deleted unless the manifests of all remaining backups can be read.
-    pub async fn prune(&self, created: &BackupManifest, keep: usize) -> Result<Vec<String>, BackupError> {
-        let mut unused: HashSet<String> = self.list_copies().await?.iter().map(copy_name).collect();
-        let others = self.list_backups().await?.into_iter().filter(|id| *id != created.id);
-        let (mut old, mut remaining): (Vec<_>, Vec<_>) = others.partition(|id| parse_id(id).is_some());
-        remaining.extend(old.split_off(old.len().saturating_sub(keep.saturating_sub(1))));
-        remaining.push(created.id.clone());
-
-        for id in remaining {
-            for copy in self.read_manifest(&id).await?.objects {
-                unused.remove(&copy_name(&copy));
-            }
-        }
-        for name in old.iter().map(|id| manifest_name(id)).chain(unused) {
-            self.store.delete(&name).await?;
-        }
-        Ok(old)
-    }
-
-    pub(crate) async fn check_copies_exist(&self, manifest: &BackupManifest) -> Result<(), BackupError> {
         let stored = self.list_copies().await?;
-        let absent = manifest.objects.iter().find(|copy| !stored.contains(*copy));
-        absent.map_or(Ok(()), |copy| Err(BackupError::DamagedBackup { name: copy_name(copy) }))
+        if let Some(absent) = manifest.objects.iter().find(|copy| !stored.contains(*copy)) {
+            return Err(BackupError::DamagedBackup { name: copy_name(absent) });
+        }
+
+        let compressed = Bytes::from(compress_json(manifest)?);
+        for name in manifest_names(&manifest.id) {
+            self.store.put(&name, compressed.clone()).await?;
+        }
+        Ok(())
     }
 
+    /// The size of each is the listed one, so a truncated copy differs from its entry in a manifest.
     pub(crate) async fn list_copies(&self) -> Result<HashSet<ObjectCopy>, BackupError> {
         Ok(self.store.list(COPY_FOLDER).await?.iter().filter_map(parse_copy).collect())
     }
@@ -138,18 +158,26 @@ impl BackupRepository {
         Ok(self.store.put(&copy_name(copy), data).await?)
     }
 
-    pub(crate) async fn read_copy(&self, copy: &ObjectCopy) -> Result<Bytes, BackupError> {
+    pub(crate) async fn read_copy(&self, copy: &ObjectCopy) -> Result<CopyContents, BackupError> {
         let name = copy_name(copy);
-        let data = self.store.get(&name).await?;
-        if xxh3_64(&data) == copy.checksum { Ok(data) } else { Err(BackupError::DamagedBackup { name }) }
+        let mut contents = CopyContents::Missing;
+        for _ in 0..READS_OF_DAMAGE {
+            match self.store.get_if_exists(&name).await? {
+                Some(data) if copy.matches(&data) => return Ok(CopyContents::AsWritten(data)),
+                Some(data) => contents = CopyContents::Changed(data),
+                None => {}
+            }
+        }
+        Ok(contents)
     }
 }
 
-fn manifest_name(id: &str) -> String {
-    format!("{MANIFEST_FOLDER}/{id}{MANIFEST_SUFFIX}")
+/// The manifest and its spare.
+pub(crate) fn manifest_names(id: &str) -> [String; 2] {
+    [MANIFEST_FOLDER, SPARE_FOLDER].map(|folder| format!("{folder}/{id}{MANIFEST_SUFFIX}"))
 }
 
-fn copy_name(copy: &ObjectCopy) -> String {
+pub(crate) fn copy_name(copy: &ObjectCopy) -> String {
     format!("{COPY_FOLDER}/{}.{}.{:016x}", copy.name, copy.created, copy.checksum)
 }
 

@@ -1,137 +1,182 @@
 //! Backups between local folders.
 
+mod damage_sweep;
+mod fixture;
+mod pruning;
+
+use super::repository::{copy_name, manifest_names};
 use super::*;
+use crate::compression::decompress;
 use crate::ownership::OwnerMarker;
-use objects::{ObjectStorage, ObjectStorageSettings};
-use serde_json::json;
+use fixture::{DOCUMENT, ObjectDamage, TestBucket, TestServer};
+use objects::ObjectStorage;
 use std::cell::Cell;
+use std::path::Path;
 
 const PAST_ID: &str = "20200101T000000.000Z";
 const LATER_PAST_ID: &str = "20200102T000000.000Z";
 const FUTURE_ID: &str = "90000101T000000.000Z";
 
-struct TestStores {
-    folder: tempfile::TempDir,
+/// Returns a server with the lines 1 and 2, an empty repository, and the name of the segment.
+async fn start_with_segment() -> (TestServer, TestBucket, String) {
+    let mut server = TestServer::new();
+    let segment = server.flush(&[1, 2]).await;
+    (server, TestBucket::new(), segment)
 }
 
-impl TestStores {
-    fn new() -> TestStores {
-        TestStores { folder: tempfile::tempdir().expect("a folder") }
-    }
-
-    fn store(&self, name: &str) -> ObjectStorage {
-        ObjectStorage::open(&ObjectStorageSettings::default(), &self.folder.path().join(name)).expect("opens")
-    }
-
-    fn repository(&self) -> BackupRepository {
-        BackupRepository::new(self.store("source/backups"))
-    }
-
-    async fn write(&self, names: &[&str], text: &'static str) {
-        for name in names {
-            self.store("source").put(name, text.into()).await.expect("written");
-        }
-    }
-
-    async fn back_up(&self, created: i64) -> (BackupManifest, u32) {
-        let (manifest, count) = self.copy(created).await;
-        self.repository().write_manifest(&manifest).await.expect("written");
-        (manifest, count)
-    }
-
-    /// As a release that takes the id from its clock.
-    async fn back_up_at(&self, id: &str, created: i64) {
-        let manifest = BackupManifest { id: id.into(), started: None, ..self.copy(created).await.0 };
-        self.repository().write_manifest(&manifest).await.expect("written");
-    }
-
-    async fn newest_id(&self) -> Result<String, BackupError> {
-        Ok(self.repository().read_newest().await?.expect("a backup").id)
-    }
-
-    /// Copies a catalog with one segment, and `created` as its version. Also returns the number of transferred objects.
-    async fn copy(&self, created: i64) -> (BackupManifest, u32) {
-        let segment = json!({"name": "segments/a", "shard": {"signal": "logs", "index": 0}, "level": 0, "after": 0,
-            "through": 1, "term": 1, "created": created, "rows": 1, "raw_bytes": 3, "bytes": 3, "tenants": []});
-        let catalog = json!({"version": created, "shards": [], "segments": {"segments/a": segment}});
-        let snapshot = serde_json::from_str(&json!({"catalog": catalog, "credentials": []}).to_string()).unwrap();
-        let count = Cell::new(0);
-        let progress = |_| count.set(count.get() + 1);
-        let manifest = copy_snapshot(snapshot, &self.store("source"), &self.repository(), &progress).await.unwrap();
-        (manifest, count.get())
-    }
-
-    async fn restore(&self, id: &str, target: &str) -> Result<ObjectStorage, BackupError> {
-        let repository = self.repository();
-        let target = self.store(target);
-        restore_backup(&repository.read_manifest(id).await?, &repository, &target, &|_| {}).await?;
-        Ok(target)
-    }
+async fn newest_id(backups: &TestBucket) -> Option<String> {
+    Some(backups.repository().read_newest().await.ok()??.id)
 }
 
 #[tokio::test]
 async fn backups_share_unchanged_objects_and_keep_their_own_versions() {
-    let stores = TestStores::new();
-    stores.write(&["segments/a", "segments/orphan", "control/first/a", "unknown/a", "unknown/b"], "old").await;
-    let (first, first_count) = stores.back_up(1).await;
-    let (second, second_count) = stores.back_up(1).await;
-    stores.write(&["segments/a", "unknown/a"], "new").await;
-    let (third, third_count) = stores.back_up(2).await;
-    assert_eq!([first_count, second_count, third_count], [3, 0, 2]);
-    let old = stores.restore(&first.id, "old").await.expect("restored");
-    assert_eq!(stores.repository().prune(&third, 1).await.expect("pruned"), [first.id, second.id]);
-    assert_eq!(stores.repository().list_copies().await.expect("listed").len(), 3);
-    let new = stores.restore(&third.id, "new").await.expect("restored");
-    for name in ["segments/a", "unknown/a"] {
-        assert_eq!([old.get(name).await.unwrap(), new.get(name).await.unwrap()], ["old", "new"]);
+    let (server, mut backups, _) = start_with_segment().await;
+    let source = &server.bucket.store;
+    backups.store = ObjectStorage::open(&Default::default(), &Path::new(&source.describe()).join("backups")).unwrap();
+    for name in ["segments/orphan", "control/first/a", "unknown/a"] {
+        source.put(name, "text".into()).await.unwrap();
     }
-    assert_eq!(OwnerMarker::read(&new).await.expect("read"), OwnerMarker::Vacant);
-    assert!(matches!(stores.restore(&third.id, "old").await, Err(BackupError::NotEmpty { .. })));
+
+    let repository = backups.repository();
+    for (text, expected_transfers) in [("old", 3), ("old", 0), ("new", 1)] {
+        server.save_document(text).await;
+        let transfers = Cell::new(0);
+        let run = BackupRun::begin(source, &repository).await.unwrap();
+        let copied = run.copy_snapshot(server.snapshot(), None, &|_| transfers.set(transfers.get() + 1)).await.unwrap();
+        repository.write_manifest(&copied.manifest).await.unwrap();
+        assert_eq!(transfers.get(), expected_transfers);
+    }
+
+    for (id, text) in backups.ids().await.iter().zip(["old", "old", "new"]) {
+        let target = backups.restore(id).await.0.bucket;
+        assert_eq!(target.store.get(DOCUMENT).await.unwrap(), text);
+        assert_eq!(OwnerMarker::read(&target.store).await.unwrap(), OwnerMarker::Vacant);
+        let manifest = repository.read_manifest(id).await.unwrap();
+        let again = restore_objects(&manifest, &repository, &target.store, &|_| {}).await;
+        assert!(matches!(again, Err(BackupError::NotEmpty { .. })));
+    }
 }
 
 #[tokio::test]
-async fn damage_leaves_the_restore_unfinished() {
-    let stores = TestStores::new();
-    let (incomplete, _) = stores.back_up(1).await;
-    assert_eq!(incomplete.missing, ["segments/a"]);
-    stores.write(&["segments/a"], "abc").await;
-    let (manifest, _) = stores.back_up(1).await;
-    stores.repository().write_copy(&manifest.objects[0], "abd".into()).await.expect("written");
-    assert!(stores.repository().verify(&manifest, &|_| {}).await.is_err());
-    assert!(matches!(stores.restore(&manifest.id, "new").await, Err(BackupError::DamagedBackup { .. })));
-    assert!(check_restore_finished(&stores.store("new")).await.is_err());
-    assert!(matches!(stores.restore(&incomplete.id, "new").await, Err(BackupError::UnfinishedRestore { .. })));
-    stores.repository().write_copy(&manifest.objects[0], "abc".into()).await.expect("written");
-    check_restore_finished(&stores.restore(&manifest.id, "new").await.expect("continued")).await.expect("finished");
+async fn an_unfinished_restore_reports_damage_again_until_the_copy_is_back() {
+    let (mut server, backups, segment) = start_with_segment().await;
+    let other = server.back_up(&backups).await;
+    let manifest = server.back_up(&backups).await;
+    let copy = copy_name(&manifest.objects[0]);
+    backups.damage(&copy, ObjectDamage::Flip(200)).await;
+    let repository = backups.repository();
+    assert_eq!(check_backup(&manifest, &repository, &|_| {}).await.unwrap().damaged_copies, [copy.as_str()]);
+
+    let target = TestBucket::new();
+    let restore = async |manifest| restore_objects(manifest, &repository, &target.store, &|_| {}).await;
+    for _ in 0..2 {
+        assert!(restore(&manifest).await.unwrap().has_new_losses);
+    }
+    assert!(check_restore_finished(&target.store).await.is_err());
+    assert!(matches!(restore(&other).await, Err(BackupError::UnfinishedRestore { .. })));
+
+    backups.damage(&copy, ObjectDamage::Flip(200)).await;
+    assert!(!restore(&manifest).await.unwrap().has_new_losses);
+    finish_restore(&manifest, &target.store).await.unwrap();
+    check_restore_finished(&target.store).await.unwrap();
+    assert!(manifest.objects[0].matches(&target.store.get(&segment).await.unwrap()));
+}
+
+#[tokio::test]
+async fn a_damaged_object_is_named_and_copied_again_after_its_repair() {
+    for was_copied_by_release in [false, true] {
+        let (mut server, backups, segment) = start_with_segment().await;
+        server.bucket.damage(&segment, ObjectDamage::Flip(200)).await;
+        if was_copied_by_release {
+            server.back_up_as_released(&backups, PAST_ID).await;
+            assert_eq!(backups.restore(PAST_ID).await.1.lost_rows.len(), 1);
+        }
+        assert_eq!(server.back_up(&backups).await.lost_rows[&segment], 2);
+
+        // After the repair, the copy is good even if the bucket is damaged again.
+        for _ in 0..2 {
+            server.bucket.damage(&segment, ObjectDamage::Flip(200)).await;
+            assert_eq!(server.back_up_and_prune(&backups, 1).await.held, []);
+            assert_eq!(backups.restorable_lines().await, [1, 2]);
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_object_of_another_installation_is_missing_and_new_only_once() {
+    let (mut server, backups, segment) = start_with_segment().await;
+    let mut other = TestServer::new();
+    assert_eq!(other.flush(&[3, 4]).await, segment);
+    server.bucket = other.bucket;
+    assert_eq!(server.copy_to(&backups).await.newly_missing, [segment.as_str()]);
+    assert_eq!(server.back_up(&backups).await.missing, [segment]);
+    assert_eq!(server.copy_to(&backups).await.newly_missing, [""; 0]);
+}
+
+#[tokio::test]
+async fn each_scrub_continues_the_last_and_remembers_what_it_cannot_mend() {
+    let (mut server, backups, first) = start_with_segment().await;
+    server.flush(&[3]).await;
+    server.flush(&[4]).await;
+    server.back_up(&backups).await;
+    server.bucket.damage(&first, ObjectDamage::Remove).await;
+    let copies = backups.names("backup-objects/segments").await;
+    for name in &copies {
+        backups.damage(name, ObjectDamage::Flip(200)).await;
+    }
+
+    let mut progress = Default::default();
+    for mended in [&[], &copies[1..2], &copies[2..], &[]] {
+        let report = scrub::scrub_repository(&backups.repository(), &server.bucket.store, progress, 1).await.unwrap();
+        assert_eq!(report.mended, mended);
+        assert_eq!(Vec::from_iter(report.damaged()), [&copies[0]]);
+        progress = report.progress;
+    }
+}
+
+#[tokio::test]
+async fn no_flipped_bit_changes_a_manifest_unnoticed_and_each_copy_mends_the_other() {
+    let (mut server, backups, _) = start_with_segment().await;
+    let names = manifest_names(&server.back_up(&backups).await.id);
+    let intact = backups.store.get(&names[0]).await.unwrap();
+    let json = decompress(&intact).unwrap();
+    for bit in 0..intact.len() * 8 {
+        let mut flipped = intact.to_vec();
+        flipped[bit / 8] ^= 1 << (bit % 8);
+        assert!(decompress(&flipped).ok().is_none_or(|read| read == json), "bit {bit}");
+    }
+
+    for name in &names {
+        backups.damage(name, ObjectDamage::Truncate(40)).await;
+        server.back_up(&backups).await;
+        assert_eq!(backups.store.get(name).await.unwrap(), intact);
+    }
 }
 
 #[tokio::test]
 async fn a_backup_follows_one_from_a_fast_clock() {
-    let stores = TestStores::new();
-    stores.write(&["segments/a"], "abc").await;
-    stores.back_up_at(FUTURE_ID, 1).await;
-    let (second, _) = stores.back_up(2).await;
+    let (mut server, backups, _) = start_with_segment().await;
+    server.back_up_as_released(&backups, FUTURE_ID).await;
+    let second = server.back_up(&backups).await;
     assert!(second.has_advanced_id());
-    assert_eq!(stores.newest_id().await.expect("read"), second.id);
+    assert_eq!(newest_id(&backups).await, Some(second.id));
 
-    let (third, _) = stores.back_up(3).await;
-    assert_eq!(stores.repository().prune(&third, 2).await.expect("pruned"), [FUTURE_ID]);
-    assert_eq!(stores.newest_id().await.expect("read"), third.id);
+    let third = server.back_up(&backups).await;
+    assert_eq!(server.prune(&backups, &third, 2).await.unwrap().deleted, [FUTURE_ID]);
+    assert_eq!(newest_id(&backups).await, Some(third.id));
 }
 
 #[tokio::test]
 async fn pruning_keeps_the_new_backup_and_renamed_ones_wherever_they_sort() {
-    let stores = TestStores::new();
-    stores.write(&["segments/a"], "abc").await;
-    stores.back_up_at("pinned", 1).await;
-    let (created, _) = stores.back_up(2).await;
-    stores.back_up_at(FUTURE_ID, 3).await;
+    let (mut server, backups, _) = start_with_segment().await;
+    server.back_up_as_released(&backups, "pinned").await;
+    server.merge(&[1]).await;
+    let created = server.back_up(&backups).await;
+    server.back_up_as_released(&backups, FUTURE_ID).await;
 
-    assert_eq!(stores.repository().prune(&created, 1).await.expect("pruned"), [FUTURE_ID]);
-    assert_eq!(stores.newest_id().await.expect("read"), created.id);
-    for id in ["pinned", created.id.as_str()] {
-        stores.restore(id, id).await.expect("restored");
-    }
+    assert_eq!(server.prune(&backups, &created, 1).await.unwrap().deleted, [FUTURE_ID]);
+    assert_eq!(newest_id(&backups).await, Some(created.id));
+    assert_eq!(backups.restorable_lines().await, [1, 2]);
 }
 
 #[tokio::test]
@@ -142,27 +187,11 @@ async fn the_order_of_released_backups_is_checked_against_their_catalogs() {
         ([FUTURE_ID, PAST_ID], Some(PAST_ID)),
         ([LATER_PAST_ID, PAST_ID], None),
     ] {
-        let stores = TestStores::new();
-        for (version, id) in (1..).zip(ids) {
-            stores.back_up_at(id, version).await;
+        let (mut server, backups, _) = start_with_segment().await;
+        for (line, id) in (3..).zip(ids) {
+            server.flush(&[line]).await;
+            server.back_up_as_released(&backups, id).await;
         }
-        assert_eq!(stores.newest_id().await.ok().as_deref(), newest, "{ids:?}");
-    }
-}
-
-#[tokio::test]
-async fn an_unreadable_manifest_deletes_nothing_and_is_not_skipped() {
-    for content in ["", "damaged"] {
-        let stores = TestStores::new();
-        stores.write(&["segments/a"], "abc").await;
-        stores.back_up(1).await;
-        let (damaged, _) = stores.back_up(2).await;
-        stores.write(&[&format!("backups/backup-manifests/{}.json.zst", damaged.id)], content).await;
-        assert!(matches!(stores.newest_id().await, Err(BackupError::DamagedBackup { .. })));
-        assert!(stores.repository().prune(&damaged, 1).await.is_err());
-
-        let (created, _) = stores.back_up(3).await;
-        assert!(stores.repository().prune(&created, 2).await.is_err());
-        assert_eq!(stores.store("source").list("backups").await.expect("listed").len(), 6);
+        assert_eq!(newest_id(&backups).await.as_deref(), newest, "{ids:?}");
     }
 }

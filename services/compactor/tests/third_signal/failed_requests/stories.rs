@@ -11,7 +11,7 @@ use axum::http::Request;
 use block::BlockMeta;
 use bytes::Bytes;
 use futures::FutureExt;
-use integrity::backup::{BackupError, BackupRepository, copy_snapshot, restore_backup};
+use integrity::backup::{BackupError, BackupRepository, BackupRun, finish_restore, prune_backups, restore_objects};
 use logs::{LogHead, LogStoreSettings};
 use model::{BatchId, ByteSize, Signal};
 use object_store::memory::InMemory;
@@ -45,10 +45,11 @@ impl Trial<'_> {
 
     async fn back_up(&self, source: &ObjectStorage, repository: &BackupRepository) -> Result<(), BackupError> {
         let snapshot = serde_json::from_slice(&self.fixture.snapshot)?;
-        let manifest = copy_snapshot(snapshot, source, repository, &|_| {}).await?;
+        let run = BackupRun::begin(source, repository).await?;
+        let manifest = run.copy_snapshot(snapshot, None, &|_| {}).await?.manifest;
         assert_eq!(manifest.missing, [""; 0]);
         repository.write_manifest(&manifest).await?;
-        repository.prune(&manifest, 1).await.map(drop)
+        prune_backups(repository, source, &manifest, 1).await.map(drop)
     }
 
     async fn start_restored(&self, repository: &BackupRepository) -> StoryEnd {
@@ -75,7 +76,9 @@ fn start_compactor(process: &ToyProcess) -> Compactor {
 
 async fn restore_newest(repository: &BackupRepository, target: &ObjectStorage) -> Result<(), BackupError> {
     let id = repository.list_backups().await?.pop().expect("a backup");
-    restore_backup(&repository.read_manifest(&id).await?, repository, target, &|_| {}).await
+    let manifest = repository.read_manifest(&id).await?;
+    assert_eq!(restore_objects(&manifest, repository, target, &|_| {}).await?.lost_rows, []);
+    finish_restore(&manifest, target).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -102,7 +105,7 @@ async fn recovery_of_an_outdated_replica() {
 async fn backup() {
     async fn story(trial: &Trial<'_>) -> StoryEnd {
         let source = trial.faults.open_store(&trial.fixture.owned_bucket());
-        let repository = BackupRepository::new(trial.faults.open_store(&Arc::default()));
+        let repository = BackupRepository::new(trial.faults.open_store(&Arc::default()), three_signals());
         trial.faults.arm();
         // The second one shares the objects of the first, and deletes it.
         for _ in 0..2 {
@@ -118,7 +121,7 @@ async fn backup() {
 async fn restore() {
     async fn story(trial: &Trial<'_>) -> StoryEnd {
         let source = FaultInjector::default().open_store(&trial.fixture.owned_bucket());
-        let repository = BackupRepository::new(trial.faults.open_store(&Arc::default()));
+        let repository = BackupRepository::new(trial.faults.open_store(&Arc::default()), three_signals());
         trial.back_up(&source, &repository).await.expect("copied");
         trial.faults.arm();
         trial.start_restored(&repository).await

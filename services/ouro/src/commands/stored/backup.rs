@@ -2,14 +2,16 @@
 
 use super::flush::flush_and_wait;
 use super::object_location::{create_store, data_folder, open_repository, open_store};
-use crate::args::{BackupArgs, RestoreArgs};
+use crate::args::{BackupArgs, RepositoryArgs, RestoreArgs, StoreArgs};
 use crate::output::table::format_table;
 use anyhow::{Context, bail, ensure};
 use client::http::ApiClient;
 use indicatif::{ProgressBar, ProgressStyle};
-use integrity::backup::{BackupManifest, BackupRepository};
+use integrity::PartFinding;
+use integrity::backup::{
+    self, BackupManifest, BackupRepository, BackupRun, CopiedSnapshot, PruneReport, RestoreReport, ScrubReport,
+};
 use model::ByteSize;
-use objects::ObjectStorage;
 use reqwest::Method;
 use std::collections::HashSet;
 
@@ -19,12 +21,18 @@ const MAX_SNAPSHOTS: usize = 20;
 pub async fn create_backup(args: BackupArgs) -> anyhow::Result<()> {
     let source = open_store(&args.store)?;
     let server = ApiClient::new(&args.server)?;
-    let repository = BackupRepository::new(open_repository(&args.repository, &args.store)?);
+    let repository = open_backups(&args.repository, &args.store)?;
     flush_and_wait(&server).await?;
+    let run = BackupRun::begin(&source, &repository).await?;
+    print_scrub_problems(&run.scrub);
+
     let progress = new_progress_bar()?;
-    let manifest = copy_until_consistent(&server, &source, &repository, &progress).await?;
+    let CopiedSnapshot { manifest, lost_rows, newly_missing } = copy_until_consistent(&server, &run, &progress).await?;
     progress.finish_and_clear();
-    if let Some(name) = manifest.missing.first().filter(|_| !args.allow_missing) {
+    let lacks_rows = print_lost_rows(&manifest, &lost_rows)?;
+    if let Some(name) = newly_missing.first()
+        && !args.allow_missing
+    {
         bail!(
             "{} lacks {} objects, such as {name}. Check that --config or --data names the store of this server. If the \
              objects are lost, --allow-missing backs up the rest",
@@ -32,19 +40,21 @@ pub async fn create_backup(args: BackupArgs) -> anyhow::Result<()> {
             manifest.missing.len()
         );
     }
+
     repository.write_manifest(&manifest).await?;
-    println!("{} is complete; {} were copied", describe_backup(&manifest), ByteSize(progress.position()));
+    let outcome = if lacks_rows { "is written, but lacks rows" } else { "is complete" };
+    println!("{} {outcome}; {} were copied", describe_backup(&manifest), ByteSize(progress.position()));
+    if run.scrub.stored_copies > 0 {
+        println!("{} of {} earlier copies were checked", run.scrub.checked_copies, run.scrub.stored_copies);
+    }
     // The backup is usable without its record, which an older server cannot keep.
     if let Err(error) = server.change(Method::POST, "/compactor/backup_done", String::new()).await {
         eprintln!("warning: the server has not recorded this backup, so it may warn of a missing one: {error:#}");
     }
-    let gaps = manifest.count_gaps()?;
-    if gaps > 0 {
-        eprintln!("warning: it lacks the rows of {gaps} gaps, which `ouro doctor` names; all earlier backups are kept");
-    } else if let Some(keep) = args.keep {
-        for id in repository.prune(&manifest, keep.get()).await.context("cannot delete the old backups")? {
-            println!("backup {id} is deleted");
-        }
+
+    if let Some(keep) = args.keep {
+        let pruned = backup::prune_backups(&repository, &source, &manifest, keep.get()).await;
+        print_pruned(&pruned.context("cannot delete the old backups")?);
     }
     if manifest.has_advanced_id() {
         eprintln!("warning: an earlier backup is dated after this host's clock, so the new id is not its time");
@@ -56,19 +66,18 @@ pub async fn create_backup(args: BackupArgs) -> anyhow::Result<()> {
 /// objects leave the catalog before they are deleted.
 async fn copy_until_consistent(
     server: &ApiClient,
-    source: &ObjectStorage,
-    repository: &BackupRepository,
+    run: &BackupRun<'_>,
     progress: &ProgressBar,
-) -> anyhow::Result<BackupManifest> {
+) -> anyhow::Result<CopiedSnapshot> {
     let mut missing_before = HashSet::new();
     for _ in 0..MAX_SNAPSHOTS {
-        let snapshot = serde_json::from_str(&server.get("/snapshot", &[]).await?)?;
-        let manifest =
-            integrity::backup::copy_snapshot(snapshot, source, repository, &|bytes| progress.inc(bytes)).await?;
-        if manifest.missing.iter().all(|name| missing_before.contains(name)) {
-            return Ok(manifest);
+        let mark = backup::draw_mark();
+        let snapshot = serde_json::from_str(&server.get("/snapshot", &[("mark", mark.0.to_string())]).await?)?;
+        let copied = run.copy_snapshot(snapshot, Some(mark), &|bytes| progress.inc(bytes)).await?;
+        if copied.manifest.missing.iter().all(|name| missing_before.contains(name)) {
+            return Ok(copied);
         }
-        missing_before = HashSet::from_iter(manifest.missing);
+        missing_before = HashSet::from_iter(copied.manifest.missing);
         progress.suspend(|| println!("{} objects are gone; continuing with a newer snapshot", missing_before.len()));
     }
     bail!("objects are deleted faster than they are copied; raise compactor.grace and run the backup again")
@@ -77,39 +86,148 @@ async fn copy_until_consistent(
 pub async fn restore_backup(args: RestoreArgs) -> anyhow::Result<()> {
     let location = &args.repository.location;
     ensure!(location.contains("://") || std::path::Path::new(location).is_dir(), "{location} is not a folder");
-    let repository = BackupRepository::new(open_repository(&args.repository, &args.store)?);
+    let repository = open_backups(&args.repository, &args.store)?;
     let ids = repository.list_backups().await?;
     ensure!(!ids.is_empty(), "{location} has no complete backup");
+    for id in args.id.iter().chain(&args.delete) {
+        ensure!(ids.contains(id), "{location} has no backup {id}; --list shows the backups");
+    }
+
     if args.list {
         return print_backups(&repository, ids).await;
     }
-    let manifest = if let Some(id) = &args.id {
-        ensure!(ids.contains(id), "{location} has no backup {id}; --list shows the backups");
-        repository.read_manifest(id).await?
-    } else {
-        let newest = repository.read_newest().await.context("cannot use the newest backup (--list shows all)")?;
-        newest.with_context(|| format!("{location} has no complete backup"))?
+    if !args.delete.is_empty() {
+        backup::delete_backups(&repository, &args.delete).await?;
+        print_pruned(&PruneReport { deleted: args.delete, ..PruneReport::default() });
+        return Ok(());
+    }
+
+    let manifest = match &args.id {
+        Some(id) => repository.read_manifest(id).await?,
+        None => read_newest(&repository).await?,
     };
-    let progress = new_progress_bar()?;
-    let outcome = if args.check {
-        repository.verify(&manifest, &|bytes| progress.inc(bytes)).await?;
-        "matches its checksums".to_owned()
+    if args.check {
+        check_backup(&manifest, &repository).await
     } else {
-        let log = data_folder(&args.store)?.join("raft");
-        let target = create_store(&args.store)?;
-        // A server that was started too early has an empty log, and waits for the rest.
-        let is_resumed = integrity::backup::unfinished_restore(&target).await?.is_some();
-        ensure!(
-            is_resumed || !log.exists(),
-            "{} is the log of another server; restore with an empty data folder",
-            log.display()
+        fill_store(&manifest, &repository, &args).await
+    }
+}
+
+async fn read_newest(repository: &BackupRepository) -> anyhow::Result<BackupManifest> {
+    let newest = repository.read_newest().await.context("cannot use the newest backup (--list shows all)")?;
+    let newest = newest.context("the repository has no complete backup")?;
+    if let Some(other) = backup::find_other_histories(repository, &newest).await?.first() {
+        eprintln!(
+            "warning: the newest backup does not continue backup {other}. If the server had lost its data in between, \
+             restore with --id {other}"
         );
-        integrity::backup::restore_backup(&manifest, &repository, &target, &|bytes| progress.inc(bytes)).await?;
-        format!("is restored to {}; start Ouro with empty disks", target.describe())
-    };
+    }
+    Ok(newest)
+}
+
+async fn check_backup(manifest: &BackupManifest, repository: &BackupRepository) -> anyhow::Result<()> {
+    let progress = new_progress_bar()?;
+    let report = backup::check_backup(manifest, repository, &|bytes| progress.inc(bytes)).await?;
     progress.finish_and_clear();
-    println!("{} {outcome}", describe_backup(&manifest));
+    let lacks_data = print_restore_problems(manifest, &report)?;
+
+    ensure!(
+        report.damaged_copies.is_empty(),
+        "{} has {} damaged or missing objects. See docs/operating/backup.md#checks-and-repairs",
+        describe_backup(manifest),
+        report.damaged_copies.len()
+    );
+    let losses = if lacks_data { ", but lacks rows" } else { "" };
+    println!("{} matches its checksums{losses}", describe_backup(manifest));
     Ok(())
+}
+
+async fn fill_store(
+    manifest: &BackupManifest,
+    repository: &BackupRepository,
+    args: &RestoreArgs,
+) -> anyhow::Result<()> {
+    let log = data_folder(&args.store)?.join("raft");
+    let target = create_store(&args.store)?;
+    // A server that was started too early has an empty log, and waits for the rest.
+    let is_resumed = backup::unfinished_restore(&target).await?.is_some();
+    ensure!(
+        is_resumed || !log.exists(),
+        "{} is the log of another server; restore with an empty data folder",
+        log.display()
+    );
+
+    let progress = new_progress_bar()?;
+    let report = backup::restore_objects(manifest, repository, &target, &|bytes| progress.inc(bytes)).await?;
+    progress.finish_and_clear();
+    let lacks_data = print_restore_problems(manifest, &report)?;
+    // The repository may be a copy that has not arrived completely, so only the operator can accept a loss.
+    ensure!(
+        !report.has_new_losses || args.allow_missing,
+        "the repository is damaged. Everything else is copied; to finish the restore without what is named above, run \
+         it again with --allow-missing"
+    );
+
+    backup::finish_restore(manifest, &target).await?;
+    let losses = if lacks_data { ", without what the warnings name" } else { "" };
+    println!("{} is restored to {}{losses}; start Ouro with empty disks", describe_backup(manifest), target.describe());
+    Ok(())
+}
+
+fn open_backups(repository: &RepositoryArgs, store: &StoreArgs) -> anyhow::Result<BackupRepository> {
+    Ok(BackupRepository::new(open_repository(repository, store)?, builtin_signals::default_registry()))
+}
+
+fn print_scrub_problems(report: &ScrubReport) {
+    print_mended(&report.mended);
+    for error in &report.failures {
+        eprintln!("warning: cannot check a copy: {error}");
+    }
+    for name in report.damaged() {
+        eprintln!("warning: {name} in the repository is damaged or unreadable, and could not be mended");
+    }
+}
+
+fn print_mended(names: &[String]) {
+    for name in names {
+        println!("{name} in the repository was damaged or missing, and is mended");
+    }
+}
+
+fn print_pruned(report: &PruneReport) {
+    print_mended(&report.mended);
+    for id in &report.deleted {
+        println!("backup {id} is deleted");
+    }
+    for (id, reason) in &report.held {
+        eprintln!("warning: backup {id} is held: {reason}");
+    }
+    if !report.held.is_empty() {
+        eprintln!("restore a held backup with `ouro restore --id ID`, or give it up with `ouro restore --delete ID`");
+    }
+}
+
+/// Returns whether anything is lost.
+fn print_restore_problems(manifest: &BackupManifest, report: &RestoreReport) -> anyhow::Result<bool> {
+    for name in &report.damaged_copies {
+        eprintln!("warning: {name} in the repository is damaged or missing");
+    }
+    for name in &report.lost_objects {
+        eprintln!("warning: {name} cannot be restored");
+    }
+    Ok(print_lost_rows(manifest, &report.lost_rows)? || !report.lost_objects.is_empty())
+}
+
+/// Also prints the gaps of the backup's catalog. Returns whether it lacks any rows.
+fn print_lost_rows(manifest: &BackupManifest, losses: &[PartFinding]) -> anyhow::Result<bool> {
+    for loss in losses {
+        eprintln!("warning: {} of tenant {}: {loss}", loss.signal, loss.tenant);
+    }
+    let catalog = manifest.catalog()?;
+    for gap in catalog.gaps() {
+        eprintln!("warning: the catalog has a gap in the {}: {} {}", gap.signal(), gap.name, gap.cause());
+    }
+    Ok(!losses.is_empty() || catalog.gaps().next().is_some())
 }
 
 /// Lists the readable backups even if others are not, so that one of them can be chosen.

@@ -1,0 +1,223 @@
+//! Deletes old backups.
+//!
+//! A backup is deleted only if the new one continues it: the new catalog descends from its catalog, and the copies that
+//! take the place of its copies have just been read and lack no further rows. Any other backup is held.
+
+use crate::backup::backup_id::parse_id;
+use crate::backup::error::BackupError;
+use crate::backup::history::BackupHistory;
+use crate::backup::losses::{created_time, examine_object, has_new_loss};
+use crate::backup::manifest::{BackupManifest, ObjectCopy};
+use crate::backup::repository::{BackupRepository, copy_name, manifest_names};
+use crate::backup::scrub::read_or_mend;
+use crate::damage::PartFinding;
+use control::catalog::Catalog;
+use objects::ObjectStorage;
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::fmt;
+
+#[derive(Debug, Default)]
+pub struct PruneReport {
+    /// Ids, oldest first.
+    pub deleted: Vec<String>,
+    pub held: Vec<(String, HoldReason)>,
+    /// The copies that were written again.
+    pub mended: Vec<String>,
+}
+
+/// Why a backup may have the last good copy of some rows.
+#[derive(Debug, PartialEq, Eq)]
+pub enum HoldReason {
+    OtherHistory,
+    /// The new backup lacks rows of this object or gap.
+    LostRows {
+        object: String,
+    },
+}
+
+impl fmt::Display for HoldReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            HoldReason::OtherHistory => f.write_str(
+                "this server does not continue it, and may have lost its data, been set back, or be another one",
+            ),
+            HoldReason::LostRows { object } => write!(f, "it may have the rows that the new backup lacks of {object}"),
+        }
+    }
+}
+
+/// Deletes the backups that `created` continues, but for the newest, so that `keep` remain. Held and renamed backups
+/// stay besides those. No other backup may be written meanwhile.
+///
+/// # Errors
+/// Nothing is deleted unless all manifests can be read.
+pub async fn prune_backups(
+    repository: &BackupRepository,
+    source: &ObjectStorage,
+    created: &BackupManifest,
+    keep: usize,
+) -> Result<PruneReport, BackupError> {
+    let mut unused = list_copy_names(repository).await?;
+    let mut newest = NewestBackup::new(repository, source, created)?;
+    let mut history = BackupHistory::new(&newest.catalog);
+    keep_copies(&read_for_deletion(repository, &created.id).await?, &mut unused);
+
+    let mut report = PruneReport::default();
+    let mut released = HashSet::new();
+    let mut kept = 1;
+    for id in repository.list_backups().await?.into_iter().rev().filter(|id| *id != created.id) {
+        let manifest = read_for_deletion(repository, &id).await?;
+        let catalog = manifest.catalog()?;
+        if parse_id(&id).is_none() {
+            // An operator has renamed it to keep it.
+        } else if !history.add_ancestor(&manifest, &catalog) {
+            report.held.push((id, HoldReason::OtherHistory));
+        } else if kept < keep {
+            kept += 1;
+        } else if let Some(object) = newest.find_loss_since(&manifest, &catalog, &unused).await? {
+            report.held.push((id, HoldReason::LostRows { object }));
+        } else {
+            released.extend(manifest.objects.iter().map(copy_name));
+            report.deleted.insert(0, id);
+            continue;
+        }
+        keep_copies(&manifest, &mut unused);
+    }
+
+    // An interrupted backup leaves copies without a manifest. After a loss, they may be the last of their rows.
+    if !report.held.is_empty() || !created.lost_rows.is_empty() {
+        unused.retain(|name| released.contains(name));
+    }
+    delete_objects(repository, &report.deleted, unused).await?;
+    Ok(PruneReport { mended: newest.mended, ..report })
+}
+
+/// Deletes backups whatever they have, and all copies that no other backup uses. No backup may be written meanwhile.
+///
+/// # Errors
+/// Nothing is deleted unless the manifests of all other backups can be read.
+pub async fn delete_backups(repository: &BackupRepository, ids: &[String]) -> Result<(), BackupError> {
+    let mut unused = list_copy_names(repository).await?;
+    for id in repository.list_backups().await?.iter().filter(|id| !ids.contains(id)) {
+        keep_copies(&read_for_deletion(repository, id).await?, &mut unused);
+    }
+    delete_objects(repository, ids, unused).await
+}
+
+async fn list_copy_names(repository: &BackupRepository) -> Result<HashSet<String>, BackupError> {
+    Ok(repository.list_copies().await?.iter().map(copy_name).collect())
+}
+
+async fn read_for_deletion(repository: &BackupRepository, id: &str) -> Result<BackupManifest, BackupError> {
+    match repository.read_manifest(id).await {
+        Err(BackupError::DamagedBackup { .. }) => Err(BackupError::UnknownCopies { id: id.to_owned() }),
+        manifest => manifest,
+    }
+}
+
+fn keep_copies(manifest: &BackupManifest, unused: &mut HashSet<String>) {
+    for copy in &manifest.objects {
+        unused.remove(&copy_name(copy));
+    }
+}
+
+/// Manifests go first, so that an interruption leaves no backup without its copies.
+async fn delete_objects(
+    repository: &BackupRepository,
+    ids: &[String],
+    copies: HashSet<String>,
+) -> Result<(), BackupError> {
+    for name in ids.iter().flat_map(|id| manifest_names(id)).chain(copies) {
+        repository.store.delete(&name).await?;
+    }
+    Ok(())
+}
+
+struct NewestBackup<'a> {
+    repository: &'a BackupRepository,
+    source: &'a ObjectStorage,
+    catalog: Catalog,
+    /// By the name of their object.
+    copies: HashMap<&'a str, &'a ObjectCopy>,
+    /// Of the objects that were read so far.
+    losses: HashMap<String, Vec<PartFinding>>,
+    mended: Vec<String>,
+}
+
+impl<'a> NewestBackup<'a> {
+    fn new(
+        repository: &'a BackupRepository,
+        source: &'a ObjectStorage,
+        manifest: &'a BackupManifest,
+    ) -> Result<NewestBackup<'a>, BackupError> {
+        let catalog = manifest.catalog()?;
+        let copies = manifest.objects.iter().map(|copy| (copy.name.as_str(), copy)).collect();
+        Ok(NewestBackup { repository, source, catalog, copies, losses: HashMap::new(), mended: Vec::new() })
+    }
+
+    /// Returns an object or gap that may lack rows which an ancestor has in one of the `unused` copies. Its other copies
+    /// stay, and are judged with the last backup that uses them.
+    async fn find_loss_since(
+        &mut self,
+        ancestor: &BackupManifest,
+        ancestor_catalog: &Catalog,
+        unused: &HashSet<String>,
+    ) -> Result<Option<String>, BackupError> {
+        let mut successors = BTreeSet::new();
+        for copy in ancestor.objects.iter().filter(|copy| unused.contains(&copy_name(copy))) {
+            if let Some(gap) = self.find_gap(&copy.name, ancestor_catalog) {
+                return Ok(Some(gap));
+            }
+            successors.extend(self.list_successors(&copy.name, ancestor_catalog));
+        }
+        for name in successors {
+            if has_new_loss(ancestor, self.read_losses(&name).await?) {
+                return Ok(Some(name));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns a gap that may stand for rows of an ancestor's object.
+    fn find_gap(&self, name: &str, ancestor: &Catalog) -> Option<String> {
+        if self.catalog.is_in_gap(name) {
+            return Some(name.to_owned());
+        }
+        let parts = PartFinding::list_parts(ancestor, name);
+        let mut new_gaps = self.catalog.gaps().filter(|gap| !ancestor.is_in_gap(&gap.name));
+        let gap =
+            new_gaps.find(|gap| parts.iter().any(|part| gap.may_have_rows(&part.tenant, part.signal, part.times)));
+        gap.map(|gap| gap.name.clone())
+    }
+
+    /// Returns the objects that may have the rows of an ancestor's object now. The catalog forgets the inputs of a
+    /// merge, so these are all later blocks of the same tenants and times.
+    fn list_successors(&self, name: &str, ancestor: &Catalog) -> Vec<String> {
+        if self.catalog.contains(name) {
+            return vec![name.to_owned()];
+        }
+        let mut successors = Vec::new();
+        for part in PartFinding::list_parts(ancestor, name) {
+            for block in self.catalog.tenant_blocks(&part.tenant, part.signal) {
+                if block.has_rows(&part.tenant, part.times)
+                    && created_time(ancestor, &block.name) != Some(block.created)
+                {
+                    successors.push(block.name.clone());
+                }
+            }
+        }
+        successors
+    }
+
+    async fn read_losses(&mut self, name: &str) -> Result<&[PartFinding], BackupError> {
+        if !self.losses.contains_key(name) {
+            let data = match self.copies.get(name) {
+                Some(copy) => read_or_mend(self.repository, self.source, copy, &mut self.mended).await?.into_data(),
+                None => None,
+            };
+            let examined = examine_object(&self.catalog, name, data, &self.repository.signals).await?;
+            self.losses.insert(name.to_owned(), examined.losses);
+        }
+        Ok(&self.losses[name])
+    }
+}
