@@ -1,6 +1,7 @@
 """Installs MinIO from conda-forge, and runs it."""
 
 import hashlib
+import re
 import shutil
 import subprocess
 import urllib.parse
@@ -9,6 +10,7 @@ from pathlib import Path
 from harness import TARGET, Story, exclusive, free_ports
 
 S3_USER, S3_PASSWORD = "test-user", "test-password"
+UNSIGNED_BODY = ("--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD")
 
 
 def install_minio() -> Path | None:
@@ -45,7 +47,14 @@ class Minio:
 
     def send(self, method: str, path: str, body: bytes = b"") -> str:
         """Sends a signed request for `BUCKET` or `BUCKET/KEY`, and returns the answer."""
-        return self.curl("s3", path, body, "--request", method, "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD")
+        return self.curl("s3", path, body, "--request", method, *UNSIGNED_BODY)
+
+    def read_object(self, path: str) -> bytes:
+        return self.curl("s3", path, b"", "--request", "GET", *UNSIGNED_BODY).encode(errors="surrogateescape")
+
+    def list_objects(self, bucket: str, prefix: str) -> list[str]:
+        """Returns `BUCKET/KEY` of the objects with this prefix, among the bucket's first thousand."""
+        return [f"{bucket}/{key}" for key in re.findall("<Key>(.*?)</Key>", self.send("GET", bucket)) if key.startswith(prefix)]
 
     def assume_role(self, policy: str) -> str:
         """Asks for temporary keys with only the rights of `policy`, and returns the answer."""
@@ -62,4 +71,5 @@ class Minio:
         command = ["curl", "--silent", "--show-error", "--fail", "--insecure", "--noproxy", "*", "--user", f"{S3_USER}:{S3_PASSWORD}",
                    "--aws-sigv4", f"aws:amz:{self.region}:{service}", "--data-binary", "@-", *flags]
         url = f"{self.url}/{urllib.parse.quote(path)}{query}"
-        return subprocess.run([*command, url], input=body, capture_output=True, check=True, timeout=60).stdout.decode()
+        done = subprocess.run([*command, url], input=body, capture_output=True, check=True, timeout=60)
+        return done.stdout.decode(errors="surrogateescape")

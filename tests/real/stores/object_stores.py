@@ -3,7 +3,7 @@
 
 Each store goes through flushes, a compaction, a lost disk, a backup and a restore. MinIO grants only the rights that
 docs/operating/object-store.md lists, and is behind a proxy that refuses bulk deletes. The usual mistakes in the settings of a
-store must give errors that say what to set.
+store must give errors that say what to set. On MinIO, a damaged repository is mended, and restored by the manual's steps.
 """
 
 import base64
@@ -25,6 +25,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from harness import ROOT, Story, ask, free_ports, install, request, wait_for
+from operations.manual import read_examples
 from senders.pushes import encode_series, post, push_line, push_series
 from stores.azurite import ACCOUNT, ACCOUNT_KEY, Azurite, install_azurite
 from stores.minio import S3_PASSWORD, S3_USER, Minio, install_minio
@@ -170,6 +171,65 @@ def keys_with_documented_rights(minio: Minio) -> Options:
     return {option: re.findall(f"<{tag}>(.*?)<", answer)[0] for option, tag in tags.items()}
 
 
+# ---------------------------------------------------------------- a damaged repository
+
+def damage_repository(minio: Minio, copies: list[str]) -> None:
+    """Flips a bit in the rows of the first copy, cuts the second, removes the third, and flips a bit in each manifest."""
+    flipped, cut, removed = copies[:3]
+    for name in [flipped, *minio.list_objects("backups", "ouro/backup-manifests/")]:
+        data = bytearray(minio.read_object(name))
+        data[50] ^= 1
+        minio.send("PUT", name, bytes(data))
+    minio.send("PUT", cut, minio.read_object(cut)[:100])
+    minio.send("DELETE", removed)
+
+
+def check_damaged_repository(story: Story, minio: Minio) -> None:
+    def settings(prefix: str) -> dict[str, Any]:
+        return {"objects": {"url": f"s3://ouro/{prefix}", "options": S3_KEYS | ALLOW_HTTP | {"endpoint": minio.url}}}
+
+    def back_up(server: Server) -> tuple[int, str]:
+        return run(story, "backup", "s3://backups/ouro", "--config", server.config, "--address", server.url, "--keep", 1)
+
+    minio.send("PUT", "backups")
+    lost = Server(story, "lost", settings("lost"))
+    lost.wait_until_ready()
+    for number in range(5):
+        push_line(lost.url, TENANT, {"job": "orders"}, time.time(), f"order {number}")
+        wait_for("the flush", lambda: request(f"{lost.url}/flush?wait=true", method="POST")[0] == 204)
+    story.check("the first backup is complete", "is complete" in back_up(lost)[1])
+    segments = json.loads(request(f"{lost.url}/snapshot")[1])["catalog"]["segments"]
+    own = [name for name, entry in segments.items() if "/logs-" in name and any(part["tenant"] == "team" for part in entry["tenants"])]
+    copies = [minio.list_objects("backups", f"ouro/backup-objects/{name}")[0] for name in own]
+
+    damage_repository(minio, copies)
+    code, text = back_up(lost)
+    story.check("the next one mends the repository", code == 0 and "is mended" in text and "is complete" in text, text)
+    story.check("and replaces the first", "is deleted" in text, text)
+    expect_success(story, "which then passes its check", "restore", "s3://backups/ouro", "--config", lost.config, "--check")
+    lost.child.end()
+
+    damage_repository(minio, copies)
+    story.write("ouro.yaml", json.dumps(settings("salvaged")))
+    section = (ROOT / "docs/operating/backup.md").read_text().split("### Restore from a damaged repository")[1]
+    check, restore, finish = (run(story, *step.commands.split()[1:]) for step in read_examples(section))
+    expect_error(story, "the manual's check names the lost rows", check, [f"logs of tenant team: {name}" for name in own[1:3]])
+    expect_error(story, "its restore stops before the end", restore, ["--allow-missing"])
+    story.check("its last step finishes the restore", finish[0] == 0 and "is restored" in finish[1], finish)
+
+    salvaged = Server(story, "salvaged", settings("salvaged"))
+    salvaged.wait_until_ready()
+    answer = json.loads(request(f"{salvaged.url}/loki/api/v1/query_range", {"query": '{job="orders"}', "since": "1h"}, TENANT)[1])
+    count = sum(len(stream["values"]) for stream in answer["data"]["result"])
+    # The flipped bit may lie in Ouro's own lines, which can share the segment.
+    story.check("only the named rows are lost", 2 <= count == 5 - finish[1].count("logs of tenant team"), (answer, finish))
+    story.check("the query warns of them", bool(answer.get("warnings")), answer)
+    push_line(salvaged.url, TENANT, {"job": "orders"}, time.time(), "a later order")
+    code, text = back_up(salvaged)
+    story.check("flushes and backups go on", code == 0 and "lacks rows" in text, text)
+    salvaged.child.end()
+
+
 # ---------------------------------------------------------------- mistakes
 
 def write_settings(story: Story, url: str, options: Options) -> Path:
@@ -283,7 +343,8 @@ def main() -> None:
             s3 = S3_KEYS | keys_with_documented_rights(minio) | ALLOW_HTTP | {"endpoint": proxy}
             azure = AZURE_KEYS | ALLOW_HTTP | {"endpoint": azurite.url}
             lifecycles = [pool.submit(check_lifecycle, story, "s3", "s3://ouro", s3),
-                          pool.submit(check_lifecycle, story, "azure", "az://ouro", azure)]
+                          pool.submit(check_lifecycle, story, "azure", "az://ouro", azure),
+                          pool.submit(check_damaged_repository, story, minio)]
             check_plain_http(story, minio.url)
             check_refusals(story, minio, azurite)
             check_certificates(story, minio_program)
