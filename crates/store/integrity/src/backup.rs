@@ -3,13 +3,13 @@
 //! A backup is a `manifest`: the state of the control group at one log index, and the objects that belong to it.
 //! `repository` stores manifests and copies of objects, which backups share, and `backup_id` orders them. `losses` finds
 //! the rows that a copy lacks, and `scrub` mends copies from the bucket. `create` and `restore` copy in either direction.
-//! `prune` deletes the backups that a new one continues, according to `history`. All can be killed at any point and run
+//! `prune` deletes the backups that a new one continues, according to `ancestry`. All can be killed at any point and run
 //! again.
 
+mod ancestry;
 mod backup_id;
 mod create;
 mod error;
-mod history;
 mod losses;
 mod manifest;
 mod prune;
@@ -17,9 +17,9 @@ mod repository;
 mod restore;
 mod scrub;
 
+pub use ancestry::find_unrelated_backups;
 pub use create::{BackupRun, CopiedSnapshot, draw_mark};
 pub use error::BackupError;
-pub use history::find_other_histories;
 pub use manifest::{BackupManifest, ControlSnapshot};
 pub use prune::{HoldReason, PruneReport, delete_backups, prune_backups};
 pub use repository::BackupRepository;

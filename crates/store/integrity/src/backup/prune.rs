@@ -3,9 +3,9 @@
 //! A backup is deleted only if the new one continues it: the new catalog descends from its catalog, and the copies that
 //! take the place of its copies have just been read and lack no further rows. Any other backup is held.
 
+use crate::backup::ancestry::BackupAncestry;
 use crate::backup::backup_id::parse_id;
 use crate::backup::error::BackupError;
-use crate::backup::history::BackupHistory;
 use crate::backup::losses::{created_time, examine_object, has_new_loss};
 use crate::backup::manifest::{BackupManifest, ObjectCopy};
 use crate::backup::repository::{BackupRepository, copy_name, manifest_names};
@@ -28,7 +28,7 @@ pub struct PruneReport {
 /// Why a backup may have the last good copy of some rows.
 #[derive(Debug, PartialEq, Eq)]
 pub enum HoldReason {
-    OtherHistory,
+    NoAncestor,
     /// The new backup lacks rows of this object or gap.
     LostRows {
         object: String,
@@ -38,7 +38,7 @@ pub enum HoldReason {
 impl fmt::Display for HoldReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            HoldReason::OtherHistory => f.write_str(
+            HoldReason::NoAncestor => f.write_str(
                 "this server does not continue it, and may have lost its data, been set back, or be another one",
             ),
             HoldReason::LostRows { object } => write!(f, "it may have the rows that the new backup lacks of {object}"),
@@ -59,7 +59,7 @@ pub async fn prune_backups(
 ) -> Result<PruneReport, BackupError> {
     let mut unused = list_copy_names(repository).await?;
     let mut newest = NewestBackup::new(repository, source, created)?;
-    let mut history = BackupHistory::new(&newest.catalog);
+    let mut ancestry = BackupAncestry::new(&newest.catalog);
     keep_copies(&read_for_deletion(repository, &created.id).await?, &mut unused);
 
     let mut report = PruneReport::default();
@@ -70,8 +70,8 @@ pub async fn prune_backups(
         let catalog = manifest.catalog()?;
         if parse_id(&id).is_none() {
             // An operator has renamed it to keep it.
-        } else if !history.add_ancestor(&manifest, &catalog) {
-            report.held.push((id, HoldReason::OtherHistory));
+        } else if !ancestry.add_ancestor(&manifest, &catalog) {
+            report.held.push((id, HoldReason::NoAncestor));
         } else if kept < keep {
             kept += 1;
         } else if let Some(object) = newest.find_loss_since(&manifest, &catalog, &unused).await? {

@@ -116,7 +116,7 @@ pub async fn restore_backup(args: RestoreArgs) -> anyhow::Result<()> {
 async fn read_newest(repository: &BackupRepository) -> anyhow::Result<BackupManifest> {
     let newest = repository.read_newest().await.context("cannot use the newest backup (--list shows all)")?;
     let newest = newest.context("the repository has no complete backup")?;
-    if let Some(other) = backup::find_other_histories(repository, &newest).await?.first() {
+    if let Some(other) = backup::find_unrelated_backups(repository, &newest).await?.first() {
         eprintln!(
             "warning: the newest backup does not continue backup {other}. If the server had lost its data in between, \
              restore with --id {other}"

@@ -3,7 +3,7 @@
 use super::fixture::{ObjectDamage, TestServer};
 use super::{LATER_PAST_ID, PAST_ID, start_with_segment};
 use crate::backup::repository::manifest_names;
-use crate::backup::{BackupError, HoldReason, delete_backups, find_other_histories};
+use crate::backup::{BackupError, HoldReason, delete_backups, find_unrelated_backups};
 use control::catalog::{CatalogCommand, CatalogGap, LogRange};
 
 #[tokio::test]
@@ -24,7 +24,7 @@ async fn deleted_and_expired_rows_leave_the_repository() {
 }
 
 #[tokio::test]
-async fn a_server_prunes_only_its_own_history() {
+async fn a_server_prunes_only_its_ancestors() {
     for fate in ["empty", "rolled back", "restored from an older backup"] {
         let (mut lost, backups, _) = start_with_segment().await;
         let older = lost.back_up(&backups).await;
@@ -44,14 +44,14 @@ async fn a_server_prunes_only_its_own_history() {
         for _ in 0..3 {
             server.merge(&[]).await;
             let report = server.back_up_and_prune(&backups, 1).await;
-            assert_eq!(report.held, [(last[0].clone(), HoldReason::OtherHistory)], "{fate}");
+            assert_eq!(report.held, [(last[0].clone(), HoldReason::NoAncestor)], "{fate}");
         }
         assert_eq!(backups.ids().await.len(), 2, "{fate}");
         assert_eq!(backups.restorable_lines().await, Vec::from_iter(1..10), "{fate}");
 
         let repository = backups.repository();
         let newest = repository.read_newest().await.unwrap().unwrap();
-        assert_eq!(find_other_histories(&repository, &newest).await.unwrap(), last);
+        assert_eq!(find_unrelated_backups(&repository, &newest).await.unwrap(), last);
         delete_backups(&repository, &last).await.unwrap();
         assert_eq!(backups.restorable_lines().await, server.read_lines().0);
         assert_eq!(repository.list_copies().await.unwrap().len(), 1);

@@ -10,15 +10,15 @@ use crate::backup::repository::BackupRepository;
 use control::catalog::Catalog;
 
 /// Follows the ancestors of a backup, from the newest to the oldest.
-pub(crate) struct BackupHistory {
+pub(crate) struct BackupAncestry {
     newest: Catalog,
     /// It has marks that the newest catalog has dropped, and objects that have been merged since.
     oldest_ancestor: Catalog,
 }
 
-impl BackupHistory {
-    pub fn new(newest: &Catalog) -> BackupHistory {
-        BackupHistory { newest: newest.clone(), oldest_ancestor: newest.clone() }
+impl BackupAncestry {
+    pub fn new(newest: &Catalog) -> BackupAncestry {
+        BackupAncestry { newest: newest.clone(), oldest_ancestor: newest.clone() }
     }
 
     /// Returns false if the backup is not known to be an ancestor.
@@ -33,17 +33,17 @@ impl BackupHistory {
 }
 
 /// Returns the ids of the readable backups that the newest one does not descend from, newest first.
-pub async fn find_other_histories(
+pub async fn find_unrelated_backups(
     repository: &BackupRepository,
     newest: &BackupManifest,
 ) -> Result<Vec<String>, BackupError> {
-    let mut history = BackupHistory::new(&newest.catalog()?);
+    let mut ancestry = BackupAncestry::new(&newest.catalog()?);
     let mut others = Vec::new();
     for id in repository.list_backups().await?.into_iter().rev().filter(|id| *id != newest.id) {
         // Trouble with another backup must not stop a restore.
         if let Ok(manifest) = repository.read_manifest(&id).await
             && let Ok(catalog) = manifest.catalog()
-            && !history.add_ancestor(&manifest, &catalog)
+            && !ancestry.add_ancestor(&manifest, &catalog)
         {
             others.push(id);
         }
