@@ -11,7 +11,7 @@ use crate::backup::manifest::{BackupManifest, ObjectCopy};
 use crate::backup::repository::{BackupRepository, copy_name, manifest_names};
 use crate::backup::scrub::read_or_mend;
 use crate::damage::PartFinding;
-use control::catalog::Catalog;
+use control::catalog::{Catalog, ObjectName};
 use objects::ObjectStorage;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fmt;
@@ -23,6 +23,8 @@ pub struct PruneReport {
     pub held: Vec<(String, HoldReason)>,
     /// The copies that were written again.
     pub mended: Vec<String>,
+    /// The number of copies that stay although no manifest names them, because the server does not know their objects.
+    pub unexplained_copies: usize,
 }
 
 /// Why a backup may have the last good copy of some rows.
@@ -57,7 +59,8 @@ pub async fn prune_backups(
     created: &BackupManifest,
     keep: usize,
 ) -> Result<PruneReport, BackupError> {
-    let mut unused = list_copy_names(repository).await?;
+    let copies = repository.list_copies().await?;
+    let mut unused = HashSet::from_iter(copies.iter().map(copy_name));
     let mut newest = NewestBackup::new(repository, source, created)?;
     let mut ancestry = BackupAncestry::new(&newest.catalog);
     keep_copies(&read_for_deletion(repository, &created.id).await?, &mut unused);
@@ -84,8 +87,15 @@ pub async fn prune_backups(
         keep_copies(&manifest, &mut unused);
     }
 
-    // An interrupted backup leaves copies without a manifest. After a loss, they may be the last of their rows.
-    if !report.held.is_empty() || !created.lost_rows.is_empty() {
+    // An interrupted backup leaves copies without a manifest. They may be the last of their rows after a loss, or if
+    // this catalog cannot say what became of their objects.
+    let is_unexplained = |copy: &ObjectCopy| {
+        let name = copy_name(copy);
+        let is_known = newest.catalog.contains(&copy.name) || newest.catalog.is_obsolete(&copy.name);
+        unused.contains(&name) && !released.contains(&name) && ObjectName::parse(&copy.name).is_some() && !is_known
+    };
+    report.unexplained_copies = copies.iter().filter(|copy| is_unexplained(copy)).count();
+    if !report.held.is_empty() || !created.lost_rows.is_empty() || report.unexplained_copies > 0 {
         unused.retain(|name| released.contains(name));
     }
     delete_objects(repository, &report.deleted, unused).await?;
@@ -97,15 +107,11 @@ pub async fn prune_backups(
 /// # Errors
 /// Nothing is deleted unless the manifests of all other backups can be read.
 pub async fn delete_backups(repository: &BackupRepository, ids: &[String]) -> Result<(), BackupError> {
-    let mut unused = list_copy_names(repository).await?;
+    let mut unused = HashSet::from_iter(repository.list_copies().await?.iter().map(copy_name));
     for id in repository.list_backups().await?.iter().filter(|id| !ids.contains(id)) {
         keep_copies(&read_for_deletion(repository, id).await?, &mut unused);
     }
     delete_objects(repository, ids, unused).await
-}
-
-async fn list_copy_names(repository: &BackupRepository) -> Result<HashSet<String>, BackupError> {
-    Ok(repository.list_copies().await?.iter().map(copy_name).collect())
 }
 
 async fn read_for_deletion(repository: &BackupRepository, id: &str) -> Result<BackupManifest, BackupError> {

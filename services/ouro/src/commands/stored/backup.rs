@@ -202,6 +202,13 @@ fn print_pruned(report: &PruneReport) {
     for (id, reason) in &report.held {
         eprintln!("warning: backup {id} is held: {reason}");
     }
+    if report.unexplained_copies > 0 {
+        eprintln!(
+            "warning: {} copies belong to no backup and are unknown to this server; they stay until the next `ouro \
+             restore --delete`",
+            report.unexplained_copies
+        );
+    }
     if !report.held.is_empty() {
         eprintln!("restore a held backup with `ouro restore --id ID`, or give it up with `ouro restore --delete ID`");
     }

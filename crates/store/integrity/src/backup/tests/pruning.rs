@@ -194,3 +194,13 @@ async fn the_next_prune_finishes_one_that_was_killed() {
         assert_eq!(backups.names("").await.len(), 3);
     }
 }
+
+#[tokio::test]
+async fn an_empty_server_keeps_the_copies_of_a_lost_manifest() {
+    let (mut server, backups, segment) = start_with_segment().await;
+    for name in manifest_names(&server.back_up(&backups).await.id) {
+        backups.damage(&name, ObjectDamage::Remove).await;
+    }
+    assert_eq!(TestServer::new().back_up_and_prune(&backups, 1).await.unexplained_copies, 1);
+    assert!(backups.names("").await.iter().any(|name| name.contains(&segment)));
+}
