@@ -3,6 +3,12 @@
 //! Each object has an *arrival*, which grows with the time at which its newest rows entered the catalog. A count has
 //! exactly the lines of the objects before its cursor. One command replaces its blocks and moves the cursor, and no
 //! merge joins objects from both sides of it. So a line is counted once, whenever a process dies.
+//!
+//! In a [`TimeSet`], an interval has the Unix milliseconds after its start, up to the time of its sample.
+
+mod time_set;
+
+pub use time_set::TimeSet;
 
 use crate::catalog::entry::BlockEntry;
 use crate::deletes::DeleteRequest;
@@ -18,7 +24,10 @@ pub const COUNTED_SIGNAL: Signal = Signal::Logs;
 /// How long expired and deleted lines are kept at most, hidden, for a count that still needs them.
 pub const MAX_COMPACTOR_WAIT: Duration = Duration::from_hours(6);
 /// Beyond this, the two closest ranges of a count become one.
-const MAX_INCOMPLETE_RANGES: usize = 32;
+pub const MAX_INCOMPLETE_RANGES: usize = 32;
+/// Rewriting a sample takes under a microsecond, so a count spends about a fiftieth of its time on that.
+const REST_PER_SAMPLE: Duration = Duration::from_micros(40);
+const MAX_REST: Duration = Duration::from_mins(10);
 
 /// The definitions of a tenant's counts, by name.
 pub type CountDefinitions = BTreeMap<String, CountDefinition>;
@@ -33,6 +42,9 @@ pub struct TenantCounts {
     pub ended: BTreeMap<String, CountProgress>,
     /// The epoch in the names of the blocks that are being written.
     pub write_epoch: Option<u64>,
+    /// The times of rows that have expired or were given up, in the unit of their signal. A recount would lack them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub destroyed: BTreeMap<Signal, TimeSet>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -43,6 +55,9 @@ pub struct CountDefinition {
     pub includes_start: bool,
     /// Empty if the samples do not come from lines.
     pub outputs: Vec<CountOutput>,
+    /// Whether it leaves the finished intervals alone when it replaces another definition.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub applies_from_now: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -76,6 +91,24 @@ pub struct CountProgress {
     pub incomplete: Vec<IncompleteRange>,
     /// Why the last step failed.
     pub error: Option<String>,
+    #[serde(default, skip_serializing_if = "RecountState::is_empty")]
+    pub recount: RecountState,
+}
+
+/// What a count must know to count intervals again. It is empty below `FeatureVersion::RECOUNTS`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RecountState {
+    /// The intervals after `since_ms` that may still have the samples of a former definition.
+    pub former: TimeSet,
+    /// A multiple of all intervals that the count has had. Former samples are replaced in units of it.
+    pub former_interval_ms: i64,
+    /// The blocks that cannot be read, each with its intervals that were not counted again. Steps write around them.
+    pub damaged_blocks: BTreeMap<String, TimeSet>,
+    /// Incomplete intervals whose samples can also be too high, for example by repeats of unreadable lines.
+    pub maybe_too_high: TimeSet,
+    /// The intervals that recounts have changed, until the count that builds on this one has followed.
+    pub changed: TimeSet,
 }
 
 /// What users are told of a count.
@@ -90,6 +123,9 @@ pub struct CountStatus {
     pub series: u64,
     pub incomplete: Vec<IncompleteRange>,
     pub error: Option<String>,
+    /// The intervals that have the samples of a former definition.
+    #[serde(default)]
+    pub kept: TimeSet,
 }
 
 /// Intervals that could not be counted whole.
@@ -121,6 +157,10 @@ pub enum IncompleteCause {
     TooCostly,
     /// The rule was changed or absent, and these lines could not be counted again.
     RuleChanged,
+    /// Flushed rows have waited too long. Only answers have this cause: it is never stored or sent to a member.
+    Lagging,
+    /// Like `Lagging`, while the steps of the count fail.
+    Failing,
 }
 
 /// The samples that belong into a block of counts. The cells of one count do not overlap.
@@ -163,6 +203,12 @@ pub enum CountCommand {
     BeginDelete {
         request: u64,
         is_overdue: bool,
+    },
+    /// Says that an object cannot be read. A block of counts is set aside. Of other objects, counts need to hear only
+    /// before their rows are given up.
+    ReportDamage {
+        object: String,
+        is_given_up: bool,
     },
 }
 
@@ -208,9 +254,73 @@ pub fn changes_counts(request: &DeleteRequest) -> bool {
     request.signal == Signal::Logs && request.is_open() && !request.is_whole_tenant()
 }
 
+/// How long a count lets new lines wait after it has written some samples.
+pub fn rest_after_writing(samples: u64) -> Duration {
+    REST_PER_SAMPLE.mul_f64(samples as f64).min(MAX_REST)
+}
+
+impl TenantCounts {
+    pub(crate) fn needs_recounts(&self) -> bool {
+        !self.destroyed.is_empty()
+            || self.rules.values().any(|rule| rule.applies_from_now)
+            || self.progress.values().chain(self.ended.values()).any(|own| !own.recount.is_empty())
+    }
+}
+
+impl RecountState {
+    pub fn is_empty(&self) -> bool {
+        *self == RecountState::default()
+    }
+
+    /// The intervals that lack the samples of a damaged block.
+    pub fn damaged_times(&self) -> TimeSet {
+        self.damaged_blocks.values().flat_map(TimeSet::ranges).collect()
+    }
+
+    /// Records that these intervals no longer need the samples of damaged blocks.
+    pub fn supersede_damaged(&mut self, times: &TimeSet) {
+        for missing in self.damaged_blocks.values_mut() {
+            *missing = missing.without(times);
+        }
+    }
+}
+
+impl BlockEntry {
+    /// The intervals from the first sample of a block of counts to its last.
+    pub fn counted_times(&self) -> TimeRange {
+        let interval_ms = self.counts.as_ref().map_or(1, |cell| cell.interval_ms);
+        TimeRange::new(self.min.saturating_sub(interval_ms - 1), self.max)
+    }
+}
+
 impl CountDefinition {
     pub fn new(interval_ms: i64, outputs: Vec<CountOutput>) -> CountDefinition {
-        CountDefinition { interval_ms, includes_start: false, outputs }
+        CountDefinition { interval_ms, includes_start: false, outputs, applies_from_now: false }
+    }
+
+    /// Whether both give the same samples.
+    pub fn counts_like(&self, other: &CountDefinition) -> bool {
+        self.interval_ms == other.interval_ms
+            && self.includes_start == other.includes_start
+            && self.outputs == other.outputs
+    }
+
+    /// Returns the intervals of the rows with these times, which are in the unit of their signal.
+    pub fn intervals_of(&self, signal: Signal, rows: TimeRange) -> TimeRange {
+        if rows.is_empty() {
+            return TimeRange::EMPTY;
+        }
+        let unit_ns = Signal::Logs.units_per_milli() / signal.units_per_milli();
+        let [first_ms, last_ms] = [rows.min, rows.max].map(|time| self.sample_time(time.saturating_mul(unit_ns)));
+        TimeRange::new(first_ms - self.interval_ms + 1, last_ms)
+    }
+
+    /// Returns the times of the lines in some intervals.
+    pub fn lines_of(&self, intervals: TimeRange) -> TimeRange {
+        let first_after = |time_ms: i64| {
+            time_ms.saturating_mul(Signal::Logs.units_per_milli()).saturating_add(self.first_line_offset())
+        };
+        TimeRange::new(first_after(intervals.min - 1), first_after(intervals.max).saturating_sub(1))
     }
 
     /// The nanoseconds from the start of an interval to its first line.
@@ -244,6 +354,7 @@ impl CountProgress {
             subtracted: Vec::new(),
             incomplete: Vec::new(),
             error: None,
+            recount: RecountState::default(),
         }
     }
 
@@ -284,10 +395,14 @@ impl CountProgress {
 
     /// Reports the intervals of the samples with these times.
     pub fn mark_incomplete(&mut self, samples: TimeRange, cause: IncompleteCause) {
-        let mut times = TimeRange::new(samples.min.saturating_sub(self.definition.interval_ms), samples.max);
+        self.add_mark(TimeRange::new(samples.min.saturating_sub(self.definition.interval_ms), samples.max), cause);
+    }
+
+    /// Replicas run this, so another outcome needs a feature version.
+    fn add_mark(&mut self, mut times: TimeRange, cause: IncompleteCause) {
         let all = &mut self.incomplete;
-        while let Some(at) = all.iter().position(|own| own.cause == cause && own.times().overlaps(times)) {
-            times = times.union(all.remove(at).times());
+        while let Some(at) = all.iter().position(|own| own.cause == cause && own.borders().overlaps(times)) {
+            times = times.union(all.remove(at).borders());
         }
         all.push(IncompleteRange { start_ms: times.min, end_ms: times.max, cause });
         all.sort_by_key(|range| range.start_ms);
@@ -299,6 +414,23 @@ impl CountProgress {
             let later = all.remove(at);
             all[at - 1].end_ms = all[at - 1].end_ms.max(later.end_ms);
         }
+    }
+
+    pub fn mark_times(&mut self, times: &TimeSet, cause: IncompleteCause) {
+        for own in times.ranges() {
+            self.add_mark(TimeRange::new(own.min.saturating_sub(1), own.max), cause);
+        }
+    }
+
+    pub fn mark_complete(&mut self, times: &TimeSet) {
+        for range in std::mem::take(&mut self.incomplete) {
+            self.mark_times(&TimeSet::from(range.times()).without(times), range.cause);
+        }
+        self.recount.maybe_too_high = self.recount.maybe_too_high.without(times);
+    }
+
+    pub fn marked_times(&self, cause: IncompleteCause) -> TimeSet {
+        self.incomplete.iter().filter(|range| range.cause == cause).map(IncompleteRange::times).collect()
     }
 }
 
@@ -313,13 +445,20 @@ impl IncompleteCause {
             IncompleteCause::DeleteCancelled => "the lines of a cancelled deletion may no longer count",
             IncompleteCause::TooCostly => "some lines exceeded limits.query_memory or limits.query_timeout",
             IncompleteCause::RuleChanged => "the rule was changed or absent, and the lines could not be counted again",
+            IncompleteCause::Lagging => "counting lags, so some stored rows are not counted yet",
+            IncompleteCause::Failing => "counting fails; the status of the rule or the querier's log has the error",
         }
     }
 }
 
 impl IncompleteRange {
-    fn times(&self) -> TimeRange {
+    fn borders(&self) -> TimeRange {
         TimeRange::new(self.start_ms, self.end_ms)
+    }
+
+    /// Its intervals, as in a [`TimeSet`].
+    pub fn times(&self) -> TimeRange {
+        TimeRange::new(self.start_ms.saturating_add(1), self.end_ms)
     }
 }
 

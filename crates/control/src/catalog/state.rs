@@ -200,6 +200,7 @@ impl Catalog {
         let knows_imports = features >= FeatureVersion::IMPORTS;
         let knows_gaps = features >= FeatureVersion::CATALOG_GAPS;
         let knows_counts = features >= FeatureVersion::EXACT_COUNTS;
+        let knows_recounts = features >= FeatureVersion::RECOUNTS;
         match serde_json::from_slice(command) {
             Ok(CatalogCommand::Add { segment }) => self.add(segment),
             Ok(CatalogCommand::OpenGap { .. } | CatalogCommand::FillGap { .. } | CatalogCommand::CloseGaps { .. })
@@ -235,6 +236,9 @@ impl Catalog {
                         self.pass_on_receipts(name, &mut []);
                     }
                 }
+                if knows_recounts {
+                    self.record_expired_objects(&names);
+                }
                 self.report_expired_lines(&names, &[]);
                 self.remove(&names);
                 self.increment_version()
@@ -251,6 +255,7 @@ impl Catalog {
                         self.pass_on_receipts(&removed, &mut added);
                         if knows_counts {
                             self.pass_on_count_marks(&removed, &mut added);
+                            self.pass_on_damage(&removed, &added);
                         }
                         if without.is_empty() {
                             self.report_expired_lines(&removed, &added);
@@ -278,6 +283,9 @@ impl Catalog {
                 let arrival = knows_counts.then_some(self.version.cast_signed() + 1);
                 self.import(epoch, BlockEntry { arrival, ..block })
             }
+            Ok(CatalogCommand::Count { command: CountCommand::ReportDamage { .. }, .. }) if !knows_recounts => {
+                CatalogReply::Refused { why: format!("the cluster has feature version {features}") }
+            }
             Ok(CatalogCommand::Count { tenant, command }) if knows_counts => self.apply_count_command(&tenant, command),
             Ok(CatalogCommand::Fork) if features >= FeatureVersion::LOG_FORKS => {
                 self.merges.epoch = self.epoch() + EPOCHS_PER_FORK;
@@ -298,7 +306,12 @@ impl Catalog {
             ) => CatalogReply::Refused { why: format!("the cluster has feature version {features}") },
             Ok(CatalogCommand::OpenGap { gap }) => self.open_gap(gap),
             Ok(CatalogCommand::FillGap { segment }) => self.fill_gap(segment),
-            Ok(CatalogCommand::CloseGaps { names, .. }) => self.close_gaps(&names),
+            Ok(CatalogCommand::CloseGaps { names, .. }) => {
+                if knows_recounts {
+                    self.record_closed_gaps(&names);
+                }
+                self.close_gaps(&names)
+            }
             Ok(CatalogCommand::Settle { version, .. }) => {
                 self.merge_records.confirm(version, |name| self.merges.lease_on(name).is_some());
                 CatalogReply::Done { version: self.version }
@@ -436,6 +449,9 @@ impl Catalog {
         if self.history() != HistoryId::UNNAMED || has_unlisted_segments || !self.discarded.is_empty() {
             return FeatureVersion::HISTORY_IDS;
         }
+        if self.counts.values().any(|counts| counts.needs_recounts()) {
+            return FeatureVersion::RECOUNTS;
+        }
         if !self.counts.is_empty() || self.blocks().any(|block| block.counts.is_some()) {
             return FeatureVersion::EXACT_COUNTS;
         }
@@ -464,7 +480,7 @@ impl ControlPart for Catalog {
             return role == Role::Compactor;
         }
         let Ok(CatalogCommand::Count { command, .. }) = serde_json::from_slice(command) else { return false };
-        !matches!(command, CountCommand::BeginDelete { .. })
+        !matches!(command, CountCommand::BeginDelete { .. } | CountCommand::ReportDamage { is_given_up: true, .. })
     }
 
     fn apply_command(&mut self, command: &[u8], version: FeatureVersion) -> Vec<u8> {

@@ -78,6 +78,8 @@ impl FeatureVersion {
     pub const REPLICATED_LEDGER: FeatureVersion = FeatureVersion(9);
     /// The catalog records which backups were taken of it.
     pub const BACKUP_MARKS: FeatureVersion = FeatureVersion(9);
+    /// Counts remember damaged blocks, destroyed rows and the samples of former definitions, and can count again.
+    pub const RECOUNTS: FeatureVersion = FeatureVersion(9);
     /// The highest one of this program.
     pub const SUPPORTED: FeatureVersion = FeatureVersion(9);
 

@@ -1,5 +1,7 @@
 //! Keeps exact counts in step with the objects that they count.
 
+mod losses;
+
 use super::Catalog;
 use crate::catalog::command::CatalogReply;
 use crate::catalog::counts::{
@@ -36,6 +38,12 @@ impl Catalog {
         let segments = segments.filter_map(|segment| Some(segment_source(segment, segment.tenant(tenant)?)));
         let blocks = self.tenant_blocks(tenant, signal).iter().filter(|block| block.counts.is_none());
         segments.chain(blocks.map(|block| block_source(block))).filter(|source| !source.times.is_empty())
+    }
+
+    /// The blocks of a count, including damaged ones and loss markers.
+    pub fn count_blocks<'a>(&'a self, tenant: &TenantId, name: &'a str) -> impl Iterator<Item = &'a Arc<BlockEntry>> {
+        let all = self.tenant_blocks(tenant, Signal::Metrics).iter();
+        all.filter(move |block| block.counts.as_ref().is_some_and(|cell| cell.count == name))
     }
 
     /// The time of a tenant's oldest line that some count lacks.
@@ -132,16 +140,6 @@ impl Catalog {
         }
     }
 
-    /// Adds the intervals that lack lines while a gap is open. They are not stored, because its object can come back.
-    pub fn mark_open_gaps(&self, tenant: &TenantId, progress: &mut CountProgress) {
-        if !progress.definition.counts_lines() {
-            return;
-        }
-        for gap in self.gaps() {
-            progress.mark_lines_incomplete(self.lines_in_gap(tenant, gap), IncompleteCause::Unreadable);
-        }
-    }
-
     /// Returns the times of a tenant's lines that a gap may have.
     fn lines_in_gap(&self, tenant: &TenantId, gap: &CatalogGap) -> TimeRange {
         if !gap.may_have_rows(tenant, Signal::Logs, TimeRange::ALL) {
@@ -172,6 +170,7 @@ impl Catalog {
             }
             CountCommand::Commit(change) => self.commit_count(tenant, *change),
             CountCommand::BeginDelete { request, is_overdue } => self.begin_delete(tenant, request, is_overdue),
+            CountCommand::ReportDamage { object, is_given_up } => self.report_damage(tenant, &object, is_given_up),
         }
     }
 

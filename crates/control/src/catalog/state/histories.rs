@@ -127,6 +127,7 @@ impl Catalog {
             return CatalogReply::Gone { version: self.version };
         }
         if blocks.is_empty() {
+            self.record_closed_gaps(gaps);
             return self.close_gaps(gaps);
         }
 

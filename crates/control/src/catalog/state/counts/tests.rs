@@ -155,9 +155,8 @@ fn a_fork_reuses_no_name_of_a_block() {
     assert!(catalog.fork_count() == 1 && catalog.has_lease_ended(lost.epoch()));
 }
 
-#[test]
-fn a_step_is_committed_once_and_only_under_the_newest_epoch() {
-    let mut catalog = new_catalog();
+/// Is named "(3)", and has the samples from 0 to 3.
+fn count_block(catalog: &Catalog) -> BlockEntry {
     let partition = SeriesPartition { label: String::new(), count: 1, index: 0 };
     let cell = CountCell {
         count: "lines".into(),
@@ -170,12 +169,19 @@ fn a_step_is_committed_once_and_only_under_the_newest_epoch() {
         series: 1,
     };
     let counts = Some(Box::new(cell));
-    let block = BlockEntry {
+    BlockEntry {
         signal: Signal::Metrics,
         place: RowPlace::of_counts(),
         counts,
-        ..merged_block(&catalog, &["3".into()])
-    };
+        max: 3,
+        ..merged_block(catalog, &["3".into()])
+    }
+}
+
+#[test]
+fn a_step_is_committed_once_and_only_under_the_newest_epoch() {
+    let mut catalog = new_catalog();
+    let block = count_block(&catalog);
     for epoch in [2, 3] {
         assert_eq!(catalog.apply(&encode(CountCommand::BeginWrite)), CatalogReply::Writing { epoch });
     }
@@ -247,4 +253,61 @@ fn copies_get_counts_in_a_change_that_older_releases_can_read() {
         copy.apply_change(serde_json::from_value(change).expect("a change"));
     }
     assert_eq!(copy, catalog);
+}
+
+fn report_damage(object: &str, is_given_up: bool) -> Vec<u8> {
+    encode(CountCommand::ReportDamage { object: object.into(), is_given_up })
+}
+
+#[test]
+fn a_damaged_block_stays_aside_through_a_rewrite_and_leaves_a_mark_once_it_is_given_up() {
+    let mut catalog = new_catalog();
+    catalog.apply(&encode(CountCommand::BeginWrite));
+    let change = CountChange { added: vec![count_block(&catalog)], epoch: Some(2), ..step(&catalog, 3) };
+    assert!(commit(&mut catalog, change) && catalog.is_count_block_in_use("(3)"));
+
+    let running = step(&catalog, 4);
+    catalog.apply(&report_damage("(3)", false));
+    assert!(!commit(&mut catalog, running));
+    assert!(merge(&mut catalog, &["(3)"], None) && !catalog.is_count_block_in_use("((3))"));
+
+    let lost = [IncompleteRange { start_ms: -1, end_ms: 3, cause: IncompleteCause::Unreadable }];
+    let mut shown = catalog.count_progress(&tenant(), "lines").expect("started").clone();
+    catalog.mark_open_losses(&tenant(), "lines", &mut shown);
+    assert!(shown.incomplete == lost && incomplete(&catalog).is_empty());
+    catalog.apply(&report_damage("((3))", true));
+    assert_eq!(incomplete(&catalog), lost);
+}
+
+#[test]
+fn only_upgraded_clusters_remember_destroyed_lines() {
+    let expire = CatalogCommand::Remove { names: vec!["1".into()], epoch: None }.encode();
+    for (features, want) in
+        [(FeatureVersion::EXACT_COUNTS, [false; 3]), (FeatureVersion::RECOUNTS, [true, false, true])]
+    {
+        let mut catalog = new_catalog();
+        for command in [&expire, &report_damage("3", false), &report_damage("4", true)] {
+            catalog.apply_at(command, features);
+        }
+        let stored = Catalog::decode(&catalog.encode()).expect("decoded");
+        let absent = stored.absent_row_times(&tenant(), Signal::Logs);
+        assert_eq!([1, 3, 4].map(|line| absent.contains(line * MILLI)), want);
+        assert_eq!(catalog.min_feature_version(), features);
+    }
+}
+
+#[test]
+fn uncounted_lines_are_reported_only_if_they_are_overdue_or_counting_fails() {
+    let catalog = new_catalog();
+    for (interval_ms, now_ms, error, want) in [
+        (1, 10_000, None, None),
+        (1, 60_000, None, Some(IncompleteCause::Lagging)),
+        (3_600_000, 3_610_000, None, None),
+        (3_600_000, 10_000, Some("no memory".to_owned()), Some(IncompleteCause::Failing)),
+    ] {
+        let mut progress = CountProgress { error, ..step(&catalog, 1).progress };
+        progress.definition.interval_ms = interval_ms;
+        catalog.mark_lag(&tenant(), "lines", &mut progress, now_ms);
+        assert_eq!(progress.incomplete.first().map(|range| range.cause), want, "{interval_ms} at {now_ms}");
+    }
 }
