@@ -132,8 +132,13 @@ async fn main() -> anyhow::Result<()> {
                 epoch,
                 serial,
             };
-            let rewrite =
-                PartitionRewrite { times, partition: partition.clone(), inputs: Vec::new(), cleared: None, samples };
+            let rewrite = PartitionRewrite {
+                times,
+                partition: partition.clone(),
+                inputs: Vec::new(),
+                cleared: Default::default(),
+                samples,
+            };
             if let Some((mut entry, data)) = write_partition(identity, rewrite, Vec::new())? {
                 store.put(&entry.name, data).await?;
                 if !is_whole {

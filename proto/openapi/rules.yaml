@@ -248,6 +248,7 @@ components:
         interval: {type: string, description: The time between evaluations. The default is `ruler.interval`.}
         type: &language {type: string, description: The query language if it is not that of the API.}
         exact: {type: boolean, description: "Counts each line once, also stored and late ones. Needs `interval`."}
+        recount: {type: boolean, description: "With `false`, an edit of an exact rule leaves finished intervals alone."}
         query_offset: {type: string, description: Evaluates the rules this far in the past.}
         limit: {type: integer, description: The maximum number of series or alerts of each rule.}
         labels: {$ref: "#/components/schemas/Labels"}
@@ -309,6 +310,15 @@ components:
         lag: {type: number, description: Seconds for which flushed lines of a finished interval have waited.}
         uncountedLines: {type: integer, description: Flushed lines of the tenant that the rule has not read.}
         series: {type: integer, description: The series in its newest blocks.}
+        kept:
+          description: Intervals that have the counts of a former definition, because an edit has not replaced them.
+          type: array
+          items:
+            type: object
+            required: [start, end]
+            properties:
+              start: {type: string, format: date-time}
+              end: {type: string, format: date-time}
         incomplete:
           description: Intervals that could not be counted whole.
           type: array

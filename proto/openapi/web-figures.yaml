@@ -111,7 +111,7 @@ components:
           description: Flushed rows before this time are counted. Null if counting is off or has not begun.
         incomplete:
           type: array
-          description: Times that could not be counted whole.
+          description: Times that could not be counted whole, or whose counting is `lagging` or `failing`.
           items:
             type: object
             required: [start, end, cause]

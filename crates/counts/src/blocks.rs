@@ -10,7 +10,8 @@ pub mod series_limit;
 #[cfg(test)]
 mod tests;
 
-use model::{Labels, TimeRange};
+use control::catalog::counts::TimeSet;
+use model::{Labels, SeriesSamples, TimeRange};
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct CountSample {
@@ -33,9 +34,29 @@ pub enum SampleEffect {
 #[derive(Debug, Default)]
 pub struct SampleChange {
     /// The stored samples of these times are removed first.
-    pub cleared: Option<TimeRange>,
+    pub cleared: TimeSet,
     /// In any order. Several can have the same labels and time.
     pub samples: Vec<CountSample>,
     /// The slices within these times become one.
     pub joined: Option<TimeRange>,
+}
+
+impl CountSample {
+    /// Returns what adds these series to a count.
+    pub fn from_series(all: Vec<SeriesSamples>) -> impl Iterator<Item = CountSample> {
+        all.into_iter().flat_map(|series| {
+            (0..series.values.len()).map(move |at| CountSample {
+                labels: series.labels(),
+                time_ms: series.times[at],
+                value: series.values[at],
+                effect: SampleEffect::Add,
+            })
+        })
+    }
+}
+
+impl SampleChange {
+    pub fn is_empty(&self) -> bool {
+        self.cleared.is_empty() && self.samples.is_empty() && self.joined.is_none()
+    }
 }

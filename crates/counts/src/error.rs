@@ -15,6 +15,8 @@ pub enum CountError {
     UnreadableLines,
     #[error("{0} was not stored as it was sent")]
     Upload(String),
+    #[error("{0} has no samples of its tenant")]
+    ForeignBlock(String),
     #[error(transparent)]
     Query(#[from] querier::QueryError),
     #[error(transparent)]
@@ -40,7 +42,8 @@ impl CountError {
 
     /// Whether a block of samples is damaged or missing. A failed request shows neither.
     pub(crate) fn is_lost_block(&self) -> bool {
-        matches!(self, CountError::Block(_) | CountError::Samples(_)) || self.reason() == Reason::NotFound
+        matches!(self, CountError::Block(_) | CountError::Samples(_) | CountError::ForeignBlock(_))
+            || self.reason() == Reason::NotFound
     }
 
     pub fn reason(&self) -> Reason {
@@ -51,9 +54,11 @@ impl CountError {
                 Reason::Unavailable
             }
             CountError::Syntax(_) | CountError::NotAdditive(_) | CountError::Tenant(_) => Reason::BadInput,
-            CountError::UnreadableLines | CountError::Block(_) | CountError::Samples(_) | CountError::Selector(_) => {
-                Reason::Internal
-            }
+            CountError::UnreadableLines
+            | CountError::ForeignBlock(_)
+            | CountError::Block(_)
+            | CountError::Samples(_)
+            | CountError::Selector(_) => Reason::Internal,
         }
     }
 }

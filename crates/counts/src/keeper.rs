@@ -3,11 +3,15 @@
 use crate::blocks::layout::{BlockLayout, CountBlock, PartitionRewrite, SliceRewrite, list_slices};
 use crate::blocks::partition_writer::{BlockIdentity, read_series, write_partition};
 use crate::blocks::series_limit::IntervalRoom;
+use crate::damaged_blocks::drop_superseded_blocks;
 use crate::error::CountError;
 use crate::steps::{StepContext, StepResult};
-use control::catalog::counts::{CountChange, CountCommand, CountDefinitions, IncompleteCause};
+use control::catalog::counts::{
+    CountChange, CountCommand, CountDefinitions, IncompleteCause, MAX_INCOMPLETE_RANGES, RecountState,
+};
 use control::catalog::{BlockEntry, Catalog, CatalogCommand, CatalogReply};
 use control::retention::AppliedRetention;
+use control::state::FeatureVersion;
 use integrity::LoadedObject;
 use mesh::ShardDirectory;
 use mesh::control_client::{ControlGroupClient, PartCopy, WatchOptions};
@@ -23,6 +27,8 @@ use tenancy::{LimitTable, TenantLimits};
 use tonic::Status;
 
 const CONTROL_TIMEOUT: Duration = Duration::from_secs(10);
+/// Beyond this, intervals between them count as former too. That costs only needless recounts.
+const MAX_FORMER_RANGES: usize = 256;
 
 /// Keeps the counts of a querier. Cheap to clone.
 #[derive(Clone)]
@@ -55,6 +61,12 @@ impl CountKeeper {
         if catalog.tenant_counts(tenant).map_or(rules.is_empty(), |counts| counts.rules == rules) {
             return Ok(());
         }
+        // An older replica would drop the field.
+        if rules.values().any(|rule| rule.applies_from_now)
+            && self.directory.feature_version().await < FeatureVersion::RECOUNTS
+        {
+            return Err(CountError::Refused("the field `recount` needs all members upgraded".into()));
+        }
         self.propose(tenant, CountCommand::Define(rules)).await.map(drop)
     }
 
@@ -62,13 +74,17 @@ impl CountKeeper {
     /// leaves only unlisted objects, which the janitor deletes.
     pub(crate) async fn commit(&self, context: &StepContext, result: StepResult) -> Result<u64, CountError> {
         let StepContext { tenant, name, catalog, limits, .. } = context;
-        let StepResult { progress, sources, change: samples, is_last } = result;
-        let mut layout = BlockLayout::new(&limits.retention);
+        let StepResult { mut progress, sources, change: samples, is_last } = result;
+        let layout = BlockLayout::new(&limits.retention);
         let slices = list_slices(catalog, tenant, name);
-        let skips_lost_blocks = context.accepts_losses() && !samples.samples.is_empty();
-        if skips_lost_blocks {
-            // New intervals must not share the fate of a lost block.
-            layout.open_slice_samples = 0;
+        progress.recount.supersede_damaged(&samples.cleared);
+        let removed = drop_superseded_blocks(catalog, &mut progress);
+        progress.recount.former.coarsen(MAX_FORMER_RANGES);
+        progress.recount.maybe_too_high.coarsen(MAX_INCOMPLETE_RANGES);
+        progress.recount.changed.coarsen(MAX_INCOMPLETE_RANGES);
+        if !context.may_recount && context.progress().is_none_or(|before| before.recount.is_empty()) {
+            // An older replica would drop it.
+            progress.recount = RecountState::default();
         }
 
         let revision = context.progress().map(|before| before.revision);
@@ -80,19 +96,21 @@ impl CountKeeper {
             progress,
             is_last,
             sources,
-            removed: Vec::new(),
+            removed,
             added: Vec::new(),
             epoch: None,
         };
         let mut serials = 0..;
-        for slice in self.run_on_pool(move || layout.assign_to_slices(slices, samples)).await {
-            let times = slice.slice.times;
-            match self.write_slice(context, layout, slice, &mut serials, &mut change).await {
-                Err(error) if skips_lost_blocks && error.is_lost_block() => {
-                    change.progress.mark_incomplete(times, IncompleteCause::Unreadable);
+        let now_ms = context.now_ms;
+        for slice in self.run_on_pool(move || layout.assign_to_slices(slices, samples, now_ms)).await {
+            let inputs = slice.slice.blocks.clone();
+            let written = self.write_slice(context, layout, slice, &mut serials, &mut change).await;
+            if written.as_ref().is_err_and(CountError::is_lost_block) {
+                for block in &inputs {
+                    self.read_or_report(&block.entry, TimeRange::ALL).await?;
                 }
-                written => written?,
             }
+            written?;
         }
 
         let written = change.added.iter().map(|block| block.rows).sum();
@@ -102,7 +120,7 @@ impl CountKeeper {
         Ok(written)
     }
 
-    /// Adds all blocks of a slice to `change`, or none.
+    /// Uploads the blocks of a slice, and adds them to `change`.
     async fn write_slice(
         &self,
         context: &StepContext,
@@ -207,7 +225,7 @@ impl CountKeeper {
         }
     }
 
-    async fn propose(&self, tenant: &TenantId, command: CountCommand) -> Result<CatalogReply, CountError> {
+    pub(crate) async fn propose(&self, tenant: &TenantId, command: CountCommand) -> Result<CatalogReply, CountError> {
         let control = ControlGroupClient::new(self.directory.control_link());
         let command = CatalogCommand::Count { tenant: tenant.clone(), command }.encode();
         let reply = with_timeout(control.commit::<Catalog>(command)).await?;

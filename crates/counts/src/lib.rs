@@ -2,15 +2,19 @@
 //!
 //! - `scheduler` runs the counts of the tenants that the ring gives this querier, one step at a time.
 //! - `planner` chooses the next step of a count from the catalog.
-//! - `steps` computes what a step changes: it starts or ends a count, adds new lines, or subtracts deleted ones.
+//! - `steps` computes what a step changes: it starts or ends a count, adds new lines, subtracts deleted ones,
+//!   or counts intervals again.
 //! - `blocks` applies that change to the blocks with the samples.
 //! - `keeper` uploads these blocks, and commits them together with the progress.
+//! - `healing` chooses the incomplete intervals to count again, and `damaged_blocks` handles unreadable samples.
 //! - `status` says how far the counts are.
 //! - [`figures`] defines and reads the counts that every application has.
 
 pub mod blocks;
+mod damaged_blocks;
 mod error;
 pub mod figures;
+mod healing;
 mod keeper;
 mod planner;
 mod scheduler;

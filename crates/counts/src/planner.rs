@@ -4,7 +4,7 @@ use crate::blocks::layout::{BlockLayout, list_slices};
 use crate::figures::pending::{is_awaited_by_measuring, is_measuring_due};
 use crate::steps::StepContext;
 use crate::steps::lines::MAX_STEP_ROWS;
-use control::catalog::counts::{CountDefinition, CountProgress, CountSource, changes_counts};
+use control::catalog::counts::{CountDefinition, CountProgress, CountSource, TimeSet, changes_counts};
 use control::deletes::{DeleteProgress, DeleteRequest};
 use model::{Signal, TimeRange};
 use std::sync::Arc;
@@ -17,6 +17,14 @@ pub enum CountStep {
     AddLines,
     MeasureFigures,
     JoinSlices(TimeRange),
+    Recount(TimeSet),
+    TakeBackBlock(String),
+}
+
+impl CountStep {
+    pub fn is_healing(&self) -> bool {
+        matches!(self, CountStep::Recount(_) | CountStep::TakeBackBlock(_))
+    }
 }
 
 /// How long new lines may wait, so that a count does not rewrite its blocks after each flush.
@@ -31,7 +39,9 @@ pub struct StepPacing {
 /// `wanted` is `None` if the count's rule is gone.
 pub fn plan_step(context: &StepContext, wanted: Option<&CountDefinition>, pacing: StepPacing) -> Option<CountStep> {
     let progress = match (context.progress(), wanted) {
-        (Some(progress), Some(wanted)) if progress.definition == *wanted => progress,
+        (Some(progress), Some(wanted)) if progress.definition.counts_like(wanted) => progress,
+        // Older members cannot tell former samples from new ones, so the former definition goes on until the upgrade.
+        (former, Some(wanted)) if !context.may_recount && wanted.counts_lines() && context.has_samples() => former?,
         (_, Some(wanted)) => return Some(CountStep::Start(wanted.clone())),
         (Some(_), None) => return Some(CountStep::End),
         (None, None) => return None,
@@ -49,7 +59,7 @@ pub fn plan_step(context: &StepContext, wanted: Option<&CountDefinition>, pacing
         return Some(CountStep::MeasureFigures);
     }
     let slices = list_slices(&context.catalog, &context.tenant, &context.name);
-    BlockLayout::new(&context.limits.retention).find_join(&slices).map(CountStep::JoinSlices)
+    BlockLayout::new(&context.limits.retention).find_join(&slices, context.now_ms).map(CountStep::JoinSlices)
 }
 
 /// One that is partly subtracted comes before any other step, because steps hide requests wholly or not at all.

@@ -5,13 +5,15 @@
 use crate::blocks::SampleChange;
 use crate::error::CountError;
 use crate::figures::built_in_counts;
+use crate::figures::pending::PendingRows;
+use crate::healing::HealingPass;
 use crate::keeper::CountKeeper;
 use crate::planner::{CountStep, StepPacing, plan_step};
 use crate::steps::definitions::{end_count, start_count};
 use crate::steps::lines::LineStep;
 use crate::steps::{StepContext, StepResult};
 use control::catalog::Catalog;
-use control::catalog::counts::{CountDefinitions, CountProgress};
+use control::catalog::counts::{CountDefinitions, CountProgress, TimeSet, rest_after_writing};
 use control::state::FeatureVersion;
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream::FuturesUnordered};
@@ -29,9 +31,6 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_RUNNING_STEPS: usize = 4;
 const MAX_RUNNING_RETRIES: usize = 2;
 const MAX_OPEN_DELAY: Duration = Duration::from_mins(30);
-/// Rewriting a sample takes under a microsecond, so a count spends about a fiftieth of its time on that.
-const REST_PER_SAMPLE: Duration = Duration::from_micros(40);
-const MAX_REST: Duration = Duration::from_mins(10);
 const RETRY_PAUSE_STEP: Duration = Duration::from_secs(1);
 const MAX_RETRY_PAUSE: Duration = Duration::from_mins(1);
 const MAX_HALVINGS: u32 = 8;
@@ -41,7 +40,7 @@ const FAILURES_BEFORE_REPORT: u32 = 2;
 const MAX_ERROR_CHARS: usize = 300;
 
 /// What the last steps of a count mean for its next one.
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 struct StepHistory {
     ended: Option<Instant>,
     /// After a failure, no step is taken for this time. Otherwise only a full one.
@@ -49,18 +48,20 @@ struct StepHistory {
     failures: u32,
     /// In units of `STEPS_PER_DOUBLING`, how often the size of steps is halved.
     penalty: u32,
+    healing: HealingPass,
 }
 
 /// A step, and how many samples it has written.
-type FinishedStep = (StepContext, Result<u64, CountError>);
+type FinishedStep = (StepContext, CountStep, Result<u64, CountError>);
 
 struct CountScheduler {
     keeper: CountKeeper,
     built_in: CountDefinitions,
+    may_recount: bool,
     histories: HashMap<TenantId, BTreeMap<String, StepHistory>>,
     /// The tenants that this round has still to look at.
     waiting: VecDeque<TenantId>,
-    /// For each tenant with a running step, whether that has failed before.
+    /// For each tenant with a running step, whether that tries something again.
     busy: BTreeMap<TenantId, bool>,
     running: FuturesUnordered<BoxFuture<'static, FinishedStep>>,
 }
@@ -72,45 +73,66 @@ impl CountKeeper {
         let scheduler = CountScheduler {
             keeper: self,
             built_in,
+            may_recount: false,
             histories: HashMap::new(),
             waiting: VecDeque::new(),
             busy: BTreeMap::new(),
             running: FuturesUnordered::new(),
         };
-        Box::pin(scheduler.run())
+        let findings = scheduler.keeper.clone().watch_query_findings();
+        Box::pin(async move {
+            tokio::join!(scheduler.run(), findings);
+        })
+    }
+
+    /// Runs beside the rounds, which a slow store must not delay.
+    async fn watch_query_findings(self) {
+        loop {
+            node::sleep_aligned(ROUND_INTERVAL).await;
+            self.report_query_findings(&self.querier.last_catalog()).await;
+        }
     }
 
     async fn take_step(self, context: StepContext, step: CountStep) -> FinishedStep {
         let work = async {
             let context = self.with_applied_retention(&context).await?;
-            self.commit(&context, self.compute_step(&context, step).await?).await
+            let result = self.compute_step(&context, step.clone()).await?;
+            let has_no_news = result.change.is_empty() && current_progress(&context).as_ref() == Some(&result.progress);
+            if step.is_healing() && has_no_news {
+                return Ok(0);
+            }
+            self.commit(&context, result).await
         };
         let outcome = querier::run_in_background(work).await;
         match &outcome {
             Ok(_) | Err(CountError::Outdated) => {}
+            // The intervals are reported already, and new lines are still counted.
+            Err(error) if step.is_healing() => {
+                tracing::warn!(tenant = %context.tenant, count = context.name, %error, "recounting failed, retrying later");
+            }
             Err(error) => self.report_failure(&context, error).await,
         }
         // If this fails, the next step is planned from an old catalog, and is refused.
         let _ = self.catalog().await;
-        (context, outcome)
+        (context, step, outcome)
     }
 
     async fn compute_step(&self, context: &StepContext, step: CountStep) -> Result<StepResult, CountError> {
         let progress = || current_progress(context).ok_or(CountError::Outdated);
         let lines = || -> Result<LineStep<'_>, CountError> {
-            Ok(LineStep {
-                context,
-                querier: &self.querier,
-                admitted: context.admit(&self.limits)?,
-                progress: progress()?,
-            })
+            Ok(LineStep { context, keeper: self, admitted: context.admit(&self.limits)?, progress: progress()? })
         };
         match step {
-            CountStep::Start(definition) => start_count(context, definition),
+            CountStep::Start(definition) => start_count(self, context, definition).await,
             CountStep::End => Ok(end_count(context, progress()?)),
             CountStep::SubtractLines(request) => lines()?.subtract_lines(&request).await,
             CountStep::AddLines => lines()?.add_lines().await,
             CountStep::MeasureFigures => self.measure_figures(context, progress()?).await,
+            CountStep::Recount(intervals) if progress()?.definition.counts_lines() => {
+                lines()?.recount_lines(&intervals).await
+            }
+            CountStep::Recount(hours) => self.measure_again(context, progress()?, &hours).await,
+            CountStep::TakeBackBlock(name) => self.take_back_block(context, progress()?, &name).await,
             CountStep::JoinSlices(times) => {
                 Ok(StepResult::new(progress()?, SampleChange { joined: Some(times), ..SampleChange::default() }))
             }
@@ -132,13 +154,18 @@ impl CountKeeper {
     }
 }
 
-/// Returns the progress without its error and without finished requests.
+/// Returns the progress without its error, finished requests, and changes that the measured figures have seen.
 fn current_progress(context: &StepContext) -> Option<CountProgress> {
     let mut progress = CountProgress { error: None, ..context.progress()?.clone() };
     // It may have started under a clock that was ahead.
     progress.started_ms = progress.started_ms.min(context.now_ms);
     let requests = context.catalog.deletes().tenant_requests(&context.tenant);
     progress.subtracted.retain(|(version, _)| requests.iter().any(|own| own.version == *version && own.is_open()));
+    if !progress.recount.changed.is_empty()
+        && PendingRows::find(&context.catalog, &context.tenant).is_none_or(|pending| !pending.have_lines_changed())
+    {
+        progress.recount.changed = TimeSet::default();
+    }
     Some(progress)
 }
 
@@ -148,11 +175,12 @@ impl CountScheduler {
             tokio::time::sleep(ROUND_INTERVAL).await;
         }
 
-        let mut round = Box::pin(wait_for_round(self.keeper.clone()));
+        let mut round = Box::pin(wait_for_round(self.keeper.clone(), false));
         loop {
             tokio::select! {
-                catalog = &mut round => {
-                    round.set(wait_for_round(self.keeper.clone()));
+                (catalog, may_recount) = &mut round => {
+                    self.may_recount = may_recount;
+                    round.set(wait_for_round(self.keeper.clone(), may_recount));
                     self.begin_round(&catalog);
                 }
                 Some(finished) = self.running.next() => self.finish_step(finished),
@@ -180,7 +208,7 @@ impl CountScheduler {
             && let Some(tenant) = self.waiting.pop_front()
         {
             if let Some((context, step)) = self.plan_tenant(&tenant) {
-                self.busy.insert(tenant, context.failures > 0);
+                self.busy.insert(tenant, context.failures > 0 || step.is_healing());
                 self.running.push(Box::pin(self.keeper.clone().take_step(context, step)));
             }
         }
@@ -197,12 +225,14 @@ impl CountScheduler {
         let names = BTreeSet::from_iter(self.built_in.keys().chain(counts.rules.keys()).chain(counts.progress.keys()));
         let histories = self.histories.entry(tenant.clone()).or_default();
         histories.retain(|name, _| names.contains(name));
-        let history_of = |name: &String| histories.get(name).copied().unwrap_or_default();
+        let last_step = |name: &String| histories.get(name).and_then(|history| history.ended);
+        let by_wait = BTreeSet::from_iter(names.into_iter().map(|name| (last_step(name), name)));
 
         let retries = self.busy.values().filter(|is_retry| **is_retry).count();
         let max_delay = MAX_OPEN_DELAY.min(options.segment_age / 2);
-        for (_, name) in BTreeSet::from_iter(names.into_iter().map(|name| (history_of(name).ended, name))) {
-            let StepHistory { ended, pause, failures, penalty } = history_of(name);
+        for (_, name) in by_wait {
+            let history = histories.entry(name.clone()).or_default();
+            let StepHistory { ended, pause, failures, penalty, .. } = *history;
             let elapsed = ended.map_or(Duration::MAX, |ended| ended.elapsed());
             if failures > 0 && (elapsed < pause || retries >= MAX_RUNNING_RETRIES) {
                 continue;
@@ -216,27 +246,48 @@ impl CountScheduler {
                 now_ms: unix_millis(),
                 failures,
                 halvings: penalty.div_ceil(STEPS_PER_DOUBLING),
+                may_recount: self.may_recount,
             };
             let pacing =
                 StepPacing { max_delay_ms: saturating_millis(max_delay), is_resting: elapsed < pause.min(max_delay) };
             if let Some(step) = plan_step(&context, self.built_in.get(name).or(counts.rules.get(name)), pacing) {
                 return Some((context, step));
             }
+            if self.may_recount
+                && retries < MAX_RUNNING_RETRIES
+                && let Some(step) = history.healing.plan_step(&context)
+            {
+                return Some((StepContext { halvings: history.healing.halvings, ..context }, step));
+            }
         }
         None
     }
 
-    fn finish_step(&mut self, (context, outcome): FinishedStep) {
-        let StepContext { tenant, name, .. } = context;
-        let history = self.histories.entry(tenant.clone()).or_default().entry(name).or_default();
-        history.ended = Some(Instant::now());
+    fn finish_step(&mut self, (context, step, outcome): FinishedStep) {
+        let tenant = context.tenant.clone();
+        let history = self.histories.entry(tenant.clone()).or_default().entry(context.name.clone()).or_default();
+        let last_ended = history.ended.replace(Instant::now());
         self.busy.remove(&tenant);
+
+        if step.is_healing() {
+            // Healing must not prolong the rest that new lines wait for.
+            history.pause = history.pause.saturating_sub(last_ended.map_or(Duration::MAX, |ended| ended.elapsed()));
+            match outcome {
+                Ok(_) => self.waiting.push_back(tenant),
+                Err(CountError::Outdated) => return,
+                Err(error) if error.is_too_costly() => {
+                    history.healing.halvings = MAX_HALVINGS.min(history.healing.halvings + 1);
+                }
+                Err(_) => {}
+            }
+            return history.healing.record_attempt(&context, &step);
+        }
 
         match outcome {
             Ok(samples) => {
                 history.failures = 0;
                 history.penalty = history.penalty.saturating_sub(1);
-                history.pause = REST_PER_SAMPLE.mul_f64(samples as f64).min(MAX_REST);
+                history.pause = rest_after_writing(samples);
                 self.waiting.push_back(tenant);
             }
             // A smaller step is less likely to be overtaken by a merge, and needs less memory and time.
@@ -249,12 +300,12 @@ impl CountScheduler {
     }
 }
 
-/// Returns the newest catalog after a pause.
-async fn wait_for_round(keeper: CountKeeper) -> Arc<Catalog> {
+/// Returns the newest catalog after a pause, and whether the cluster supports recounts.
+async fn wait_for_round(keeper: CountKeeper, may_recount: bool) -> (Arc<Catalog>, bool) {
     loop {
         tokio::time::sleep(ROUND_INTERVAL).await;
         if let Ok(catalog) = keeper.catalog().await {
-            return catalog;
+            return (catalog, may_recount || keeper.directory.feature_version().await >= FeatureVersion::RECOUNTS);
         }
     }
 }

@@ -4,8 +4,7 @@ use crate::blocks::layout::list_slices;
 use crate::keeper::CountKeeper;
 use crate::steps::NANOS_PER_MILLI;
 use control::catalog::Catalog;
-use control::catalog::counts::{CountProgress, CountStatus, IncompleteCause};
-use integrity::loss_marker::is_loss_marker;
+use control::catalog::counts::{CountProgress, CountStatus};
 use model::clock::unix_millis;
 use model::{Signal, TenantId, TimeRange};
 use std::collections::BTreeMap;
@@ -17,7 +16,7 @@ pub fn count_statuses(catalog: &Catalog, tenant: &TenantId, now_ms: i64) -> BTre
     let mut all = counts.progress.clone();
     for (name, wanted) in &counts.rules {
         let before = all.get(name);
-        if before.is_none_or(|progress| progress.definition != *wanted) {
+        if before.is_none_or(|progress| !progress.definition.counts_like(wanted)) {
             let error = before.and_then(|progress| progress.error.clone());
             all.insert(name.clone(), CountProgress { error, ..CountProgress::new(wanted.clone(), now_ms) });
         }
@@ -43,11 +42,10 @@ fn describe_count(
         }
     }
 
-    catalog.mark_open_gaps(tenant, &mut own);
-    for block in catalog.tenant_blocks(tenant, Signal::Metrics) {
-        if block.counts.as_ref().is_some_and(|cell| cell.count == name) && is_loss_marker(&block.name) {
-            own.mark_incomplete(TimeRange::new(block.min, block.max), IncompleteCause::Unreadable);
-        }
+    catalog.mark_open_losses(tenant, name, &mut own);
+    status.kept = own.recount.former;
+    if let Some(first_ms) = catalog.count_blocks(tenant, name).map(|block| block.counted_times().min).min() {
+        status.kept.insert(TimeRange::new(first_ms, own.since_ms));
     }
     status.series = list_slices(catalog, tenant, name).last().map_or(0, |newest| newest.series());
     CountStatus { incomplete: own.incomplete, error: own.error, ..status }

@@ -2,19 +2,20 @@
 
 pub mod definitions;
 pub mod lines;
+pub mod recount;
 
 use crate::blocks::SampleChange;
 use crate::error::CountError;
 use control::catalog::Catalog;
-use control::catalog::counts::{CountDefinition, CountOutput, CountProgress, CountSource};
+use control::catalog::counts::{CountDefinition, CountOutput, CountProgress, CountSource, TimeSet};
 use delete_filter::{HiddenRows, expired_requests};
 use logql::AdditiveQuery;
-use model::{Signal, TenantId};
+use model::{Signal, TenantId, TimeRange};
 use std::sync::Arc;
 use tenancy::{LimitTable, ReadAccess, RequestCaller, TenancyError, TenantAccess, TenantLimits};
 
 pub const NANOS_PER_MILLI: i64 = 1_000_000;
-/// A store can lack an object for a moment, so what cannot be read is given up only after this many failures.
+/// A store can lack an object for a moment, so what cannot be read is left to a recount only after this many failures.
 const ATTEMPTS_BEFORE_LOSS: u32 = 5;
 
 /// What a step is planned and computed from.
@@ -30,6 +31,8 @@ pub struct StepContext {
     pub failures: u32,
     /// How often the size of a step is halved, because larger ones have failed.
     pub halvings: u32,
+    /// Whether the cluster has `FeatureVersion::RECOUNTS`.
+    pub may_recount: bool,
 }
 
 pub struct StepResult {
@@ -57,9 +60,20 @@ impl StepContext {
         self.failures >= ATTEMPTS_BEFORE_LOSS
     }
 
+    pub fn has_samples(&self) -> bool {
+        self.catalog.count_blocks(&self.tenant, &self.name).next().is_some()
+    }
+
     /// The tenant's objects with lines.
     pub fn sources(&self) -> impl Iterator<Item = CountSource<'_>> {
         self.catalog.count_sources(&self.tenant, Signal::Logs)
+    }
+
+    /// Returns the intervals that have lost rows of a signal, to an expiry or otherwise.
+    pub fn find_depleted_intervals(&self, definition: &CountDefinition, signal: Signal) -> TimeSet {
+        let mut absent = self.catalog.absent_row_times(&self.tenant, signal);
+        absent.insert(times_before(self.limits.retention.oldest_time(signal, self.now_ms)));
+        absent.ranges().map(|rows| definition.intervals_of(signal, rows)).collect()
     }
 
     pub fn admit(&self, limits: &LimitTable) -> Result<TenantAccess<ReadAccess>, CountError> {
@@ -78,6 +92,19 @@ impl StepContext {
         }
         Ok(first)
     }
+}
+
+pub fn times_before(time: i64) -> TimeRange {
+    TimeRange::new(i64::MIN, time.saturating_sub(1))
+}
+
+/// Returns the intervals that have some of these milliseconds.
+pub fn widen_to_intervals(times: TimeRange, interval_ms: i64) -> TimeRange {
+    CountDefinition::new(interval_ms, Vec::new()).intervals_of(Signal::Metrics, times)
+}
+
+pub fn interval_at(time_ms: i64, interval_ms: i64) -> TimeRange {
+    widen_to_intervals(TimeRange::new(time_ms, time_ms), interval_ms)
 }
 
 /// Admits a read that Ouro makes itself, or whose rights the caller has checked.

@@ -10,7 +10,8 @@ use crate::error::CompactorError;
 use crate::lease::{self, LeaseResult};
 use crate::merge_planner::MergeJob;
 use crate::merger::BlockMerger;
-use control::catalog::{Catalog, MergeInputs};
+use control::catalog::counts::CountCommand;
+use control::catalog::{Catalog, CatalogCommand, MergeInputs};
 use integrity::loss_marker::is_loss_marker;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -70,7 +71,11 @@ impl SalvageLoop {
     ) -> Result<(), CompactorError> {
         let names = vec![object.name.clone()];
         let Ok(inputs) = MergeInputs::from_names(catalog, &names) else { return Ok(()) };
-        if self.rebuild(catalog, &object.name).await? || !self.is_rewrite_due(&object, &inputs, due) {
+        if self.rebuild(catalog, &object.name).await? {
+            return Ok(());
+        }
+        self.report_to_counts(catalog, &object).await?;
+        if !self.is_rewrite_due(&object, &inputs, due) {
             return Ok(());
         }
 
@@ -84,6 +89,23 @@ impl SalvageLoop {
         self.counters.add_merge(&done);
         let lost_rows: u64 = object.losses().map(|loss| loss.unreadable_rows).sum();
         tracing::warn!(object = object.name, rows = done.rows, lost_rows, "damaged object rewritten");
+        Ok(())
+    }
+
+    /// Counts replace a lost block of their own, and must not take what is left of other objects for all rows.
+    async fn report_to_counts(&self, catalog: &Catalog, object: &DamagedObject) -> Result<(), CompactorError> {
+        let BlockMerger { control, damaged, settings, .. } = &*self.merger;
+        for loss in object.losses().filter(|loss| catalog.tenant_counts(&loss.tenant).is_some()) {
+            let is_given_up = settings.accepted_losses.contains(&loss.object);
+            if !is_given_up && !catalog.is_count_block_in_use(&object.name) {
+                continue;
+            }
+            // The object may have been restored since it was checked.
+            if is_loss_marker(&object.name) || !damaged.verify(&object.name).await? {
+                let command = CountCommand::ReportDamage { object: object.name.clone(), is_given_up };
+                control.propose(&CatalogCommand::Count { tenant: loss.tenant.clone(), command }).await?;
+            }
+        }
         Ok(())
     }
 

@@ -117,6 +117,11 @@ impl Querier {
         self.backends().catalog.last_fetched()
     }
 
+    /// The names of the objects in which queries have missed rows.
+    pub fn list_damaged_objects(&self) -> Vec<String> {
+        self.backends().object_readers.salvaged.list_losses()
+    }
+
     /// Whether the ring gives the background work of a tenant to this querier.
     pub fn is_assigned(&self, tenant: &TenantId) -> bool {
         self.backends().peers.ring_owner(tenant.as_str()).is_none()

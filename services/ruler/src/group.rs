@@ -29,6 +29,8 @@ pub struct RuleGroup {
     pub is_aligned: bool,
     /// Whether queriers count the rules. No ruler evaluates such a group.
     pub is_exact: bool,
+    /// Whether an edited exact rule leaves the finished intervals alone.
+    pub edits_apply_from_now: bool,
     /// The maximum number of series of a recording rule or alerts of an alerting rule, or zero for no limit.
     pub limit: usize,
     /// How far the time of queries and samples lies before that of the evaluation.
@@ -152,10 +154,11 @@ impl RuleSpec {
         format!("{}{{{}}}", self.name, pairs.join(","))
     }
 
-    pub fn count_definition(&self, interval: Duration) -> CountDefinition {
+    pub fn count_definition(&self, group: &RuleGroup) -> CountDefinition {
         let output =
             CountOutput { record: self.name.clone(), labels: self.labels.clone(), expr: self.printed_expr.clone() };
-        CountDefinition::new(saturating_millis(interval), vec![output])
+        let definition = CountDefinition::new(saturating_millis(group.interval), vec![output]);
+        CountDefinition { applies_from_now: group.edits_apply_from_now, ..definition }
     }
 
     /// The size of what the rule adds to the labels of each series.

@@ -202,6 +202,7 @@ mod tests {
             interval,
             is_aligned: false,
             is_exact: false,
+            edits_apply_from_now: false,
             limit: 0,
             source: crate::group::GroupSource::File,
             source_tenants: Vec::new(),

@@ -1,6 +1,7 @@
 //! Exact rules against a plain count, through late and repeated lines, imports, merges, deletes, expiry and kills.
 
 mod plain_count;
+mod recounts;
 mod stories;
 
 use crate::object_tools::run_client;

@@ -165,7 +165,7 @@ async fn series_leave_out_exact_rules_and_measuring_outlasts_damaged_blocks() {
     let process = home.start();
     let hour_ms = 60 * MINUTE_MS;
     let sender = FigureSender { client: process.client(), start_ms: (now_ms() / hour_ms - 6) * hour_ms };
-    let wait_for_one = async |metric: &str, hour: i64| {
+    let wait_for_one = async |sender: &FigureSender, metric: &str, hour: i64| {
         let query = format!(r#"sum_over_time({metric}{{service_name="shop"}}[1m])"#);
         let time = ((sender.start_ms + hour * hour_ms) / 1000).to_string();
         wait_until(&format!("{metric} is 1 in hour {hour}"), async || {
@@ -182,20 +182,25 @@ async fn series_leave_out_exact_rules_and_measuring_outlasts_damaged_blocks() {
     sender.post("/loki/api/v1/rules/counts", group, 202).await;
     sender.push_lines("shop", 0..1, 200).await;
     sender.client.flush().await;
-    wait_for_one("hits", 1).await;
+    wait_for_one(&sender, "hits", 1).await;
     sender.push_series("up", &[("job", "shop")], 0..1, |_| 1).await;
     sender.client.flush().await;
-    wait_for_one("ouro_application_series", 1).await;
+    wait_for_one(&sender, "ouro_application_series", 1).await;
 
-    // Nothing is merged yet, so all blocks are those of counts.
+    // Nothing is merged yet, so all blocks are those of counts. Without the lines, these cannot heal.
+    process.kill();
     let blocks = object_files(&home.data().join("objects/blocks"));
     assert!(!blocks.is_empty());
-    for file in blocks {
+    let mut lines = object_files(&home.data().join("objects/segments"));
+    lines.retain(|file| file.to_string_lossy().contains("segments/logs-"));
+    for file in blocks.into_iter().chain(lines) {
         std::fs::write(file, "damaged").expect("written");
     }
+    let process = home.start();
+    let sender = FigureSender { client: process.client(), ..sender };
     sender.push_series("up", &[("job", "shop")], 60..61, |_| 1).await;
     sender.client.flush().await;
-    wait_for_one("ouro_application_series", 2).await;
+    wait_for_one(&sender, "ouro_application_series", 2).await;
 
     let folder = home.data().join("objects/usage");
     let (year, month, day) = model::calendar::civil_from_days(sender.start_ms / DAY_MS - 1);

@@ -1,7 +1,8 @@
 //! Decides which blocks a change rewrites, and which cells the new ones have. It does no I/O.
 
 use super::{CountSample, SampleChange};
-use control::catalog::counts::{CountCell, SeriesPartition};
+use control::catalog::counts::{CountCell, SeriesPartition, TimeSet};
+use control::catalog::usage::DAY_MS;
 use control::catalog::{BlockEntry, Catalog};
 use integrity::loss_marker::is_loss_marker;
 use model::duration::saturating_millis;
@@ -11,12 +12,16 @@ use std::sync::Arc;
 use tenancy::RetentionSettings;
 
 /// The widest window of the compactor, with its rule that a block spans at most a quarter of the retention.
-const MAX_WINDOW_MS: i64 = 64 * 86_400_000;
+const MAX_WINDOW_MS: i64 = 64 * DAY_MS;
 const MIN_WINDOWS_PER_RETENTION: i64 = 4;
 /// A year of daily samples then takes 46 blocks to read, and a single day decodes the values of eight.
 const MAX_JOINED_SLICES: usize = 8;
 /// The newest slices get most late lines, so they stay cheap to rewrite.
 const UNJOINED_SLICES: usize = 2;
+/// Late lines are rare after this time, so older history shares its slices from the start.
+const RECENT_DAYS: i64 = 8;
+/// Blocks of different days are joined only after they have stayed unchanged for this time.
+const UNCHANGED_DAYS_BEFORE_JOIN: i64 = 2;
 const MAX_PARTITIONS: u64 = 1024;
 /// How many samples show which label has the most values.
 const EXAMINED_SAMPLES: usize = 4096;
@@ -47,7 +52,7 @@ pub struct CountBlock {
 /// A slice as it will be: its times, the blocks with its stored samples, and its part of a change.
 pub struct SliceRewrite {
     pub slice: CountSlice,
-    pub cleared: Option<TimeRange>,
+    pub cleared: TimeSet,
     pub samples: Vec<CountSample>,
 }
 
@@ -56,13 +61,16 @@ pub struct PartitionRewrite {
     pub times: TimeRange,
     pub partition: SeriesPartition,
     pub inputs: Vec<CountBlock>,
-    pub cleared: Option<TimeRange>,
+    pub cleared: TimeSet,
     pub samples: Vec<CountSample>,
 }
 
-/// Returns the slices of a count, oldest first.
+/// Returns the slices of a count, oldest first, without its damaged blocks.
 pub fn list_slices(catalog: &Catalog, tenant: &TenantId, name: &str) -> Vec<CountSlice> {
-    group_into_slices(catalog.tenant_blocks(tenant, Signal::Metrics).iter(), name)
+    let progress = catalog.tenant_counts(tenant).and_then(|own| own.progress.get(name).or(own.ended.get(name)));
+    let is_damaged =
+        |block: &BlockEntry| progress.is_some_and(|own| own.recount.damaged_blocks.contains_key(&block.name));
+    group_into_slices(catalog.count_blocks(tenant, name).filter(|block| !is_damaged(block)), name)
 }
 
 pub fn group_into_slices<'b>(blocks: impl Iterator<Item = &'b Arc<BlockEntry>>, name: &str) -> Vec<CountSlice> {
@@ -106,7 +114,7 @@ impl BlockLayout {
     }
 
     /// Returns the times of slices that are due to become one. Each join at least doubles the slice of a sample.
-    pub fn find_join(&self, slices: &[CountSlice]) -> Option<TimeRange> {
+    pub fn find_join(&self, slices: &[CountSlice], now_ms: i64) -> Option<TimeRange> {
         for start in 0..slices.len() {
             let first = slices[start].times;
             let mut total = 0;
@@ -119,20 +127,26 @@ impl BlockLayout {
             let sizes = slices[start..end].iter().map(CountSlice::samples);
             let is_even = sizes.clone().max().is_some_and(|largest| 2 * largest <= sizes.sum());
             if is_even && end > start + 1 && end + UNJOINED_SLICES <= slices.len() {
-                return Some(first.union(slices[end - 1].times));
+                let joined = first.union(slices[end - 1].times);
+                let mut blocks = slices[start..end].iter().flat_map(|slice| &slice.blocks);
+                let is_settled =
+                    blocks.all(|block| now_ms - block.entry.created >= UNCHANGED_DAYS_BEFORE_JOIN * DAY_MS);
+                if is_settled || is_in_one_day(joined) {
+                    return Some(joined);
+                }
             }
         }
         None
     }
 
     /// Divides a change between the slices that it touches, and new ones.
-    pub fn assign_to_slices(&self, slices: Vec<CountSlice>, change: SampleChange) -> Vec<SliceRewrite> {
+    pub fn assign_to_slices(&self, slices: Vec<CountSlice>, change: SampleChange, now_ms: i64) -> Vec<SliceRewrite> {
         let mut all: BTreeMap<i64, SliceRewrite> = BTreeMap::new();
         for slice in slices {
             let times = change.joined.filter(|joined| joined.overlaps(slice.times)).unwrap_or(slice.times);
             let rewrite = all.entry(times.min).or_insert_with(|| SliceRewrite::new(times));
             rewrite.slice.blocks.extend(slice.blocks);
-            rewrite.cleared = change.cleared.filter(|cleared| cleared.overlaps(rewrite.slice.stored_times()));
+            rewrite.cleared = change.cleared.within(rewrite.slice.stored_times());
         }
 
         let mut by_time: BTreeMap<i64, Vec<CountSample>> = BTreeMap::new();
@@ -142,7 +156,7 @@ impl BlockLayout {
         for (time_ms, samples) in by_time {
             let times = TimeRange::new(time_ms, time_ms);
             match all.range_mut(..=time_ms).next_back() {
-                Some((_, before)) if self.takes_interval(before, time_ms, samples.len()) => {
+                Some((_, before)) if self.takes_interval(before, time_ms, samples.len(), now_ms) => {
                     before.slice.times.include(time_ms);
                     before.samples.extend(samples);
                 }
@@ -163,7 +177,13 @@ impl BlockLayout {
         for index in 0..count {
             let partition = SeriesPartition { label: label.clone(), count, index };
             let inputs = slice.blocks.iter().filter(|own| own.cell.partition.overlaps(&partition)).cloned().collect();
-            all.push(PartitionRewrite { times: slice.times, partition, inputs, cleared, samples: Vec::new() });
+            all.push(PartitionRewrite {
+                times: slice.times,
+                partition,
+                inputs,
+                cleared: cleared.clone(),
+                samples: Vec::new(),
+            });
         }
         for sample in samples {
             all[SeriesPartition::index_of(sample.labels.value(&label), count) as usize].samples.push(sample);
@@ -193,25 +213,42 @@ impl BlockLayout {
         }
     }
 
-    fn takes_interval(&self, rewrite: &SliceRewrite, time_ms: i64, new_samples: usize) -> bool {
+    fn takes_interval(&self, rewrite: &SliceRewrite, time_ms: i64, new_samples: usize, now_ms: i64) -> bool {
         let SliceRewrite { slice, samples, .. } = rewrite;
         let has_room = slice.samples() + (samples.len() + new_samples) as u64 <= self.open_slice_samples;
-        slice.times.contains(time_ms) || (has_room && self.is_in_one_window(TimeRange::new(slice.times.min, time_ms)))
+        let times = TimeRange::new(slice.times.min, time_ms);
+        // A new day must not rewrite the finished ones, or no backup would have their current object.
+        let is_new_history = slice.blocks.is_empty() && time_ms < now_ms - RECENT_DAYS * DAY_MS;
+        let may_grow = has_room && self.is_in_one_window(times) && (is_in_one_day(times) || is_new_history);
+        slice.times.contains(time_ms) || may_grow
     }
 
     fn is_in_one_window(&self, times: TimeRange) -> bool {
-        times.min.div_euclid(self.window_ms) == times.max.div_euclid(self.window_ms)
+        is_in_one_period(times, self.window_ms)
     }
 }
 
 impl SliceRewrite {
     fn new(times: TimeRange) -> SliceRewrite {
-        SliceRewrite { slice: CountSlice { times, blocks: Vec::new() }, cleared: None, samples: Vec::new() }
+        SliceRewrite {
+            slice: CountSlice { times, blocks: Vec::new() },
+            cleared: TimeSet::default(),
+            samples: Vec::new(),
+        }
     }
 
     fn changes_all_blocks(&self) -> bool {
-        self.cleared.is_some() || self.slice.blocks.iter().any(|block| block.cell.times() != self.slice.times)
+        !self.cleared.is_empty() || self.slice.blocks.iter().any(|block| block.cell.times() != self.slice.times)
     }
+}
+
+fn is_in_one_day(times: TimeRange) -> bool {
+    is_in_one_period(times, DAY_MS)
+}
+
+/// A sample at a border belongs to the period that ends there.
+fn is_in_one_period(times: TimeRange, period_ms: i64) -> bool {
+    (times.min - 1).div_euclid(period_ms) == (times.max - 1).div_euclid(period_ms)
 }
 
 /// This label divides the series most evenly, and a query for a few of them most likely names it.

@@ -37,11 +37,24 @@ pub fn read_series(
 ) -> Result<impl Iterator<Item = Result<SeriesSamples, MetricStoreError>> + use<>, CountError> {
     let mut sources = Vec::new();
     for object in objects {
-        let name = object.name.clone();
-        let sections = SegmentReader::open(object)?.tenant_sections(tenant).ok_or(CountError::Upload(name))?;
-        sources.push(MetricPartReader::open(sections)?.select(&[], TimeRange::ALL)?);
+        sources.push(open_part(tenant, object)?.select(&[], TimeRange::ALL)?);
     }
     Ok(SeriesMerge::new(sources))
+}
+
+/// Returns the samples of one block within some times.
+pub fn read_samples(
+    tenant: &TenantId,
+    object: LoadedObject,
+    times: TimeRange,
+) -> Result<Vec<SeriesSamples>, CountError> {
+    Ok(open_part(tenant, object)?.select(&[], times)?.collect::<Result<_, _>>()?)
+}
+
+fn open_part(tenant: &TenantId, object: LoadedObject) -> Result<MetricPartReader, CountError> {
+    let name = object.name.clone();
+    let sections = SegmentReader::open(object)?.tenant_sections(tenant).ok_or(CountError::ForeignBlock(name))?;
+    Ok(MetricPartReader::open(sections)?)
 }
 
 /// `inputs` are those of the rewrite. Returns `None` if no sample is left.
@@ -67,7 +80,7 @@ pub fn write_partition(
         while let Some(new) = changes.next_if(is_before) {
             writer.push_new(new)?;
         }
-        if let Some(cleared) = rewrite.cleared {
+        for cleared in rewrite.cleared.ranges() {
             clear_samples(&mut series, cleared);
         }
         writer.push(series, changes.next_if(|own| own[0].labels == labels).unwrap_or_default())?;

@@ -2,6 +2,7 @@
 
 use super::layout::SliceRewrite;
 use super::{CountSample, SampleEffect};
+use control::catalog::counts::TimeSet;
 use metrics::MetricStoreError;
 use model::{Labels, SeriesSamples};
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -9,6 +10,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 /// Sees the stored series of a slice, and then drops the new ones for which their interval has no room.
 pub struct IntervalRoom {
     limit: u64,
+    cleared: TimeSet,
     series_by_time: HashMap<i64, u64>,
     /// The samples of the change that are not stored.
     new: HashSet<(Labels, i64)>,
@@ -23,7 +25,7 @@ impl IntervalRoom {
             return None;
         }
         let new = added.map(|sample| (sample.labels.clone(), sample.time_ms)).collect();
-        Some(IntervalRoom { limit, series_by_time: HashMap::new(), new })
+        Some(IntervalRoom { limit, cleared: rewrite.cleared.clone(), series_by_time: HashMap::new(), new })
     }
 
     pub fn add_stored(
@@ -32,7 +34,7 @@ impl IntervalRoom {
     ) -> Result<(), MetricStoreError> {
         for series in stored {
             let series = series?;
-            for time_ms in series.times.iter() {
+            for time_ms in series.times.iter().filter(|time_ms| !self.cleared.contains(**time_ms)) {
                 *self.series_by_time.entry(*time_ms).or_default() += 1;
                 self.new.remove(&(series.labels(), *time_ms));
             }

@@ -6,6 +6,7 @@ use super::series_limit::IntervalRoom;
 use super::*;
 use bytes::Bytes;
 use control::catalog::BlockEntry;
+use control::catalog::usage::DAY_MS;
 use integrity::LoadedObject;
 use model::{Matcher, TenantId};
 use proptest::prelude::*;
@@ -22,6 +23,8 @@ type SampleMap = BTreeMap<(Labels, i64), f64>;
 struct StoredCount {
     blocks: BTreeMap<String, (Arc<BlockEntry>, Bytes)>,
     epoch: u64,
+    /// `LAYOUT` by default.
+    layout: Option<BlockLayout>,
 }
 
 impl StoredCount {
@@ -36,8 +39,9 @@ impl StoredCount {
     /// Returns how many blocks it has written.
     fn apply(&mut self, change: SampleChange) -> usize {
         let mut next = self.blocks.clone();
-        let slices = LAYOUT.assign_to_slices(self.slices(), change);
-        let rewrites = Vec::from_iter(slices.into_iter().flat_map(|slice| LAYOUT.assign_to_partitions(slice)));
+        let layout = self.layout.unwrap_or(LAYOUT);
+        let slices = layout.assign_to_slices(self.slices(), change, 0);
+        let rewrites = Vec::from_iter(slices.into_iter().flat_map(|slice| layout.assign_to_partitions(slice)));
         let written = rewrites.len();
         for rewrite in rewrites {
             let inputs = Vec::from_iter(rewrite.inputs.iter().map(|block| self.load(&block.entry.name)));
@@ -96,7 +100,8 @@ fn any_change() -> impl Strategy<Value = SampleChange> {
         let effect = if kind < 2 { SUBTRACT } else { SampleEffect::Add };
         let samples =
             rows.into_iter().map(|row| sample(row.0, row.1, start_ms + row.2, row.3.into(), effect)).collect();
-        SampleChange { cleared: (kind == 2).then_some(TimeRange::new(start_ms, start_ms + 5)), samples, joined: None }
+        let cleared = if kind == 2 { TimeRange::new(start_ms, start_ms + 5) } else { TimeRange::EMPTY };
+        SampleChange { cleared: cleared.into(), samples, joined: None }
     })
 }
 
@@ -108,7 +113,7 @@ proptest! {
         let mut stored = StoredCount::default();
         let mut want = SampleMap::new();
         for change in changes {
-            want.retain(|(_, time_ms), _| change.cleared.is_none_or(|cleared| !cleared.contains(*time_ms)));
+            want.retain(|(_, time_ms), _| !change.cleared.contains(*time_ms));
             for own in &change.samples {
                 let sign = if own.effect == SUBTRACT { -1.0 } else { 1.0 };
                 *want.entry((own.labels.clone(), own.time_ms)).or_default() += sign * own.value;
@@ -116,7 +121,7 @@ proptest! {
             want.retain(|_, value| *value > 0.0);
 
             stored.apply(change);
-            while let Some(times) = LAYOUT.find_join(&stored.slices()) {
+            while let Some(times) = LAYOUT.find_join(&stored.slices(), 0) {
                 stored.apply(SampleChange { joined: Some(times), ..SampleChange::default() });
             }
             prop_assert_eq!(&stored.read(), &want);
@@ -136,11 +141,11 @@ fn a_late_line_and_a_query_for_one_project_touch_one_block() {
 #[test]
 fn eight_slices_are_joined_once_two_newer_ones_exist() {
     let mut stored = StoredCount::default();
-    for time_ms in 0..10 {
-        assert_eq!(LAYOUT.find_join(&stored.slices()), None);
+    for time_ms in 1..=10 {
+        assert_eq!(LAYOUT.find_join(&stored.slices(), 0), None);
         stored.add((0..7).map(|project| download(project, time_ms)));
     }
-    assert_eq!(LAYOUT.find_join(&stored.slices()), Some(TimeRange::new(0, 7)));
+    assert_eq!(LAYOUT.find_join(&stored.slices(), 0), Some(TimeRange::new(1, 8)));
 }
 
 #[test]
@@ -160,11 +165,29 @@ fn a_full_interval_goes_on_counting_its_series() {
     stored.add([download(0, 1), download(1, 1)]);
     let samples = vec![download(2, 1), download(3, 1), download(1, 1), download(3, 2)];
     let mut rewrite =
-        LAYOUT.assign_to_slices(stored.slices(), SampleChange { samples, ..Default::default() }).remove(0);
+        LAYOUT.assign_to_slices(stored.slices(), SampleChange { samples, ..Default::default() }, 0).remove(0);
 
     let mut limit = IntervalRoom::new(&rewrite, 3).expect("it can be reached");
     let objects = stored.blocks.keys().map(|name| stored.load(name)).collect();
     limit.add_stored(read_series(&TenantId::anonymous(), objects).expect("opened")).expect("read");
     assert_eq!(limit.drop_excess(&mut rewrite.samples), [1].into());
     assert_eq!(rewrite.samples, [download(2, 1), download(1, 1), download(3, 2)]);
+}
+
+#[test]
+fn a_finished_day_keeps_its_object_until_it_has_settled() {
+    let layout = BlockLayout::new(&Default::default());
+    let mut stored = StoredCount { layout: Some(layout), ..StoredCount::default() };
+    for day in 0..10 {
+        let backed_up = Vec::from_iter(stored.blocks.keys().cloned());
+        for quarter in 1..=4 {
+            stored.add([download(0, day * DAY_MS + quarter * DAY_MS / 4)]);
+        }
+        assert!(backed_up.iter().all(|name| stored.blocks.contains_key(name)));
+        assert_eq!(stored.blocks.len(), backed_up.len() + 1);
+    }
+
+    let written_ms = stored.blocks.values().map(|(entry, _)| entry.created).max().expect("blocks");
+    let joins = [1, 2].map(|days| layout.find_join(&stored.slices(), written_ms + days * DAY_MS));
+    assert_eq!(joins, [None, Some(TimeRange::new(DAY_MS / 4, 8 * DAY_MS))]);
 }

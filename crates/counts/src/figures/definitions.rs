@@ -25,7 +25,7 @@ pub(crate) fn built_in_counts() -> CountDefinitions {
         outputs.push(CountOutput { record: metric.name().to_owned(), labels: BTreeMap::new(), expr });
     }
     CountDefinitions::from([
-        (LINE_COUNT.to_owned(), CountDefinition { interval_ms: HOUR_MS, includes_start: true, outputs }),
+        (LINE_COUNT.to_owned(), CountDefinition { includes_start: true, ..CountDefinition::new(HOUR_MS, outputs) }),
         (MEASURED_COUNT.to_owned(), CountDefinition::new(HOUR_MS, Vec::new())),
     ])
 }

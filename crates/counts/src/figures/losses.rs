@@ -2,7 +2,8 @@
 
 use super::answer::HOUR_MS;
 use crate::error::CountError;
-use control::catalog::counts::{IncompleteCause, MAX_COMPACTOR_WAIT};
+use crate::steps::interval_at;
+use control::catalog::counts::{IncompleteCause, MAX_COMPACTOR_WAIT, TimeSet};
 use model::duration::saturating_millis;
 use model::{Reason, TimeRange};
 use querier::{MeasuredHours, end_of_hour};
@@ -38,10 +39,10 @@ impl MeasuringBacklog {
 }
 
 /// Without its access lines, a minute with some failed requests would count as wholly down.
-pub fn ignore_verdicts_before(first_line_ms: i64, measured: &mut MeasuredHours) {
+pub fn ignore_verdicts(without_lines: &TimeSet, measured: &mut MeasuredHours) {
     for (end_ms, hour) in measured.values_mut().flatten() {
         let has_outcomes = hour.requests.is_some_and(|requests| requests.failed.is_some());
-        if end_ms - HOUR_MS < first_line_ms && !has_outcomes {
+        if without_lines.overlaps(interval_at(*end_ms, HOUR_MS)) && !has_outcomes {
             hour.judged_seconds = 0.0;
             hour.down_seconds = 0.0;
         }
@@ -85,7 +86,7 @@ mod tests {
         let hours = [(HOUR_MS, served), (2 * HOUR_MS, down), (3 * HOUR_MS, down)];
         let mut measured = MeasuredHours::from([("shop".into(), hours.into())]);
 
-        ignore_verdicts_before(HOUR_MS + 5, &mut measured);
+        ignore_verdicts(&TimeRange::new(0, HOUR_MS + 5).into(), &mut measured);
         assert_eq!(Vec::from_iter(measured["shop"].values().copied()), [served, MeasuredHour::default(), down]);
     }
 }

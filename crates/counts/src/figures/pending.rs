@@ -38,9 +38,9 @@ impl<'c> PendingRows<'c> {
         Some(PendingRows { lines, measured, sources, ready })
     }
 
-    /// Whether the count of lines has taken a step since the measured one.
+    /// Whether the count of lines has taken a step since the measured one. A report of damage gives both one revision.
     pub fn have_lines_changed(&self) -> bool {
-        self.lines.revision > self.measured.revision || self.measured.error.is_some()
+        self.lines.revision >= self.measured.revision || self.measured.error.is_some()
     }
 
     /// Rows of the open hour wait, unless they are a tenant's first, or lines that are counted already.

@@ -6,7 +6,6 @@ use super::definitions::SERIES_HISTORY_MS;
 use super::hours::{APPLICATION_LABEL, HourSamples, group_by_application, list_hours, with_previous_hour};
 use super::pending::{PendingRows, times_in_millis};
 use crate::keeper::CountKeeper;
-use crate::status::count_statuses;
 use control::catalog::counts::{IncompleteRange, changes_counts};
 use control::catalog::{BlockEntry, Catalog};
 use control::deletes::DeleteProgress;
@@ -59,9 +58,15 @@ impl CountKeeper {
         let tenant = access.tenant();
         let catalog = self.querier.newest_catalog().await?;
         let blocks = catalog.tenant_blocks(tenant, Signal::Metrics).iter().filter(|block| may_have_figures(block));
-        let blocks = Vec::from_iter(blocks.cloned());
+        let mut blocks = Vec::from_iter(blocks.cloned());
 
         let first_counted_ms = blocks.iter().map(|block| block.min - HOUR_MS).min();
+        // A damaged block does not matter for the hours that were counted again.
+        let hours = TimeRange::new(grid.start_ms + 1, grid.end_ms);
+        for progress in [LINE_COUNT, MEASURED_COUNT].iter().filter_map(|name| catalog.count_progress(tenant, name)) {
+            let damaged = &progress.recount.damaged_blocks;
+            blocks.retain(|block| damaged.get(&block.name).is_none_or(|missing| missing.overlaps(hours)));
+        }
         let incomplete = list_incomplete(&catalog, tenant, grid);
         let counted_until_ms =
             if self.options.keeps_figures { find_counted_until(&catalog, tenant, grid.now_ms) } else { None };
@@ -108,10 +113,12 @@ fn may_have_figures(block: &BlockEntry) -> bool {
 }
 
 fn list_incomplete(catalog: &Catalog, tenant: &TenantId, grid: FigureGrid) -> Vec<IncompleteRange> {
-    let statuses = count_statuses(catalog, tenant, grid.now_ms);
     let mut all = Vec::new();
-    for status in [LINE_COUNT, MEASURED_COUNT].into_iter().filter_map(|name| statuses.get(name)) {
-        for range in &status.incomplete {
+    for name in [LINE_COUNT, MEASURED_COUNT] {
+        let Some(mut progress) = catalog.count_progress(tenant, name).cloned() else { continue };
+        catalog.mark_open_losses(tenant, name, &mut progress);
+        catalog.mark_lag(tenant, name, &mut progress, grid.now_ms);
+        for range in &progress.incomplete {
             let start_ms = range.start_ms.max(grid.start_ms);
             let end_ms = range.end_ms.min(grid.end_ms);
             if start_ms < end_ms {
@@ -120,6 +127,7 @@ fn list_incomplete(catalog: &Catalog, tenant: &TenantId, grid: FigureGrid) -> Ve
         }
     }
     all.sort_by_key(|range| range.start_ms);
+    all.dedup();
     all
 }
 

@@ -3,20 +3,20 @@
 use super::answer::{DAY_MS, HOUR_MS};
 use super::definitions::SERIES_HISTORY_MS;
 use super::hours::{APPLICATION_LABEL, HourSamples, group_by_application, list_hours, with_previous_hour};
-use super::losses::{MeasuringBacklog, ignore_verdicts_before};
+use super::losses::{MeasuringBacklog, ignore_verdicts};
 use super::pending::{PendingRows, times_in_millis};
 use crate::blocks::layout::{CountSlice, list_slices};
+use crate::blocks::partition_writer::read_samples;
 use crate::blocks::{CountSample, SampleChange, SampleEffect};
 use crate::error::CountError;
 use crate::keeper::CountKeeper;
-use crate::steps::{NANOS_PER_MILLI, StepContext, StepResult};
-use block::SegmentReader;
+use crate::steps::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, times_before, widen_to_intervals};
 use bytes::Bytes;
-use control::catalog::counts::{CountProgress, CountSource, IncompleteCause};
+use control::catalog::BlockEntry;
+use control::catalog::counts::{CountProgress, CountSource, IncompleteCause, TimeSet};
 use integrity::LoadedObject;
-use metrics::MetricPartReader;
 use model::labels::METRIC_NAME;
-use model::{Labels, Reason, SeriesSamples, Signal, TenantId, TimeRange};
+use model::{Labels, Reason, SeriesSamples, Signal, TimeRange};
 use querier::figure_names::{FigureMetric, LINE_COUNT, MEASURED_COUNT, METRIC_NAMES};
 use querier::{COUNTER_LOOKBACK_MS, MeasuredHours, QueryError, end_of_hour};
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,6 +60,8 @@ struct MeasuringStep<'a> {
     new_samples: u64,
     /// The blocks of the last window, which the next one mostly needs too.
     loaded: BTreeMap<String, Bytes>,
+    /// The hours that lack the samples of a damaged block of lines.
+    damaged_lines: TimeSet,
 }
 
 impl CountKeeper {
@@ -70,18 +72,7 @@ impl CountKeeper {
     ) -> Result<StepResult, CountError> {
         let StepContext { catalog, tenant, .. } = context;
         let pending = PendingRows::find(catalog, tenant).ok_or(CountError::Outdated)?;
-        let first_line = context.first_unexpired_line(&pending.lines.definition, pending.lines.started_ms)?;
-        let mut step = MeasuringStep {
-            keeper: self,
-            context,
-            backlog: find_backlog(context, &pending, progress.started_ms),
-            first_line_ms: first_line / NANOS_PER_MILLI,
-            progress,
-            slices: [LINE_COUNT, MEASURED_COUNT].map(|name| list_slices(catalog, tenant, name)).concat(),
-            windows: BTreeMap::new(),
-            new_samples: 0,
-            loaded: BTreeMap::new(),
-        };
+        let mut step = MeasuringStep::new(self, context, &pending, progress)?;
         step.report_expired(&pending);
         step.choose_windows(&pending);
 
@@ -95,6 +86,20 @@ impl CountKeeper {
         }
         Ok(StepResult::new(step.progress, change))
     }
+
+    /// Measures incomplete hours of one day again.
+    pub(crate) async fn measure_again(
+        &self,
+        context: &StepContext,
+        progress: CountProgress,
+        hours: &TimeSet,
+    ) -> Result<StepResult, CountError> {
+        let pending = PendingRows::find(&context.catalog, &context.tenant).ok_or(CountError::Outdated)?;
+        let mut step = MeasuringStep::new(self, context, &pending, progress)?;
+        step.first_line_ms = context.first_unexpired_line(&pending.lines.definition, context.now_ms)? / NANOS_PER_MILLI;
+        let samples = step.recompute_hours(hours).await?;
+        Ok(StepResult::new(step.progress, SampleChange { samples, ..SampleChange::default() }))
+    }
 }
 
 fn find_backlog(context: &StepContext, pending: &PendingRows<'_>, started_ms: i64) -> MeasuringBacklog {
@@ -106,7 +111,29 @@ fn find_backlog(context: &StepContext, pending: &PendingRows<'_>, started_ms: i6
     }
 }
 
-impl MeasuringStep<'_> {
+impl<'a> MeasuringStep<'a> {
+    fn new(
+        keeper: &'a CountKeeper,
+        context: &'a StepContext,
+        pending: &PendingRows<'_>,
+        progress: CountProgress,
+    ) -> Result<MeasuringStep<'a>, CountError> {
+        let StepContext { catalog, tenant, .. } = context;
+        let first_line = context.first_unexpired_line(&pending.lines.definition, pending.lines.started_ms)?;
+        Ok(MeasuringStep {
+            keeper,
+            context,
+            backlog: find_backlog(context, pending, progress.started_ms),
+            first_line_ms: first_line / NANOS_PER_MILLI,
+            progress,
+            slices: [LINE_COUNT, MEASURED_COUNT].map(|name| list_slices(catalog, tenant, name)).concat(),
+            windows: BTreeMap::new(),
+            new_samples: 0,
+            loaded: BTreeMap::new(),
+            damaged_lines: pending.lines.recount.damaged_times(),
+        })
+    }
+
     /// Compactors do not keep metrics and spans for this count.
     fn report_expired(&mut self, pending: &PendingRows<'_>) {
         let StepContext { limits, now_ms, .. } = self.context;
@@ -132,6 +159,9 @@ impl MeasuringStep<'_> {
         }
 
         if pending.have_lines_changed() {
+            for hours in pending.lines.recount.changed.ranges() {
+                self.add_lines(pending.lines.definition.lines_of(hours), HourChange::NewLines);
+            }
             let requests = self.context.catalog.deletes().tenant_requests(&self.context.tenant);
             for (version, _) in &pending.lines.subtracted {
                 let request = requests.iter().find(|request| request.version == *version);
@@ -199,7 +229,7 @@ impl MeasuringStep<'_> {
     }
 
     async fn compute_window(&mut self, mut window: HourWindow) -> Result<Vec<CountSample>, CountError> {
-        let (stored, lost) = self.read_stored(with_previous_hour(window.changed)).await?;
+        let stored = self.read_stored(with_previous_hour(window.changed)).await?;
 
         // Late lines can show that an application was not down.
         let down = stored_times(&stored, FigureMetric::DownSeconds).intersect(window.with_new_rows);
@@ -209,7 +239,7 @@ impl MeasuringStep<'_> {
         }
 
         let (mut measured, is_complete) = self.measure(window.measured).await?;
-        ignore_verdicts_before(self.first_line_ms, &mut measured);
+        ignore_verdicts(&times_before(self.first_line_ms + 1).into(), &mut measured);
         if has_new_rows && self.new_samples > 0 {
             self.add_series(window.measured, &stored, &mut measured).await?;
         }
@@ -217,11 +247,73 @@ impl MeasuringStep<'_> {
         let has_all_samples = is_complete && self.are_samples_kept(window.changed);
         let mut changes =
             self.keeper.run_on_pool(move || list_changes(stored, measured, window.changed, has_all_samples)).await;
-        if !lost.is_empty() {
-            changes.retain(|sample| !lost.contains(sample.time_ms));
-            self.progress.mark_incomplete(lost, IncompleteCause::Unreadable);
-        }
+
+        // Differences to unreadable samples are unknown, so these hours are left to a recount.
+        let lost = self.lost_hours();
+        changes.retain(|sample| !lost.contains(sample.time_ms));
+        let skipped = lost.within(widen_to_intervals(window.with_new_rows, HOUR_MS));
+        self.progress.mark_times(&skipped, IncompleteCause::Unreadable);
         Ok(changes)
+    }
+
+    fn lost_hours(&self) -> TimeSet {
+        self.progress.recount.damaged_times().ranges().chain(self.damaged_lines.ranges()).collect()
+    }
+
+    /// Hours that lack rows can only rise, and stay incomplete.
+    async fn recompute_hours(&mut self, hours: &TimeSet) -> Result<Vec<CountSample>, CountError> {
+        let ends = TimeRange::new(end_of_hour(hours.bounds().min), hours.bounds().max);
+        let stored = self.read_stored(with_previous_hour(ends)).await?;
+        let admitted = self.context.admit(&self.keeper.limits)?;
+        let (mut measured, warnings) = self.keeper.querier.measure_hours(&admitted, ends).await?;
+
+        let mut whole = TimeSet::default();
+        if warnings.is_empty() {
+            whole = hours.without(&self.find_depleted_hours(ends, &measured));
+        }
+        ignore_verdicts(&hours.without(&whole), &mut measured);
+        self.add_series(ends, &stored, &mut measured).await?;
+
+        let has_all_samples = whole == *hours;
+        let mut changes = self.keeper.run_on_pool(move || list_changes(stored, measured, ends, has_all_samples)).await;
+        self.progress.mark_complete(&whole);
+        self.progress.recount.supersede_damaged(&whole);
+        let known = hours.without(&self.lost_hours());
+        changes.retain(|sample| known.contains(sample.time_ms));
+        Ok(changes)
+    }
+
+    /// Returns the hours that no longer have all the rows on which their figures rest.
+    fn find_depleted_hours(&self, ends: TimeRange, measured: &MeasuredHours) -> TimeSet {
+        let StepContext { catalog, tenant, .. } = self.context;
+        let depleted_of = |signal| self.context.find_depleted_intervals(&self.progress.definition, signal);
+        let mut depleted = depleted_of(Signal::Metrics);
+        depleted.extend(self.damaged_lines.ranges());
+        for end_ms in (ends.min..=ends.max).step_by(HOUR_MS as usize) {
+            if !self.are_samples_kept(TimeRange::new(end_ms, end_ms)) {
+                depleted.insert(interval_at(end_ms, HOUR_MS));
+            }
+        }
+
+        // Spans expire early, which must not hold back the many tenants without any.
+        let mut cells = catalog.count_blocks(tenant, MEASURED_COUNT).filter_map(|block| block.counts.as_ref());
+        if cells.any(|cell| cell.metrics.iter().any(|name| name == FigureMetric::SpanRequests.name()))
+            || catalog.count_sources(tenant, Signal::Traces).next().is_some()
+            || !catalog.absent_row_times(tenant, Signal::Traces).is_empty()
+        {
+            depleted.extend(depleted_of(Signal::Traces).ranges());
+        }
+
+        // Lines matter only where they could refute downtime.
+        let mut without_lines = depleted_of(Signal::Logs);
+        without_lines.insert(times_before(self.first_line_ms));
+        for (end_ms, hour) in measured.values().flatten() {
+            let times = interval_at(*end_ms, HOUR_MS);
+            if hour.down_seconds > 0.0 && without_lines.overlaps(times) {
+                depleted.insert(times);
+            }
+        }
+        depleted
     }
 
     /// Whether no sample that these hours rest on has expired or was deleted.
@@ -298,30 +390,23 @@ impl MeasuringStep<'_> {
     }
 
     /// Includes the samples that queries hide, because a change is added to them too.
-    /// Also returns the times of lost blocks.
-    async fn read_stored(&mut self, ends: TimeRange) -> Result<(Vec<SeriesSamples>, TimeRange), CountError> {
-        let mut needed = BTreeMap::new();
-        for block in self.slices.iter().flat_map(|slice| &slice.blocks) {
-            let times = TimeRange::new(block.entry.min, block.entry.max).intersect(ends);
-            if !times.is_empty() {
-                needed.insert(block.entry.name.clone(), times);
-            }
-        }
-        self.loaded.retain(|name, _| needed.contains_key(name));
+    async fn read_stored(&mut self, ends: TimeRange) -> Result<Vec<SeriesSamples>, CountError> {
+        let all = self.slices.iter().flat_map(|slice| &slice.blocks).map(|block| &block.entry);
+        let needed = Vec::from_iter(all.filter(|own| TimeRange::new(own.min, own.max).overlaps(ends)).cloned());
+        self.loaded.retain(|name, _| needed.iter().any(|block| block.name == *name));
 
         let mut stored = Vec::new();
-        let mut lost = TimeRange::EMPTY;
-        for (name, times) in needed {
-            match self.read_block(name, ends).await {
-                Ok(series) => stored.extend(series),
-                Err(error) if error.is_lost_block() && self.context.accepts_losses() => lost = lost.union(times),
-                Err(error) => return Err(error),
+        for block in needed {
+            match self.read_block(&block, ends).await {
+                Err(error) if error.is_lost_block() => return Err(self.keeper.report_lost_block(&block, error).await),
+                series => stored.extend(series?),
             }
         }
-        Ok((stored, lost))
+        Ok(stored)
     }
 
-    async fn read_block(&mut self, name: String, ends: TimeRange) -> Result<Vec<SeriesSamples>, CountError> {
+    async fn read_block(&mut self, block: &BlockEntry, ends: TimeRange) -> Result<Vec<SeriesSamples>, CountError> {
+        let name = block.name.clone();
         let data = match self.loaded.remove(&name) {
             Some(data) => data,
             None => self.keeper.store.get(&name).await?,
@@ -329,23 +414,8 @@ impl MeasuringStep<'_> {
         self.loaded.insert(name.clone(), data.clone());
 
         let tenant = self.context.tenant.clone();
-        self.keeper.run_on_pool(move || decode_block(&tenant, name, data, ends)).await
+        self.keeper.run_on_pool(move || read_samples(&tenant, LoadedObject { name, data }, ends)).await
     }
-}
-
-fn decode_block(
-    tenant: &TenantId,
-    name: String,
-    data: Bytes,
-    ends: TimeRange,
-) -> Result<Vec<SeriesSamples>, CountError> {
-    let reader = SegmentReader::open(LoadedObject { name: name.clone(), data })?;
-    let sections = reader.tenant_sections(tenant).ok_or(CountError::Upload(name))?;
-    let mut all = Vec::new();
-    for series in MetricPartReader::open(sections)?.select(&[], ends)? {
-        all.push(series?);
-    }
-    Ok(all)
 }
 
 fn stored_times(stored: &[SeriesSamples], metric: FigureMetric) -> TimeRange {

@@ -1,10 +1,11 @@
 //! Adds the lines of new objects to a count, and subtracts those of a delete request.
 
-use super::{NANOS_PER_MILLI, StepContext, StepResult, parse_query};
+use super::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, parse_query};
 use crate::blocks::{CountSample, SampleChange, SampleEffect};
 use crate::error::CountError;
+use crate::keeper::CountKeeper;
 use control::catalog::counts::{
-    CountOutput, CountProgress, CountSource, IncompleteCause, MAX_COMPACTOR_WAIT, changes_counts,
+    CountOutput, CountProgress, CountSource, IncompleteCause, MAX_COMPACTOR_WAIT, TimeSet, changes_counts,
 };
 use control::deletes::DeleteRequest;
 use delete_filter::{HiddenRows, expired_requests};
@@ -13,7 +14,7 @@ use logql::{AdditiveQuery, LogqlExpr};
 use model::duration::saturating_millis;
 use model::labels::METRIC_NAME;
 use model::{Labels, Signal, TimeRange};
-use querier::{LineSumRequest, LineSums, Querier};
+use querier::{LineSumRequest, LineSums};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use tenancy::{ReadAccess, TenantAccess};
@@ -28,18 +29,18 @@ const MAX_FLUSH_DELAY_MS: i64 = 3_600_000;
 
 pub struct LineStep<'a> {
     pub context: &'a StepContext,
-    pub querier: &'a Querier,
+    pub keeper: &'a CountKeeper,
     pub admitted: TenantAccess<ReadAccess>,
     pub progress: CountProgress,
 }
 
 /// Which lines are added up.
 #[derive(Clone)]
-struct LineChoice {
-    objects: Vec<String>,
-    counted: Vec<String>,
-    range: TimeRange,
-    hidden: Vec<DeleteRequest>,
+pub(super) struct LineChoice {
+    pub objects: Vec<String>,
+    pub counted: Vec<String>,
+    pub range: TimeRange,
+    pub hidden: Vec<DeleteRequest>,
 }
 
 impl LineStep<'_> {
@@ -64,7 +65,7 @@ impl LineStep<'_> {
             match self.sum_lines(parse_query(&definition, output)?, choice.clone()).await {
                 Ok(sums) => node::run_blocking(|| change.samples.extend(list_samples(output, sums))),
                 Err(error) if error.is_too_costly() && is_overdue && context.accepts_losses() => {
-                    self.progress.mark_lines_incomplete(times, IncompleteCause::TooCostly);
+                    self.mark_unread(times, IncompleteCause::TooCostly);
                 }
                 Err(error) => return Err(error),
             }
@@ -74,6 +75,7 @@ impl LineStep<'_> {
         let unexpired = context.first_unexpired_line(&definition, context.now_ms)?;
         self.progress.first_kept_line = self.progress.first_kept_line.max(unexpired);
         self.progress.cursor = batch.last().map_or(self.progress.cursor, |last| last.arrival + 1);
+        self.replace_former_samples(&mut change).await?;
         Ok(StepResult { sources: names_within(&batch, TimeRange::ALL), ..StepResult::new(self.progress, change) })
     }
 
@@ -97,6 +99,7 @@ impl LineStep<'_> {
 
         let deleted = if let Ok(LogqlExpr::Log(lines)) = logql::parse(&request.query) { Some(lines) } else { None };
         let samples = self.find_differences(before, after, deleted.as_ref()).await?;
+        self.report_unsubtracted(&samples, range);
         let change = SampleChange { samples, ..SampleChange::default() };
         if requested_ms < self.overdue_ms() {
             let kept = context.first_unexpired_line(&self.progress.definition, self.overdue_ms())?;
@@ -105,6 +108,27 @@ impl LineStep<'_> {
         }
         self.progress.set_subtracted(request.version, if range.max < rest.max { range.max + 1 } else { i64::MAX });
         Ok(StepResult::new(self.progress, change))
+    }
+
+    /// Leaves to a recount what a subtraction of these lines cannot correct.
+    fn report_unsubtracted(&mut self, samples: &[CountSample], lines: TimeRange) {
+        let progress = &mut self.progress;
+        let damaged = progress.recount.damaged_times();
+        let unreachable = samples.iter().filter(|sample| damaged.contains(sample.time_ms));
+        let intervals =
+            TimeSet::from_iter(unreachable.map(|own| interval_at(own.time_ms, progress.definition.interval_ms)));
+        progress.mark_times(&intervals, IncompleteCause::NotSubtracted);
+
+        // The deleted lines may be those on which the query has failed.
+        let deleted = progress.definition.intervals_of(Signal::Logs, lines);
+        let failed = progress.marked_times(IncompleteCause::PipelineError).within(deleted);
+        progress.recount.maybe_too_high.extend(failed.ranges());
+    }
+
+    /// Lines that a step has not read can be repeated by others, be deleted, or have negative values.
+    fn mark_unread(&mut self, lines: TimeRange, cause: IncompleteCause) {
+        self.progress.mark_lines_incomplete(lines, cause);
+        self.progress.recount.maybe_too_high.insert(self.progress.definition.intervals_of(Signal::Logs, lines));
     }
 
     /// Compactors no longer wait for what was due before this time.
@@ -133,7 +157,7 @@ impl LineStep<'_> {
     }
 
     /// Returns a choice without objects, of the lines that had not expired at a time and are not subtracted.
-    fn lines_visible_at(&self, time_ms: i64) -> LineChoice {
+    pub(super) fn lines_visible_at(&self, time_ms: i64) -> LineChoice {
         let StepContext { tenant, catalog, limits, .. } = self.context;
         let mut hidden = expired_requests(&limits.retention, Signal::Logs, time_ms);
         for request in catalog.deletes().tenant_requests(tenant) {
@@ -207,7 +231,7 @@ impl LineStep<'_> {
         Ok(differences)
     }
 
-    async fn sum_lines(&mut self, query: AdditiveQuery, choice: LineChoice) -> Result<LineSums, CountError> {
+    pub(super) async fn query_lines(&self, query: AdditiveQuery, choice: LineChoice) -> Result<LineSums, CountError> {
         let LineChoice { objects, counted, range, hidden } = choice;
         if objects.is_empty() {
             return Ok(LineSums::default());
@@ -223,13 +247,18 @@ impl LineStep<'_> {
             range,
             hidden: Arc::new(HiddenRows::from_requests(&hidden)?),
         };
-        let sums = self.querier.sum_lines(&self.admitted, request).await?;
+        Ok(self.keeper.querier.sum_lines(&self.admitted, request).await?)
+    }
+
+    /// Also reports the intervals that lack lines.
+    async fn sum_lines(&mut self, query: AdditiveQuery, choice: LineChoice) -> Result<LineSums, CountError> {
+        let sums = self.query_lines(query, choice).await?;
         if !sums.unreadable.is_empty() && !self.context.accepts_losses() {
             return Err(CountError::UnreadableLines);
         }
 
         for times in &sums.unreadable {
-            self.progress.mark_lines_incomplete(*times, IncompleteCause::Unreadable);
+            self.mark_unread(*times, IncompleteCause::Unreadable);
         }
         for end_ms in sums.failed_intervals.iter().map(|end| end / NANOS_PER_MILLI) {
             self.progress.mark_incomplete(TimeRange::new(end_ms, end_ms), IncompleteCause::PipelineError);
@@ -238,12 +267,12 @@ impl LineStep<'_> {
     }
 }
 
-fn names_within(sources: &[CountSource<'_>], times: TimeRange) -> Vec<String> {
+pub(super) fn names_within(sources: &[CountSource<'_>], times: TimeRange) -> Vec<String> {
     let within = sources.iter().filter(|source| !source.times.intersect(times).is_empty());
     within.map(|source| source.name.to_owned()).collect()
 }
 
-fn list_samples(output: &CountOutput, sums: LineSums) -> impl Iterator<Item = CountSample> {
+pub(super) fn list_samples(output: &CountOutput, sums: LineSums) -> impl Iterator<Item = CountSample> {
     sums.series.into_iter().flat_map(|series| {
         let named = series.labels().with(METRIC_NAME, &output.record);
         let labels = output.labels.iter().fold(named, |labels, (name, value)| labels.with(name, value));

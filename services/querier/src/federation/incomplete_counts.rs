@@ -1,6 +1,7 @@
-//! Warns of a PromQL answer that rests on intervals which could not be counted whole.
+//! Warns of a PromQL answer that rests on intervals which could not be counted whole, or whose count lags or fails.
 //!
-//! A retry would not complete them, so the answer is not partial: rules, exports and the result cache still use it.
+//! An immediate retry would not complete them, so the answer is not partial: rules, exports and the result cache
+//! still use it.
 
 use crate::federation::FederatedRows;
 use crate::federation::tenant_selection::TenantSelection;
@@ -11,6 +12,7 @@ use control::catalog::Catalog;
 use control::catalog::counts::{CountProgress, IncompleteRange};
 use eval::value::QueryAnnotations;
 use jiff::Timestamp;
+use model::clock::unix_millis;
 use model::labels::METRIC_NAME;
 use model::{Matcher, TenantId, TimeRange};
 use std::collections::BTreeMap;
@@ -40,15 +42,24 @@ impl FederatedRows<SeriesReader> {
 fn describe_tenant(catalog: &Catalog, tenant: &TenantId, matchers: &[Matcher], window: TimeRange) -> Vec<String> {
     let Some(counts) = catalog.tenant_counts(tenant) else { return Vec::new() };
     let mut texts = Vec::new();
-    for (name, progress) in counts.progress.iter().chain(&counts.ended) {
+    let now_ms = unix_millis();
+    let mut unstarted = BTreeMap::new();
+    for (name, rule) in counts.rules.iter().filter(|(name, _)| !counts.progress.contains_key(*name)) {
+        let progress = CountProgress { started_version: catalog.version(), ..CountProgress::new(rule.clone(), now_ms) };
+        unstarted.insert(name.clone(), progress);
+    }
+
+    let running = counts.progress.iter().chain(&unstarted).map(|count| (count, true));
+    for ((name, progress), is_running) in running.chain(counts.ended.iter().map(|count| (count, false))) {
         let metrics = select_metrics(name, progress, matchers);
         if metrics.is_empty() {
             continue;
         }
 
         let mut progress = progress.clone();
-        if !counts.ended.contains_key(name) {
-            catalog.mark_open_gaps(tenant, &mut progress);
+        catalog.mark_open_losses(tenant, name, &mut progress);
+        if is_running {
+            catalog.mark_lag(tenant, name, &mut progress, now_ms);
         }
         texts.extend(describe_incomplete(&progress, &metrics, window));
         if texts.len() >= MAX_WARNINGS {
@@ -62,7 +73,8 @@ fn describe_incomplete(progress: &CountProgress, metrics: &[&str], window: TimeR
     let mut texts = Vec::new();
     for IncompleteRange { start_ms, end_ms, cause } in progress.incomplete.iter().copied() {
         // A former definition can have had shorter intervals.
-        let interval_ms = if start_ms < progress.since_ms { 1 } else { progress.definition.interval_ms };
+        let is_former = start_ms < progress.since_ms || progress.recount.former.contains(start_ms + 1);
+        let interval_ms = if is_former { 1 } else { progress.definition.interval_ms };
         if TimeRange::new(start_ms.saturating_add(interval_ms), end_ms).intersect(window).is_empty() {
             continue;
         }

@@ -106,6 +106,16 @@ impl SalvagedParts {
             .map(|(key, _)| key.clone())
     }
 
+    /// The names of the objects that lack rows.
+    pub fn list_losses(&self) -> Vec<String> {
+        let known = lock(&self.known);
+        known
+            .iter()
+            .filter(|(_, part)| part.finding.condition.lacks_rows())
+            .map(|((name, _), _)| name.clone())
+            .collect()
+    }
+
     pub fn is_empty(&self) -> bool {
         lock(&self.known).is_empty()
     }

@@ -235,13 +235,16 @@ fn validate(
     Ok(new)
 }
 
-/// An older ruler cannot read a group with the field `exact`, whatever its value.
+/// An older ruler cannot read a group with a field that it does not know, whatever its value.
 async fn check_members(request: &RulerRequest, groups: &[Arc<SavedGroup>]) -> Result<(), RulerError> {
-    if groups.iter().any(|group| group.written.exact.is_some())
-        && request.ruler.inner.encryption.fetch_feature_version().await? < FeatureVersion::EXACT_COUNTS
-    {
-        let why = "the field `exact` needs all members upgraded; `ouro ring` names the older ones";
-        return Err(RulerError::Unavailable(why.into()));
+    for (field, is_used, needed) in [
+        ("exact", groups.iter().any(|group| group.written.exact.is_some()), FeatureVersion::EXACT_COUNTS),
+        ("recount", groups.iter().any(|group| group.written.recount.is_some()), FeatureVersion::RECOUNTS),
+    ] {
+        if is_used && request.ruler.inner.encryption.fetch_feature_version().await? < needed {
+            let why = format!("the field `{field}` needs all members upgraded; `ouro ring` names the older ones");
+            return Err(RulerError::Unavailable(why));
+        }
     }
     Ok(())
 }

@@ -36,7 +36,7 @@ impl ReportPlanner {
         for group in &loaded.groups {
             for rule in group.exact_rules() {
                 let name = rule.count_name();
-                let definition = rule.count_definition(group.interval);
+                let definition = rule.count_definition(group);
                 // Of two rules with one name, that which is already counted stays.
                 if !wanted.contains_key(&name) || defined.get(&name) == Some(&definition) {
                     self.last_sources.insert(name.clone(), group.source);

@@ -93,6 +93,12 @@ impl RuleReporter {
         if wanted != *defined {
             let body = serde_json::to_vec(&wanted).map_err(RulerError::invalid)?;
             let backend = &self.ruler.inner.backend;
+            // An older querier would drop the field, and recount.
+            if wanted.values().any(|rule| rule.applies_from_now)
+                && !backend.is_supported_by_all(FeatureVersion::RECOUNTS)
+            {
+                return Err(RulerError::Unavailable("the field `recount` needs all members upgraded".into()));
+            }
             backend.post(DEFINE_PATH, "application/json", tenant.as_str(), body, REQUEST_TIMEOUT).await?;
         }
         Ok(())

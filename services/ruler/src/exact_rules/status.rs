@@ -6,8 +6,8 @@ use crate::sources::RuleSet;
 use alerting::notifications::format_time;
 use control::catalog::counts::{CountDefinition, CountStatus, IncompleteRange};
 use control::state::FeatureVersion;
-use model::TenantId;
 use model::clock::unix_millis;
+use model::{TenantId, TimeRange};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -58,7 +58,7 @@ impl ExactStatuses {
             return None;
         }
         let name = rule.count_name();
-        let count = self.counts.get(&name).filter(|(counted, _)| *counted == rule.count_definition(group.interval));
+        let count = self.counts.get(&name).filter(|(counted, _)| *counted == rule.count_definition(group));
         Some(ExactRuleStatus { count, conflict: self.conflicts.get(&name) })
     }
 }
@@ -75,6 +75,7 @@ impl ExactRuleStatus<'_> {
                 "uncountedLines": count.uncounted_lines,
                 "series": count.series,
                 "incomplete": Vec::from_iter(count.incomplete.iter().map(incomplete_json)),
+                "kept": Vec::from_iter(count.kept.ranges().map(kept_json)),
             });
         }
         if let Some(error) = self.conflict.or(self.count.and_then(|(_, count)| count.error.as_ref())) {
@@ -88,6 +89,10 @@ impl ExactRuleStatus<'_> {
 fn is_behind(definition: &CountDefinition, count: &CountStatus) -> bool {
     let Some(oldest_ms) = count.oldest_uncounted_ms else { return false };
     definition.sample_time(oldest_ms.saturating_mul(1_000_000)) <= unix_millis()
+}
+
+fn kept_json(intervals: TimeRange) -> Value {
+    json!({ "start": format_time(intervals.min.saturating_sub(1)), "end": format_time(intervals.max) })
 }
 
 fn incomplete_json(range: &IncompleteRange) -> Value {

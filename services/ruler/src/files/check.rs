@@ -180,6 +180,7 @@ impl FileChecker<'_> {
                     interval,
                     is_aligned: group.align_evaluation_time_on_interval.unwrap_or(false),
                     is_exact: group.is_exact(),
+                    edits_apply_from_now: group.recount == Some(false),
                     limit,
                     query_offset,
                     source_tenants,

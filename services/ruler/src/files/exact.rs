@@ -73,5 +73,8 @@ pub fn find_ignored_fields(group: &GroupText) -> Vec<&'static str> {
     if group.is_exact() && group.limit.is_some_and(|limit| limit > 0) {
         ignored.push("`limit` has no effect on an exact group; limits.rules.max_exact_series applies");
     }
+    if !group.is_exact() && group.recount.is_some() {
+        ignored.push("`recount` has no effect without `exact: true`");
+    }
     ignored
 }

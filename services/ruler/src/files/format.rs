@@ -38,6 +38,8 @@ pub struct GroupText {
     pub interval: Option<String>,
     /// Queriers count each line once, however late it arrives.
     pub exact: Option<bool>,
+    /// With `false`, an edit of an exact rule leaves the finished intervals alone.
+    pub recount: Option<bool>,
     pub r#type: Option<RuleLanguage>,
     pub query_offset: Option<String>,
     /// Mimir's older name of `query_offset`.

@@ -11,10 +11,10 @@ use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
 use serde_json::json;
 use std::ops::Range;
 
-const TOTAL: &str = "sum(sum_over_time(downloads[5d]))";
+pub const TOTAL: &str = "sum(sum_over_time(downloads[5d]))";
 
 /// Pushes a line of size 10 for each project.
-async fn push_projects(count: &mut PlainCount, client: &TestClient, hours_ago: i64, projects: Range<u64>) {
+pub async fn push_projects(count: &mut PlainCount, client: &TestClient, hours_ago: i64, projects: Range<u64>) {
     let start_ns = (count.start_ns / HOUR_NS - hours_ago) * HOUR_NS + 1;
     let lines =
         projects.map(|project| DownloadLine { time_ns: start_ns + project as i64, edge: "a", project, size: 10 });
@@ -25,7 +25,7 @@ async fn push_projects(count: &mut PlainCount, client: &TestClient, hours_ago: i
     count.stored.extend(lines);
 }
 
-async fn wait_for_value(count: &PlainCount, client: &TestClient, query: &str, want: u64) {
+pub async fn wait_for_value(count: &PlainCount, client: &TestClient, query: &str, want: u64) {
     wait_until(&format!("{query} is {want}"), async || {
         count.query(client, query).await.first().map_or("0".into(), |own| text(&own["value"][1])) == want.to_string()
     })
@@ -95,28 +95,6 @@ async fn a_new_static_label_counts_no_line_again() {
         wait_for_value(&count, &client, &format!("sum(sum_over_time(downloads{{team={team:?}}}[5d]))"), 2).await;
         wait_for_value(&count, &client, TOTAL, total).await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lost_block_costs_only_its_own_intervals() {
-    let home = new_home("");
-    let process = home.start();
-    let client = process.client();
-    let mut count = PlainCount::new("index");
-    push_projects(&mut count, &client, 30, 0..2).await;
-    client.flush().await;
-    count.save_rule(&client, "downloads", "1h", DOWNLOADS).await;
-    wait_for_value(&count, &client, TOTAL, 2).await;
-
-    for block in object_files(&home.data().join("objects/blocks")) {
-        std::fs::remove_file(block).expect("removed");
-    }
-    for hours_ago in [30, 2] {
-        push_projects(&mut count, &client, hours_ago, 2..5).await;
-    }
-    client.flush().await;
-    wait_for_value(&count, &client, "sum(sum_over_time(downloads[2d]))", 3).await;
-    wait_until("the loss is reported", async || count.incomplete_causes(&client).await == ["unreadable"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -228,5 +228,6 @@ fn explain_cause(cause: IncompleteCause) -> &'static str {
         IncompleteCause::NotSubtracted => "deleted records may still be included",
         IncompleteCause::DeleteCancelled | IncompleteCause::TooCostly => "some records could not be counted",
         IncompleteCause::RuleChanged => "counting was changed or turned off",
+        IncompleteCause::Lagging | IncompleteCause::Failing => "some records are not counted yet",
     }
 }

@@ -232,11 +232,12 @@ async fn list_rules(show: &ShowArgs) -> anyhow::Result<()> {
     let Some(answer) = fetch_or_print::<Value>(show, "/prometheus/api/v1/rules").await? else { return Ok(()) };
     let text = |value: &Value, default: &str| value.as_str().unwrap_or(default).to_owned();
     let mut rows = Vec::new();
-    let mut incomplete = Vec::new();
+    let mut notes = Vec::new();
     for group in array_items(&answer["data"]["groups"]) {
         for rule in array_items(&group["rules"]) {
             let state = text(rule.get("lastError").unwrap_or(&rule["state"]), &describe_recording(rule));
-            incomplete.extend(array_items(&rule["exact"]["incomplete"]).map(|range| describe_incomplete(rule, range)));
+            notes.extend(array_items(&rule["exact"]["incomplete"]).map(|range| describe_incomplete(rule, range)));
+            notes.extend(array_items(&rule["exact"]["kept"]).map(|range| describe_kept(rule, range)));
             rows.push(vec![
                 text(&group["source"], "file"),
                 text(&group["file"], ""),
@@ -252,7 +253,7 @@ async fn list_rules(show: &ShowArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     print_lines(&format_table(&["SOURCE", "NAMESPACE", "GROUP", "RULE", "STATE"], &rows));
-    for line in incomplete {
+    for line in notes {
         println!("{line}");
     }
     Ok(())
@@ -266,6 +267,12 @@ fn describe_recording(rule: &Value) -> String {
         Some("behind") => format!("exact: {} behind, {} series", model::duration::format(lag), exact["series"]),
         _ => "exact: no state yet".into(),
     }
+}
+
+fn describe_kept(rule: &Value, range: &Value) -> String {
+    let [name, start, end] =
+        [&rule["name"], &range["start"], &range["end"]].map(|own| own.as_str().unwrap_or_default());
+    format!("{name} keeps the counts of its former definition from {start} to {end}")
 }
 
 fn describe_incomplete(rule: &Value, range: &Value) -> String {

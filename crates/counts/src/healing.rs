@@ -1,0 +1,236 @@
+//! Chooses what a count tries to heal, and how often.
+//!
+//! A pass tries each damaged block and each incomplete interval once. New ones are tried at once, and the others again
+//! after a pause that grows with the number of passes and with their cost.
+
+use crate::planner::CountStep;
+use crate::steps::lines::MAX_STEP_ROWS;
+use crate::steps::recount::{estimate_lines, unit_at};
+use crate::steps::{StepContext, interval_at};
+use control::catalog::counts::{CountProgress, IncompleteCause, TimeSet};
+use control::catalog::usage::DAY_MS;
+use model::{Signal, TimeRange};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Queriers examine a damaged object again after the same time.
+const FIRST_PAUSE: Duration = Duration::from_secs(5);
+const MAX_DOUBLED_PAUSE: Duration = Duration::from_mins(15);
+/// Counting a line takes about half a microsecond, so futile passes take about a fiftieth of a core.
+const PAUSE_PER_ROW: Duration = Duration::from_micros(25);
+const MAX_STEP_INTERVALS: i64 = 4096;
+
+/// What a count has tried. A restart forgets it, and so begins a pass.
+#[derive(Default)]
+pub struct HealingPass {
+    tried_blocks: BTreeSet<String>,
+    tried_intervals: TimeSet,
+    read_rows: u64,
+    last_attempt: Option<Instant>,
+    earlier_passes: u32,
+    /// The limit under which the intervals were tried.
+    max_series: u64,
+    /// How often the size of its steps is halved.
+    pub halvings: u32,
+}
+
+impl HealingPass {
+    pub fn plan_step(&mut self, context: &StepContext) -> Option<CountStep> {
+        let progress = context.progress()?;
+        let wanted = find_healable(context, progress);
+        let mut blocks =
+            progress.recount.damaged_blocks.keys().filter(|name| context.catalog.contains(name)).peekable();
+        let max_series = context.limits.rules.max_exact_series;
+        if (wanted.is_empty() && blocks.peek().is_none()) || max_series != self.max_series {
+            *self = HealingPass { max_series, ..HealingPass::default() };
+        }
+
+        if let Some(name) = blocks.find(|name| !self.tried_blocks.contains(*name)) {
+            return Some(CountStep::TakeBackBlock(name.clone()));
+        }
+        self.tried_intervals = self.tried_intervals.intersect(&wanted);
+        let untried = wanted.without(&self.tried_intervals);
+        if !untried.is_empty() {
+            return Some(CountStep::Recount(self.choose_intervals(context, progress, &untried)));
+        }
+        self.begin_next_pass_if_due();
+        None
+    }
+
+    /// Call this after a step, whether or not it has succeeded.
+    pub fn record_attempt(&mut self, context: &StepContext, step: &CountStep) {
+        let Some(progress) = context.progress() else { return };
+        self.last_attempt = Some(Instant::now());
+        match step {
+            CountStep::TakeBackBlock(name) => {
+                self.tried_blocks.insert(name.clone());
+                if let Some(missing) = progress.recount.damaged_blocks.get(name) {
+                    self.tried_intervals = self.tried_intervals.without(missing);
+                }
+            }
+            CountStep::Recount(intervals) => {
+                self.tried_intervals.extend(intervals.ranges());
+                // The measured figures have no outputs. They read few series, so the doubled pause bounds their cost.
+                let queries = progress.definition.outputs.len() as u64;
+                self.read_rows += queries * estimate_lines(context, progress, intervals.bounds());
+            }
+            _ => {}
+        }
+    }
+
+    fn begin_next_pass_if_due(&mut self) {
+        if self.last_attempt.is_some_and(|last| last.elapsed() >= self.pause()) {
+            let HealingPass { earlier_passes, max_series, halvings, .. } = *self;
+            *self = HealingPass { earlier_passes: earlier_passes + 1, max_series, halvings, ..HealingPass::default() };
+        }
+    }
+
+    fn pause(&self) -> Duration {
+        let doubled = FIRST_PAUSE.saturating_mul(2u32.saturating_pow(self.earlier_passes)).min(MAX_DOUBLED_PAUSE);
+        doubled.max(PAUSE_PER_ROW.mul_f64(self.read_rows as f64))
+    }
+
+    /// The oldest come first, because their lines expire first.
+    fn choose_intervals(&self, context: &StepContext, progress: &CountProgress, untried: &TimeSet) -> TimeSet {
+        let definition = &progress.definition;
+        let first = unit_at(progress, untried.bounds().min);
+        let mut times = interval_at(first.max, DAY_MS >> self.halvings).union(first);
+        if definition.counts_lines() {
+            let length_ms = definition.interval_ms * (MAX_STEP_INTERVALS >> self.halvings);
+            times = TimeRange::new(first.min, first.min + length_ms - 1);
+            while times.max > first.max && estimate_lines(context, progress, times) > MAX_STEP_ROWS >> self.halvings {
+                times.max = times.min.midpoint(times.max);
+            }
+        }
+
+        let chosen = untried.within(times.union(first));
+        chosen.ranges().map(|own| unit_at(progress, own.min).union(unit_at(progress, own.max))).collect()
+    }
+}
+
+/// Returns the incomplete intervals that a recount may improve.
+fn find_healable(context: &StepContext, progress: &CountProgress) -> TimeSet {
+    let mut wanted = progress.recount.damaged_times();
+    for range in &progress.incomplete {
+        match range.cause {
+            // The same lines would fail again.
+            IncompleteCause::PipelineError => {}
+            IncompleteCause::Expired => wanted.insert(keep_unexpired(context, progress, range.times())),
+            _ => wanted.insert(range.times()),
+        }
+    }
+    wanted.extend(progress.recount.maybe_too_high.ranges());
+    if wanted.is_empty() {
+        return wanted;
+    }
+
+    let StepContext { catalog, tenant, limits, now_ms, .. } = context;
+    let definition = &progress.definition;
+    let mut stored = TimeRange::EMPTY;
+    for signal in [Signal::Logs, Signal::Metrics, Signal::Traces] {
+        if signal == Signal::Logs || !definition.counts_lines() {
+            let all = catalog.count_sources(tenant, signal).map(|source| definition.intervals_of(signal, source.times));
+            stored = all.fold(stored, TimeRange::union);
+        }
+    }
+    let oldest_sample_ms = limits.retention.oldest_time(Signal::Metrics, *now_ms);
+    let first_ms = stored.min.max(progress.since_ms + 1).max(oldest_sample_ms);
+    wanted.within(TimeRange::new(first_ms, stored.max.max(*now_ms)))
+}
+
+/// A longer retention can show lines again that were hidden when they were counted.
+fn keep_unexpired(context: &StepContext, progress: &CountProgress, intervals: TimeRange) -> TimeRange {
+    let definition = &progress.definition;
+    let oldest_line = context.limits.retention.oldest_time(Signal::Logs, context.now_ms);
+    if !definition.counts_lines() || intervals.max <= definition.sample_time(oldest_line) {
+        return TimeRange::EMPTY;
+    }
+    let Ok(first_line) = context.first_unexpired_line(definition, context.now_ms) else { return TimeRange::EMPTY };
+    intervals.intersect(TimeRange::new(definition.sample_time(first_line) + 1, i64::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use control::catalog::counts::{CountChange, CountCommand, CountDefinition, CountOutput};
+    use control::catalog::{Catalog, CatalogCommand, SegmentEntry, TenantEntry};
+    use model::{ShardId, TenantId};
+    use std::sync::Arc;
+
+    /// The first three days are marked, and only the last two of them still have lines.
+    fn new_context(cause: IncompleteCause, rows: u64) -> StepContext {
+        let tenant = TenantId::anonymous();
+        let output = CountOutput { record: "lines".into(), labels: Default::default(), expr: String::new() };
+        let mut progress =
+            CountProgress { cursor: 2, ..CountProgress::new(CountDefinition::new(DAY_MS, vec![output]), 0) };
+        progress.mark_incomplete(TimeRange::new(DAY_MS, 3 * DAY_MS), cause);
+
+        let TimeRange { min, max } = progress.definition.lines_of(TimeRange::new(DAY_MS + 1, 3 * DAY_MS));
+        let segment = SegmentEntry {
+            name: "1".into(),
+            shard: ShardId::new(Signal::Logs, 0),
+            level: 0,
+            after: 0,
+            through: 1,
+            term: 1,
+            created: 0,
+            order: 0,
+            rows,
+            raw_bytes: 1,
+            bytes: 1,
+            tenants: vec![TenantEntry { tenant: tenant.clone(), rows, min, max, size: Default::default() }],
+        };
+        let change = CountChange {
+            name: "lines".into(),
+            revision: None,
+            fork_count: 0,
+            progress,
+            is_last: false,
+            sources: Vec::new(),
+            removed: Vec::new(),
+            added: Vec::new(),
+            epoch: None,
+        };
+        let mut catalog = Catalog::default();
+        catalog.apply(&CatalogCommand::Add { segment }.encode());
+        let command = CountCommand::Commit(Box::new(change));
+        catalog.apply(&CatalogCommand::Count { tenant: tenant.clone(), command }.encode());
+        StepContext {
+            tenant,
+            name: "lines".into(),
+            catalog: Arc::new(catalog),
+            limits: Arc::default(),
+            now_ms: 4 * DAY_MS,
+            failures: 0,
+            halvings: 0,
+            may_recount: true,
+        }
+    }
+
+    #[test]
+    fn a_pass_tries_each_interval_with_lines_once_and_then_pauses() {
+        let cases: [(_, _, &[(i64, i64)], _); 3] = [
+            (IncompleteCause::Unreadable, 100, &[(1, 3)], 5),
+            (IncompleteCause::TooCostly, 100_000_000, &[(1, 2), (2, 3)], 2500),
+            (IncompleteCause::PipelineError, 100, &[], 5),
+        ];
+        for (cause, rows, days, pause_seconds) in cases {
+            let context = new_context(cause, rows);
+            let mut pass = HealingPass::default();
+            for (start, end) in days {
+                let step = pass.plan_step(&context).expect("a step");
+                assert_eq!(step, CountStep::Recount(TimeRange::new(start * DAY_MS + 1, end * DAY_MS).into()));
+                pass.record_attempt(&context, &step);
+            }
+            assert_eq!(pass.pause().as_secs_f64().round(), f64::from(pause_seconds));
+            assert_eq!(pass.plan_step(&context), None);
+        }
+    }
+
+    #[test]
+    fn futile_passes_become_rare() {
+        let pauses = [0, 3, 99].map(|earlier_passes| HealingPass { earlier_passes, ..HealingPass::default() }.pause());
+        assert_eq!(pauses, [FIRST_PAUSE, 8 * FIRST_PAUSE, MAX_DOUBLED_PAUSE]);
+    }
+}
