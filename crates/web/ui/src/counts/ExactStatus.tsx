@@ -6,7 +6,8 @@ import { formatDateTime, formatDuration } from "../format/time";
 
 const localTime = (time: string) => formatDateTime(Date.parse(time) / 1000);
 
-export function ExactStatus({ state, lag = 0, uncountedLines = 0, series = 0, incomplete = [] }: RulerExactState) {
+export function ExactStatus(status: RulerExactState) {
+  const { state, lag = 0, uncountedLines = 0, series = 0, incomplete = [], kept = [] } = status;
   if (state === "unknown") return <p class="muted small">This exact rule has no state yet.</p>;
   const behind = `${formatDuration(Math.ceil(lag))} behind, with ${plural(uncountedLines, "line")} to read`;
   return (
@@ -14,6 +15,11 @@ export function ExactStatus({ state, lag = 0, uncountedLines = 0, series = 0, in
       <p class="muted small">
         Exact counts of {formatCount(series)} series. {state === "current" ? "Up to date" : behind}.
       </p>
+      {kept.map(({ start, end }) => (
+        <p class="muted small">
+          Keeps the counts of its former definition from {localTime(start)} to {localTime(end)}.
+        </p>
+      ))}
       {incomplete.map(({ start, end, description }) => (
         <p class="notice warning">
           Incomplete from {localTime(start)} to {localTime(end)}: {description}.

@@ -24,6 +24,8 @@ const INCOMPLETE_CAUSES: Record<string, string> = {
   delete_cancelled: "a deletion was cancelled after it had begun",
   too_costly: "counting exceeded a limit",
   not_subtracted: "deleted lines still count",
+  lagging: "some rows are not counted yet",
+  failing: "counting fails",
 };
 
 export function FiguresPage() {
