@@ -194,7 +194,8 @@ async fn series_leave_out_exact_rules_and_measuring_outlasts_damaged_blocks() {
     let mut lines = object_files(&home.data().join("objects/segments"));
     lines.retain(|file| file.to_string_lossy().contains("segments/logs-"));
     for file in blocks.into_iter().chain(lines) {
-        std::fs::write(file, "damaged").expect("written");
+        let size = file.metadata().expect("a file").len();
+        std::fs::write(file, vec![0; size as usize]).expect("written");
     }
     let process = home.start();
     let sender = FigureSender { client: process.client(), ..sender };

@@ -11,15 +11,15 @@ use std::path::{Path, PathBuf};
 
 const COUNT_BLOCKS: &str = "objects/blocks/index/metrics";
 
-/// Returns the files with their contents.
-fn take_files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
-    let mut taken = Vec::new();
+/// Returns the former contents. The sizes stay, because a server refuses a bucket that lacks most of its objects.
+fn damage_files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let mut intact = Vec::new();
     for file in object_files(folder) {
         let data = std::fs::read(&file).expect("read");
-        std::fs::remove_file(&file).expect("removed");
-        taken.push((file, data));
+        std::fs::write(&file, vec![0; data.len()]).expect("written");
+        intact.push((file, data));
     }
-    taken
+    intact
 }
 
 fn put_back(files: Vec<(PathBuf, Vec<u8>)>) {
@@ -53,7 +53,7 @@ async fn lines_count_once_they_are_readable_and_within_the_limit() {
     process.client().flush().await;
     process.kill();
 
-    let segments = take_files(&home.data().join("objects/segments"));
+    let segments = damage_files(&home.data().join("objects/segments"));
     let process = home.start();
     let client = process.client();
     count.save_rule(&client, "downloads", "1h", DOWNLOADS).await;
@@ -93,10 +93,18 @@ async fn lost_blocks_of_rules_and_figures_are_counted_again() {
     process.kill();
 
     // A step finds the loss of the newer day, and only a query that of the older one.
-    assert!(!take_files(&home.data().join(COUNT_BLOCKS)).is_empty());
+    assert!(!damage_files(&home.data().join(COUNT_BLOCKS)).is_empty());
     let process = home.start();
     push_request(&process.client(), 3, "/b").await;
     wait_for_totals(&process.client(), 3).await;
+
+    for block in object_files(&home.data().join(COUNT_BLOCKS)) {
+        std::fs::remove_file(block).expect("removed");
+    }
+    for hours_ago in [60, 3] {
+        push_request(&process.client(), hours_ago, "/c").await;
+    }
+    wait_for_totals(&process.client(), 5).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -119,7 +127,7 @@ async fn a_lost_block_heals_where_lines_exist_and_can_still_be_restored() {
     wait_for_retention(&process.client(), since_noon as u64).await;
     process.kill();
 
-    let blocks = take_files(&home.data().join(COUNT_BLOCKS));
+    let blocks = damage_files(&home.data().join(COUNT_BLOCKS));
     let process = home.start();
     let client = process.client();
     push_projects(&mut count, &client, since_noon - 6, 1..3).await;
