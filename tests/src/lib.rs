@@ -5,6 +5,8 @@
 //! pushes and queries continuously while a test injects faults, and measures how long requests failed. [`s3`] is an S3
 //! server with faults. [`tidy`] has the checks of the source tree itself. [`settings_page`] and
 //! [`metrics_page`] generate pages of the docs.
+//!
+//! Processes run with Ouro's defaults, so they add rows and objects of their own. [`stored_rows`] finds those of a test.
 
 pub mod access;
 pub mod client;
@@ -20,6 +22,7 @@ pub mod recovery;
 pub mod remote_write;
 pub mod s3;
 pub mod settings_page;
+pub mod stored_rows;
 pub mod test_program;
 pub mod tidy;
 pub mod zone_networks;

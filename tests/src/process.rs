@@ -13,22 +13,18 @@ use tempfile::TempDir;
 /// How long tests wait for a condition before they fail. It is generous, since machines may be busy.
 pub const CONDITION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Settings that all tests share. Journal files are small, so that tests fill and seal some. Ouro's own telemetry is
-/// off, so that it adds no rows.
+/// Settings that all tests share. Journal files are small, so that tests fill and seal some.
+///
+/// Nothing is turned off here. A test that must turn something off does so itself, and gives its reason.
 const TEST_SETTINGS: &str = r#"
-[observe]
-enabled = false
 [ingester.consensus.journal]
 segment_size = "1MiB"
 max_size = "1GiB"
 reserve = "2MiB"
 "#;
 
-/// The health and the figures of applications would add rows, so they are off unless a test has settings for them.
 fn add_test_settings(settings: &str) -> String {
-    let health = if settings.contains("ruler.health") { "" } else { "[ruler.health]\nenabled = false\n" };
-    let figures = if settings.contains("[web]") { "" } else { "[web]\nusage_by_application = false\n" };
-    format!("{settings}\n{TEST_SETTINGS}{health}{figures}")
+    format!("{settings}\n{TEST_SETTINGS}")
 }
 
 /// The data folder and settings of a program under test. They outlive its processes, so a test can restart it.

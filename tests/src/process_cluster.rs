@@ -27,10 +27,6 @@ retry = "500ms"
 const GOSSIP_SETTINGS: &str =
     "[cluster.gossip]\nprobe_interval = \"500ms\"\nprobe_timeout = \"200ms\"\nsuspicion = \"1500ms\"\n";
 
-/// The `role_settings` of a test that counts series, objects or reads. Figures add some after a tenant's first flush,
-/// and when an hour ends.
-pub const WITHOUT_FIGURES: &[(Role, &str)] = &[(Role::Querier, "web.usage_by_application = false\n")];
-
 /// The members of a cluster: their settings, certificates and data folders. Their processes are in [`RunningMembers`].
 pub struct ProcessCluster {
     folder: TempDir,
@@ -62,7 +58,8 @@ pub type RunningMembers = BTreeMap<String, TestProcess>;
 /// What a test wants its cluster to be like.
 pub struct ClusterSpec<'a> {
     pub name: &'a str,
-    /// The number of members of each role.
+    /// The number of members of each role. Rulers judge the health of applications, so a cluster has one unless this
+    /// gives their number.
     pub roles: &'a [(Role, usize)],
     /// Settings in the table `[ingester.placement]`, as TOML.
     pub placement: &'a str,
@@ -104,6 +101,10 @@ impl ProcessCluster {
         for (role, count) in shape.roles {
             (0..*count).for_each(|_| cluster.push_member(program, *role));
         }
+        if shape.roles.iter().all(|(role, _)| *role != Role::Ruler) {
+            cluster.push_member(program, Role::Ruler);
+        }
+
         cluster.members.iter().for_each(|member| cluster.issue_certificate(member));
         (0..cluster.members.len()).for_each(|at| cluster.write_settings(at, shape.placement, ""));
         cluster

@@ -1,11 +1,13 @@
 //! Compaction while queries run, and while compactors crash or pause: each acked row must be readable exactly once.
 
+use crate::SINGLE_SHARDS;
 use crate::object_tools::run_client;
-use model::Role;
+use model::{Role, Signal};
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::{LOKI_PUSH_PATH, PushGenerator, RowLedger, now_ms, read_lines, read_samples};
 use ouro_tests::process::{ProgramHome, TestProcess};
 use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster, RunningMembers};
+use ouro_tests::stored_rows::{count_stored_rows, list_pushed_parts};
 use std::path::{Path, PathBuf};
 
 /// Merges segments right after their flush, and deletes replaced objects after a few seconds. So queries meet every
@@ -47,6 +49,10 @@ pub async fn wait_all_merged(client: &TestClient, objects: &Path) {
         segments == 0.0 && blocks > 0.0 && found.len() as f64 == blocks
     })
     .await;
+}
+
+pub async fn has_merged_block(client: &TestClient, tenant: &str, signal: Signal) -> bool {
+    list_pushed_parts(client, tenant, signal).await.iter().any(|part| part.object.starts_with("blocks/"))
 }
 
 /// Pushes rows of three tenants, and flushes them.
@@ -97,9 +103,8 @@ async fn queries_during_merges_see_each_row_once() {
     wait_all_merged(&client, &home.data().join("objects")).await;
     ledger.check_rows(&client, "all merged").await;
     let rewritten = client.read_metric("ouro_compactor_rows_total").await;
-    let (lines, samples) = ledger.acked_rows();
     // Each row is rewritten a few times. On slow machines it is more, since more windows pass.
-    let limit = 6.0 * (lines + samples) as f64;
+    let limit = 6.0 * client.read_metric("ouro_flush_rows_total").await;
     assert!(rewritten <= limit, "{rewritten} rows were rewritten; the limit is {limit}");
     process.kill();
 
@@ -113,7 +118,7 @@ async fn queries_during_merges_see_each_row_once() {
 /// must wait for the flush, and not return rows of both the head and the block.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_merge_during_a_flush_duplicates_no_row() {
-    let settings = format!("{COMPACTOR_SETTINGS}{QUERIER_SETTINGS}").replace("\"200ms\"", "\"10ms\"");
+    let settings = format!("{SINGLE_SHARDS}{COMPACTOR_SETTINGS}{QUERIER_SETTINGS}").replace("\"200ms\"", "\"10ms\"");
     let home = crate::new_home(&settings.replace("\"4s\"", "\"20ms\""));
     let generator = PushGenerator::new("overtake");
     let mut ledger = RowLedger::default();
@@ -124,7 +129,8 @@ async fn a_merge_during_a_flush_duplicates_no_row() {
     wait_until("both signals are flushed and merged", async || {
         ledger.check_rows(&client, "while a flush hangs").await;
         client.read_metric("ouro_flush_segments_total").await >= 2.0
-            && client.read_metric("ouro_compactor_objects{kind=\"block\"}").await >= 2.0
+            && has_merged_block(&client, "overtake", Signal::Logs).await
+            && has_merged_block(&client, "overtake", Signal::Metrics).await
     })
     .await;
     ledger.check_rows(&client, "after the flush").await;
@@ -386,11 +392,7 @@ async fn a_selector_has_a_shorter_retention() {
     wait_all_merged(&client, &objects).await;
     let confirmed = run_client(&["compactor", "expired", "--confirm", "--address", &process.url]).expect("confirmed");
     assert!(confirmed.contains("keep 5m is new"), "{confirmed}");
-    wait_until("they are deleted", async || {
-        let named: Vec<serde_json::Value> = serde_json::from_str(&client.get_text("/catalog").await).expect("JSON");
-        named.iter().map(|object| object["rows"].as_u64().expect("rows")).sum::<u64>() == 20
-    })
-    .await;
+    wait_until("they are deleted", async || count_stored_rows(&client, "short", Signal::Logs).await == 20).await;
     home.write_test_settings(&both);
     wait_until("the limit is gone", async || process.stderr().contains("tenants.short.retention: nothing")).await;
     assert_eq!((count("debug").await, count("audit").await), ("0".into(), "20".into()));
@@ -401,7 +403,9 @@ async fn a_selector_has_a_shorter_retention() {
 async fn damaged_blocks_are_rebuilt() {
     // These settings cause one merge of three flushes of two shards, and no other.
     let settings = COMPACTOR_SETTINGS.replace("\"4s\"", "\"1h\"").replace("\"6s\"", "\"8s\"").replace("= 3", "= 6");
-    let home = crate::new_home(&format!("{settings}{QUERIER_SETTINGS}"));
+    // Ouro's own rows would add segments, and no merge joins segments that the figures have counted with others.
+    let turned_off = "observe.enabled = false\nweb.usage_by_application = false\n";
+    let home = crate::new_home(&format!("{turned_off}{settings}{QUERIER_SETTINGS}"));
     let generators = generators("mend");
     let mut ledger = RowLedger::default();
     let process = home.start();

@@ -1,7 +1,7 @@
 //! The process crashes at each step of a flush and of a journal write. Each acked row must be readable exactly once
 //! afterwards.
 
-use crate::new_home;
+use crate::{SINGLE_SHARDS, new_home};
 use ouro_tests::client::TestClient;
 use ouro_tests::ledger::{GeneratedPush, PushGenerator, RowLedger};
 use ouro_tests::process::{ProgramHome, TestProcess};
@@ -22,7 +22,7 @@ async fn crash_in_flush(home: &ProgramHome, point: &str) {
 }
 
 async fn check_crash_in_flush(point: &str) {
-    let home = new_home("");
+    let home = new_home(SINGLE_SHARDS);
     let generator = PushGenerator::new("crash");
     let mut ledger = RowLedger::default();
     let process = home.start();
@@ -63,7 +63,7 @@ crash_tests! {
 /// Several crashes in a row, some at the same fail point, with new rows in between.
 #[tokio::test]
 async fn repeated_crashes() {
-    let home = new_home("");
+    let home = new_home(SINGLE_SHARDS);
     let generator = PushGenerator::new("again");
     let mut ledger = RowLedger::default();
     let points = [

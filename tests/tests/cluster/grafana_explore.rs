@@ -168,7 +168,8 @@ fn encode_read_request(start: i64, end: i64, name: &str) -> Vec<u8> {
 
 #[tokio::test]
 async fn metadata_endpoints_of_prometheus_work() {
-    let home = new_home("");
+    // `status/tsdb` takes no selector, and would count the figures that follow the flush.
+    let home = new_home("web.usage_by_application = false");
     let process = home.start();
     let client = process.client();
     let time = now_ms() - 60_000;

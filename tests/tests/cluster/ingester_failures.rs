@@ -30,7 +30,7 @@ async fn a_cluster_starts_and_stops() {
     .await;
     wait_until("heads are flushed", async || cluster.objects_folder().join("segments").is_dir()).await;
     ledger.check_rows(&cluster.querier_client(), "after the first flushes").await;
-    for name in ["querier-0", "distributor-0", "ingester-0", "ingester-1", "ingester-2"] {
+    for name in ["ruler-0", "querier-0", "distributor-0", "ingester-0", "ingester-1", "ingester-2"] {
         let end = running.remove(name).expect("it runs").terminate();
         assert_eq!(end.status.code(), Some(0), "{name}: {}", end.stderr);
     }

@@ -2,10 +2,12 @@
 
 use crate::new_home;
 use crate::object_tools::run_client;
+use model::Signal;
 use ouro_tests::client::{TestClient, wait_until};
-use ouro_tests::journal_records::{last_round_range, list_journal_files, list_records};
+use ouro_tests::journal_records::{RecordPosition, last_round_range, list_journal_files, list_records};
 use ouro_tests::ledger::{GeneratedPush, PushGenerator, RowLedger, random_text};
 use ouro_tests::process::ProgramHome;
+use ouro_tests::stored_rows::list_pushed_parts;
 use std::path::{Path, PathBuf};
 
 /// Kills the process, damages the end of its newest journal file, and checks that no acked row is lost.
@@ -154,7 +156,10 @@ async fn a_damaged_journal_is_repaired_or_salvaged() {
     let oldest = &list_journal_files(home.data())[0];
     let mut bytes = std::fs::read(oldest).expect("read");
     let found = list_records(&bytes);
-    let large = found.iter().rev().find(|record| record.len > 1000).expect("an entry");
+    let is_of_ouro = |record: &RecordPosition| {
+        bytes[record.payload_offset()..record.end_offset()].windows(4).any(|text| text == b"ouro")
+    };
+    let large = found.iter().rev().find(|record| record.len > 1000 && !is_of_ouro(record)).expect("an entry");
     let in_payload = large.payload_offset() + large.len - 1;
 
     // A record's header, the file's header and its trailer need no operator.
@@ -186,8 +191,12 @@ async fn queries_report_damaged_objects() {
     let process = home.start();
     ledger.send_many(&process.client(), &generator, 20).await;
     process.client().flush().await;
+    let mut objects = Vec::new();
+    for signal in [Signal::Logs, Signal::Metrics] {
+        let parts = list_pushed_parts(&process.client(), "object", signal).await;
+        objects.extend(parts.iter().map(|part| home.data().join("objects").join(&part.object)));
+    }
     process.kill();
-    let objects = list_objects(&home.data().join("objects/segments"));
     assert!(objects.len() >= 2, "{objects:?}");
     let mut refused = 0;
     for path in objects {
@@ -233,19 +242,6 @@ async fn queries_report_damaged_objects() {
     }
     assert!(refused > 0, "no damaged byte has cost rows");
     ledger.check_rows(&home.start().client(), "repaired").await;
-}
-
-/// Returns all files below a folder.
-fn list_objects(folder: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder).expect("listed") {
-        let path = entry.expect("an entry").path();
-        match path.is_dir() {
-            true => found.extend(list_objects(&path)),
-            false => found.push(path),
-        }
-    }
-    found
 }
 
 /// A mounted file system of limited size. Dropping it unmounts it.
@@ -355,7 +351,7 @@ async fn on_a_full_tmpfs_writes_resume_when_others_free_space() {
 /// When the journal reaches `journal.max_size`, pushes are refused until flushes have freed it.
 #[tokio::test]
 async fn flushes_free_a_journal_at_its_limit() {
-    let settings = "[observe]\nenabled = false\n[ingester.consensus.journal]\nsegment_size = \"1MiB\"\n\
+    let settings = "[ingester.consensus.journal]\nsegment_size = \"1MiB\"\n\
                     max_size = \"4MiB\"\nreserve = \"1MiB\"\n";
     let home = ProgramHome::without_settings(env!("CARGO_BIN_EXE_ouro-under-test")).replace_settings(settings);
     let generator = PushGenerator::with_padding("limit", 4000);

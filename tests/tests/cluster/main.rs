@@ -77,6 +77,8 @@ use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
 const PROGRAM: &str = env!("CARGO_BIN_EXE_ouro-under-test");
 /// The folder for the reports on recovery times.
 const REPORT_FOLDER: &str = env!("CARGO_TARGET_TMPDIR");
+/// With these settings, a fail point in a flush cannot hit a shard that has only Ouro's own lines or samples.
+const SINGLE_SHARDS: &str = "shards = { logs = 1, metrics = 1 }\n";
 
 /// Creates the data folder and settings of a single process with all roles. `settings` are added to those that all
 /// tests share.

@@ -2,10 +2,12 @@
 
 use crate::PROGRAM;
 use crate::compaction::object_files;
+use model::Signal;
 use ouro_tests::client::TestClient;
 use ouro_tests::ledger::{LOKI_PUSH_PATH, REMOTE_WRITE_PATH, now_ms};
 use ouro_tests::process::ProgramHome;
 use ouro_tests::remote_write::{WriteSeries, encode_v1};
+use ouro_tests::stored_rows::list_pushed_parts;
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -63,15 +65,23 @@ fn list_objects(home: &ProgramHome) -> Vec<String> {
     all
 }
 
+/// Returns the paths of the objects with rows that were pushed to the tenant `a`.
+async fn list_pushed_objects(home: &ProgramHome, client: &TestClient, signal: Signal) -> Vec<String> {
+    let parts = list_pushed_parts(client, "a", signal).await;
+    parts.iter().map(|part| path_text(&home.data().join("objects").join(&part.object))).collect()
+}
+
 fn path_text(path: &Path) -> String {
     path.to_str().expect("a name").to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_tools_show_objects_and_find_damage() {
+    // The tools add up all objects and rows of the bucket, which must not change between their runs.
+    let turned_off = "observe.enabled = false\nweb.usage_by_application = false\n";
     // With these settings the compactor merges, repairs and deletes nothing.
-    let home =
-        crate::new_home("[compactor]\ninterval = \"200ms\"\nsegment_age = \"1h\"\ngrace = \"1h\"\nscrub_rate = 0\n");
+    let compactor = "[compactor]\ninterval = \"200ms\"\nsegment_age = \"1h\"\ngrace = \"1h\"\nscrub_rate = 0\n";
+    let home = crate::new_home(&format!("{turned_off}{compactor}"));
     let process = home.start();
     let client = process.client();
     for tenant in ["a", "b"] {
@@ -165,26 +175,24 @@ async fn answers_name_objects_that_cannot_be_read() {
         push_rows(&process.client(), "a").await;
         process.client().flush().await;
     }
+    let logs = list_pushed_objects(&home, &process.client(), Signal::Logs).await;
+    let metrics = list_pushed_objects(&home, &process.client(), Signal::Metrics).await;
     process.kill();
-    let all = list_objects(&home);
-    let logs: Vec<&String> = all.iter().filter(|name| name.contains("logs-")).collect();
-    let metrics: Vec<&String> = all.iter().filter(|name| name.contains("metrics-")).collect();
-    assert_eq!((logs.len(), metrics.len()), (3, 3), "{all:?}");
-    for damaged in [logs[0], metrics[0]] {
+    assert_eq!((logs.len(), metrics.len()), (3, 3), "{logs:?} {metrics:?}");
+    for damaged in [&logs[0], &metrics[0]] {
         let mut data = std::fs::read(damaged).expect("read");
         let half = data.len() / 2;
         data[..half].iter_mut().for_each(|byte| *byte ^= 8);
         std::fs::write(damaged, data).expect("written");
     }
-    for lost in [logs[1], metrics[1]] {
+    for lost in [&logs[1], &metrics[1]] {
         std::fs::remove_file(lost).expect("removed");
     }
     let process = home.start();
     let client = process.client();
     let short = |name: &String| name.split_once("objects/").expect("an object").1.to_owned();
-    let lines =
-        ("/loki/api/v1/query", "sum(count_over_time({app=\"a\"} |= \"took\" [1h]))", "3000", [logs[0], logs[1]]);
-    let samples = ("/prometheus/api/v1/query", "sum(count_over_time(up[1h]))", "100", [metrics[0], metrics[1]]);
+    let lines = ("/loki/api/v1/query", "sum(count_over_time({app=\"a\"} |= \"took\" [1h]))", "3000", &logs[..2]);
+    let samples = ("/prometheus/api/v1/query", "sum(count_over_time(up[1h]))", "100", &metrics[..2]);
     for (path, query, want, lacks) in [lines, samples] {
         let answer = client.get_json("a", path, &[("query", query)]).await;
         assert_eq!(answer["data"]["result"][0]["value"][1], want, "{answer}");
@@ -205,7 +213,10 @@ async fn a_flipped_bit_costs_one_row_group_until_the_object_is_restored() {
         push_rows(&client, "a").await;
     }
     client.flush().await;
-    let path = list_objects(&home).into_iter().find(|name| name.contains("logs-")).expect("a segment");
+    let path = list_pushed_objects(&home, &client, Signal::Logs).await.pop().expect("a segment");
+    // The figures may have read the segment into the cache already.
+    process.kill();
+
     let name = path.split_once("objects/").expect("an object").1;
     let intact = std::fs::read(&path).expect("read");
     let mut damaged = intact.clone();
@@ -213,6 +224,8 @@ async fn a_flipped_bit_costs_one_row_group_until_the_object_is_restored() {
     damaged[10] ^= 1;
     std::fs::write(&path, damaged).expect("written");
 
+    let process = home.start();
+    let client = process.client();
     let route = "/loki/api/v1/query";
     let query = ("query", "sum(count_over_time({app=\"a\"} |= \"took\" [1h]))");
     let whole = [query, ("partial_response", "false")];

@@ -75,7 +75,8 @@ async fn each_receiver_hears_once_of_a_burn_and_of_its_end() {
 
 #[tokio::test]
 async fn figures_and_budgets_follow_the_lines() {
-    let home = new_home("ruler.health.enabled = false\n[web]\nusage_by_application = true\n");
+    // Verdicts would make the availability of today known.
+    let home = new_home("ruler.health.enabled = false");
     let process = home.start();
     let client = process.client();
     push_requests(&client, "shop", 1440, 64, 2).await;

@@ -28,7 +28,9 @@ async fn push_until_refused(
 }
 
 async fn check_head_limit(limit: &str, next: impl Fn() -> GeneratedPush) {
-    let home = new_home(&format!("[ingester.memory]\nheads = \"{limit}\"\n"));
+    // A flush frees no active series. Those of Ouro's own metrics and of verdicts would fill these tiny heads.
+    let turned_off = "observe.enabled = false\nruler.health.enabled = false\n";
+    let home = new_home(&format!("{turned_off}[ingester.memory]\nheads = \"{limit}\"\n"));
     let mut ledger = RowLedger::default();
     let process = home.start();
     let client = process.client();
@@ -92,7 +94,8 @@ async fn check_inflight_limit(settings: &str, words: &[&str]) {
     }
     assert!(stored > 0 && !refused.is_empty(), "{stored} stored, {} refused", refused.len());
     for push in refused {
-        ledger.send(&client, &push).await;
+        // One of Ouro's own pushes may be in flight.
+        wait_until("a refused push is stored", async || ledger.try_send(&client, &push).await).await;
     }
     ledger.check_rows(&client, "all sent").await;
 }

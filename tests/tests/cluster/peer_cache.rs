@@ -5,7 +5,7 @@ use crate::store_faults_under_load::s3_objects_table;
 use model::Role;
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::now_ms;
-use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster, WITHOUT_FIGURES};
+use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
 use ouro_tests::s3::{BUCKET, S3Server};
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ const QUERIERS: [&str; 3] = ["querier-0", "querier-1", "querier-2"];
 
 /// Pushes lines, and waits until a new segment has them.
 async fn write_segment(cluster: &ProcessCluster, s3: &S3Server, lines: usize) {
-    let segments = || s3.keys(BUCKET).iter().filter(|key| key.ends_with(".seg")).count();
+    let segments = || s3.keys(BUCKET).iter().filter(|key| key.contains("/segments/logs-")).count();
     let before = segments();
     let value = |n: usize| format!("[\"{}\",\"line {n} of some text\"]", now_ms() * 1_000_000 + n as i64);
     let values: Vec<String> = (0..lines).map(value).collect();
@@ -46,7 +46,8 @@ async fn queriers_read_each_range_once_and_tolerate_crashed_peers() {
     let cluster = new_cluster(ClusterSpec {
         roles,
         placement: "replicas = 1",
-        role_settings: WITHOUT_FIGURES,
+        // The figures would read the segments before the queries do, whose reads this test counts.
+        role_settings: &[(Role::Querier, "web.usage_by_application = false\n")],
         objects: Some(s3_objects_table(&s3)),
         ..ClusterSpec::default()
     });

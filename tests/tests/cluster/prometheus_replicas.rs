@@ -4,7 +4,7 @@
 use model::Role;
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::{REMOTE_WRITE_PATH, now_ms};
-use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster, WITHOUT_FIGURES};
+use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
 use ouro_tests::remote_write::{WriteSeries, encode_v1};
 use std::time::Duration;
 
@@ -13,12 +13,7 @@ const DISTRIBUTORS: [&str; 2] = ["distributor-0", "distributor-1"];
 
 fn new_cluster() -> ProcessCluster {
     let roles = &[(Role::Ingester, 1), (Role::Distributor, 2), (Role::Querier, 1)];
-    let mut cluster = crate::new_cluster(ClusterSpec {
-        roles,
-        placement: "replicas = 1",
-        role_settings: WITHOUT_FIGURES,
-        ..ClusterSpec::default()
-    });
+    let mut cluster = crate::new_cluster(ClusterSpec { roles, placement: "replicas = 1", ..ClusterSpec::default() });
     for name in DISTRIBUTORS {
         let at = cluster.member_index(name);
         cluster.write_settings(at, "", HA_SETTINGS);
@@ -41,7 +36,7 @@ async fn send_sample(client: &TestClient, replica: &str, value: f64, time: i64) 
 
 /// Returns the values of all stored samples in the order of time.
 async fn read_values(read: &TestClient) -> Vec<f64> {
-    let found = read.get_complete("ha", "/prometheus/api/v1/query", &[("query", "{__name__=~\".+\"}[10m]")]).await;
+    let found = read.get_complete("ha", "/prometheus/api/v1/query", &[("query", "up[10m]")]).await;
     let series = found["data"]["result"].as_array().expect("series");
     assert_eq!(series.len(), 1, "the replica label must not be stored: {found}");
     assert_eq!(series[0]["metric"], serde_json::json!({"__name__": "up", "cluster": "pair"}));

@@ -1,10 +1,12 @@
 //! The push endpoints: formats, error statuses on which agents rely, decompression bombs, and repeated bodies.
 
 use crate::new_home;
+use model::Signal;
 use ouro_tests::client::TestClient;
 use ouro_tests::ledger::{LOKI_PUSH_PATH, PushGenerator, REMOTE_WRITE_PATH, RowLedger, now_ms};
 use ouro_tests::process::ProgramHome;
 use ouro_tests::remote_write::{WriteSeries, encode_v1, encode_v2};
+use ouro_tests::stored_rows::count_stored_rows;
 use std::io::Write;
 use wire::loki::LokiPushBuilder;
 
@@ -254,14 +256,11 @@ async fn a_repeated_body_is_stored_once() {
         }
         ledger.check_rows(&process.client(), when).await;
     }
-    // The repeated rows must not be in the head either, where only queries would hide them.
+    // The repeated rows must not be stored either, where only queries would hide them.
     let client = process.client();
-    assert_eq!(
-        (client.read_metric("ouro_head_rows").await, client.read_metric("ouro_head_raw_bytes").await),
-        (0.0, 0.0)
-    );
     client.flush().await;
-    assert_eq!(client.read_metric("ouro_flush_rows_total").await, 0.0);
+    assert_eq!(count_stored_rows(&client, "twice", Signal::Logs).await, 4 * 12);
+    assert_eq!(count_stored_rows(&client, "twice", Signal::Metrics).await, 4 * 5);
     // The ledger counts each distinct row once.
     let (lines, samples) = ledger.acked_rows();
     assert_eq!((lines, samples), (4 * 12, 4 * 5));
@@ -270,7 +269,8 @@ async fn a_repeated_body_is_stored_once() {
 /// Sends the same body at the same time over many connections.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_copies_of_a_body_are_stored_once() {
-    let home = new_home("");
+    // Only `ouro_head_rows` shows copies in a head, and it would count Ouro's own lines too.
+    let home = new_home("observe.enabled = false");
     let generator = PushGenerator::new("many");
     let mut ledger = RowLedger::default();
     let process = home.start();
@@ -306,7 +306,7 @@ async fn a_body_over_the_limit_gets_status_413() {
 
 #[tokio::test]
 async fn series_limits_are_enforced() {
-    let process = new_home("[limits]\nmax_series = 3\nmax_series_per_metric = 2\n").start();
+    let process = new_home("[tenants.anonymous]\nmax_series = 3\nmax_series_per_metric = 2\n").start();
     let client = process.client();
     let now = now_ms();
     let all = |names: &[(&str, &str)], time: i64| -> Vec<WriteSeries> {
@@ -329,8 +329,7 @@ async fn series_limits_are_enforced() {
     let words = ["tenant anonymous", "3 series (limits.max_series)", "[per_user_series_limit]", "1 of 2 rows"];
     check("a fourth", all(&[("a", "0"), ("c", "0")], now + 2), 400, &words).await;
     check("existing series", all(&[("a", "0"), ("a", "1"), ("b", "0")], now + 3), 204, &[]).await;
-    let count =
-        client.get_json("anonymous", "/prometheus/api/v1/query", &[("query", "count({__name__=~\".+\"})")]).await;
+    let count = client.get_json("anonymous", "/prometheus/api/v1/query", &[("query", "count({n=~\".+\"})")]).await;
     assert_eq!(count["data"]["result"][0]["value"][1], "3");
     let text = client.get_text("/metrics").await;
     for word in ["per_metric_series_limit", "per_user_series_limit"] {

@@ -21,6 +21,9 @@ const SERVICES: [&str; 3] = ["blog", "shop", "wiki"];
 const DAY_SECONDS: i64 = 86_400;
 const SECOND_NS: i64 = 1_000_000_000;
 
+/// The two processes would add figures and verdicts at different moments, and routes such as `status/tsdb` take no
+/// selector that could leave them out.
+const NO_ADDED_SERIES: &str = "web.usage_by_application = false\nruler.health.enabled = false\n";
 const NO_CACHES: &str = "[querier]\nindexes = '0'\nresults = '0'\nsummaries = '0'\nspans = '0'\n";
 /// These fields tell what a request cost, or when it ran.
 const VARYING_FIELDS: [&str; 4] = ["stats", "inspectedBytes", "minTime", "maxTime"];
@@ -177,7 +180,10 @@ async fn read_answer(client: &TestClient, tenant: &str, path: &str) -> Value {
 
 /// `max_log_rows` shows which round's limits a process has.
 fn round_settings(round: usize, limits: &str) -> String {
-    format!("[limits]\ndeletion = true\npromql_experimental = true\nmax_log_rows = {}\n{limits}\n", 5000 + round)
+    format!(
+        "{NO_ADDED_SERIES}[limits]\ndeletion = true\npromql_experimental = true\nmax_log_rows = {}\n{limits}\n",
+        5000 + round
+    )
 }
 
 async fn wait_for_limits(client: &TestClient, round: usize) {
@@ -196,7 +202,7 @@ async fn answers_equal_those_of_a_new_process() {
         || Just(all_requests(end)).prop_shuffle().new_tree(&mut runner).expect("a list").current();
 
     let mut used_home = new_home(&round_settings(0, ""));
-    let mut reference_home = new_home("");
+    let mut reference_home = new_home(NO_ADDED_SERIES);
     let used_process = used_home.start();
     let used = used_process.client();
     store_rows(&used, end).await;

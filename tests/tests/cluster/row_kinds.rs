@@ -173,7 +173,9 @@ async fn valid_series_of_a_refused_request_are_stored() {
     }
     for when in ["in the head", "in segments"] {
         let found = client.get_json("part", "/prometheus/api/v1/label/__name__/values", &[]).await;
-        assert_eq!(found["data"], json!(["a", "b", "c", "d", "e", "native"]), "{when}");
+        let names = found["data"].as_array().expect("names").iter().filter_map(Value::as_str);
+        let pushed = Vec::from_iter(names.filter(|name| !name.starts_with("ouro_")));
+        assert_eq!(pushed, ["a", "b", "c", "d", "e", "native"], "{when}");
         let found = client.get_json("part", "/prometheus/api/v1/query", &[("query", "a")]).await;
         assert_eq!(found["data"]["result"][0]["value"][1], "1", "{when}: the first value stays");
         client.flush().await;

@@ -77,7 +77,7 @@ async fn check_no_secret(client: &TestClient) {
 
 #[tokio::test]
 async fn a_page_shows_what_was_chosen_until_its_tenants_are_deleted() {
-    let settings = "ruler.health.interval = '1s'\nlimits.deletion = true\n[web]\n";
+    let settings = "ruler.health.interval = '1s'\nlimits.deletion = true\n";
     let mut home = new_home(settings);
     let process = home.start();
     let client = process.client();

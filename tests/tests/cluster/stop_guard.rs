@@ -50,8 +50,12 @@ async fn an_ingester_stays_until_its_shards_can_do_without_it() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_that_stopped_together_needs_no_disks() {
     let of_ingesters = format!("{TOKEN_SETTINGS}{LONG_STOP_TIMEOUT}");
-    let role_settings =
-        &[(Role::Ingester, &*of_ingesters), (Role::Distributor, TOKEN_SETTINGS), (Role::Querier, TOKEN_SETTINGS)];
+    let role_settings = &[
+        (Role::Ingester, &*of_ingesters),
+        (Role::Distributor, TOKEN_SETTINGS),
+        (Role::Querier, TOKEN_SETTINGS),
+        (Role::Ruler, TOKEN_SETTINGS),
+    ];
     let cluster = new_cluster(ClusterSpec { role_settings, flush_age: "1h", ..ClusterSpec::default() });
     let mut running = cluster.start_all().await;
     let admin = cluster.querier_client().with_token(&admin_token(&cluster.data_folder("ingester-0")).await);

@@ -78,7 +78,8 @@ async fn series_follow_marks_and_dismissals_and_cost_nothing() {
 
 #[tokio::test]
 async fn a_listing_has_what_the_caller_may_read_with_or_without_series() {
-    for (settings, with_details) in [(FAST_ROUNDS, 30), ("", 32)] {
+    // Without judging there are no series. All 33 tenants, including Ouro's own, are then judged for the listing.
+    for (settings, with_details) in [(FAST_ROUNDS, 30), ("ruler.health.enabled = false", 33)] {
         let home = new_home(&format!("{TOKEN_SETTINGS}{settings}"));
         let process = home.start();
         let admin = process.client().with_token(&admin_token(home.data()).await);
@@ -93,6 +94,7 @@ async fn a_listing_has_what_the_caller_may_read_with_or_without_series() {
             describe(&all, &["/details/selector"]).iter().filter(|text| !text.is_empty()).count() == with_details
         })
         .await;
+        all.as_array_mut().expect("a list").retain(|application| application["tenant"] != "ouro");
         let rows = describe(&all, &fields);
         let expected = ["t9 events web failing", "t8 events web no errors now"];
         assert_eq!([&rows[0], &rows[31]], expected);

@@ -69,7 +69,7 @@ async fn check_own_rows(client: &TestClient, tenant: &str, time: i64, when: &str
         "{series}"
     );
     for path in ["/loki/api/v1/labels", "/prometheus/api/v1/labels"] {
-        let parameters: &[(&str, &str)] = if path.starts_with("/loki") { &range } else { &[] };
+        let parameters: &[(&str, &str)] = if path.starts_with("/loki") { &range } else { &[("match[]", "same")] };
         let names = client.get_json(tenant, path, parameters).await;
         let count = if path.starts_with("/loki") { 3 } else { 2 }; // with `service_name`
         assert!(

@@ -154,7 +154,7 @@ async fn a_closed_report_outlasts_late_lines_prices_its_author_a_restore_and_its
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_month_closes_only_when_all_of_it_is_counted_and_readable() {
     let s3 = S3Server::start();
-    let home = new_home(&format!("{}\n[limits]\ndeletion = true\n[web]\n", s3_settings(&s3)));
+    let home = new_home(&format!("{}\n[limits]\ndeletion = true\n", s3_settings(&s3)));
     let process = home.start();
     let client = process.client();
     let march = define("2024-03", &["team", "idle"]);
@@ -201,7 +201,7 @@ async fn a_month_closes_only_when_all_of_it_is_counted_and_readable() {
 
 #[tokio::test]
 async fn lasting_problems_of_the_month_before_do_not_prevent_closing() {
-    let home = new_home("limits.deletion = true\n[web]\n");
+    let home = new_home("limits.deletion = true\n");
     let process = home.start();
     let client = process.client();
     let march = define("2024-03", &["team"]);

@@ -55,12 +55,30 @@ async fn stored_bytes_are_those_of_the_object_store() {
         RowLedger::default().send_many(&client, &PushGenerator::with_padding(tenant, padding), 10).await;
     }
     client.flush().await;
-    let rows = read_rows(&client).await;
-    let today = &rows[rows.len() - 2..];
-    let reported = sum(today, "stored_log_bytes") + sum(today, "stored_metric_bytes");
-    let stored = bytes_in(&home.data().join("objects/segments"));
-    assert!(reported.abs_diff(stored) <= stored / 1000, "{reported} reported, {stored} stored");
-    assert!(sum(&today[..1], "stored_log_bytes") > 5 * sum(&today[1..], "stored_log_bytes"), "{today:?}");
+
+    // Figures add and replace blocks for a moment after the flush.
+    let mut today = Vec::new();
+    wait_until("the report has the bytes of all objects in the catalog", async || {
+        today = read_rows(&client).await;
+        let last_day = today.last().expect("a row")["day"].clone();
+        today.retain(|row| row["day"] == last_day);
+        let span_bytes: u64 = today.iter().filter_map(|row| row["signals"]["traces"]["stored_bytes"].as_u64()).sum();
+        let reported = sum(&today, "stored_log_bytes") + sum(&today, "stored_metric_bytes") + span_bytes;
+
+        let mut stored = 0;
+        for object in client.get_json("", "/catalog", &[]).await.as_array().expect("objects") {
+            stored += bytes_in(&home.data().join("objects").join(object["name"].as_str().expect("a name")));
+        }
+        reported.abs_diff(stored) <= stored / 1000
+    })
+    .await;
+
+    let [large, small] = ["large", "small"].map(|tenant| {
+        let row = today.iter().find(|row| row["tenant"] == tenant).expect("a row");
+        row["stored_log_bytes"].as_u64().expect("bytes")
+    });
+    assert!(large > 5 * small, "{today:?}");
+
     for range in ["from=yesterday", "from=2026-02-30", "from=2020-01-01&to=2026-01-01", "from=2026-01-02&to=2026-01-01"]
     {
         client.get("", &format!("/api/v1/ouro/usage?{range}"), &[]).await.expect("an answer").assert_status(
