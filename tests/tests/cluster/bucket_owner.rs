@@ -67,7 +67,9 @@ impl TestInstallation {
 
     /// Starts with a compactor that does nothing, and stores rows.
     async fn fill(&mut self, bucket: &TempDir, flushes: usize) -> TestProcess {
-        let process = self.use_bucket(bucket, "").start();
+        // Tests count its objects, and require that its bucket stays unchanged while it runs.
+        let turned_off = "[observe]\nenabled = false\n[web]\nusage_by_application = false\n";
+        let process = self.use_bucket(bucket, turned_off).start();
         for _ in 0..flushes {
             self.push(&process).await;
             process.client().flush().await;
@@ -230,8 +232,9 @@ async fn all_members_of_a_cluster_that_was_declared_lost_stop_writing() {
     run_client(&["catalog", "rebuild", "--lost", "--config", text(&cluster.settings_path("ingester-0"))])
         .expect("done");
     save_dashboard().await.assert_status("a dashboard", 503, &["object store"]);
-    for process in running.values() {
-        process.wait_fault(FAULT, "ouro catalog rebuild --lost").await;
+    // Rulers do not use the bucket.
+    for name in ["ingester-0", "querier-0", "compactor-0"] {
+        running[name].wait_fault(FAULT, "ouro catalog rebuild --lost").await;
     }
     adopt(&running["ingester-0"]).expect("adopted");
     assert!(save_dashboard().await.status < 300);

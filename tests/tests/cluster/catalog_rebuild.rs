@@ -30,7 +30,7 @@ async fn one_process_rebuilds_its_catalog_from_the_bucket() {
         if round > 0 {
             wait_until("blocks are made, and a copy names them", async || {
                 !object_files(&copies).is_empty()
-                    && client.read_metric("ouro_compactor_objects{kind=\"block\"}").await > 0.0
+                    && crate::compaction::has_merged_block(&client, "a", model::Signal::Logs).await
             })
             .await;
             ledger.send_many(&client, &generators[0], 2).await;

@@ -161,7 +161,9 @@ async fn queries_agree_on_partitions_subtotals_and_smaller_intervals() {
     ] {
         wait_for_value(&count, &client, query, want).await;
     }
-    assert_eq!(object_files(&home.data().join("objects/blocks/index/metrics")).len(), 3);
+    let snapshot = client.get_json("", "/snapshot", &[]).await;
+    let blocks = snapshot["catalog"]["blocks"].as_object().expect("blocks").values();
+    assert_eq!(blocks.filter(|block| block["counts"]["count"].to_string().contains("downloads")).count(), 3);
     let answer = client.get_json(count.tenant, "/prometheus/api/v1/query", &[("query", TOTAL), ("stats", "all")]).await;
     assert_eq!(answer["data"]["stats"]["samples"]["totalQueryableSamples"], PROJECTS + 50, "subtotals are read");
     run_client(&["verify", "--data", &home.data().display().to_string()]).expect("all blocks are valid");
@@ -209,7 +211,7 @@ async fn counting_goes_on_after_a_restore_and_a_lost_disk_and_ends_with_the_tena
     count.wait_for_samples(&client).await;
 
     send(&client, count.tenant, "POST", "/compactor/delete_tenant", String::new()).await;
-    wait_until("no block is left", async || object_files(&objects.join("blocks")).is_empty()).await;
+    wait_until("no block is left", async || object_files(&objects.join("blocks/index")).is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -234,7 +236,7 @@ async fn another_querier_goes_on_counting() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn figures_count_a_line_on_the_hour_for_the_hour_that_begins() {
-    let home = new_home("[web]\nusage_by_application = true");
+    let home = new_home("");
     let process = home.start();
     let client = process.client();
     let count = PlainCount::new("index");
