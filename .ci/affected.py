@@ -29,6 +29,7 @@ CHECKS_BY_PATTERN = {
     "tests/deploy/*": {"helm"},
     "tests/kubernetes/*": {"kubernetes", "kubernetes_chart"},
     "tests/real/browser/*": {"javascript", "sign_in"},
+    "tests/released/*": {f"test:{CLUSTER_TESTS}/cluster"},
     "deny.toml": {"licences"},
 }
 

@@ -15,6 +15,7 @@ CASES = [
     ("tests/real/queries/streamed.py", "promql failover hostile_tenant", "nginx"),
     ("tests/real/stores/minio.py", "object_stores kubernetes_chart", "web"),
     ("tests/real/harness.py", "conformance helm web", "tests"),
+    ("tests/released/saved.jsonl", "build tests test:ouro-tests/cluster", "real rustdoc"),
     ("loadtest/logs/scan.py", "python", "build"),
     ("crates/web/ui/index.html", "javascript web", "tests"),
     ("helm/ouro/values.yaml", "helm kubernetes kubernetes_chart", "web"),

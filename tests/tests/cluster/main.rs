@@ -43,6 +43,7 @@ mod push;
 mod pushdown;
 mod read_history;
 mod recovery;
+mod released_data;
 mod result_cache;
 mod rolling_restart;
 mod row_kinds;

@@ -1,0 +1,221 @@
+//! Opens the data folders and backups that released versions have written, and expects the answers that they gave.
+//!
+//! `tests/released/README.md` describes the files.
+
+use crate::PROGRAM;
+use crate::object_tools::run_client;
+use flate2::read::GzDecoder;
+use ouro_tests::client::TestClient;
+use ouro_tests::ledger::now_ms;
+use ouro_tests::process::{CONDITION_TIMEOUT, ProgramHome};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+const RELEASED_FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/released");
+const TOKENS_SETTING: &str = "access.mode = 'tokens'\n";
+/// The key with which the archives were written: the bytes from 0 to 31.
+const KEY_SETTING: &str = "ruler.notifications.encryption_key = 'AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8='\n";
+
+/// A GET request, and what the releases answered.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RecordedAnswer {
+    /// `{NAME}` stands for a secret of the archive.
+    path: String,
+    #[serde(default)]
+    params: BTreeMap<String, String>,
+    #[serde(default)]
+    tenant: String,
+    /// The name of a secret of the archive.
+    token: Option<String>,
+    /// Set if the folder got further rows after its backup.
+    only_from: Option<DataOrigin>,
+    /// Unix milliseconds. Set for something that expires, such as a silence.
+    until_ms: Option<i64>,
+    /// Whether the answer may differ for a moment after a start. Rows must be right at once.
+    #[serde(default)]
+    is_delayed: bool,
+    status: u16,
+    body: Option<Value>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum DataOrigin {
+    Folder,
+    Backup,
+}
+
+struct UnpackedArchive {
+    path: PathBuf,
+    home: ProgramHome,
+    /// Tokens and the secrets of links, by name.
+    secrets: BTreeMap<String, String>,
+}
+
+impl UnpackedArchive {
+    fn unpack(path: PathBuf, settings: &str) -> UnpackedArchive {
+        let home = ProgramHome::without_settings(PROGRAM).replace_settings(settings);
+        let status = Command::new("tar").arg("-xzf").arg(&path).arg("-C").arg(home.sibling_path("")).status();
+        assert!(status.expect("tar is installed").success(), "{path:?}");
+
+        let mut secrets = BTreeMap::new();
+        if home.sibling_path("secrets.json").exists() {
+            secrets =
+                serde_json::from_slice(&fs::read(home.sibling_path("secrets.json")).expect("read")).expect("JSON");
+        }
+        UnpackedArchive { path, home, secrets }
+    }
+
+    /// Asks the folder as it was released, and again after this version has written to it.
+    async fn check_folder(&self, answers: &[RecordedAnswer]) {
+        let process = self.home.start();
+        let client = process.client();
+        self.check_answers(&client, answers, DataOrigin::Folder, "opened").await;
+
+        match self.secrets.get("admin") {
+            Some(token) => client.with_token(token).flush().await,
+            None => client.flush().await,
+        }
+        process.kill();
+        self.check_answers(&self.home.start().client(), answers, DataOrigin::Folder, "flushed and restarted").await;
+    }
+
+    async fn check_backup(&self, answers: &[RecordedAnswer]) {
+        fs::remove_dir_all(self.home.data()).expect("removed");
+        let backup = self.home.sibling_path("backup");
+        let restored =
+            run_client(&["restore", &backup.to_string_lossy(), "--data", &self.home.data().to_string_lossy()]);
+        assert!(restored.is_ok(), "{:?}: {restored:?}", self.path);
+
+        self.check_answers(&self.home.start().client(), answers, DataOrigin::Backup, "restored").await;
+    }
+
+    async fn check_answers(&self, client: &TestClient, answers: &[RecordedAnswer], origin: DataOrigin, when: &str) {
+        for recorded in answers {
+            let has_expired = recorded.until_ms.is_some_and(|until| now_ms() > until);
+            if has_expired || recorded.only_from.is_some_and(|only| only != origin) {
+                continue;
+            }
+
+            let deadline = Instant::now() + CONDITION_TIMEOUT;
+            while let Some(difference) = self.find_difference(client, recorded).await {
+                assert!(recorded.is_delayed && Instant::now() < deadline, "{:?}, {when}: {difference}", self.path);
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        }
+    }
+
+    async fn find_difference(&self, client: &TestClient, recorded: &RecordedAnswer) -> Option<String> {
+        let client = match &recorded.token {
+            Some(name) => &client.with_token(&self.secrets[name]),
+            None => client,
+        };
+        let mut path = recorded.path.clone();
+        for (name, secret) in &self.secrets {
+            path = path.replace(&format!("{{{name}}}"), secret);
+        }
+        let params = Vec::from_iter(recorded.params.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        let answer = client.get(&recorded.tenant, &path, &params).await.expect("an answer");
+
+        let body = serde_json::from_str(&answer.text).unwrap_or(Value::String(answer.text));
+        if answer.status == recorded.status && recorded.body.as_ref().is_none_or(|released| agrees(&body, released)) {
+            return None;
+        }
+        let released = json!(recorded.body);
+        Some(format!("{path} {params:?}\nreleased: {} {released}\nnow: {} {body}", recorded.status, answer.status))
+    }
+}
+
+/// Objects may gain fields, unless they are label sets. A list of objects may have another order.
+fn agrees(now: &Value, released: &Value) -> bool {
+    match (now, released) {
+        (Value::Object(now), Value::Object(released)) => released.iter().all(|(key, released)| {
+            let is_label_set = key == "metric" || key == "stream";
+            now.get(key).is_some_and(|now| if is_label_set { now == released } else { agrees(now, released) })
+        }),
+        (Value::Array(now), Value::Array(released)) => lists_agree(now, released),
+        (Value::Number(now), Value::Number(released)) => now.as_f64() == released.as_f64(),
+        _ => now == released,
+    }
+}
+
+fn lists_agree(now: &[Value], released: &[Value]) -> bool {
+    let mut unmatched = Vec::from_iter(now);
+    for item in released {
+        match unmatched.iter().position(|now| agrees(now, item)) {
+            Some(at) if at == 0 || item.is_object() => unmatched.remove(at),
+            _ => return false,
+        };
+    }
+    unmatched.is_empty()
+}
+
+fn read_answers(file: &str) -> Vec<RecordedAnswer> {
+    let opened = fs::File::open(Path::new(RELEASED_FOLDER).join(file)).expect(file);
+    let text =
+        if file.ends_with(".gz") { io::read_to_string(GzDecoder::new(opened)) } else { io::read_to_string(opened) };
+    text.expect(file).lines().map(|line| serde_json::from_str(line).expect(line)).collect()
+}
+
+/// Checks the archive of this name of each release that has one.
+async fn check_archives(name: &str, answers_file: &str, settings: &str) {
+    let answers = read_answers(answers_file);
+    let releases = fs::read_dir(RELEASED_FOLDER).expect("listed").map(|entry| entry.expect("an entry").path());
+    let paths = Vec::from_iter(releases.map(|release| release.join(name)).filter(|path| path.exists()));
+    assert!(!paths.is_empty() && !answers.is_empty(), "nothing to check for {name}");
+
+    for path in paths {
+        let archive = UnpackedArchive::unpack(path, settings);
+        archive.check_folder(&answers).await;
+        if archive.home.sibling_path("backup").exists() {
+            archive.check_backup(&answers).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn lines_and_samples() {
+    check_archives("rows.tgz", "rows.jsonl.gz", "").await;
+}
+
+#[tokio::test]
+async fn tokens_rules_dashboards_and_delete_requests() {
+    check_archives("saved.tgz", "saved.jsonl", TOKENS_SETTING).await;
+}
+
+#[tokio::test]
+async fn spans_and_encrypted_receivers() {
+    check_archives("spans.tgz", "spans.jsonl", KEY_SETTING).await;
+}
+
+#[tokio::test]
+async fn indexes_imports_and_marks() {
+    check_archives("derived.tgz", "derived.jsonl", "").await;
+}
+
+#[tokio::test]
+async fn counts_verdicts_pages_and_reports() {
+    check_archives("evidence.tgz", "evidence.jsonl", &format!("{TOKENS_SETTING}{KEY_SETTING}")).await;
+}
+
+#[test]
+fn answers_may_gain_fields_but_no_rows_or_labels() {
+    for (now, released, expected) in [
+        (json!({"a": 1.0, "b": 2}), json!({"a": 1}), true),
+        (json!({}), json!({"a": null}), false),
+        (json!({"metric": {"a": "1", "b": "2"}}), json!({"metric": {"a": "1"}}), false),
+        (json!([{"a": 2}, {"a": 1}]), json!([{"a": 1}, {"a": 2}]), true),
+        (json!([{"a": 1}, {"a": 2}]), json!([{"a": 1}, {"a": 1}]), false),
+        (json!([[2], [1]]), json!([[1], [2]]), false),
+        (json!([1, 1]), json!([1]), false),
+        (json!([]), json!([1]), false),
+    ] {
+        assert_eq!(agrees(&now, &released), expected, "{now} and {released}");
+    }
+}
