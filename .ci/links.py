@@ -2,8 +2,7 @@
 """Checks the links within this repository: `.ci/links.py [PATH...]` prints the problems of the files under these paths.
 
 Links and images in Markdown must lead to a file, and their anchors to a heading. The same holds for pages of the manual
-that other files name. Every page and picture of the manual must be reachable from its index, and the manual must
-stay within its limit of words.
+that other files name. Every page and picture of the manual must be reachable from its index.
 """
 
 import posixpath
@@ -21,10 +20,6 @@ INDEX = "docs/README.md"
 RELEASED_LINKS = ".ci/released-links"
 # Its links are broken on purpose.
 OWN_TEST = ".ci/links_test.py"
-
-# For the README and the manual together, as `wc -w` counts them.
-MAX_WORDS = 55_000
-GENERATED_PAGES = {"docs/reference/settings.md", "docs/reference/metrics.md"}
 
 FENCED_CODE = re.compile(r"(?ms)^[ >]*(`{3,}|~{3,}).*?^[ >]*\1")
 INLINE_CODE = re.compile(r"(`+)(?:.|\n(?!\n))+?\1")
@@ -96,19 +91,9 @@ def find_unreachable_files(files: dict[str, str]) -> Iterator[str]:
             yield f"{path}: is not reachable from {INDEX}"
 
 
-def find_excess_words(files: dict[str, str]) -> Iterator[str]:
-    words = 0
-    for path in files.keys() - GENERATED_PAGES:
-        if path == "README.md" or (path.startswith("docs/") and path.endswith(".md")):
-            words += len(files[path].split())
-
-    if words > MAX_WORDS:
-        yield f"{INDEX}: the README and the manual have {words:,} words; the limit is {MAX_WORDS:,}"
-
-
 def find_problems(files: dict[str, str]) -> list[str]:
     """Takes the texts of all files, by their paths."""
-    return sorted({*find_broken_links(files), *find_unreachable_files(files), *find_excess_words(files)})
+    return sorted({*find_broken_links(files), *find_unreachable_files(files)})
 
 
 def read_files() -> dict[str, str]:

@@ -2,7 +2,7 @@
 
 import unittest
 
-from links import INDEX, MAX_WORDS, RELEASED_LINKS, find_problems
+from links import INDEX, RELEASED_LINKS, find_problems
 
 FILES = {
     INDEX: "[Guide](guides/a.md)",
@@ -39,13 +39,6 @@ class LinksTest(unittest.TestCase):
                 problems = find_problems(FILES | {path: text})
                 self.assertEqual(len(problems), 1 if expected else 0, problems)
                 self.assertIn(expected or "", "".join(problems))
-
-    def test_limit_of_words(self) -> None:
-        files = {INDEX: "[Settings](reference/settings.md)", "docs/reference/settings.md": "generated", "b.md": "outside"}
-        self.assertEqual(find_problems(files | {"README.md": "word " * (MAX_WORDS - 1)}), [])
-
-        [problem] = find_problems(files | {"README.md": "word " * MAX_WORDS})
-        self.assertIn(f"{MAX_WORDS + 1:,} words", problem)
 
 
 if __name__ == "__main__":

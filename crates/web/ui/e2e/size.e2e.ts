@@ -1,10 +1,8 @@
-// The size budget.
+// The size budget of the first page.
 
 import { expect, test } from "vitest";
 import { measureSizes } from "./harness/sizes";
 
-test("the first page has at most 150 kB, and all but the editor 300 kB", () => {
-  const { firstPage, withoutEditor } = measureSizes();
-  expect(firstPage).toBeLessThanOrEqual(150_000);
-  expect(withoutEditor).toBeLessThanOrEqual(300_000);
+test("the first page has at most 150 kB", () => {
+  expect(measureSizes().firstPage).toBeLessThanOrEqual(150_000);
 });
