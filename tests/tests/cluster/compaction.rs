@@ -239,7 +239,10 @@ async fn a_misspelt_tenant_loses_no_rows_in_merges_or_restarts() {
     let mut ledger = RowLedger::default();
     let objects = home.data().join("objects");
     let process = home.start();
-    wait_until("the retention is recorded", async || !object_files(&objects.join("retention")).is_empty()).await;
+    wait_until("the retention is recorded", async || {
+        !object_files(&objects.join("control/state/retention_ledger")).is_empty()
+    })
+    .await;
     ledger.send_many(&process.client(), &PushGenerator::new("shop"), 4).await;
     process.kill();
 

@@ -29,7 +29,7 @@ async fn has_line(client: &TestClient, line: &str) -> bool {
 async fn late_rows_outlive_a_mistaken_retention() {
     let mut home = crate::new_home(&format!("[compactor]\ninterval = \"200ms\"\n{}", settings("30d")));
     let process = home.start();
-    let ledger = home.data().join("objects/retention/ledger");
+    let ledger = home.data().join("objects/control/state/retention_ledger");
     wait_until("the retention is recorded", async || !object_files(&ledger).is_empty()).await;
     process.kill();
 

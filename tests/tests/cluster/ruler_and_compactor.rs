@@ -1,15 +1,14 @@
 //! The ruler and the compactor as members of a cluster, also when they crash.
 
 use crate::REPORT_FOLDER;
-use model::Role;
 use model::rows::STALE_NAN_BITS;
+use model::{Role, ShardId};
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::cluster_load::ClusterLoad;
 use ouro_tests::ledger::{PushGenerator, RowLedger, now_ms};
 use ouro_tests::process_cluster::{ClusterSpec, ProcessCluster};
 use ouro_tests::remote_write::{WriteHistogram, WriteSeries};
 use serde_json::json;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 fn new_cluster(with: (Role, usize)) -> ProcessCluster {
@@ -183,21 +182,16 @@ async fn the_compactor_deletes_orphans() {
     let generator = PushGenerator::new("sweep");
     let mut ledger = RowLedger::default();
     ledger.send_many(&cluster.distributor_client(), &generator, 10).await;
-    let folder = cluster.objects_folder().join("segments");
-    wait_until("heads are flushed", async || folder.is_dir() && !has_no_files(&folder)).await;
+    cluster.client("ingester-0").flush().await;
+    let catalog = cluster.client("ingester-0").get_json("", "/snapshot", &[]).await["catalog"].take();
+    let history = catalog["merges"]["epoch"].as_u64().expect("an epoch") >> 32;
+    let shard: ShardId = serde_json::from_value(catalog["shards"][0][0].clone()).expect("a shard was flushed");
+
     // The name is that of an abandoned flush: the shard has flushed a later range since.
-    let written = folder.read_dir().expect("listed").map(|entry| entry.expect("an entry").path());
-    let shard = written.into_iter().find(|shard| !has_no_files(shard)).expect("a shard was flushed");
-    let orphan = shard.join("0000000000000000-00000000000000ff-9.seg");
-    std::fs::create_dir_all(orphan.parent().expect("a parent")).expect("a folder");
+    let name = format!("segments/{shard}/0000000000000000-00000000000000ff-{history:x}00000099.seg");
+    let orphan = cluster.objects_folder().join(name);
     std::fs::write(&orphan, "left by a crash").expect("written");
     wait_until("the orphan is deleted", async || !orphan.exists()).await;
     ledger.check_rows(&cluster.querier_client(), "after the orphan was deleted").await;
     assert_eq!(running.remove("compactor-0").expect("it runs").terminate().status.code(), Some(0));
-}
-
-/// Whether there are no files below a folder.
-fn has_no_files(folder: &Path) -> bool {
-    let entries = std::fs::read_dir(folder).expect("listed").map(|entry| entry.expect("an entry").path());
-    entries.into_iter().all(|path| path.is_dir() && has_no_files(&path))
 }
