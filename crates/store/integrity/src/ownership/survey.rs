@@ -60,6 +60,8 @@ impl BucketSurvey {
         let conflict = match marker {
             OwnerMarker::Claimed(claim) if marker.is_owned_by(own) => {
                 expected.retain(|object| object.order >= claim.complete_from_version);
+                // They can be most of a small bucket, and only writes can heal their loss.
+                expected.retain(|object| after.block(object.name).is_none_or(|block| block.counts.is_none()));
                 // Another installation would have replaced the marker, so its copy was put here by hand.
                 if self.newest_copy.as_ref().is_some_and(|copy| is_of_other_installation(copy, after)) {
                     return Ok(self.find_missing(&expected, after));
