@@ -18,6 +18,10 @@ impl Catalog {
         self.gaps.values().filter(|gap| gap.lacks_rows())
     }
 
+    pub fn gap(&self, name: &str) -> Option<&Arc<CatalogGap>> {
+        self.gaps.get(name)
+    }
+
     /// Returns a gap that may have rows of a tenant within the range.
     pub fn find_gap(&self, tenant: &TenantId, signal: Signal, range: TimeRange) -> Option<&Arc<CatalogGap>> {
         if self.gaps.is_empty() {

@@ -10,8 +10,9 @@ use crate::backup::losses::{created_time, examine_object, has_new_loss};
 use crate::backup::manifest::{BackupManifest, ObjectCopy};
 use crate::backup::repository::{BackupRepository, copy_name, manifest_names};
 use crate::backup::scrub::read_or_mend;
-use crate::damage::PartFinding;
+use crate::damage::{PartCondition, PartFinding};
 use control::catalog::{Catalog, ObjectName};
+use model::TimeRange;
 use objects::ObjectStorage;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fmt;
@@ -189,7 +190,7 @@ impl<'a> NewestBackup<'a> {
         if self.catalog.is_in_gap(name) {
             return Some(name.to_owned());
         }
-        let parts = PartFinding::list_parts(ancestor, name);
+        let parts = list_rows(ancestor, name);
         let mut new_gaps = self.catalog.gaps().filter(|gap| !ancestor.is_in_gap(&gap.name));
         let gap =
             new_gaps.find(|gap| parts.iter().any(|part| gap.may_have_rows(&part.tenant, part.signal, part.times)));
@@ -203,7 +204,7 @@ impl<'a> NewestBackup<'a> {
             return vec![name.to_owned()];
         }
         let mut successors = Vec::new();
-        for part in PartFinding::list_parts(ancestor, name) {
+        for part in list_rows(ancestor, name) {
             for block in self.catalog.tenant_blocks(&part.tenant, part.signal) {
                 if block.has_rows(&part.tenant, part.times)
                     && created_time(ancestor, &block.name) != Some(block.created)
@@ -226,4 +227,21 @@ impl<'a> NewestBackup<'a> {
         }
         Ok(&self.losses[name])
     }
+}
+
+/// Returns the tenants and times of an object, also of one in a gap, which may have been reclaimed since.
+fn list_rows(catalog: &Catalog, name: &str) -> Vec<PartFinding> {
+    let Some(gap) = catalog.gap(name) else { return PartFinding::list_parts(catalog, name) };
+    let mut parts = Vec::new();
+    for tenant in gap.tenants().unwrap_or_default() {
+        parts.push(PartFinding {
+            object: name.to_owned(),
+            tenant: tenant.clone(),
+            signal: gap.signal(),
+            condition: PartCondition::Missing,
+            unreadable_rows: 0,
+            times: TimeRange::new(gap.min, gap.max),
+        });
+    }
+    parts
 }

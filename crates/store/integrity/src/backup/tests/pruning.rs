@@ -4,7 +4,7 @@ use super::fixture::{ObjectDamage, TestServer};
 use super::{LATER_PAST_ID, PAST_ID, start_with_segment};
 use crate::backup::repository::manifest_names;
 use crate::backup::{BackupError, HoldReason, delete_backups, find_unrelated_backups};
-use control::catalog::{CatalogCommand, CatalogGap, LogRange};
+use control::catalog::{CatalogCommand, CatalogGap, CompactionLease, HistoryCommand, HistoryId, LogRange};
 
 #[tokio::test]
 async fn deleted_and_expired_rows_leave_the_repository() {
@@ -203,4 +203,26 @@ async fn an_empty_server_keeps_the_copies_of_a_lost_manifest() {
     }
     assert_eq!(TestServer::new().back_up_and_prune(&backups, 1).await.unexplained_copies, 1);
     assert!(backups.names("").await.iter().any(|name| name.contains(&segment)));
+}
+
+#[tokio::test]
+async fn the_object_of_a_gap_is_held_if_its_reclaimed_rows_are_lost() {
+    let (mut old, backups, _) = start_with_segment().await;
+    let name = old.merge(&[]).await;
+    let blocks = Vec::from_iter(old.catalog.blocks().map(|block| (**block).clone()));
+    let mut server = TestServer { bucket: old.bucket, ..TestServer::new() };
+    server.apply(CatalogCommand::History { command: HistoryCommand::begin_after(HistoryId::UNNAMED) });
+    let listed = server.bucket.store.list("blocks").await.unwrap();
+    for command in crate::keep_unknown_objects(&server.bucket.store, &server.catalog, &listed).await.unwrap() {
+        server.apply(command);
+    }
+    let with_gap = server.back_up(&backups).await;
+
+    server.apply(CatalogCommand::Lease(CompactionLease { holder: "janitor".into(), ..Default::default() }));
+    let command = HistoryCommand::Reclaim { epoch: server.catalog.epoch(), gaps: vec![name], blocks };
+    server.apply(CatalogCommand::History { command });
+    let merged = server.merge(&[]).await;
+    server.bucket.damage(&merged, ObjectDamage::Remove).await;
+    let held = server.back_up_and_prune(&backups, 1).await.held;
+    assert_eq!(held, [(with_gap.id, HoldReason::LostRows { object: merged })]);
 }
