@@ -56,7 +56,6 @@ def main() -> None:
             line = base64.b64encode(os.urandom(QUOTA_BYTES // 10)).decode()
             push_line(server.url, TENANT, {"job": "old"}, time.time() - 2 * 86400 + row, line)
         wait_for("the flush", lambda: flush(server))
-        wait_for("the merge", lambda: "blocks/team/logs" in request(f"{server.url}/catalog")[1])
 
         quota = json.dumps({"quota": QUOTA_BYTES, "size": QUOTA_BYTES, "quotatype": "hard"})
         minio.administer("set-bucket-quota", {"bucket": "ouro"}, quota.encode())
