@@ -130,7 +130,11 @@ async fn mend_manifests(repository: &BackupRepository, report: &mut ScrubReport)
             }
         };
         repository.store.put(&damaged, intact.compressed).await?;
-        report.mended.push(damaged);
+        let is_first_spare = damaged == manifest_names(id)[1]
+            && repository.read_manifest(id).await.is_ok_and(|manifest| manifest.scrub.is_none());
+        if !is_first_spare {
+            report.mended.push(damaged);
+        }
     }
     Ok(())
 }

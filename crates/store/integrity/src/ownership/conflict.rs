@@ -15,6 +15,6 @@ pub enum OwnerConflict {
     MissingObjects { missing: usize, total: usize, example: String },
     #[error("has {example}, which was not written under this catalog")]
     ForeignObjects { example: String },
-    #[error("has version {found} of a catalog, and this catalog has only version {own}")]
+    #[error("has version {found} of a catalog, and this catalog has only version {own}: the disks may be an old copy")]
     NewerCatalog { found: u64, own: u64 },
 }

@@ -118,8 +118,8 @@ async fn read_newest(repository: &BackupRepository) -> anyhow::Result<BackupMani
     let newest = newest.context("the repository has no complete backup")?;
     if let Some(other) = backup::find_unrelated_backups(repository, &newest).await?.first() {
         eprintln!(
-            "warning: the newest backup does not continue backup {other}. If the server had lost its data in between, \
-             restore with --id {other}"
+            "warning: the newest backup does not continue backup {other}. Compare them with --list, and choose the one \
+             that has your rows with --id"
         );
     }
     Ok(newest)

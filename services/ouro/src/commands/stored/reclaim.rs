@@ -9,7 +9,7 @@ use reqwest::Method;
 const ROUTE: &str = "/compactor/reclaim";
 const DELETED_ROWS_WARNING: &str = "Deleted rows may return: only the catalog that listed these objects knew their \
     delete requests. Repeat the requests for these tenants and times afterwards.\n\
-    Without that catalog, Ouro cannot tell whether the bucket has lost further blocks.\n\
+    The gaps of segments that were merged close too. If the bucket has also lost blocks, answers will not warn of that.\n\
     This installation's retention applies to the rows.";
 
 pub async fn reclaim_objects(args: CatalogReclaimArgs) -> anyhow::Result<()> {
