@@ -97,7 +97,9 @@ async fn a_cluster_rebuilds_its_catalog_from_the_bucket() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn answers_and_the_doctor_tell_of_a_gap_until_its_segments_return() {
     let s3 = S3Server::start();
-    let home = new_home(&format!("{}[compactor]\ninterval = \"200ms\"\n", s3_settings(&s3)));
+    // Without any copy of the catalog, each block of figures would be another gap, which no segment fills.
+    let home =
+        new_home(&format!("web.usage_by_application = false\n{}[compactor]\ninterval = \"200ms\"\n", s3_settings(&s3)));
     let process = home.start();
     let generator = PushGenerator::new("a");
     let mut ledger = RowLedger::default();
