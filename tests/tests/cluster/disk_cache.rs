@@ -27,7 +27,9 @@ async fn read_object_stats(client: &TestClient, generator: &PushGenerator) -> [[
 #[tokio::test]
 async fn the_disk_cache_survives_a_crash() {
     let s3 = S3Server::start();
-    let home = new_home(&format!("{}{DISK_CACHE_SETTINGS}", s3_settings(&s3)));
+    // Figures and verdicts would read each segment into the caches before the test's queries do.
+    let turned_off = "web.usage_by_application = false\nruler.health.enabled = false\n";
+    let home = new_home(&format!("{turned_off}{}{DISK_CACHE_SETTINGS}", s3_settings(&s3)));
     let generator = PushGenerator::new("cached");
     let mut ledger = RowLedger::default();
     let process = home.start();

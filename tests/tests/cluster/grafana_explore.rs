@@ -168,8 +168,8 @@ fn encode_read_request(start: i64, end: i64, name: &str) -> Vec<u8> {
 
 #[tokio::test]
 async fn metadata_endpoints_of_prometheus_work() {
-    // `status/tsdb` takes no selector, and would count the figures that follow the flush.
-    let home = new_home("web.usage_by_application = false");
+    // `status/tsdb` takes no selector, and would count figures and verdicts.
+    let home = new_home("web.usage_by_application = false\nruler.health.enabled = false");
     let process = home.start();
     let client = process.client();
     let time = now_ms() - 60_000;

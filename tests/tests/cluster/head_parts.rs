@@ -57,7 +57,8 @@ async fn part_bytes(ingester: &TestClient) -> f64 {
 
 #[tokio::test]
 async fn lines_are_encoded_as_they_arrive_and_again_after_a_crash() {
-    let home = new_home(SMALL_ROW_GROUPS);
+    // `ouro_head_part_bytes` would include the parts of Ouro's own rows.
+    let home = new_home(&format!("observe.enabled = false\n{SMALL_ROW_GROUPS}"));
     let process = home.start();
     let mut sender = LineSender::new(process.client());
     sender.push(5).await;
