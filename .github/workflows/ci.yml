@@ -15,8 +15,8 @@ jobs:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/setup
       - run: .ci/run
-      - name: The steps that need root
-        run: .github/as-root .ci/run kubernetes kubernetes_chart full_disks
+      - name: The step that needs root
+        run: .github/as-root .ci/run full_disks
       - run: .ci/run advisories
   packages:
     if: startsWith(github.ref, 'refs/tags/v')

@@ -11,8 +11,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [long_tests, more_real, hostile_tenant_full, fuzz, upgrade, upgrade_encryption, advisories]
+        step: [rustdoc, build slow_real, long_tests, more_real, hostile_tenant_full, fuzz, upgrade, upgrade_encryption, advisories]
         include:
+          # `slow_real` skips these without root.
+          - step: build kubernetes kubernetes_chart
+            wrapper: .github/as-root
           - step: kubernetes_mistakes
             wrapper: .github/as-root
     runs-on: ubuntu-24.04

@@ -4,38 +4,14 @@
 Each test still installs what it lacks.
 """
 
-import sys
-
-from access import sign_in
-from agent import applications, scrape
 from alerting import ruler
-from api import openapi
-from harness import ROOT, install, virtual_environment
-from senders import fastapi, nginx, otlp
-from stores.azurite import install_azurite
-from stores.minio import install_minio
-from web import node_packages, pages
-
-sys.path.append(str(ROOT / "tests/kubernetes"))
-
-import cluster  # noqa: E402
-import images  # noqa: E402
-from discovery_story import install_prometheus  # noqa: E402
+from harness import install, virtual_environment
+from senders import nginx, otlp
 
 
 def main() -> None:
-    install(pages.DEBIAN_PACKAGES | nginx.DEBIAN_PACKAGES | ruler.DEBIAN_PACKAGES | scrape.DEBIAN_PACKAGES)
-    for requirements in (pages.DEMO_REQUIREMENTS, pages.SITES_REQUIREMENTS, otlp.REQUIREMENTS, fastapi.REQUIREMENTS, sign_in.REQUIREMENTS):
-        virtual_environment(*requirements)
-    virtual_environment(*openapi.REQUIREMENTS)
-    node_packages.install_chromium()
-    install_azurite()
-    install_minio()
-    applications.install_traefik()
-    if not cluster.missing_requirement():
-        cluster.install_tools()
-        install(images.DEBIAN_PACKAGES)
-        install_prometheus()
+    install(nginx.DEBIAN_PACKAGES | ruler.DEBIAN_PACKAGES | {"prometheus-node-exporter": "prometheus-node-exporter"})
+    virtual_environment(*otlp.REQUIREMENTS)
 
 
 if __name__ == "__main__":

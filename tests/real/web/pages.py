@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Tests the web interface that the program embeds in Chromium. It must equal a fresh build of its sources.
 
-`--full` adds the files in `WEEKLY_TESTS`. With UPDATE=1, the tests also write the pictures in docs/images.
+`--full` adds the files in `WEEKLY_TESTS`. `--build-only` needs no browser, and checks only the build and the size of its
+first page. With UPDATE=1, the tests also write the pictures in docs/images.
 """
 
 import argparse
@@ -37,19 +38,25 @@ def list_test_files(is_full: bool) -> list[str]:
 def main() -> None:
     parser = argparse.ArgumentParser(add_help=False)
     parser.add_argument("--full", action="store_true")
+    parser.add_argument("--build-only", action="store_true")
     options, sys.argv[1:] = parser.parse_known_args()
     story = Story("web", __doc__)
     with story:
-        install(DEBIAN_PACKAGES)
-        python = virtual_environment(*DEMO_REQUIREMENTS)
-        sites_python = virtual_environment(*SITES_REQUIREMENTS)
         dist = story.folder.resolve() / "dist"
         run_script(install_node_packages(WEB_INTERFACE), "build", "--outDir", dist, "--logLevel", "warn")
 
         is_current = read_files(dist) == read_files(ROOT / "crates/web/dist")
         story.check("crates/web/dist is up to date", is_current, "it is not; run `npm run build` in crates/web/ui, and commit the result")
 
-        os.environ.update(OURO=str(story.ouro_path), OURO_WEB_DIST="", CHROMIUM=os.environ.get("CHROMIUM") or install_chromium())
+        os.environ.update(OURO=str(story.ouro_path), OURO_WEB_DIST="")
+        if options.build_only:
+            run_script(WEB_INTERFACE, "e2e", "e2e/size.e2e.ts")
+            return
+
+        install(DEBIAN_PACKAGES)
+        python = virtual_environment(*DEMO_REQUIREMENTS)
+        sites_python = virtual_environment(*SITES_REQUIREMENTS)
+        os.environ.update(CHROMIUM=os.environ.get("CHROMIUM") or install_chromium())
         os.environ.update(DEMO_PYTHON=str(python.absolute()), SITES_PYTHON=str(sites_python.absolute()))
         run_script(WEB_INTERFACE, "e2e", *list_test_files(options.full))
 
