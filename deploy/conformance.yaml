@@ -17,7 +17,5 @@ limits:
   delayed_name_removal: true          # the recorded answers were made with it
   discover:
     pushes: true                      # the LogQL suite asks for levels of lines that came by Loki's push API
-observe:
-  enabled: false                      # nothing but the cases is stored
 ruler:
-  health: {enabled: false}
+  health: {enabled: false}            # the cases are fixed, so their selectors cannot leave out the verdicts

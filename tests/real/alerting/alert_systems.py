@@ -93,7 +93,6 @@ def start_ouro(story: Story) -> AlertSystem:
         "access": {"mode": "tokens", "tokens": {"platform": grant}},
         "ruler": {"folder": "rules", "notifications": {"file": str(story.write("alertmanager.yml", mock.config))}},
         "limits": {"rules": {"min_interval": "1s"}},
-        "observe": {"enabled": False},
     }
     url = story.ouro("--config", story.write("ouro.yaml", json.dumps(settings))).url
     system = AlertSystem("Ouro", f"{url}/prometheus", f"{url}/alertmanager", mock.received, token)

@@ -81,7 +81,6 @@ ruler:
   reload: 500ms
   resend_delay: 5s
   alertmanagers: [{{url: "http://127.0.0.1:{port}"}}]
-observe: {{enabled: false}}
 """
 
 

@@ -67,7 +67,6 @@ class RulerCluster:
             "ingester": {"placement": {"control": ["ingester"], "replicas": 1}},
             "ruler": {"folder": "rules", "lease": "4s", "notifications": {"file": "alertmanager.yml"}},
             "limits": {"rules": {"min_interval": "1s"}},
-            "observe": {"enabled": False},
         }
         config = self.story.write(f"{name}.yaml", json.dumps(settings))
         self.members[name] = self.story.start(name, self.story.ouro_path, "run", role, "--config", config)

@@ -12,7 +12,6 @@ from harness import Story
 SETTINGS = {
     "distributor": {"fastly_challenge": ["*"]},
     "limits": {"deletion": True, "rules": {"min_interval": "1s"}},
-    "observe": {"enabled": False},
     "ruler": {"notifications": {"allowed_networks": ["127.0.0.1/32"]}},
 }
 # Things are created before they are read, and deleted last.

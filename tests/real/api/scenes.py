@@ -8,10 +8,11 @@ from harness import Failed, wait_for
 
 
 def import_segment(api: CheckedClient, data: Path) -> None:
-    """The only segment of a new server has the format of an upload."""
+    """A segment of one tenant has the format of an upload."""
     api.call("POST /loki/api/v1/push")
     api.call("POST /flush", query={"wait": "true"})
-    [segment] = wait_for("the segment in the catalog", lambda: api.call("GET /catalog").json())
+    segments = api.call("GET /snapshot").json()["catalog"]["segments"].values()
+    [segment] = [segment for segment in segments if all(part["tenant"] != "ouro" for part in segment["tenants"])]
     api.call("POST /compactor/import", body=next(data.rglob(segment["name"])).read_bytes())
 
 

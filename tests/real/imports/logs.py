@@ -35,7 +35,6 @@ SELECTOR = '{service_name=~".+"}'
 TIME_FLAGS = ["--from", iso_time(START // 10**6), "--to", iso_time(END // 10**6)]
 CATEGORIZED = {"X-Loki-Response-Encoding-Flags": "categorize-labels"}
 SETTINGS = {
-    "observe": {"enabled": False},
     "limits": {"deletion": True, "max_log_rows": 100_000},
     "querier": {"catalog_age": "500ms"},
     "compactor": {"interval": "200ms", "grace": "3s", "segment_age": "0s", "delete_delay": "0s", "fan_in": 2},

@@ -33,7 +33,7 @@ SERIES: list[Labels] = [
     *((("Zone", zone * 700), ("__name__", "m")) for zone in "abcdé"),
     *((("__name__", "m"), ("le", bound), ("pod", pod)) for bound in ("+Inf", "10", "2") for pod in "ab"),
 ]
-SETTINGS = 'limits.deletion = true\nobserve.enabled = false\ntenants.short.retention.metrics = "30d"\n'
+SETTINGS = 'limits.deletion = true\ntenants.short.retention.metrics = "30d"\n'
 QUICK_COMPACTOR = """[compactor]
 interval = "200ms"
 grace = "1s"

@@ -9,7 +9,6 @@ segments after a flush.
 
 import datetime
 import json
-import os
 import subprocess
 import sys
 import time
@@ -23,6 +22,8 @@ from senders.scraper import Scraper
 
 # promtool sends no tenant header, and this is the tenant of such requests.
 TENANT = "anonymous"
+# The verdicts and figures that Ouro adds to a tenant.
+ADDED_METRICS = "ouro_application_.+"
 READER = """
 global: {{scrape_interval: 1h}}
 remote_read:
@@ -77,7 +78,7 @@ def compare_remote_read(story, prometheus, reader, start, end, where):
 
 def compare_streamed(story, prometheus, ouro, start, end, where):
     wrong, total = [], 0
-    for matchers in ([("__name__", "=~", ".+")], [("__name__", "=~", ".*_bucket"), ("le", "!=", "+Inf")]):
+    for matchers in ([("__name__", "=~", ".+"), ("__name__", "!~", ADDED_METRICS)], [("__name__", "=~", ".*_bucket"), ("le", "!=", "+Inf")]):
         sides = [remote_read(f"{url}/api/v1/read", matchers, start, end)
                  for url in (prometheus, f"{ouro}/prometheus")]
         # A response may contain series without samples in the time range. Leave them out.
@@ -100,8 +101,7 @@ def compare_exported(story, python, prometheus, ouro, start, end, where):
     want = sorted([*key, *counted] for key, counted in want.items() if counted[0])
     file = story.folder / "samples.parquet"
     at = lambda seconds, millis: f"{datetime.datetime.fromtimestamp(seconds, datetime.UTC):%Y-%m-%dT%H:%M:%S}.{millis:03}Z"
-    # Ouro adds figures when an hour ends.
-    scraped = '{__name__=~".+", __name__!~"ouro_application_.+"}'
+    scraped = f'{{__name__=~".+", __name__!~"{ADDED_METRICS}"}}'
     # The end of a remote read is inclusive, and that of an export is not.
     ouro.client("export", scraped, "--from", at(start, 0), "--to", at(end, 1), "--force", "--parquet", str(file),
                 tenant=TENANT)
@@ -117,8 +117,6 @@ def main():
     story = Story("clients", __doc__)
     python = virtual_environment(*READERS)
     with story:
-        # All series are compared with those of Prometheus.
-        os.environ["OURO_RULER__HEALTH__ENABLED"] = "false"
         ouro = story.ouro()
         scraper = Scraper(story, ouro, TENANT, {"prometheus": (None, '{zone: "a"}')})
         [port] = free_ports(1)

@@ -134,7 +134,7 @@ def main():
     story = Story("prometheus", __doc__)
     install({"prometheus-node-exporter": "prometheus-node-exporter"})
     with story:
-        # All series are compared with those of Prometheus.
+        # Grafana asks for all label names without a selector. Verdicts would add some that Prometheus lacks.
         os.environ["OURO_RULER__HEALTH__ENABLED"] = "false"
         ouro = story.ouro()
         [node_port] = free_ports(1)

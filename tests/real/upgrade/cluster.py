@@ -72,7 +72,6 @@ class MixedCluster:
             "compactor": {"interval": "2s", "segment_age": "5s", "fan_in": 2, "lease": "6s"},
             "ruler": {"lease": "10s", "notifications": {"file": "alertmanager.yml"}},
             "limits": {"rules": {"min_interval": "1s"}, "max_log_rows": 1_000_000},
-            "observe": {"enabled": False},
         }
 
     def spawn(self, name: str, program: Path) -> None:

@@ -25,7 +25,6 @@ const projects = SITES.map(({ name, tenant }) => ({ name, tenants: [tenant] }));
 
 const settings = {
   data: "data",
-  observe: { enabled: false },
   // Just after the turn of a month, verdicts would add to the availability that the lines give.
   ruler: { health: { enabled: false } },
   web: { prices: { currency: "EUR", log_gb: 0.5 } },
@@ -74,7 +73,8 @@ async function countTenantsWithLines(): Promise<number> {
 
 async function storedLogBytes(): Promise<number> {
   const { rows } = await (await ouro.request("GET", `/api/v1/ouro/usage?from=${utcToday()}`, "anonymous")).json();
-  return sum(rows.map((row: { stored_log_bytes: number }) => row.stored_log_bytes));
+  const ofSites = rows.filter((row: { tenant: string }) => SITES.some(({ tenant }) => tenant === row.tenant));
+  return sum(ofSites.map((row: { stored_log_bytes: number }) => row.stored_log_bytes));
 }
 
 async function downloadRows(page: Page): Promise<Record<string, string>[]> {
@@ -105,7 +105,8 @@ beforeAll(async () => {
   expect(await storedLogBytes()).toBeGreaterThan(0);
 
   // The newest line is at least 20 minutes old.
-  const compactor = { interval: "200ms", retention_delay: "0s", segment_age: "0s" };
+  // The lines share segments with Ouro's own, which have not expired. The end of a window merges them apart.
+  const compactor = { interval: "200ms", window: "1s", retention_delay: "0s", segment_age: "0s" };
   await ouro.restart({ ...settings, compactor, limits: { retention: { logs: "10m" } } });
   await vi.waitFor(async () => expect(await storedLogBytes()).toBe(0), POLLING);
   // Without the retention, lines that were only hidden would be back.

@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { checkAccessibility, checkFitsPhone, nowSeconds, openPage, pushLogs, startOuro } from "./harness";
 
+// The page ranks all tenants, and the health of Ouro's own depends on what it happens to log.
 const ouro = await startOuro({ observe: { enabled: false } });
 const now = nowSeconds();
 

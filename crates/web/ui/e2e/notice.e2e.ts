@@ -8,7 +8,7 @@ const suggestions = [
   { title: "Slow requests", text: "Those of the last hour.", url: "/ui/logs?tenant=shop&search=slow" },
   { title: "Handbook", url: "https://handbook.example/" },
 ];
-const ouro = await startOuro({ observe: { enabled: false }, web: { notice, suggestions } });
+const ouro = await startOuro({ web: { notice, suggestions } });
 const tenant = "shop";
 
 test("a suggestion keeps the path prefix of a proxy", async () => {

@@ -12,7 +12,6 @@ const ouro = await startOuro({
     groups: { community: { tenants: teams, rights: ["read"], template: "small" }, sre: { admin: true } },
   },
   limit_templates: { small: { max_series: 10, max_line_size: "1KiB", ingestion_rate: "1MiB" } },
-  observe: { enabled: false },
 });
 const admin = { token: ouro.run(["login", "--print-token"]) };
 const extraHTTPHeaders = { Authorization: `Bearer ${admin.token}` };

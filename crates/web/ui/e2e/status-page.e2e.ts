@@ -13,7 +13,7 @@ import {
   type TestLine,
 } from "./harness";
 
-const ouro = await startOuro({ observe: { enabled: false }, ruler: { health: { interval: "2s" } } });
+const ouro = await startOuro({ ruler: { health: { interval: "2s" } } });
 const address = `${ouro.url}/status/python-status`;
 
 test("an operator publishes applications of two tenants, a ranking and a notice", async () => {

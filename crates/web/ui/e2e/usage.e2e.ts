@@ -19,13 +19,12 @@ import { historyFiles } from "./usage/history";
 const prices = { currency: "EUR", log_gb: 0.5, million_samples: 0.1, stored_gb_month: 0.02 };
 const settings = {
   data: "data",
-  observe: { enabled: false },
   compactor: { segment_age: "2s" },
   limits: { deletion: true },
   tenants: { shop: { retention: { logs: "2d" } } },
 };
 const ouro = await startOuro({ ...settings, web: { prices } }, historyFiles());
-const guarded = await startOuro({ access: { mode: "tokens" }, observe: { enabled: false } });
+const guarded = await startOuro({ access: { mode: "tokens" } });
 
 const rowOf = (page: Page, table: string, name: string) =>
   page.getByLabel(table).getByRole("row", { name }).innerText();
