@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// The rows that one tenant has in a segment or block.
 #[derive(Debug)]
-pub struct StoredPart {
+pub struct PushedPart {
     /// The name of the object in the bucket.
     pub object: String,
     pub rows: u64,
@@ -15,20 +15,20 @@ pub struct StoredPart {
 /// Returns the parts with rows that were pushed to the tenant, sorted by the names of their objects.
 ///
 /// The blocks of counts are left out. So are verdicts, until a merge joins them with pushed samples.
-pub async fn list_pushed_parts(client: &TestClient, tenant: &str, signal: Signal) -> Vec<StoredPart> {
+pub async fn list_pushed_parts(client: &TestClient, tenant: &str, signal: Signal) -> Vec<PushedPart> {
     let snapshot = client.get_json("", "/snapshot", &[]).await;
     let catalog = &snapshot["catalog"];
     let mut parts = Vec::new();
 
     for (name, block) in catalog["blocks"].as_object().expect("blocks") {
         if block["tenant"] == tenant && block["signal"] == signal.name() && block["counts"].is_null() {
-            parts.push(StoredPart { object: name.clone(), rows: pushed_rows(block) });
+            parts.push(PushedPart { object: name.clone(), rows: pushed_rows(block) });
         }
     }
     for (name, segment) in catalog["segments"].as_object().expect("segments") {
         for part in segment["tenants"].as_array().expect("tenants") {
             if part["tenant"] == tenant && segment["shard"]["signal"] == signal.name() && pushed_rows(part) > 0 {
-                parts.push(StoredPart { object: name.clone(), rows: pushed_rows(part) });
+                parts.push(PushedPart { object: name.clone(), rows: pushed_rows(part) });
             }
         }
     }

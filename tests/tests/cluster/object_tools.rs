@@ -149,7 +149,7 @@ async fn the_tools_show_objects_and_find_damage() {
     }
     // If the name is that of a segment, it must match the contents.
     let copy = path_text(&home.sibling_path("copy.seg"));
-    let renamed = all[0].replace("-2.seg", "-3.seg");
+    let renamed = all[0].replace("2.seg", "3.seg");
     for other in [&copy, &renamed] {
         std::fs::copy(&all[0], other).expect("copied");
     }

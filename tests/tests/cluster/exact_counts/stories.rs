@@ -220,6 +220,9 @@ async fn another_querier_goes_on_counting() {
     let cluster = ProcessCluster::new(PROGRAM, ClusterSpec { roles, ..ClusterSpec::default() });
     let mut running = cluster.start_all().await;
     let client = cluster.client("querier-0");
+    let has_ruler = async || client.get("a", "/loki/api/v1/rules", &[]).await.is_ok_and(|answer| answer.status < 500);
+    wait_until("the querier has found the ruler", has_ruler).await;
+
     let mut counts = ["a", "b", "c", "d", "e", "f"].map(PlainCount::new);
     for projects in [0..4, 2..6] {
         for count in &mut counts {

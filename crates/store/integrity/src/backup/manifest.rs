@@ -59,12 +59,12 @@ pub struct BackupManifest {
     #[serde(default)]
     pub(crate) lost_rows: BTreeMap<String, u64>,
     /// `None` for releases that neither examined what they copied nor wrote a spare manifest.
-    pub(crate) scrub: Option<ScrubProgress>,
+    pub(crate) scrub: Option<CopyScrubProgress>,
 }
 
 /// What a backup tells the next one about the check of the repository. The names are those in the repository.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct ScrubProgress {
+pub(crate) struct CopyScrubProgress {
     pub last_checked: String,
     /// Copies that could be neither verified nor mended. Every backup tries again.
     pub damaged: BTreeSet<String>,

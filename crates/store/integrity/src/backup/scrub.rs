@@ -1,7 +1,7 @@
 //! Checks a part of the repository before each backup, and mends it from the bucket.
 
 use crate::backup::error::BackupError;
-use crate::backup::manifest::{MAY_CHANGE, ObjectCopy, ScrubProgress};
+use crate::backup::manifest::{CopyScrubProgress, MAY_CHANGE, ObjectCopy};
 use crate::backup::repository::{BackupRepository, CopyContents, copy_name, manifest_names};
 use crate::catalog_copies::run_blocking;
 use crate::loaded_object::LoadedObject;
@@ -27,7 +27,7 @@ pub struct ScrubReport {
     /// Why objects could not be checked. One unreadable old copy must not stop all further backups.
     pub failures: Vec<BackupError>,
     damaged_manifests: Vec<String>,
-    pub(crate) progress: ScrubProgress,
+    pub(crate) progress: CopyScrubProgress,
 }
 
 impl ScrubReport {
@@ -42,7 +42,7 @@ impl ScrubReport {
 pub(crate) async fn scrub_repository(
     repository: &BackupRepository,
     source: &ObjectStorage,
-    previous: ScrubProgress,
+    previous: CopyScrubProgress,
     min_bytes: u64,
 ) -> Result<ScrubReport, BackupError> {
     let mut copies = Vec::from_iter(repository.list_copies().await?.into_iter().map(|copy| (copy_name(&copy), copy)));

@@ -8,7 +8,7 @@ use super::repository::{copy_name, manifest_names};
 use super::*;
 use crate::compression::decompress;
 use crate::ownership::OwnerMarker;
-use fixture::{DOCUMENT, ObjectDamage, TestBucket, TestServer};
+use fixture::{BackedUpServer, DOCUMENT, ObjectDamage, TestBucket};
 use objects::ObjectStorage;
 use std::cell::Cell;
 use std::path::Path;
@@ -18,8 +18,8 @@ const LATER_PAST_ID: &str = "20200102T000000.000Z";
 const FUTURE_ID: &str = "90000101T000000.000Z";
 
 /// Returns a server with the lines 1 and 2, an empty repository, and the name of the segment.
-async fn start_with_segment() -> (TestServer, TestBucket, String) {
-    let mut server = TestServer::new();
+async fn start_with_segment() -> (BackedUpServer, TestBucket, String) {
+    let mut server = BackedUpServer::new();
     let segment = server.flush(&[1, 2]).await;
     (server, TestBucket::new(), segment)
 }
@@ -105,7 +105,7 @@ async fn a_damaged_object_is_named_and_copied_again_after_its_repair() {
 #[tokio::test]
 async fn an_object_of_another_installation_is_missing_and_new_only_once() {
     let (mut server, backups, segment) = start_with_segment().await;
-    let mut other = TestServer::new();
+    let mut other = BackedUpServer::new();
     assert_eq!(other.flush(&[3, 4]).await, segment);
     server.bucket = other.bucket;
     assert_eq!(server.copy_to(&backups).await.newly_missing, [segment.as_str()]);

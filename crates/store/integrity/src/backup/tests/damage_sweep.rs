@@ -1,6 +1,6 @@
 //! Damages each object of a repository in turn, after each backup and each prune of a story.
 
-use super::fixture::{DOCUMENT, ObjectDamage, TOKENS, TestBucket, TestServer};
+use super::fixture::{BackedUpServer, DOCUMENT, ObjectDamage, TOKENS, TestBucket};
 use crate::PartFinding;
 use crate::backup::repository::copy_name;
 use crate::backup::{BackupManifest, restored_part_object};
@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 const KEEP: usize = 2;
 
 struct DamageSweep {
-    server: TestServer,
+    server: BackedUpServer,
     backups: TestBucket,
     /// The lines and the document of each backup.
     contents: BTreeMap<String, (Vec<i64>, &'static str)>,
@@ -22,7 +22,7 @@ struct DamageSweep {
 async fn damage_to_any_object_costs_only_its_own_rows() {
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().expect("a number"));
     let mut sweep = DamageSweep {
-        server: TestServer::new(),
+        server: BackedUpServer::new(),
         backups: TestBucket::new(),
         contents: BTreeMap::new(),
         seed,
@@ -101,7 +101,7 @@ impl DamageSweep {
 
     /// Nothing can be mended. No prune costs a line: not the pending one, an empty server's, or a restored server's.
     async fn check_loss_of_server(&self, backups: TestBucket, newest: &BackupManifest, restorable: &BTreeSet<i64>) {
-        let mut empty = TestServer::new();
+        let mut empty = BackedUpServer::new();
         empty.prune(&backups, newest, 1).await.unwrap();
         empty.back_up_and_prune(&backups, 1).await;
         backups.restore(&newest.id).await.0.back_up_and_prune(&backups, 1).await;

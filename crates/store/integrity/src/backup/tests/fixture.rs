@@ -73,10 +73,10 @@ impl TestBucket {
         self.repository().list_backups().await.unwrap()
     }
 
-    pub async fn restore(&self, id: &str) -> (TestServer, RestoreReport) {
+    pub async fn restore(&self, id: &str) -> (BackedUpServer, RestoreReport) {
         let repository = self.repository();
         let manifest = repository.read_manifest(id).await.unwrap();
-        let mut server = TestServer::new();
+        let mut server = BackedUpServer::new();
         let report = restore_objects(&manifest, &repository, &server.bucket.store, &|_| {}).await.unwrap();
         finish_restore(&manifest, &server.bucket.store).await.unwrap();
         server.catalog = rebuild_catalog(&server.bucket.store).await.unwrap().catalog.restored_into(&server.catalog);
@@ -93,20 +93,20 @@ impl TestBucket {
     }
 }
 
-pub struct TestServer {
+pub struct BackedUpServer {
     pub bucket: TestBucket,
     pub catalog: Catalog,
 }
 
-impl TestServer {
-    pub fn new() -> TestServer {
-        let mut server = TestServer { bucket: TestBucket::new(), catalog: Catalog::default() };
+impl BackedUpServer {
+    pub fn new() -> BackedUpServer {
+        let mut server = BackedUpServer { bucket: TestBucket::new(), catalog: Catalog::default() };
         server.apply(CatalogCommand::Identify { installation: InstallationId::new(rand::random()) });
         server
     }
 
-    pub async fn duplicate(&self) -> TestServer {
-        TestServer { bucket: self.bucket.duplicate().await, catalog: self.catalog.clone() }
+    pub async fn duplicate(&self) -> BackedUpServer {
+        BackedUpServer { bucket: self.bucket.duplicate().await, catalog: self.catalog.clone() }
     }
 
     pub fn apply(&mut self, command: CatalogCommand) {

@@ -1,6 +1,6 @@
 //! What `--keep` deletes, and what it holds.
 
-use super::fixture::{ObjectDamage, TestServer};
+use super::fixture::{BackedUpServer, ObjectDamage};
 use super::{LATER_PAST_ID, PAST_ID, start_with_segment};
 use crate::backup::repository::manifest_names;
 use crate::backup::{BackupError, HoldReason, delete_backups, find_unrelated_backups};
@@ -29,7 +29,7 @@ async fn a_server_prunes_only_its_ancestors() {
         let (mut lost, backups, _) = start_with_segment().await;
         let older = lost.back_up(&backups).await;
         let mut server = match fate {
-            "empty" => TestServer::new(),
+            "empty" => BackedUpServer::new(),
             "rolled back" => lost.duplicate().await,
             _ => backups.restore(&older.id).await.0,
         };
@@ -61,7 +61,7 @@ async fn a_server_prunes_only_its_ancestors() {
 #[tokio::test]
 async fn installations_that_share_a_repository_keep_their_own_number() {
     let (mut first, backups, _) = start_with_segment().await;
-    let mut second = TestServer::new();
+    let mut second = BackedUpServer::new();
     for line in 3..7 {
         first.back_up_and_prune(&backups, 3).await;
         second.flush(&[line]).await;
@@ -81,7 +81,7 @@ async fn a_catalog_that_was_rebuilt_without_the_mark_continues_by_its_objects() 
     let (mut server, backups, _) = start_with_segment().await;
     let copy = server.catalog.clone();
     let before = server.back_up(&backups).await;
-    server.catalog = copy.restored_into(&TestServer::new().catalog);
+    server.catalog = copy.restored_into(&BackedUpServer::new().catalog);
     server.back_up(&backups).await;
     server.merge(&[]).await;
     assert_eq!(server.back_up_and_prune(&backups, 2).await.deleted, [before.id]);
@@ -101,7 +101,7 @@ async fn released_backups_are_pruned_by_their_own_server_or_a_restored_one() {
             "upgraded" => old,
             "restored" => backups.restore(LATER_PAST_ID).await.0,
             "rolled back" => rolled_back,
-            _ => TestServer::new(),
+            _ => BackedUpServer::new(),
         };
         for line in 4..8 {
             server.flush(&[line]).await;
@@ -201,7 +201,7 @@ async fn an_empty_server_keeps_the_copies_of_a_lost_manifest() {
     for name in manifest_names(&server.back_up(&backups).await.id) {
         backups.damage(&name, ObjectDamage::Remove).await;
     }
-    assert_eq!(TestServer::new().back_up_and_prune(&backups, 1).await.unexplained_copies, 1);
+    assert_eq!(BackedUpServer::new().back_up_and_prune(&backups, 1).await.unexplained_copies, 1);
     assert!(backups.names("").await.iter().any(|name| name.contains(&segment)));
 }
 
@@ -210,7 +210,7 @@ async fn the_object_of_a_gap_is_held_if_its_reclaimed_rows_are_lost() {
     let (mut old, backups, _) = start_with_segment().await;
     let name = old.merge(&[]).await;
     let blocks = Vec::from_iter(old.catalog.blocks().map(|block| (**block).clone()));
-    let mut server = TestServer { bucket: old.bucket, ..TestServer::new() };
+    let mut server = BackedUpServer { bucket: old.bucket, ..BackedUpServer::new() };
     server.apply(CatalogCommand::History { command: HistoryCommand::begin_after(HistoryId::UNNAMED) });
     let listed = server.bucket.store.list("blocks").await.unwrap();
     for command in crate::keep_unknown_objects(&server.bucket.store, &server.catalog, &listed).await.unwrap() {
