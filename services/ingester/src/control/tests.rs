@@ -4,7 +4,7 @@ use super::*;
 use ::integrity::backup::{BackupRepository, BackupRun, finish_restore, restore_objects};
 use consensus::{NoPeers, NodeId};
 use control::alerting_store::{AlertingCommand, AlertingStore, DocumentKey};
-use control::catalog::{CatalogCommand, InstallationId};
+use control::catalog::{CatalogCommand, HistoryId, InstallationId};
 use control::credentials::{CredentialCommand, CredentialState};
 use control::new_state;
 use control::state::collections::value_change;
@@ -315,7 +315,7 @@ async fn a_copy_from_lost_entries_is_replaced() {
     for _ in 0..10 {
         recovered.flush().await;
     }
-    recovered.control.record_fork(&recovered.store("objects")).await.expect("recorded");
+    recovered.control.record_fork(&recovered.store("objects"), HistoryId::UNNAMED).await.expect("recorded");
     assert_eq!(recovered.update(&copy).await.0.part.segments().count(), 10);
 }
 
@@ -328,7 +328,7 @@ async fn a_fork_keeps_blocks_that_only_lost_entries_knew() {
         store.put(name, Bytes::from_static(b"rows")).await.expect("written");
     }
 
-    group.control.record_fork(&store).await.expect("recorded");
+    group.control.record_fork(&store, HistoryId::UNNAMED).await.expect("recorded");
     assert_eq!([replaced, unknown].map(|name| group.control.catalog().is_in_gap(&name)), [false, true]);
 }
 
