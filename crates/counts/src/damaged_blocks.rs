@@ -12,6 +12,7 @@ use crate::steps::recount::record_change;
 use crate::steps::{StepContext, StepResult};
 use control::catalog::counts::{CountCommand, CountProgress, TimeSet};
 use control::catalog::{BlockEntry, Catalog};
+use control::state::FeatureVersion;
 use integrity::LoadedObject;
 use model::{SeriesSamples, TimeRange};
 use querier::figure_names::LINE_COUNT;
@@ -32,7 +33,9 @@ impl CountKeeper {
     /// Returns the error with which the step ends.
     pub(crate) async fn report_lost_block(&self, block: &BlockEntry, error: CountError) -> CountError {
         let command = CountCommand::ReportDamage { object: block.name.clone(), is_given_up: false };
-        if self.propose(&block.tenant, command).await.is_err() {
+        if self.directory.feature_version().await < FeatureVersion::RECOUNTS
+            || self.propose(&block.tenant, command).await.is_err()
+        {
             return error;
         }
         tracing::warn!(tenant = %block.tenant, block = block.name, %error, "a block of counts cannot be read, counting again");
@@ -80,7 +83,11 @@ impl CountKeeper {
         Ok(StepResult::new(progress, change))
     }
 
-    async fn read_block(&self, block: &BlockEntry, times: TimeRange) -> Result<Vec<SeriesSamples>, CountError> {
+    pub(crate) async fn read_block(
+        &self,
+        block: &BlockEntry,
+        times: TimeRange,
+    ) -> Result<Vec<SeriesSamples>, CountError> {
         let object = LoadedObject { name: block.name.clone(), data: self.store.get(&block.name).await? };
         let tenant = block.tenant.clone();
         self.run_on_pool(move || read_samples(&tenant, object, times)).await

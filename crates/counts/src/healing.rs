@@ -1,7 +1,8 @@
 //! Chooses what a count tries to heal, and how often.
 //!
 //! A pass tries each damaged block and each incomplete interval once. New ones are tried at once, and the others again
-//! after a pause that grows with the number of passes and with their cost.
+//! after a pause that grows with the number of passes and with their cost. Intervals that would give the same result
+//! again are left out.
 
 use crate::planner::CountStep;
 use crate::steps::lines::MAX_STEP_ROWS;
@@ -11,6 +12,7 @@ use control::catalog::counts::{CountProgress, IncompleteCause, TimeSet};
 use control::catalog::usage::DAY_MS;
 use model::{Signal, TimeRange};
 use std::collections::BTreeSet;
+use std::mem::take;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -27,7 +29,10 @@ pub struct HealingPass {
     tried_blocks: BTreeSet<String>,
     tried_intervals: TimeSet,
     read_rows: u64,
-    last_attempt: Option<Instant>,
+    /// Set when the pass first runs out of work, so that new marks cannot put off the next one.
+    next_pass: Option<Instant>,
+    /// The intervals of which a recount has read all remaining lines, in this pass or an earlier one.
+    exhausted: TimeSet,
     earlier_passes: u32,
     /// The limit under which the intervals were tried.
     max_series: u64,
@@ -38,12 +43,22 @@ pub struct HealingPass {
 impl HealingPass {
     pub fn plan_step(&mut self, context: &StepContext) -> Option<CountStep> {
         let progress = context.progress()?;
-        let wanted = find_healable(context, progress);
+        let max_series = context.limits.rules.max_exact_series;
+        if max_series != self.max_series {
+            *self = HealingPass { max_series, ..HealingPass::default() };
+        }
+
+        let healable = find_healable(context, progress);
+        self.exhausted = self.exhausted.intersect(&healable);
+        if !self.exhausted.is_empty() {
+            self.exhausted = self.exhausted.without(&find_changeable(context, progress));
+        }
+        let wanted = healable.without(&self.exhausted);
         let mut blocks =
             progress.recount.damaged_blocks.keys().filter(|name| context.catalog.contains(name)).peekable();
-        let max_series = context.limits.rules.max_exact_series;
-        if (wanted.is_empty() && blocks.peek().is_none()) || max_series != self.max_series {
-            *self = HealingPass { max_series, ..HealingPass::default() };
+        if wanted.is_empty() && blocks.peek().is_none() {
+            *self = HealingPass { max_series, exhausted: take(&mut self.exhausted), ..HealingPass::default() };
+            return None;
         }
 
         if let Some(name) = blocks.find(|name| !self.tried_blocks.contains(*name)) {
@@ -61,7 +76,6 @@ impl HealingPass {
     /// Call this after a step, whether or not it has succeeded.
     pub fn record_attempt(&mut self, context: &StepContext, step: &CountStep) {
         let Some(progress) = context.progress() else { return };
-        self.last_attempt = Some(Instant::now());
         match step {
             CountStep::TakeBackBlock(name) => {
                 self.tried_blocks.insert(name.clone());
@@ -79,10 +93,31 @@ impl HealingPass {
         }
     }
 
+    /// Call this after any step of the count that has succeeded.
+    pub fn record_success(&mut self, context: &StepContext, step: &CountStep) {
+        match step {
+            CountStep::Recount(intervals) if context.progress().is_some_and(|own| own.definition.counts_lines()) => {
+                self.exhausted.extend(intervals.ranges());
+            }
+            // Both can bring an interval below the limit of series.
+            CountStep::Start(_) | CountStep::SubtractLines(_) => self.exhausted = TimeSet::default(),
+            _ => {}
+        }
+    }
+
     fn begin_next_pass_if_due(&mut self) {
-        if self.last_attempt.is_some_and(|last| last.elapsed() >= self.pause()) {
+        let now = Instant::now();
+        let pause = self.pause();
+        if *self.next_pass.get_or_insert(now + pause) <= now {
+            let exhausted = take(&mut self.exhausted);
             let HealingPass { earlier_passes, max_series, halvings, .. } = *self;
-            *self = HealingPass { earlier_passes: earlier_passes + 1, max_series, halvings, ..HealingPass::default() };
+            *self = HealingPass {
+                earlier_passes: earlier_passes + 1,
+                max_series,
+                halvings,
+                exhausted,
+                ..HealingPass::default()
+            };
         }
     }
 
@@ -137,6 +172,16 @@ fn find_healable(context: &StepContext, progress: &CountProgress) -> TimeSet {
     let oldest_sample_ms = limits.retention.oldest_time(Signal::Metrics, *now_ms);
     let first_ms = stored.min.max(progress.since_ms + 1).max(oldest_sample_ms);
     wanted.within(TimeRange::new(first_ms, stored.max.max(*now_ms)))
+}
+
+/// Returns the intervals that can become complete even after a futile recount, because their mark may be newer.
+fn find_changeable(context: &StepContext, progress: &CountProgress) -> TimeSet {
+    let mut changeable = progress.recount.damaged_times();
+    changeable.extend(progress.recount.maybe_too_high.ranges());
+    for cause in [IncompleteCause::Expired, IncompleteCause::NotSubtracted, IncompleteCause::DeleteCancelled] {
+        changeable.extend(progress.marked_times(cause).ranges());
+    }
+    changeable.without(&context.find_depleted_intervals(&progress.definition, Signal::Logs))
 }
 
 /// A longer retention can show lines again that were hidden when they were counted.
@@ -226,6 +271,52 @@ mod tests {
             assert_eq!(pass.pause().as_secs_f64().round(), f64::from(pause_seconds));
             assert_eq!(pass.plan_step(&context), None);
         }
+    }
+
+    /// Takes the only step of a pass, and returns whether the next pass takes it again.
+    fn is_repeated(context: &StepContext, pass: &mut HealingPass, has_succeeded: bool) -> bool {
+        let step = pass.plan_step(context).expect("a step");
+        pass.record_attempt(context, &step);
+        if has_succeeded {
+            pass.record_success(context, &step);
+        }
+        pass.next_pass = Some(Instant::now());
+        assert_eq!(pass.plan_step(context), None);
+        pass.plan_step(context).is_some()
+    }
+
+    #[test]
+    fn a_recount_is_repeated_only_if_it_can_give_another_result() {
+        for (cause, is_destroyed, has_succeeded, want) in [
+            (IncompleteCause::SeriesLimit, false, true, false),
+            (IncompleteCause::SeriesLimit, false, false, true),
+            (IncompleteCause::RuleChanged, false, true, false),
+            (IncompleteCause::NotSubtracted, false, true, true),
+            (IncompleteCause::NotSubtracted, true, true, false),
+        ] {
+            let mut context = new_context(cause, 100);
+            let command = CountCommand::ReportDamage { object: "1".into(), is_given_up: is_destroyed };
+            let command = CatalogCommand::Count { tenant: context.tenant.clone(), command };
+            Arc::make_mut(&mut context.catalog).apply(&command.encode());
+            let mut pass = HealingPass::default();
+            assert_eq!(is_repeated(&context, &mut pass, has_succeeded), want, "{cause:?}");
+
+            Arc::make_mut(&mut context.limits).rules.max_exact_series += 1;
+            assert!(pass.plan_step(&context).is_some());
+        }
+    }
+
+    #[test]
+    fn later_attempts_do_not_put_off_the_next_pass() {
+        let context = new_context(IncompleteCause::Unreadable, 1_000_000);
+        let mut pass = HealingPass::default();
+        let step = pass.plan_step(&context).expect("a step");
+        let [first, second] = [(); 2].map(|()| {
+            pass.record_attempt(&context, &step);
+            assert_eq!(pass.plan_step(&context), None);
+            pass.next_pass.expect("a time")
+        });
+        assert_eq!(first, second);
     }
 
     #[test]

@@ -74,8 +74,14 @@ impl CountKeeper {
     /// leaves only unlisted objects, which the janitor deletes.
     pub(crate) async fn commit(&self, context: &StepContext, result: StepResult) -> Result<u64, CountError> {
         let StepContext { tenant, name, catalog, limits, .. } = context;
-        let StepResult { mut progress, sources, change: samples, is_last } = result;
-        let layout = BlockLayout::new(&limits.retention);
+        let StepResult { mut progress, sources, change: samples, is_last, .. } = result;
+        let mut layout = BlockLayout::new(&limits.retention);
+        // Older members cannot set a block aside.
+        let skips_lost_blocks = !context.may_recount && context.accepts_losses() && !samples.samples.is_empty();
+        if skips_lost_blocks {
+            // New intervals must not share the fate of a lost block.
+            layout.open_slice_samples = 0;
+        }
         let slices = list_slices(catalog, tenant, name);
         progress.recount.supersede_damaged(&samples.cleared);
         let removed = drop_superseded_blocks(catalog, &mut progress);
@@ -103,9 +109,14 @@ impl CountKeeper {
         let mut serials = 0..;
         let now_ms = context.now_ms;
         for slice in self.run_on_pool(move || layout.assign_to_slices(slices, samples, now_ms)).await {
+            let times = slice.slice.times;
             let inputs = slice.slice.blocks.clone();
             let written = self.write_slice(context, layout, slice, &mut serials, &mut change).await;
             if written.as_ref().is_err_and(CountError::is_lost_block) {
+                if skips_lost_blocks {
+                    change.progress.mark_incomplete(times, IncompleteCause::Unreadable);
+                    continue;
+                }
                 for block in &inputs {
                     self.read_or_report(&block.entry, TimeRange::ALL).await?;
                 }
@@ -120,7 +131,7 @@ impl CountKeeper {
         Ok(written)
     }
 
-    /// Uploads the blocks of a slice, and adds them to `change`.
+    /// Uploads the blocks of a slice, and adds all of them to `change`, or none.
     async fn write_slice(
         &self,
         context: &StepContext,

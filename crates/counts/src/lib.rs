@@ -7,6 +7,7 @@
 //! - `blocks` applies that change to the blocks with the samples.
 //! - `keeper` uploads these blocks, and commits them together with the progress.
 //! - `healing` chooses the incomplete intervals to count again, and `damaged_blocks` handles unreadable samples.
+//! - `reclaimed_blocks` compares samples with those of a lost catalog.
 //! - `status` says how far the counts are.
 //! - [`figures`] defines and reads the counts that every application has.
 
@@ -17,6 +18,7 @@ pub mod figures;
 mod healing;
 mod keeper;
 mod planner;
+mod reclaimed_blocks;
 mod scheduler;
 mod status;
 mod steps;

@@ -87,9 +87,16 @@ impl CountKeeper {
 
     /// Runs beside the rounds, which a slow store must not delay.
     async fn watch_query_findings(self) {
+        self.wait_for_feature(FeatureVersion::RECOUNTS).await;
         loop {
             node::sleep_aligned(ROUND_INTERVAL).await;
             self.report_query_findings(&self.querier.last_catalog()).await;
+        }
+    }
+
+    async fn wait_for_feature(&self, version: FeatureVersion) {
+        while self.directory.feature_version().await < version {
+            tokio::time::sleep(ROUND_INTERVAL).await;
         }
     }
 
@@ -98,10 +105,9 @@ impl CountKeeper {
             let context = self.with_applied_retention(&context).await?;
             let result = self.compute_step(&context, step.clone()).await?;
             let has_no_news = result.change.is_empty() && current_progress(&context).as_ref() == Some(&result.progress);
-            if step.is_healing() && has_no_news {
-                return Ok(0);
-            }
-            self.commit(&context, result).await
+            let has_unread_lines = result.has_unread_lines;
+            let written = if step.is_healing() && has_no_news { 0 } else { self.commit(&context, result).await? };
+            if has_unread_lines { Err(CountError::UnreadableLines) } else { Ok(written) }
         };
         let outcome = querier::run_in_background(work).await;
         match &outcome {
@@ -157,6 +163,9 @@ impl CountKeeper {
 /// Returns the progress without its error, finished requests, and changes that the measured figures have seen.
 fn current_progress(context: &StepContext) -> Option<CountProgress> {
     let mut progress = CountProgress { error: None, ..context.progress()?.clone() };
+    if context.may_recount {
+        progress.enable_recounts();
+    }
     // It may have started under a clock that was ahead.
     progress.started_ms = progress.started_ms.min(context.now_ms);
     let requests = context.catalog.deletes().tenant_requests(&context.tenant);
@@ -171,9 +180,7 @@ fn current_progress(context: &StepContext) -> Option<CountProgress> {
 
 impl CountScheduler {
     async fn run(mut self) {
-        while self.keeper.directory.feature_version().await < FeatureVersion::EXACT_COUNTS {
-            tokio::time::sleep(ROUND_INTERVAL).await;
-        }
+        self.keeper.wait_for_feature(FeatureVersion::EXACT_COUNTS).await;
 
         let mut round = Box::pin(wait_for_round(self.keeper.clone(), false));
         loop {
@@ -269,6 +276,9 @@ impl CountScheduler {
         let last_ended = history.ended.replace(Instant::now());
         self.busy.remove(&tenant);
 
+        if outcome.is_ok() {
+            history.healing.record_success(&context, &step);
+        }
         if step.is_healing() {
             // Healing must not prolong the rest that new lines wait for.
             history.pause = history.pause.saturating_sub(last_ended.map_or(Duration::MAX, |ended| ended.elapsed()));

@@ -42,11 +42,13 @@ pub struct StepResult {
     pub change: SampleChange,
     /// Whether it ends the count.
     pub is_last: bool,
+    /// Whether a recount has missed lines that can come back.
+    pub has_unread_lines: bool,
 }
 
 impl StepResult {
     pub fn new(progress: CountProgress, change: SampleChange) -> StepResult {
-        StepResult { progress, sources: Vec::new(), change, is_last: false }
+        StepResult { progress, sources: Vec::new(), change, is_last: false, has_unread_lines: false }
     }
 }
 

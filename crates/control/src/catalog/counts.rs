@@ -23,7 +23,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub const COUNTED_SIGNAL: Signal = Signal::Logs;
 /// How long expired and deleted lines are kept at most, hidden, for a count that still needs them.
 pub const MAX_COMPACTOR_WAIT: Duration = Duration::from_hours(6);
-/// Beyond this, the two closest ranges of a count become one.
+/// Beyond this, two close ranges of a count become one.
 pub const MAX_INCOMPLETE_RANGES: usize = 32;
 /// Rewriting a sample takes under a microsecond, so a count spends about a fiftieth of its time on that.
 const REST_PER_SAMPLE: Duration = Duration::from_micros(40);
@@ -109,6 +109,10 @@ pub struct RecountState {
     pub maybe_too_high: TimeSet,
     /// The intervals that recounts have changed, until the count that builds on this one has followed.
     pub changed: TimeSet,
+    /// Whether the count has taken a step at that version. See [`CountProgress::enable_recounts`].
+    pub is_enabled: bool,
+    /// The intervals that were unreadable before then. Their lines may have been given up without a record.
+    pub maybe_given_up: TimeSet,
 }
 
 /// What users are told of a count.
@@ -163,7 +167,7 @@ pub enum IncompleteCause {
     Failing,
 }
 
-/// The samples that belong into a block of counts. The cells of one count do not overlap.
+/// The samples that belong into a block of counts. The cells of one count do not overlap, unless one is set aside.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct CountCell {
     /// The name of the count.
@@ -358,6 +362,14 @@ impl CountProgress {
         }
     }
 
+    /// Call this before each step once the cluster has `FeatureVersion::RECOUNTS`.
+    pub fn enable_recounts(&mut self) {
+        if !self.recount.is_enabled {
+            self.recount.is_enabled = true;
+            self.recount.maybe_given_up = self.marked_times(IncompleteCause::Unreadable);
+        }
+    }
+
     pub fn has_counted(&self, source: &CountSource<'_>) -> bool {
         source.arrival < self.cursor
     }
@@ -407,12 +419,18 @@ impl CountProgress {
         all.push(IncompleteRange { start_ms: times.min, end_ms: times.max, cause });
         all.sort_by_key(|range| range.start_ms);
 
-        let distance = |at: &usize| all[*at].start_ms.saturating_sub(all[at - 1].end_ms);
-        if all.len() > MAX_INCOMPLETE_RANGES
-            && let Some(at) = (1..all.len()).min_by_key(distance)
-        {
-            let later = all.remove(at);
-            all[at - 1].end_ms = all[at - 1].end_ms.max(later.end_ms);
+        if all.len() <= MAX_INCOMPLETE_RANGES {
+            return;
+        }
+
+        // The cause decides how a range heals. Replicas without recounts join neighbours of any cause.
+        let keeps_causes = self.recount.is_enabled;
+        let find_partner = |at: usize| all[..at].iter().rposition(|own| !keeps_causes || own.cause == all[at].cause);
+        let pairs = (1..all.len()).filter_map(|at| Some((find_partner(at)?, at)));
+        let closest = pairs.min_by_key(|&(earlier, later)| all[later].start_ms.saturating_sub(all[earlier].end_ms));
+        if let Some((earlier, later)) = closest {
+            let end_ms = all.remove(later).end_ms;
+            all[earlier].end_ms = all[earlier].end_ms.max(end_ms);
         }
     }
 
@@ -427,6 +445,7 @@ impl CountProgress {
             self.mark_times(&TimeSet::from(range.times()).without(times), range.cause);
         }
         self.recount.maybe_too_high = self.recount.maybe_too_high.without(times);
+        self.recount.maybe_given_up = self.recount.maybe_given_up.without(times);
     }
 
     pub fn marked_times(&self, cause: IncompleteCause) -> TimeSet {

@@ -163,6 +163,11 @@ impl BlockEntry {
         self.counts.is_some() || (has_their_place && self.flushed.is_empty() && self.imports.is_empty())
     }
 
+    /// Whether it has samples of a count that no step rewrites. Those of a running count hide them.
+    pub fn has_reclaimed_counts(&self) -> bool {
+        self.counts.is_none() && self.has_counts() && self.rows > 0
+    }
+
     /// False if the catalog shows that none of its series matches.
     pub fn may_match(&self, matchers: &[Matcher]) -> bool {
         self.counts.as_ref().is_none_or(|cell| cell.may_match(matchers))

@@ -26,10 +26,10 @@ impl Catalog {
         heads: &[(ShardId, u64)],
     ) -> Result<Vec<String>, StaleHead> {
         let flushed = |shard: ShardId| heads.iter().find(|(id, _)| *id == shard).map(|(_, flushed)| *flushed);
-        let mut found: Vec<(RowPlace, &String)> = Vec::new();
+        let mut found: Vec<(RowPlace, bool, &String)> = Vec::new();
         for segment in self.segments().filter(|s| s.shard.signal == signal && s.has_rows(tenant, range)) {
             if flushed(segment.shard).is_none_or(|flushed| segment.after < flushed) {
-                found.push((segment.place(), &segment.name));
+                found.push((segment.place(), false, &segment.name));
             }
         }
         for block in self.tenant_blocks(tenant, signal).iter().filter(|block| block.has_rows(tenant, range)) {
@@ -38,10 +38,11 @@ impl Catalog {
                     return Err(StaleHead { shard, flushed, block: block.name.clone(), through });
                 }
             }
-            found.push((block.place, &block.name));
+            // The first of two samples is kept, which must be the recounted one.
+            found.push((block.place, self.is_set_aside(block), &block.name));
         }
         found.sort_unstable();
-        Ok(found.into_iter().map(|(_, name)| name.clone()).collect())
+        Ok(found.into_iter().map(|(_, _, name)| name.clone()).collect())
     }
 
     /// False for a block in which no series matches.

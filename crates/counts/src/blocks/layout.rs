@@ -67,10 +67,7 @@ pub struct PartitionRewrite {
 
 /// Returns the slices of a count, oldest first, without its damaged blocks.
 pub fn list_slices(catalog: &Catalog, tenant: &TenantId, name: &str) -> Vec<CountSlice> {
-    let progress = catalog.tenant_counts(tenant).and_then(|own| own.progress.get(name).or(own.ended.get(name)));
-    let is_damaged =
-        |block: &BlockEntry| progress.is_some_and(|own| own.recount.damaged_blocks.contains_key(&block.name));
-    group_into_slices(catalog.count_blocks(tenant, name).filter(|block| !is_damaged(block)), name)
+    group_into_slices(catalog.count_blocks(tenant, name).filter(|block| !catalog.is_set_aside(block)), name)
 }
 
 pub fn group_into_slices<'b>(blocks: impl Iterator<Item = &'b Arc<BlockEntry>>, name: &str) -> Vec<CountSlice> {

@@ -59,6 +59,7 @@ impl CountKeeper {
         let catalog = self.querier.newest_catalog().await?;
         let blocks = catalog.tenant_blocks(tenant, Signal::Metrics).iter().filter(|block| may_have_figures(block));
         let mut blocks = Vec::from_iter(blocks.cloned());
+        blocks.sort_by_key(|block| (block.place, catalog.is_set_aside(block)));
 
         let first_counted_ms = blocks.iter().map(|block| block.min - HOUR_MS).min();
         // A damaged block does not matter for the hours that were counted again.

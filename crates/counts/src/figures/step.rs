@@ -60,8 +60,8 @@ struct MeasuringStep<'a> {
     new_samples: u64,
     /// The blocks of the last window, which the next one mostly needs too.
     loaded: BTreeMap<String, Bytes>,
-    /// The hours that lack the samples of a damaged block of lines.
-    damaged_lines: TimeSet,
+    /// The hours that lack the samples of a damaged block of lines, or of a block that this step has skipped.
+    unreadable_hours: TimeSet,
 }
 
 impl CountKeeper {
@@ -130,7 +130,7 @@ impl<'a> MeasuringStep<'a> {
             windows: BTreeMap::new(),
             new_samples: 0,
             loaded: BTreeMap::new(),
-            damaged_lines: pending.lines.recount.damaged_times(),
+            unreadable_hours: pending.lines.recount.damaged_times(),
         })
     }
 
@@ -245,8 +245,7 @@ impl<'a> MeasuringStep<'a> {
         }
 
         let has_all_samples = is_complete && self.are_samples_kept(window.changed);
-        let mut changes =
-            self.keeper.run_on_pool(move || list_changes(stored, measured, window.changed, has_all_samples)).await;
+        let mut changes = self.find_changes(stored, measured, window.changed, has_all_samples).await?;
 
         // Differences to unreadable samples are unknown, so these hours are left to a recount.
         let lost = self.lost_hours();
@@ -256,8 +255,31 @@ impl<'a> MeasuringStep<'a> {
         Ok(changes)
     }
 
+    /// Leaves out new samples that would hide higher reclaimed ones, whose rows may have expired.
+    async fn find_changes(
+        &self,
+        stored: Vec<SeriesSamples>,
+        measured: MeasuredHours,
+        ends: TimeRange,
+        has_all_samples: bool,
+    ) -> Result<Vec<CountSample>, CountError> {
+        let is_figure = |key: &(Labels, i64)| METRIC_NAMES.contains(&key.0.metric_name());
+        let mut reclaimed = self.keeper.read_reclaimed(self.context, ends, is_figure).await?;
+        if !reclaimed.is_empty() {
+            for sample in CountSample::from_series(stored.clone()) {
+                reclaimed.remove(&(sample.labels, sample.time_ms));
+            }
+        }
+
+        let mut changes = self.keeper.run_on_pool(move || list_changes(stored, measured, ends, has_all_samples)).await;
+        if !reclaimed.is_empty() {
+            changes.retain(|new| reclaimed.get(&(new.labels.clone(), new.time_ms)).is_none_or(|old| new.value >= *old));
+        }
+        Ok(changes)
+    }
+
     fn lost_hours(&self) -> TimeSet {
-        self.progress.recount.damaged_times().ranges().chain(self.damaged_lines.ranges()).collect()
+        self.progress.recount.damaged_times().ranges().chain(self.unreadable_hours.ranges()).collect()
     }
 
     /// Hours that lack rows can only rise, and stay incomplete.
@@ -275,7 +297,7 @@ impl<'a> MeasuringStep<'a> {
         self.add_series(ends, &stored, &mut measured).await?;
 
         let has_all_samples = whole == *hours;
-        let mut changes = self.keeper.run_on_pool(move || list_changes(stored, measured, ends, has_all_samples)).await;
+        let mut changes = self.find_changes(stored, measured, ends, has_all_samples).await?;
         self.progress.mark_complete(&whole);
         self.progress.recount.supersede_damaged(&whole);
         let known = hours.without(&self.lost_hours());
@@ -288,7 +310,7 @@ impl<'a> MeasuringStep<'a> {
         let StepContext { catalog, tenant, .. } = self.context;
         let depleted_of = |signal| self.context.find_depleted_intervals(&self.progress.definition, signal);
         let mut depleted = depleted_of(Signal::Metrics);
-        depleted.extend(self.damaged_lines.ranges());
+        depleted.extend(self.unreadable_hours.ranges());
         for end_ms in (ends.min..=ends.max).step_by(HOUR_MS as usize) {
             if !self.are_samples_kept(TimeRange::new(end_ms, end_ms)) {
                 depleted.insert(interval_at(end_ms, HOUR_MS));
@@ -398,6 +420,12 @@ impl<'a> MeasuringStep<'a> {
         let mut stored = Vec::new();
         for block in needed {
             match self.read_block(&block, ends).await {
+                // Older members cannot set a block aside.
+                Err(error) if error.is_lost_block() && !self.context.may_recount && self.context.accepts_losses() => {
+                    let hours = block.counted_times().intersect(widen_to_intervals(ends, HOUR_MS));
+                    self.progress.mark_times(&hours.into(), IncompleteCause::Unreadable);
+                    self.unreadable_hours.insert(hours);
+                }
                 Err(error) if error.is_lost_block() => return Err(self.keeper.report_lost_block(&block, error).await),
                 series => stored.extend(series?),
             }

@@ -4,6 +4,7 @@ use super::{NANOS_PER_MILLI, StepContext, StepResult, interval_at, parse_query};
 use crate::blocks::{CountSample, SampleChange, SampleEffect};
 use crate::error::CountError;
 use crate::keeper::CountKeeper;
+use crate::reclaimed_blocks::find_reclaimed_times;
 use control::catalog::counts::{
     CountOutput, CountProgress, CountSource, IncompleteCause, MAX_COMPACTOR_WAIT, TimeSet, changes_counts,
 };
@@ -72,6 +73,7 @@ impl LineStep<'_> {
         }
 
         self.report_expired(&batch).await?;
+        self.report_reclaimed(&change.samples);
         let unexpired = context.first_unexpired_line(&definition, context.now_ms)?;
         self.progress.first_kept_line = self.progress.first_kept_line.max(unexpired);
         self.progress.cursor = batch.last().map_or(self.progress.cursor, |last| last.arrival + 1);
@@ -108,6 +110,16 @@ impl LineStep<'_> {
         }
         self.progress.set_subtracted(request.version, if range.max < rest.max { range.max + 1 } else { i64::MAX });
         Ok(StepResult::new(self.progress, change))
+    }
+
+    /// Samples that hide reclaimed ones are incomplete until a recount has compared them.
+    fn report_reclaimed(&mut self, samples: &[CountSample]) {
+        let reclaimed = find_reclaimed_times(self.context);
+        let interval_ms = self.progress.definition.interval_ms;
+        let hiding = samples.iter().filter(|sample| reclaimed.contains(sample.time_ms));
+        let intervals: TimeSet =
+            node::run_blocking(|| hiding.map(|own| interval_at(own.time_ms, interval_ms)).collect());
+        self.progress.mark_times(&intervals, IncompleteCause::Expired);
     }
 
     /// Leaves to a recount what a subtraction of these lines cannot correct.

@@ -28,6 +28,8 @@ struct RecountedLines {
     partial: TimeSet,
     /// The intervals with lines on which a stage fails.
     failed: TimeSet,
+    /// See [`StepResult::has_unread_lines`].
+    has_unread_lines: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -43,8 +45,8 @@ enum UnitAction {
 
 impl LineStep<'_> {
     pub async fn recount_lines(mut self, intervals: &TimeSet) -> Result<StepResult, CountError> {
-        let change = self.recount(intervals).await?;
-        Ok(StepResult::new(self.progress, change))
+        let (change, has_unread_lines) = self.recount(intervals).await?;
+        Ok(StepResult { has_unread_lines, ..StepResult::new(self.progress, change) })
     }
 
     /// New sums cannot be added to those of a former definition, so their intervals are counted again instead.
@@ -58,7 +60,7 @@ impl LineStep<'_> {
             node::run_blocking(|| former.map(|sample| unit_at(progress, sample.time_ms)).collect());
 
         match self.recount(&intervals).await {
-            Ok(replacement) => {
+            Ok((replacement, _)) => {
                 change.cleared = replacement.cleared;
                 change.samples.extend(replacement.samples);
             }
@@ -69,17 +71,34 @@ impl LineStep<'_> {
         Ok(())
     }
 
-    /// `intervals` has whole units.
-    async fn recount(&mut self, intervals: &TimeSet) -> Result<SampleChange, CountError> {
+    /// `intervals` has whole units. Also returns whether lines were unreadable.
+    async fn recount(&mut self, intervals: &TimeSet) -> Result<(SampleChange, bool), CountError> {
         let stored = self.read_stored(&intervals.without(&self.progress.recount.former)).await?;
-        let found = self.read_lines(intervals).await?;
+        let mut found = self.read_lines(intervals).await?;
+        found.partial.extend(self.find_below_reclaimed(intervals, &found.samples).await?.ranges());
+        let has_unread_lines = found.has_unread_lines;
         let max_series = self.context.limits.rules.max_exact_series;
         let change = node::run_blocking(|| apply_recount(&mut self.progress, intervals, stored, found, max_series));
 
         if self.context.name == LINE_COUNT {
             record_change(&mut self.progress, &change);
         }
-        Ok(change)
+        Ok((change, has_unread_lines))
+    }
+
+    /// Returns the units that had more lines under a lost catalog.
+    async fn find_below_reclaimed(&self, intervals: &TimeSet, found: &SamplesByUnit) -> Result<TimeSet, CountError> {
+        let sum_of = |key: &(Labels, i64)| found.get(&unit_at(&self.progress, key.1).max)?.get(key).copied();
+        let reclaimed =
+            self.keeper.read_reclaimed(self.context, intervals.bounds(), |key| sum_of(key).is_some()).await?;
+
+        let mut units = TimeSet::default();
+        for (key, value) in reclaimed {
+            if sum_of(&key).is_some_and(|sum| sum < value && !is_same_sum(sum, value)) {
+                units.insert(unit_at(&self.progress, key.1));
+            }
+        }
+        Ok(units)
     }
 
     async fn read_stored(&self, intervals: &TimeSet) -> Result<SamplesByUnit, CountError> {
@@ -106,10 +125,13 @@ impl LineStep<'_> {
         let mut found = RecountedLines { partial: self.find_depleted()?, ..RecountedLines::default() };
         for lines in self.split_into_queries(intervals) {
             let range = lines.intersect(visible.range);
+            found.has_unread_lines |=
+                context.catalog.gaps().any(|gap| gap.may_have_rows(&context.tenant, Signal::Logs, range));
             let choice = LineChoice { objects: names_within(&counted, range), range, ..visible.clone() };
             for output in &definition.outputs {
                 let sums = self.query_lines(parse_query(definition, output)?, choice.clone()).await?;
                 for unreadable in &sums.unreadable {
+                    found.has_unread_lines = true;
                     found.partial.insert(definition.intervals_of(Signal::Logs, *unreadable));
                 }
                 for end in &sums.failed_intervals {
@@ -252,7 +274,7 @@ fn choose_action(
     let is_confirmed = |key, value: f64| new.get(key).is_some_and(|found| is_same_sum(*found, value));
     if old.iter().all(|(key, value)| is_confirmed(key, *value)) {
         if old.len() == new.len() {
-            return UnitAction::Confirm;
+            return if state.maybe_given_up.overlaps(unit) { UnitAction::Keep } else { UnitAction::Confirm };
         }
         return if old.len() as u64 >= max_series { UnitAction::Keep } else { UnitAction::Replace };
     }
@@ -312,13 +334,21 @@ mod tests {
         let mut progress = CountProgress::new(CountDefinition::new(10, Vec::new()), 0);
         progress.mark_times(&TimeRange::new(1, 20).into(), IncompleteCause::SeriesLimit);
         progress.mark_times(&times_if("deleted"), IncompleteCause::NotSubtracted);
+        progress.mark_times(&times_if("unreadable before the upgrade"), IncompleteCause::Unreadable);
+        progress.enable_recounts();
+        progress.mark_times(&times_if("unreadable"), IncompleteCause::Unreadable);
+        progress.enable_recounts();
         progress.recount.former = times_if("former");
         progress.recount.former_interval_ms = 10;
         progress.recount.maybe_too_high = times_if("repeated");
         progress.recount.damaged_blocks.insert("block".into(), times_if("damaged"));
 
-        let found =
-            RecountedLines { samples: samples_of(new), partial: times_if("partial"), failed: times_if("failed") };
+        let found = RecountedLines {
+            samples: samples_of(new),
+            partial: times_if("partial"),
+            failed: times_if("failed"),
+            has_unread_lines: false,
+        };
         let change = apply_recount(&mut progress, &INTERVAL.into(), samples_of(old), found, MAX_SERIES);
         assert!(progress.marked_times(IncompleteCause::SeriesLimit).contains(20), "the next interval stays marked");
 
@@ -350,6 +380,13 @@ mod tests {
         assert_eq!(recount(&[], &[5], &[5]), (None, false));
         assert_eq!(recount(&["partial"], &[5], &[5]), (None, true));
         assert_eq!(recount(&[], &[1, 1], &[1, 1, 1]), (None, true));
+    }
+
+    #[test]
+    fn a_loss_from_before_the_upgrade_heals_only_if_lines_return() {
+        assert_eq!(recount(&["unreadable before the upgrade"], &[5], &[5]), (None, true));
+        assert_eq!(recount(&["unreadable before the upgrade"], &[5], &[7]), (Some(7), false));
+        assert_eq!(recount(&["unreadable"], &[5], &[5]), (None, false));
     }
 
     #[test]

@@ -62,6 +62,14 @@ pub fn find_finest_partition<'c>(catalog: &'c Catalog, objects: &[String]) -> Op
     all.any(|other| !other.overlaps(finest)).then_some(finest)
 }
 
+/// Whether no two blocks can have a sample of the same series and time.
+fn are_blocks_disjoint(catalog: &Catalog, objects: &[String]) -> bool {
+    let count_of = |name: &String| cell_of(catalog, name).map(|cell| &cell.count);
+    let mut blocks = objects.iter().filter_map(|name| catalog.block(stored_name(name)));
+    objects.iter().all(|name| count_of(name) == count_of(&objects[0]))
+        && !blocks.any(|block| catalog.is_set_aside(block))
+}
+
 impl CountPartitions {
     /// Returns `None` if the objects are not divided. Blocks.
     pub fn find(
@@ -104,7 +112,7 @@ impl CountPartitions {
             return Ok(vec![Box::new(SeriesMerge::new(self.read(&indexes, range, projection)?))]);
         }
 
-        let rounds = if self.need == SeriesNeed::Sums && self.has_one_count() {
+        let rounds = if self.need == SeriesNeed::Sums && are_blocks_disjoint(&self.catalog, &self.objects) {
             Vec::from_iter(self.objects.chunks(OBJECTS_PER_ROUND).map(|names| ReadRound::Blocks(names.to_vec())))
         } else {
             let per_round = (OBJECTS_PER_ROUND / self.objects.len().div_ceil(self.count())).max(1);
@@ -119,12 +127,6 @@ impl CountPartitions {
             runs.push(Box::new(own.into_iter().flat_map(move |round| all.read_round(&round, range, &projection))));
         }
         Ok(runs)
-    }
-
-    /// No two of its blocks then have a sample of the same series and time.
-    fn has_one_count(&self) -> bool {
-        let count_of = |name: &String| cell_of(&self.catalog, name).map(|cell| &cell.count);
-        self.objects.iter().all(|name| count_of(name) == count_of(&self.objects[0]))
     }
 
     fn read_round(&self, round: &ReadRound, range: TimeRange, projection: &SeriesProjection) -> SeriesIter<'static> {
@@ -189,5 +191,45 @@ impl CountPartitions {
             }
         }
         Ok(objects)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use control::catalog::counts::{CountDefinition, CountProgress};
+    use control::catalog::{CatalogCommand, RowPlace};
+    use model::{Signal, TenantId};
+    use serde_json::{Value, json};
+
+    fn apply(catalog: &mut Catalog, command: Value) {
+        let command = serde_json::from_value(command).expect("a command");
+        catalog.apply(&CatalogCommand::Count { tenant: TenantId::anonymous(), command }.encode());
+    }
+
+    #[test]
+    fn a_block_that_is_set_aside_can_repeat_samples() {
+        let names = ["a", "b"].map(String::from);
+        let blocks = [0, 1].map(|index| {
+            json!({
+                "name": names[index], "signal": Signal::Metrics, "tenant": TenantId::anonymous(), "level": 1, "created": 0,
+                "place": RowPlace::of_counts(), "rows": 1, "raw_bytes": 1, "bytes": 1, "min": 1, "max": 1, "flushed": [],
+                "counts": {
+                    "count": "hits", "interval_ms": 1, "first_ms": 1, "last_ms": 1, "metrics": [], "series": 1,
+                    "partition": {"label": "project", "count": 2, "index": index},
+                },
+            })
+        });
+        let change = json!({
+            "name": "hits", "progress": CountProgress::new(CountDefinition::new(1, Vec::new()), 0), "fork_count": 0,
+            "is_last": false, "sources": [], "removed": [], "added": blocks, "epoch": 1,
+        });
+
+        let mut catalog = Catalog::default();
+        apply(&mut catalog, json!("begin_write"));
+        apply(&mut catalog, json!({"commit": change}));
+        assert!(are_blocks_disjoint(&catalog, &names));
+        apply(&mut catalog, json!({"report_damage": {"object": "a", "is_given_up": false}}));
+        assert!(!are_blocks_disjoint(&catalog, &names));
     }
 }

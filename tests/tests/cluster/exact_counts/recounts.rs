@@ -5,6 +5,7 @@ use super::stories::{TOTAL, push_projects, wait_for_value};
 use super::{hasty_settings, wait_for_retention};
 use crate::compaction::object_files;
 use crate::new_home;
+use crate::object_tools::run_client;
 use ouro_tests::client::{TestClient, wait_until};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -177,5 +178,66 @@ async fn an_edit_keeps_intervals_without_lines_or_all_finished_ones() {
         send(&client, count.tenant, "POST", "/loki/api/v1/push", body.to_string()).await;
         client.flush().await;
         wait_for_value(&count, &client, TOTAL, total).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reclaimed_counts_are_complete_or_warn() {
+    let old = new_home("[web]\nusage_by_application = true");
+    let new = new_home("[web]\nusage_by_application = true");
+    let process = old.start();
+    let client = process.client();
+    let mut count = PlainCount::new("index");
+    let metrics = ["downloads", "ouro_application_lines"];
+
+    // The first segments stand for expired ones. They have all lines of one hour, and some of another.
+    push_projects(&mut count, &client, 9, 0..4).await;
+    push_projects(&mut count, &client, 6, 0..2).await;
+    client.flush().await;
+    let expired = object_files(&old.data().join("objects/segments"));
+    push_projects(&mut count, &client, 6, 2..5).await;
+    push_projects(&mut count, &client, 3, 0..7).await;
+    client.flush().await;
+    let rule = r#"sum(count_over_time({job="cdn"}[1h]))"#;
+    count.save_rule(&client, "downloads", "1h", rule).await;
+    for metric in metrics {
+        wait_for_answer(&client, &TOTAL.replace("downloads", metric), 16, None).await;
+    }
+    process.kill();
+
+    // Neither the disk nor the copies of the catalog are left.
+    let process = new.start();
+    let client = process.client();
+    count.save_rule(&client, "downloads", "1h", rule).await;
+    let files = ["objects/segments", "objects/blocks"].map(|folder| object_files(&old.data().join(folder))).concat();
+    for file in files.iter().filter(|file| !expired.contains(file)) {
+        let target = new.data().join(file.strip_prefix(old.data()).expect("a stored file"));
+        put_back(vec![(target, std::fs::read(file).expect("read"))]);
+    }
+    run_client(&["catalog", "reclaim", "--force", "--address", &process.url]).expect("reclaimed");
+    let query = [("query", r#"sum(count_over_time({job="cdn"}[1d]))"#)];
+    wait_until("the lines are back", async || {
+        let answer = client.get_json("index", "/loki/api/v1/query", &query).await;
+        answer["data"]["result"][0]["value"][1] == "10" && answer["warnings"].is_null()
+    })
+    .await;
+
+    push_projects(&mut count, &client, 3, 7..8).await;
+    client.flush().await;
+    for (hours_ago, total, warning) in [(3, 8, None), (6, 3, Some("may have expired")), (9, 4, None)] {
+        let start = (count.start_ns / HOUR_NS - hours_ago) * 3600;
+        let end = start + 3600;
+        for metric in metrics {
+            wait_for_answer(&client, &format!("sum(sum_over_time({metric}[1h] @ {end}))"), total, warning).await;
+        }
+        wait_until("the figures agree", async || {
+            let answer = client.get_json("index", "/api/v1/ouro/figures", &[("step", "hour")]).await;
+            let figures = &answer["tenants"][0];
+            let hour = (start - figures["start"].as_i64().expect("a time")) as usize / 3600;
+            let mut marks = figures["incomplete"].as_array().expect("a list").iter();
+            let is_marked = marks.any(|own| own["start"].as_i64() < Some(end) && own["end"].as_i64() > Some(start));
+            figures["applications"][0]["steps"][hour]["lines"] == total && is_marked == warning.is_some()
+        })
+        .await;
     }
 }

@@ -132,6 +132,9 @@ impl Catalog {
         }
 
         for block in blocks {
+            if block.has_reclaimed_counts() {
+                self.report_reclaimed_counts(&block);
+            }
             self.insert_imported(BlockEntry { arrival: Some(self.version.cast_signed() + 1), ..block });
         }
         for name in gaps {

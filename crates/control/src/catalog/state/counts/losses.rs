@@ -90,6 +90,43 @@ impl Catalog {
         progress.is_some_and(|progress| !progress.recount.damaged_blocks.contains_key(name))
     }
 
+    /// Whether a count writes around this block, so that others can have samples of the same series and times.
+    pub fn is_set_aside(&self, block: &BlockEntry) -> bool {
+        let Some(cell) = &block.counts else { return false };
+        let Some(counts) = self.counts.get(&block.tenant) else { return false };
+        let progress = counts.progress.get(&cell.count).or(counts.ended.get(&cell.count));
+        progress.is_some_and(|progress| progress.recount.damaged_blocks.contains_key(&block.name))
+    }
+
+    /// Samples that hide reclaimed ones may rest on fewer lines. They are incomplete until a recount has compared them.
+    pub(in crate::catalog::state) fn report_reclaimed_counts(&mut self, block: &BlockEntry) {
+        let mut hiding = Vec::new();
+        for own in self.tenant_blocks(&block.tenant, Signal::Metrics).iter() {
+            let times = TimeRange::new(own.min.max(block.min), own.max.min(block.max));
+            if let Some(cell) = &own.counts
+                && !times.is_empty()
+            {
+                hiding.push((cell.count.clone(), times));
+            }
+        }
+
+        let revision = self.version + 1;
+        self.change_counts(&block.tenant, |counts| {
+            for (name, progress) in &mut counts.progress {
+                // A running step has not seen the block.
+                progress.revision = revision;
+                if !progress.definition.counts_lines() {
+                    continue;
+                }
+                let interval_ms = progress.definition.interval_ms.max(1);
+                for (_, times) in hiding.iter().filter(|(count, _)| count == name) {
+                    let [start_ms, end_ms] = [times.min - 1, times.max].map(|time| time - time.rem_euclid(interval_ms));
+                    progress.mark_times(&TimeRange::new(start_ms + 1, end_ms).into(), IncompleteCause::Expired);
+                }
+            }
+        });
+    }
+
     pub(super) fn report_damage(&mut self, tenant: &TenantId, object: &str, is_given_up: bool) -> CatalogReply {
         let Some(source) = self.sources_in(object).into_iter().find(|source| source.tenant == tenant) else {
             return CatalogReply::Gone { version: self.version };

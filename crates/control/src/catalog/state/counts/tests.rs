@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::catalog::counts::{CountCell, CountDefinition, CountOutput, IncompleteRange, SeriesPartition};
-use crate::catalog::{CatalogCommand, CompactionLease, MergeInputs, RowPlace};
+use crate::catalog::{CatalogCommand, CompactionLease, HistoryCommand, MergeInputs, RowPlace};
 use crate::deletes::DeleteCommand;
 use crate::state::{ControlPart, FeatureVersion};
 use model::{Role, ShardId};
@@ -309,5 +309,50 @@ fn uncounted_lines_are_reported_only_if_they_are_overdue_or_counting_fails() {
         progress.definition.interval_ms = interval_ms;
         catalog.mark_lag(&tenant(), "lines", &mut progress, now_ms);
         assert_eq!(progress.incomplete.first().map(|range| range.cause), want, "{interval_ms} at {now_ms}");
+    }
+}
+
+fn add_count_block(catalog: &mut Catalog, name: &str) {
+    catalog.apply(&encode(CountCommand::BeginWrite));
+    let added = vec![BlockEntry { name: name.into(), ..count_block(catalog) }];
+    let change = CountChange { added, epoch: Some(catalog.epoch()), sources: Vec::new(), ..step(catalog, 1) };
+    assert!(commit(catalog, change));
+}
+
+#[test]
+fn recounted_samples_precede_those_that_are_set_aside() {
+    let mut catalog = new_catalog();
+    add_count_block(&mut catalog, "a");
+    add_count_block(&mut catalog, "b");
+    catalog.apply(&report_damage("a", false));
+    assert_eq!(catalog.objects(Signal::Metrics, &tenant(), TimeRange::ALL, &[]).expect("no heads"), ["b", "a"]);
+}
+
+#[test]
+fn samples_that_hide_reclaimed_ones_are_reported() {
+    let mut catalog = new_catalog();
+    add_count_block(&mut catalog, "a");
+    let place = RowPlace::of_reclaimed_counts(7);
+    let block = BlockEntry { place, counts: None, flushed: Vec::new(), min: 2, max: 9, ..count_block(&catalog) };
+    let command = HistoryCommand::Reclaim { epoch: 1, gaps: Vec::new(), blocks: vec![block] };
+    catalog.apply(&CatalogCommand::History { command }.encode());
+    assert_eq!(incomplete(&catalog), [IncompleteRange { start_ms: 1, end_ms: 3, cause: IncompleteCause::Expired }]);
+}
+
+#[test]
+fn joined_marks_keep_their_causes_only_in_upgraded_clusters() {
+    for is_upgraded in [false, true] {
+        let mut progress = step(&new_catalog(), 1).progress;
+        if is_upgraded {
+            progress.enable_recounts();
+        }
+        for time in (0..320).step_by(10) {
+            progress.mark_incomplete(TimeRange::new(time, time), IncompleteCause::PipelineError);
+        }
+        progress.mark_incomplete(TimeRange::new(52, 52), IncompleteCause::SeriesLimit);
+
+        assert_eq!(progress.incomplete.len(), 32);
+        assert_eq!(progress.marked_times(IncompleteCause::SeriesLimit).contains(52), is_upgraded);
+        assert_eq!(progress.marked_times(IncompleteCause::PipelineError).contains(52), !is_upgraded);
     }
 }
