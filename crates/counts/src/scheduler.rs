@@ -145,9 +145,9 @@ impl CountKeeper {
         }
     }
 
-    /// Shows a lasting error in the status of its count.
+    /// Shows a lasting error in the status of its count. A limit rarely goes away by itself, so it shows at once.
     async fn report_failure(&self, context: &StepContext, error: &CountError) {
-        if context.failures < FAILURES_BEFORE_REPORT {
+        if context.failures < FAILURES_BEFORE_REPORT && !error.is_too_costly() {
             return;
         }
         tracing::warn!(tenant = %context.tenant, count = context.name, %error, "counting failed, retrying");
