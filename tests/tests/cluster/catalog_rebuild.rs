@@ -97,9 +97,7 @@ async fn a_cluster_rebuilds_its_catalog_from_the_bucket() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn answers_and_the_doctor_tell_of_a_gap_until_its_segments_return() {
     let s3 = S3Server::start();
-    // Without any copy of the catalog, each block of figures would be another gap, which no segment fills.
-    let home =
-        new_home(&format!("web.usage_by_application = false\n{}[compactor]\ninterval = \"200ms\"\n", s3_settings(&s3)));
+    let home = new_home(&format!("{}[compactor]\ninterval = \"200ms\"\n", s3_settings(&s3)));
     let process = home.start();
     let generator = PushGenerator::new("a");
     let mut ledger = RowLedger::default();
@@ -135,7 +133,11 @@ async fn answers_and_the_doctor_tell_of_a_gap_until_its_segments_return() {
     for (key, data) in segments.iter().zip(intact) {
         s3.replace(BUCKET, key, data);
     }
-    wait_until("the gaps are filled", async || client.read_metric("ouro_catalog_gaps").await == 0.0).await;
+    let are_filled = async || client.get_json("", "/compactor/reclaim", &[]).await["other_gaps"] == 0;
+    wait_until("the gaps are filled", are_filled).await;
+    // The first process may have written blocks of figures, which no copy of the catalog lists now.
+    run_client(&["catalog", "reclaim", "--force", "--address", &process.url]).expect("reclaimed");
+    assert_eq!(client.read_metric("ouro_catalog_gaps").await, 0.0);
     ledger.check_rows(&client, "after the segments have returned").await;
 }
 
