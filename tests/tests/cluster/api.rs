@@ -9,7 +9,8 @@ const PROMETHEUS_API: &str = "/prometheus/api/v1";
 
 #[tokio::test]
 async fn errors_have_the_formats_of_loki_and_prometheus() {
-    let process = new_home("[limits]\nmax_query_range = \"1d\"\nmax_log_rows = 100\n").start();
+    let home = new_home("[limits]\nmax_query_range = \"1d\"\nmax_log_rows = 100\n");
+    let process = home.start();
     let client = process.client();
     let bad = "bad_data";
     for (path, parameters, status, kind, words) in [

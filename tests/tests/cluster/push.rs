@@ -60,7 +60,8 @@ fn limited_home() -> ProgramHome {
 
 #[tokio::test]
 async fn pushes_of_logs_get_the_statuses_of_loki() {
-    let process = limited_home().start();
+    let home = limited_home();
+    let process = home.start();
     let client = process.client();
     let now = now_ms();
     let good = "{\"job\":\"push\"}";
@@ -152,7 +153,8 @@ async fn pushes_of_logs_get_the_statuses_of_loki() {
 
 #[tokio::test]
 async fn pushes_of_samples_get_the_statuses_that_prometheus_expects() {
-    let process = limited_home().start();
+    let home = limited_home();
+    let process = home.start();
     let client = process.client();
     let now = now_ms();
     let accepted: u16 = 204;
@@ -295,7 +297,8 @@ async fn concurrent_copies_of_a_body_are_stored_once() {
 /// Agents must get the status 413. If the connection just broke, they would retry the same body for ever.
 #[tokio::test]
 async fn a_body_over_the_limit_gets_status_413() {
-    let process = limited_home().start();
+    let home = limited_home();
+    let process = home.start();
     for (path, headers) in
         [(LOKI_PUSH_PATH, [JSON_TYPE].as_slice()), (REMOTE_WRITE_PATH, &[PROTOBUF_TYPE, SNAPPY_ENCODING])]
     {
@@ -306,7 +309,8 @@ async fn a_body_over_the_limit_gets_status_413() {
 
 #[tokio::test]
 async fn series_limits_are_enforced() {
-    let process = new_home("[tenants.anonymous]\nmax_series = 3\nmax_series_per_metric = 2\n").start();
+    let home = new_home("[tenants.anonymous]\nmax_series = 3\nmax_series_per_metric = 2\n");
+    let process = home.start();
     let client = process.client();
     let now = now_ms();
     let all = |names: &[(&str, &str)], time: i64| -> Vec<WriteSeries> {

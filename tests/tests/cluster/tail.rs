@@ -84,7 +84,8 @@ fn lines_of(message: &Value) -> Vec<String> {
 
 #[tokio::test]
 async fn a_tail_returns_lines_as_they_are_pushed() {
-    let process = new_home("[limits]\nmax_tails = 2\nmax_query_range = \"1d\"\n").start();
+    let home = new_home("[limits]\nmax_tails = 2\nmax_query_range = \"1d\"\n");
+    let process = home.start();
     let client = process.client();
     let url = process.url.clone();
     assert!(push_line(&client, "level=info old").await && push_line(&client, "level=warn old").await);
