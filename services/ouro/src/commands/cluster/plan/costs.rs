@@ -50,9 +50,9 @@ pub const MEMORY_BYTES_PER_SERIES: f64 = 500.0;
 /// In each ingester, querier and compactor.
 pub const CATALOG_BYTES_PER_BLOCK: f64 = 560.0;
 
-// Measured by `loadtest/idle_requests.py`, for a cluster.
+// Measured by `loadtest/idle_requests.py`, for one process.
 /// With listings.
-pub const IDLE_WRITES_PER_DAY: f64 = 6500.0;
+pub const IDLE_WRITES_PER_DAY: f64 = 7900.0;
 pub const IDLE_READS_PER_DAY: f64 = 3000.0;
 
 // Measured by `loadtest/logs/scale.py --days 7`, which prints each by its name.
