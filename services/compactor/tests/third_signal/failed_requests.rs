@@ -54,7 +54,8 @@ enum StoryEnd {
 async fn sweep(story: Story, words: &[&str]) {
     let fixture = SweepFixture::prepare().await;
     let requests = run_trial(&fixture, story, words, None).await.numbered_requests();
-    assert!(requests >= 10, "the story makes only {requests} requests");
+    // An import is the shortest story: two writes, the check of the owner after each, and a listing.
+    assert!(requests >= 5, "the story makes only {requests} requests");
 
     let is_full = std::env::var("OURO_SWEEP").is_ok_and(|value| value == "full");
     let mut faults = Vec::new();
