@@ -63,6 +63,7 @@ impl TestMerge {
             limits: &self.limits,
             range: self.range,
             deletes: &self.deletes,
+            repeats: &[],
             part_bytes: self.part_bytes,
             expected_rows,
             sampling_neighbours: neighbours.as_deref(),

@@ -6,6 +6,7 @@
 //! A [`DerivedEntry`] lists an object that only makes reads of others faster.
 //! A [`CatalogGap`] stands for rows that it cannot place, and a [`HistoryId`] tells its own objects from others.
 //! [`counts`] records which objects the exact counts of each tenant include.
+//! [`repeats`] records which lines are stored twice.
 
 mod block_index;
 mod command;
@@ -19,6 +20,7 @@ mod installation_id;
 mod merge_records;
 pub mod object_name;
 mod object_selection;
+pub mod repeats;
 mod replacement;
 mod state;
 pub mod usage;

@@ -64,6 +64,7 @@ impl Compactor {
             compute,
             progress,
             damaged,
+            chunks: Default::default(),
         };
         Compactor { merger: Arc::new(merger), directory, backups, counts: Arc::default() }
     }

@@ -36,6 +36,8 @@ pub struct CompactorCounters {
     pub derived_failures: AtomicU64,
     pub derived_merges: AtomicU64,
     pub unaffected_blocks: AtomicU64,
+    pub repeated_lines: AtomicU64,
+    pub unsettled_lines: AtomicU64,
     derived_bytes_now: AtomicU64,
     derived_now: AtomicU64,
     /// Bytes by tenant and signal, at the last maintenance.
@@ -169,6 +171,8 @@ impl CompactorCounters {
         out.gauge("ouro_compactor_derived_bytes", help, &[], load(&self.derived_bytes_now) as f64);
         let help = "Derived objects in the catalog at the last maintenance.";
         out.gauge("ouro_compactor_derived_objects", help, &[], load(&self.derived_now) as f64);
+        let help = "Flushed lines that wait to be compared with earlier ones. Until then, queries compare them.";
+        out.gauge("ouro_compactor_unsettled_lines", help, &[], load(&self.unsettled_lines) as f64);
 
         for (name, help, count) in [
             ("ouro_compactor_jobs_total", "Merges completed.", &self.jobs),
@@ -207,6 +211,11 @@ impl CompactorCounters {
                 "ouro_compactor_derived_merges_total",
                 "Derived objects written from other derived objects.",
                 &self.derived_merges,
+            ),
+            (
+                "ouro_compactor_repeated_lines_total",
+                "Stored lines that were found to repeat earlier ones.",
+                &self.repeated_lines,
             ),
             (
                 "ouro_compactor_unaffected_blocks_total",

@@ -240,8 +240,15 @@ mod tests {
                 let added = vec![BlockEntry { name, shortened, level: 2, ..(*entry).clone() }];
                 let removed = vec![entry.name.clone()];
                 catalog.apply(
-                    &CatalogCommand::Replace { epoch: 1, removed, added, without: Vec::new(), is_repair: false }
-                        .encode(),
+                    &CatalogCommand::Replace {
+                        epoch: 1,
+                        removed,
+                        added,
+                        without: Vec::new(),
+                        is_repair: false,
+                        settled: Vec::new(),
+                    }
+                    .encode(),
                 );
             }
             let due = DueDeletes::new(catalog.deletes(), |_| true).with_retention(&catalog, now, kept);
@@ -307,7 +314,14 @@ mod tests {
         let without = vec![version];
         let rewritten = BlockEntry { name: "new".into(), level: inputs.level(), without, ..(*old).clone() };
         let without = vec![(tenant.clone(), version)];
-        let replace = CatalogCommand::Replace { epoch: 1, removed, added: vec![rewritten], without, is_repair: false };
+        let replace = CatalogCommand::Replace {
+            epoch: 1,
+            removed,
+            added: vec![rewritten],
+            without,
+            is_repair: false,
+            settled: Vec::new(),
+        };
         let mut withdrawn = catalog.clone();
         assert!(has_rows_left(&catalog, &tenant, &catalog.deletes().tenant_requests(&tenant)[0]));
         assert!(matches!(catalog.apply(&replace.encode()), CatalogReply::Done { .. }));

@@ -30,7 +30,7 @@ pub enum CompactorError {
     #[error(transparent)]
     Block(#[from] block::BlockError),
     /// The blocks that were written are unused and will be deleted.
-    #[error("a delete request was cancelled during a merge, or a count needs its inputs")]
+    #[error("a delete request was cancelled during a merge, a count needs its inputs, or their repeats have changed")]
     Withdrawn,
     #[error("invalid delete request of tenant {tenant}: {source}")]
     Delete { tenant: TenantId, source: SignalError },
@@ -38,6 +38,8 @@ pub enum CompactorError {
     Merge { signal: Signal, tenant: TenantId, source: SignalError },
     #[error("writing {name} failed: {source}")]
     Derive { name: String, source: SignalError },
+    #[error(transparent)]
+    Comparison(#[from] logs::repeats::RunReadError),
     #[error(transparent)]
     UnknownSignal(SignalError),
 }
@@ -58,6 +60,7 @@ impl CompactorError {
             | CompactorError::UnstableRead { .. }
             | CompactorError::Withdrawn
             | CompactorError::InputsGone { .. } => Reason::Unavailable,
+            CompactorError::Comparison(error) => error.source.reason(),
             CompactorError::Block(error) => error.reason(),
             CompactorError::Merge { source, .. }
             | CompactorError::Derive { source, .. }

@@ -7,6 +7,7 @@
 //! - `retention` decides which rows may be destroyed, for merges and the maintenance alike.
 //! - `merge_planner` selects the objects to merge, `merge_loop` acquires a lease on them unless one of the
 //!   `peer_merges` includes them, and `merger` merges them. `delete_search` spares blocks without deleted rows.
+//! - `repeats` finds the lines that are stored twice, for queries and merges.
 //! - `derived` keeps indexes and rollups over the objects of large tenants.
 //! - `bucket_janitor` runs the maintenance: it removes expired objects, `due_deletes` finds objects with deleted
 //!   rows, `orphans` finds objects to delete, and `merge_verifier` keeps the inputs of a merge until `repair` has
@@ -43,6 +44,7 @@ mod orphans;
 mod peer_merges;
 mod reclaim;
 mod repair;
+mod repeats;
 mod retention;
 mod salvage;
 mod scrubber;

@@ -91,7 +91,7 @@ pub struct MergePlanner<'a> {
 }
 
 impl MergePlanner<'_> {
-    /// Returns the next job. Segments, which slow down queries most, are merged before blocks. Sampling comes last.
+    /// Returns the next job. Segments, which slow down queries most, are merged before blocks. Rewrites come last.
     pub fn next_job(&self) -> Option<MergeJob> {
         let delete_job = || self.signals.iter().find_map(|signal| self.delete_job(*signal));
         let merge_job = || {
@@ -99,7 +99,7 @@ impl MergePlanner<'_> {
             segment_job.or_else(|| self.signals.iter().find_map(|signal| self.block_job(*signal)))
         };
         let job = if self.prefers_deletes { delete_job().or_else(merge_job) } else { merge_job().or_else(delete_job) };
-        job.or_else(|| self.sampling_job())
+        job.or_else(|| self.rewrite_job())
     }
 
     /// Returns a block of a deleted tenant. Its removal makes room without writing anything.
@@ -113,8 +113,11 @@ impl MergePlanner<'_> {
         None
     }
 
-    fn sampling_job(&self) -> Option<MergeJob> {
-        let mut due = self.catalog.blocks().filter(|block| self.due.sampling.is_due(block));
+    /// Returns a block that is due for sampling, or has repeated lines. No rollup can count the latter.
+    fn rewrite_job(&self) -> Option<MergeJob> {
+        let has_repeats =
+            |block: &BlockEntry| self.catalog.repeats(&block.tenant, &block.name).is_some_and(|own| own.rows() > 0);
+        let mut due = self.catalog.blocks().filter(|block| self.due.sampling.is_due(block) || has_repeats(block));
         let block = due.find(|block| self.is_available(&block.name))?;
         Some(self.new_job(block.signal, MergeInputs { segments: Vec::new(), blocks: vec![block.clone()] }))
     }

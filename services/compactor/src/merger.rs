@@ -8,6 +8,7 @@ use crate::error::CompactorError;
 use crate::lease::HeldLease;
 use crate::merge_planner::{MergeJob, count_blocks};
 use crate::merge_progress::{MergeProgress, ProgressGuard};
+use crate::repeats::ChunkCache;
 use crate::retention::RetentionGuard;
 use crate::settings::CompactorSettings;
 use block::{BlockError, BlockMeta, PartSections, SegmentReader, TenantPart};
@@ -17,6 +18,7 @@ use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use integrity::LoadedObject;
 use integrity::loss_marker::{LossMarker, MARKER_SERIAL_BIT};
+use logs::RepeatedRows;
 use mesh::ShardDirectory;
 use model::{TenantId, TimeRange};
 use node::{ComputePools, WorkKind};
@@ -50,6 +52,7 @@ pub struct BlockMerger {
     pub compute: ComputePools,
     pub progress: MergeProgress,
     pub damaged: DamagedObjects,
+    pub chunks: ChunkCache,
 }
 
 /// The result of a merge.
@@ -77,12 +80,17 @@ impl BlockMerger {
         let inputs = Arc::new(self.open_inputs(job).instrument(child_span!("open inputs")).await?);
         let mut added = Vec::new();
         let mut without = Vec::new();
+        let mut settled = Vec::new();
+        let catalog = self.control.catalog(0).await?;
         for tenant in job.inputs.tenants() {
-            let oldest = job.due.oldest_kept(tenant, job.signal);
             progress.set_tenant(tenant);
             if !job.due.deletes_everything(&job.inputs, job.signal, tenant) {
+                let repeats = self.repeats_of_inputs(&catalog, job, tenant).await?;
+                if !repeats.is_empty() {
+                    settled.push((tenant.clone(), catalog.version()));
+                }
                 let span = child_span!("merge tenant", %tenant);
-                self.merge_tenant(job, &inputs, tenant, oldest, (lease, &progress), &mut added)
+                self.merge_tenant(job, &inputs, tenant, repeats, (lease, &progress), &mut added)
                     .instrument(span)
                     .await?;
                 self.mark_loss(job, tenant, lease, &mut added).await?;
@@ -103,7 +111,7 @@ impl BlockMerger {
         let epoch = lease.epoch;
         let removed = job.names();
         let is_repair = job.sources.is_some();
-        let replace = CatalogCommand::Replace { epoch, removed, added: added.clone(), without, is_repair };
+        let replace = CatalogCommand::Replace { epoch, removed, added: added.clone(), without, is_repair, settled };
         let reply = lease.commit(&replace).instrument(child_span!("commit")).await;
         fail::fail_point!("compact::after_replace");
         match reply {
@@ -172,10 +180,11 @@ impl BlockMerger {
         job: &MergeJob,
         inputs: &Arc<Vec<SegmentReader>>,
         tenant: &TenantId,
-        oldest: i64,
+        repeats: Vec<RepeatedRows>,
         (lease, progress): (&HeldLease, &ProgressGuard<'_>),
         added: &mut Vec<BlockEntry>,
     ) -> Result<(), CompactorError> {
+        let oldest = job.due.oldest_kept(tenant, job.signal);
         let without = job.due.requests_for(&job.inputs, job.signal, tenant);
         let passed = job.due.expired_for(&job.inputs, job.signal, tenant);
         let signal = self.signals.get(job.signal).map_err(CompactorError::UnknownSignal)?.clone();
@@ -197,6 +206,7 @@ impl BlockMerger {
             sampling_neighbours,
             range: TimeRange::new(oldest, i64::MAX),
             deletes: without.iter().chain(&passed).cloned().collect(),
+            repeats,
             settings: self.settings.clone(),
         };
         let scratch = self.scratch.clone();
@@ -337,6 +347,7 @@ struct TenantMerge {
     /// The times within the tenant's retention.
     range: TimeRange,
     deletes: Vec<Arc<DeleteRequest>>,
+    repeats: Vec<RepeatedRows>,
     settings: Arc<CompactorSettings>,
 }
 
@@ -352,6 +363,7 @@ impl TenantMerge {
             sampling_neighbours,
             range,
             deletes,
+            repeats,
             settings,
         } = self;
         let entries: Vec<_> = inputs.iter().filter_map(|input| input.directory().part(&tenant)).collect();
@@ -368,6 +380,7 @@ impl TenantMerge {
             feature_version,
             range,
             deletes: &deletes,
+            repeats: &repeats,
             part_bytes,
             expected_rows,
             sampling_neighbours: sampling_neighbours.as_deref(),

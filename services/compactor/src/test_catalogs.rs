@@ -76,7 +76,14 @@ pub fn replace_by_block(mut catalog: Catalog, owner: &str, removed: &[&str]) -> 
     };
     apply_command(
         &mut catalog,
-        &CatalogCommand::Replace { epoch: 1, removed, added: vec![added], without: Vec::new(), is_repair: false },
+        &CatalogCommand::Replace {
+            epoch: 1,
+            removed,
+            added: vec![added],
+            without: Vec::new(),
+            is_repair: false,
+            settled: Vec::new(),
+        },
     );
     catalog
 }

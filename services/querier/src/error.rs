@@ -45,6 +45,12 @@ pub fn in_object<E: Into<QueryError>>(name: &str) -> impl Fn(E) -> QueryError {
     }
 }
 
+impl From<logs::repeats::RunReadError> for QueryError {
+    fn from(error: logs::repeats::RunReadError) -> QueryError {
+        in_object(&error.object)(error.source)
+    }
+}
+
 impl From<tonic::Status> for QueryError {
     fn from(status: tonic::Status) -> QueryError {
         QueryError::new(transport::status::status_reason(&status), status.message())

@@ -1,7 +1,5 @@
 //! Adds up the lines of chosen objects by interval, for exact counts. It reads no head and applies no retention.
 
-mod occupied_times;
-
 use crate::error::QueryError;
 use crate::execution::QueryOptions;
 use crate::execution::query_context::QueryContext;
@@ -12,7 +10,7 @@ use crate::log_plan::scan_plan::UnitScope;
 use crate::log_plan::tenant_scan::TenantScan;
 use crate::log_reader::added_labels;
 use crate::log_rows::pending_object::PendingObject;
-use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
+use crate::log_rows::row_group_ranges::select_row_groups;
 use crate::querier::Querier;
 use crate::rows::signal_reader::SignalReader;
 use crate::rows::tenant_rows::{TenantRows, stored_times};
@@ -21,9 +19,10 @@ use delete_filter::HiddenRows;
 use eval::source::{LogRead, LogSource, PageScans, PlannedScan, ScanOptions, SearchOptions, SourceError};
 use eval::value::{QueryValue, SeriesPoints};
 use logql::{AdditiveQuery, LogqlError, LogqlOptions};
-use logs::LineSelection;
+use logs::repeats::OccupiedTimes;
+use logs::{LineSelection, RepeatedRows, RowGroupRange};
 use model::{Reason, TimeRange};
-use occupied_times::OccupiedTimes;
+use std::collections::HashMap;
 use std::sync::Arc;
 use tenancy::{ReadAccess, TenantAccess};
 
@@ -73,12 +72,17 @@ impl Querier {
 fn sum_lines(context: &QueryContext, request: &LineSumRequest) -> Result<LineSums, QueryError> {
     let Some(rows) = context.logs.tenants().next().map(SignalReader::rows) else { return Ok(LineSums::default()) };
     let options = LogqlOptions { max_series: usize::MAX, ..context.logql_options() };
-    let mut lines = ChosenLines { rows, request, options, counted: Vec::new() };
+    let names = request.objects.iter().chain(&request.counted).map(String::as_str);
+    let intact = names.filter(|name| rows.partial.failed_reads(name) == 0).collect();
+    let repeats = request.catalog.usable_repeats(&rows.tenant, request.range, &intact);
+    let mut lines = ChosenLines { rows, request, options, counted: Vec::new(), repeats };
 
-    let occupied = OccupiedTimes::find(lines.open(request.objects.iter())?, request.range, &rows.budget)?;
-    let neighbours = request.counted.iter().filter(|name| occupied.overlaps(lines.times_of(name)));
-    for groups in lines.open(neighbours)? {
-        lines.counted.extend(occupied.keep_overlapping(groups));
+    let occupied = OccupiedTimes::find(lines.open(request.objects.iter())?, request.range)?;
+    if request.objects.iter().any(|name| !lines.repeats.contains_key(name.as_str())) {
+        let neighbours = request.counted.iter().filter(|name| occupied.overlaps(lines.times_of(name)));
+        for groups in lines.open(neighbours)? {
+            lines.counted.extend(occupied.keep_overlapping(groups));
+        }
     }
 
     let mut sums = LineSums::default();
@@ -97,6 +101,8 @@ struct ChosenLines<'a> {
     options: LogqlOptions,
     /// The counted row groups that may have some of these lines.
     counted: Vec<RowGroupRange>,
+    /// Those of the settled objects.
+    repeats: HashMap<&'a str, RepeatedRows>,
 }
 
 impl ChosenLines<'_> {
@@ -159,11 +165,12 @@ impl LogSource for ChosenLines<'_> {
         let candidates = scope.tenant.find_candidates(names.iter())?;
         let mut objects = Vec::new();
         for (ordinal, name) in (0..).zip(&names) {
-            objects.push(PendingObject::new(name.clone(), self.times_of(name), ordinal));
+            let repeats = self.repeats.get(name.as_str()).cloned();
+            objects.push(PendingObject { repeats, ..PendingObject::new(name.clone(), self.times_of(name), ordinal) });
         }
         objects.retain_mut(|object| object.keep_candidates(&candidates));
 
-        let plan = open_after(&scope, self.counted.clone(), &objects)?;
+        let plan = open_after(&scope, &self.counted, &objects)?;
         Ok(run_scan(plan, None, &read.selection.hints.stats, &ReadObservers::default())?)
     }
 }

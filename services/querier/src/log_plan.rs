@@ -5,11 +5,12 @@
 //!
 //! - `placement` divides a plan between queriers and between threads.
 //! - `partial_cache` replaces row groups by cached results.
-//! - `opening` replaces objects by their row groups, and finds the rows that are stored twice.
+//! - `opening` replaces objects by their row groups, and finds the repeats of those that are not settled.
 //! - `hidden_groups` confines delete requests and shorter retentions to the row groups that they touch.
 //! - `time_slices` cuts long lists of objects, so that few are open at once.
 //! - `index_pruning` drops the objects and row groups that period indexes rule out.
 //! - `rollup_sums` replaces objects by the sums of a rollup.
+//! - `stored_repeats` takes the repeats of settled objects from the catalog.
 //! - `search_order` puts the objects of all tenants into the order of a search.
 //! - `listing` asks the heads, and returns the first units.
 //! - `scan_plan` and `tenant_scan` define the plan.
@@ -23,6 +24,7 @@ pub mod placement;
 pub mod rollup_sums;
 pub mod scan_plan;
 pub mod search_order;
+pub mod stored_repeats;
 pub mod tenant_scan;
 pub mod time_slices;
 
@@ -31,6 +33,7 @@ use crate::log_plan::scan_plan::ScanPlan;
 
 /// Improves the plan of a scan, up to where it can be divided. Blocks.
 pub fn apply_scan_rules(plan: ScanPlan) -> Result<ScanPlan, QueryError> {
+    let plan = plan.rewrite(stored_repeats::use_stored_repeats);
     let plan = plan.rewrite_objects(&rollup_sums::use_rollups)?;
     let plan = plan.rewrite_objects(&index_pruning::prune_object_set)?;
     if !time_slices::has_many_objects(&plan) {

@@ -263,6 +263,7 @@ fn spread_lines<'r>(world: &TestWorld, shards: u32, rows: &'r [Row], chance: &mu
             append_lines(world, shard, rows);
         }
         chance.flush_and_merge(world, shards);
+        world.settle_objects(|| chance.choose(3) == 0);
     }
     sent.into_iter().flatten().flatten().collect()
 }

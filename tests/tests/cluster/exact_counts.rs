@@ -16,12 +16,12 @@ const HISTORY_HOURS: u64 = 40;
 const FAIL_POINTS: [&str; 4] =
     ["counts::before_commit", "counts::after_commit", "compact::before_replace", "compact::after_replace"];
 
-/// Merges, deletes and destroys at once. Lines of the stream `short` are kept for two hours less.
+/// Settles, merges, deletes and destroys at once. Lines of the stream `short` are kept for two hours less.
 fn hasty_settings(retention_hours: u64) -> String {
     let shorter = format!("{{ logs = '{{edge=\"short\"}}', keep = '{}h' }}", retention_hours - 2);
     format!(
         "[compactor]\ninterval = '200ms'\nsegment_age = '0s'\nwindow = '2s'\nfan_in = 2\ngrace = '3s'\nlease = '1s'\n\
-         delete_delay = '0s'\nretention_delay = '0s'\n\
+         delete_delay = '0s'\nretention_delay = '0s'\nderive_bytes = '1B'\n\
          [limits]\ndeletion = true\n[limits.retention]\nlogs = '{retention_hours}h'\nshorter = [{shorter}]\n"
     )
 }

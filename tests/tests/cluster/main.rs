@@ -44,6 +44,7 @@ mod pushdown;
 mod read_history;
 mod recovery;
 mod released_data;
+mod repeated_lines;
 mod result_cache;
 mod rolling_restart;
 mod row_kinds;

@@ -21,7 +21,11 @@ impl CheckedLogMerge {
         settings: &LogStoreSettings,
     ) -> Result<CheckedLogMerge, BuiltinSignalError> {
         let hidden = HiddenRows::from_requests(request.deletes.iter().map(|request| &**request))?;
-        let mut merge = LogMerge::new(request.tenant.clone(), inputs, request.range, request.part_bytes, settings)?
+        let mut inputs = inputs.to_vec();
+        for (input, repeats) in inputs.iter_mut().zip(request.repeats) {
+            *input = input.without_repeats(repeats.clone());
+        }
+        let mut merge = LogMerge::new(request.tenant.clone(), &inputs, request.range, request.part_bytes, settings)?
             .with_annotator(stored_logs::new_annotator)
             .with_format(super::log_format(request.feature_version));
         if !hidden.is_empty() {

@@ -6,6 +6,7 @@ use crate::catalog::entry::{BlockEntry, DerivedEntry, SegmentEntry};
 use crate::catalog::gap::CatalogGap;
 use crate::catalog::history::HistoryCommand;
 use crate::catalog::installation_id::InstallationId;
+use crate::catalog::repeats::FoundRepeats;
 use crate::catalog::state::{BackupMark, Catalog};
 use model::TenantId;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -52,7 +53,13 @@ pub enum CatalogCommand {
         /// The removed blocks are damaged, and the added ones were merged again from their original inputs.
         #[serde(default, rename = "anew")]
         is_repair: bool,
+        /// The tenants whose repeats were left out, each with the catalog version that listed these. Refused if one of
+        /// those records has been dropped since.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        settled: Vec<(TenantId, u64)>,
     },
+    /// Records which lines of some parts repeat earlier ones, unless the compared objects have changed.
+    RecordRepeats { found: FoundRepeats },
     /// Adds a block, unless the catalog has its receipt. Needs the lease of this epoch.
     Import { epoch: u64, block: BlockEntry },
     /// Replaces derived objects by at most one. Adding one needs the lease of this epoch, and sources that are all in
@@ -96,7 +103,8 @@ pub enum CatalogReply {
     Gone { version: u64 },
     /// Blocks of counts may be written under this epoch.
     Writing { epoch: u64 },
-    /// A delete request that was applied has been cancelled, or a count needs the inputs as they are.
+    /// A delete request that was applied has been cancelled, a count needs the inputs as they are, or their repeats
+    /// may have changed.
     Withdrawn,
     /// The reply of the delete requests, and the catalog's version.
     Delete { reply: crate::deletes::DeleteReply, version: u64 },

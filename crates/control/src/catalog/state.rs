@@ -8,6 +8,7 @@ mod gaps;
 mod histories;
 mod imports;
 mod removed_rows;
+mod repeats;
 
 pub use backup_marks::BackupMark;
 pub use changes::CatalogChange;
@@ -27,6 +28,7 @@ use crate::deletes::DeleteRequests;
 use crate::state::collections::OrdMap;
 use crate::state::{ControlPart, FeatureVersion};
 use model::{Role, ShardId, Signal, TenantId};
+use repeats::{ObjectExchange, SettledParts};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -54,6 +56,8 @@ pub struct Catalog {
     gaps: OrdMap<String, Arc<CatalogGap>>,
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     counts: OrdMap<TenantId, Arc<TenantCounts>>,
+    #[serde(default, skip_serializing_if = "SettledParts::is_empty")]
+    settled: SettledParts,
     /// Oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     backup_marks: Arc<Vec<BackupMark>>,
@@ -239,7 +243,8 @@ impl Catalog {
                 if knows_recounts {
                     self.record_expired_objects(&names);
                 }
-                self.report_expired_lines(&names, &[]);
+                self.pass_on_repeats(&ObjectExchange { removed: &names, ..ObjectExchange::default() });
+                self.report_expired_lines(&names, &[], &[]);
                 self.remove(&names);
                 self.increment_version()
             }
@@ -247,7 +252,10 @@ impl Catalog {
             Ok(CatalogCommand::Replace { removed, without, .. }) if !self.counts_allow_merge(&removed, &without) => {
                 CatalogReply::Withdrawn
             }
-            Ok(CatalogCommand::Replace { epoch, removed, mut added, without, is_repair }) => {
+            Ok(CatalogCommand::Replace { removed, settled, .. }) if !self.are_still_settled(&removed, &settled) => {
+                CatalogReply::Withdrawn
+            }
+            Ok(CatalogCommand::Replace { epoch, removed, mut added, without, is_repair, settled }) => {
                 match replacement::check_replacement(self, &removed, &added) {
                     Ok(()) => {
                         self.merges.release(epoch);
@@ -257,8 +265,11 @@ impl Catalog {
                             self.pass_on_count_marks(&removed, &mut added);
                             self.pass_on_damage(&removed, &added);
                         }
+                        let exchange =
+                            ObjectExchange { removed: &removed, added: &added, settled: &settled, is_repair };
+                        let lossless = self.pass_on_repeats(&exchange);
                         if without.is_empty() {
-                            self.report_expired_lines(&removed, &added);
+                            self.report_expired_lines(&removed, &added, &lossless);
                         }
                         self.remove(&removed);
                         added.into_iter().for_each(|block| self.blocks.insert(Arc::new(block)));
@@ -297,8 +308,12 @@ impl Catalog {
             Ok(CatalogCommand::MarkBackup { mark }) if features >= FeatureVersion::BACKUP_MARKS => {
                 self.mark_backup(mark)
             }
+            Ok(CatalogCommand::RecordRepeats { found }) if features >= FeatureVersion::SETTLED_REPEATS => {
+                self.record_repeats(found)
+            }
             Ok(
                 CatalogCommand::Import { .. }
+                | CatalogCommand::RecordRepeats { .. }
                 | CatalogCommand::Count { .. }
                 | CatalogCommand::Fork
                 | CatalogCommand::History { .. }
@@ -355,10 +370,11 @@ impl Catalog {
         Catalog { version: self.version + 1, installation: new.installation.clone(), ..self }
     }
 
-    /// For a store that has only the listed segments and blocks: forgets the inputs of merges, and derived objects.
+    /// For a store that has only the listed segments and blocks: forgets the inputs of merges, and all that was derived.
     pub fn forget_redundant_objects(&mut self) {
         self.merge_records = MergeRecords::default();
         self.derived.clear();
+        self.settled = SettledParts::default();
         self.discarded.clear();
     }
 
@@ -445,6 +461,9 @@ impl Catalog {
 
     /// The lowest feature version of a cluster that can take it over.
     pub fn min_feature_version(&self) -> FeatureVersion {
+        if !self.settled.is_empty() {
+            return FeatureVersion::SETTLED_REPEATS;
+        }
         let has_unlisted_segments = self.gaps().any(|gap| matches!(gap.kind, GapKind::UnlistedSegment { .. }));
         if self.history() != HistoryId::UNNAMED || has_unlisted_segments || !self.discarded.is_empty() {
             return FeatureVersion::HISTORY_IDS;
@@ -512,6 +531,7 @@ impl ControlPart for Catalog {
             + self.blocks.size_bytes()
             + self.derived_json_bytes()
             + self.counts_json_bytes()
+            + self.settled.size_bytes()
     }
 }
 

@@ -80,8 +80,10 @@ impl FeatureVersion {
     pub const BACKUP_MARKS: FeatureVersion = FeatureVersion(9);
     /// Counts remember damaged blocks, destroyed rows and the samples of former definitions, and can count again.
     pub const RECOUNTS: FeatureVersion = FeatureVersion(9);
+    /// The catalog records which lines repeat earlier ones, and merges drop these.
+    pub const SETTLED_REPEATS: FeatureVersion = FeatureVersion(10);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion(9);
+    pub const SUPPORTED: FeatureVersion = FeatureVersion(10);
 
     /// Returns the text by which a member tells others its release and what it supports, such as
     /// `0.2.0+3b82795+features.7`. Gossip has no other field that older releases pass on.

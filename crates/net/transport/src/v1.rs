@@ -1450,6 +1450,9 @@ pub struct SearchedObject {
     /// Whether the texts of the query were looked up in a period index of the object.
     #[prost(bool, tag = "9")]
     pub is_looked_up: bool,
+    /// Whether the catalog says that it repeats no row. Two such objects need not be compared.
+    #[prost(bool, tag = "10")]
+    pub is_distinct: bool,
 }
 /// The caller adds up the counts of all replies.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -4,7 +4,8 @@
 //! In the order in which a row passes through them: [`LogHead`] indexes batches whose bodies stay in the journal. An
 //! encoder splits their lines into templates and typed columns, one row group at a time, and the head keeps these as
 //! parts for queries. [`FrozenLogs`] is what a flush takes from the head. [`LogPartReader`] returns the lines byte for
-//! byte. [`LogMerge`] merges several parts into one. FORMAT.md beside this crate describes the format.
+//! byte. [`repeats`] finds the rows that are stored twice, and [`LogMerge`] merges several parts into one.
+//! FORMAT.md beside this crate describes the format.
 
 mod annotator;
 mod column;
@@ -20,6 +21,7 @@ mod line_splitter;
 mod merge;
 mod metadata_text;
 mod reader;
+pub mod repeats;
 mod row_classes;
 mod row_counts;
 mod row_group;
@@ -40,7 +42,9 @@ pub use format::{FormatSource, LogFormat};
 pub use frozen::{FrozenLogs, LogPartIter};
 pub use head::{LogHead, LogHeadCounts, LogHeadStats, PartTask, StoredPayload, stream_key};
 pub use merge::{LogMerge, LogPageFilter};
-pub use reader::{GroupTimes, LayoutCache, LogPageIter, LogPartReader, StreamRun, StreamSpan, VisitedRows};
+pub use reader::{
+    LayoutCache, LogPageIter, LogPartReader, RepeatedRows, RowGroupRange, StreamRun, StreamSpan, VisitedRows,
+};
 pub use search_keys::{LOG_INDEX_KIND, period_query};
 pub use selection::LineSelection;
 pub use settings::LogStoreSettings;

@@ -3,7 +3,6 @@
 //! Full row groups are copied with their keys, classes and summaries. The rows of the others are sorted together with
 //! those of their neighbours, and encoded again. Rows with equal stream and time stay in the order of the inputs.
 
-mod duplicates;
 mod sorted_rows;
 
 use crate::annotator::AnnotatorFactory;
@@ -11,9 +10,9 @@ use crate::encoder::{LogEncoder, LogPartBuilder};
 use crate::error::LogStoreError;
 use crate::format::LogFormat;
 use crate::reader::{LayoutCache, LogPartReader};
+use crate::repeats::settle_readers;
 use crate::settings::LogStoreSettings;
 use block::TenantPart;
-use duplicates::{DuplicateRows, find_duplicates};
 use model::{LabelSets, LogPage, PackedLabels, TenantId, TimeRange};
 use sorted_rows::SortedRows;
 use std::collections::VecDeque;
@@ -41,7 +40,6 @@ pub struct LogMerge {
     streams: Arc<LabelSets>,
     /// The row groups that are left. `None` until the first part is requested.
     groups: Option<VecDeque<GroupId>>,
-    duplicate_rows: DuplicateRows,
     /// The row groups that are being encoded again.
     rewritten: Option<SortedRows>,
     duplicates: u64,
@@ -63,7 +61,7 @@ struct GroupId {
 
 impl LogMerge {
     /// Merges `inputs`, given oldest first, without the rows outside `range`. A part has about `part_bytes` of raw rows
-    /// at most.
+    /// at most. Settled inputs are not compared again.
     pub fn new(
         tenant: TenantId,
         inputs: &[LogPartReader],
@@ -89,7 +87,6 @@ impl LogMerge {
             inputs: inputs.iter().map(to_input).collect(),
             streams: Arc::new(streams),
             groups: None,
-            duplicate_rows: DuplicateRows::new(),
             rewritten: None,
             duplicates: 0,
             copied_rows: 0,
@@ -136,7 +133,7 @@ impl LogMerge {
         let has_classes = self.annotator.is_none() || !entry.classes.is_empty();
         let keeps_all_rows = self.filter.is_none()
             && self.range.intersect(entry.times()) == entry.times()
-            && !self.duplicate_rows.contains_key(&id);
+            && !self.inputs[id.input].reader.has_repeats(id.group);
         has_format && is_full && is_sorted && has_classes && keeps_all_rows
     }
 
@@ -150,7 +147,10 @@ impl LogMerge {
         }
         // Rows that are all sorted together meet their duplicates anyway.
         if groups.iter().any(|id| self.can_copy(*id)) {
-            self.duplicate_rows = find_duplicates(&self.inputs, self.streams.len())?;
+            let readers = Vec::from_iter(self.inputs.iter().map(|input| input.reader.clone()));
+            for (input, settled) in self.inputs.iter_mut().zip(settle_readers(&readers)?) {
+                input.reader = settled;
+            }
         }
         Ok(groups)
     }
@@ -196,11 +196,7 @@ impl LogMerge {
         let count = later.iter().take_while(|id| !self.can_copy(**id)).count();
         let mut rows = SortedRows::new(self.range, self.filter.clone());
         for id in [first].into_iter().chain(later.drain(..count)) {
-            rows.add_group(
-                &self.inputs[id.input].reader,
-                id.group,
-                self.duplicate_rows.remove(&id).unwrap_or_default(),
-            );
+            rows.add_group(&self.inputs[id.input].reader, id.group);
         }
         self.rewritten = Some(rows);
     }

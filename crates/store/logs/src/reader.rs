@@ -7,6 +7,7 @@ mod damage;
 mod dictionary;
 mod group_data;
 mod group_layout;
+mod group_range;
 mod group_schema;
 mod id_pool;
 mod index_search;
@@ -15,6 +16,7 @@ mod lines;
 mod outdated_levels;
 mod page_region;
 mod pages;
+mod repeated_rows;
 mod row_group;
 mod row_part;
 mod runs;
@@ -33,10 +35,12 @@ use block::codecs::frame;
 use block::codecs::ints;
 use bytes::Bytes;
 use group_data::DataAccess;
+pub use group_range::RowGroupRange;
 pub use layout_cache::LayoutCache;
 use layout_cache::PartLayouts;
 use model::{LabelSets, Labels, Matcher, PackedLabels, TimeCutoff, TimeRange};
 pub use pages::{LogPageIter, VisitedRows};
+pub use repeated_rows::{RepeatedRows, row_position};
 use row_group::RowGroupReader;
 pub use runs::{GroupTimes, StreamRun, StreamSpan};
 use std::ops::Range;
@@ -58,6 +62,8 @@ struct LogPartState {
     chosen_groups: Option<Arc<[u32]>>,
     /// Whether searches look up their texts in the keys of each row group.
     reads_key_tables: bool,
+    /// The rows that are left out. `None` if it is not known which rows repeat others.
+    repeats: Option<RepeatedRows>,
 }
 
 impl LogPartReader {
@@ -115,6 +121,7 @@ impl LogPartReader {
             layouts: None,
             chosen_groups: None,
             reads_key_tables: true,
+            repeats: None,
         }))
     }
 

@@ -5,6 +5,7 @@ use control::deletes::DeleteRequest;
 pub use control::retention::SamplingRule;
 use control::state::FeatureVersion;
 use model::{TenantId, TimeRange};
+use std::ops::Range;
 use std::sync::Arc;
 use tenancy::TenantLimits;
 
@@ -18,6 +19,8 @@ pub struct MergeRequest<'a> {
     pub range: TimeRange,
     /// The rows that these select are left out. An empty selector selects all rows in the request's range.
     pub deletes: &'a [Arc<DeleteRequest>],
+    /// For each input, the positions of the lines that are stored elsewhere too. Empty unless all inputs are settled.
+    pub repeats: &'a [Arc<[Range<u64>]>],
     /// The size of one part before encoding.
     pub part_bytes: u64,
     /// The number of rows in the inputs, if `range` and `deletes` remove none of them.

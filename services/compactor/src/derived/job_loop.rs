@@ -3,6 +3,8 @@
 //! Rows are deleted and expire only by objects that leave the catalog. So one rule removes their traces: a derived object
 //! is rewritten without such sources after `compactor.interval`, or else removed.
 
+mod settling;
+
 use super::job::{DerivedJob, JobLength, leased_object};
 use super::planner::{DerivedPlanner, find_replaced};
 use super::removal::{check_derived, remove_derived};
@@ -119,7 +121,11 @@ impl DerivedLoop {
             leases.retain(|lease| lease.is_for_derived_object());
             self.peer_jobs.follow(&merger.control, &leases, ttl).await?;
 
+            // A comparison and a rollup take turns, so that a backlog of one does not stop the other.
+            let has_compared = self.length == JobLength::Short && self.settle_next_parts(&catalog).await?;
+
             match node::run_blocking(|| self.plan_step(&catalog)) {
+                None if has_compared => {}
                 None => {
                     let has_large_tenant = catalog.all_derived_objects().next().is_some();
                     self.watched_version =

@@ -100,8 +100,8 @@ fn start_row_groups(scope: &UnitScope, mut scan: RowGroupScan, observers: &ReadO
 
 /// Starts to prefetch.
 fn read_row_groups(scope: &UnitScope, scan: RowGroupScan) -> RowProducer<'static> {
-    let RowGroupScan { groups, duplicates, time_grid, reader_charge, .. } = scan;
-    let mask = RowMask::new(scope.hidden.clone(), duplicates);
+    let RowGroupScan { groups, time_grid, reader_charge, .. } = scan;
+    let mask = RowMask::new(scope.hidden.clone());
     let rows = mask.read(groups.name.clone(), groups.pages(&scope.selection()), time_grid);
     Box::new(move |sink| {
         let _charged = reader_charge;

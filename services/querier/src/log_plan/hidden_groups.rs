@@ -1,8 +1,8 @@
 //! Confines hidden rows to the row groups that may have any. All others keep their stored counts and cached results.
 
 use crate::log_plan::scan_plan::{RowGroupScan, ScanUnit, UnitScope, UnitSource};
-use crate::log_rows::row_group_ranges::RowGroupRange;
 use delete_filter::HiddenRows;
+use logs::RowGroupRange;
 
 pub fn confine_hidden_rows(unit: ScanUnit) -> Vec<ScanUnit> {
     let (Some(hidden), UnitSource::RowGroups(scan)) = (&unit.scope.hidden, &unit.source) else { return vec![unit] };

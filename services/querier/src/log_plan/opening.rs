@@ -5,8 +5,10 @@ use crate::log_plan::hidden_groups::confine_hidden_rows;
 use crate::log_plan::scan_plan::{HeadLines, ObjectSet, RowGroupScan, ScanPlan, ScanUnit, UnitScope, UnitSource};
 use crate::log_rows::duplicate_rows::StoredStreams;
 use crate::log_rows::pending_object::PendingObject;
-use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
+use crate::log_rows::query_comparison::drop_repeats;
+use crate::log_rows::row_group_ranges::select_row_groups;
 use crate::read_control::read_budget::MemoryCharge;
+use logs::RowGroupRange;
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -31,30 +33,30 @@ pub fn open_objects_at(plan: ScanPlan, positions: &HashSet<usize>) -> Result<Sca
 /// Opens row groups of which another querier has found that they repeat no rows. Blocks.
 pub fn open_row_groups(scope: &UnitScope, objects: &[PendingObject]) -> Result<ScanPlan, QueryError> {
     let (ranges, charge) = select_groups(scope, objects, UNCHARGED_READER_BYTES)?;
-    let units = ranges.into_iter().map(|groups| scope.unit(UnitSource::RowGroups(new_scan(scope, groups, &charge))));
-    Ok(ScanPlan { units: units.collect() }.rewrite(confine_hidden_rows))
+    Ok(ScanPlan { units: row_group_units(scope, &ranges, &charge) }.rewrite(confine_hidden_rows))
 }
 
 /// Opens objects without the rows that some `earlier` row groups have too. Blocks.
 pub fn open_after(
     scope: &UnitScope,
-    earlier: Vec<RowGroupRange>,
+    earlier: &[RowGroupRange],
     objects: &[PendingObject],
 ) -> Result<ScanPlan, QueryError> {
-    let (ranges, charge) = select_groups(scope, objects, UNCHARGED_READER_BYTES)?;
-    let skipped = earlier.len();
-    let all = earlier.into_iter().chain(ranges).collect();
-    let mut stored = StoredStreams::new(&scope.tenant.rows, all, scope.range)?.skip_ranges(skipped);
-    Ok(ScanPlan { units: unique_row_units(scope, &mut stored, &charge)? }.rewrite(confine_hidden_rows))
+    let (mut ranges, charge) = select_groups(scope, objects, UNCHARGED_READER_BYTES)?;
+    drop_repeats(&scope.tenant.rows, earlier, &mut ranges, scope.range)?;
+    Ok(ScanPlan { units: row_group_units(scope, &ranges, &charge) }.rewrite(confine_hidden_rows))
 }
 
 fn open_object_set(scope: &UnitScope, set: ObjectSet, uncharged_bytes: usize) -> Result<Vec<ScanUnit>, QueryError> {
-    let (ranges, charge) = select_groups(scope, &set.objects, uncharged_bytes)?;
-    let mut stored = StoredStreams::new(&scope.tenant.rows, ranges, scope.range)?;
-    let mut units = unique_row_units(scope, &mut stored, &charge)?;
+    let rows = &scope.tenant.rows;
+    let (summed, read): (Vec<_>, Vec<_>) = set.objects.into_iter().partition(|object| object.is_summed);
+    let (mut ranges, charge) = select_groups(scope, &read, uncharged_bytes)?;
+    let (summed, _summed_charge) = select_groups(scope, &summed, uncharged_bytes)?;
+    drop_repeats(rows, &summed, &mut ranges, scope.range)?;
+    let mut units = row_group_units(scope, &ranges, &charge);
 
     if let Some(HeadLines { pages, head_count }) = set.head_lines {
-        let mut stored = stored.with_unopened(set.moved)?;
+        let mut stored = StoredStreams::new(rows, ranges, scope.range)?.with_unopened(set.moved)?;
         let pages = charge.hold_during(pages).map(move |page| Ok(stored.remove_stored(page?)?));
         let lines = HeadLines { pages: Box::new(pages), head_count };
         units.push(scope.with_range(scope.tenant.selection.range).unit(UnitSource::HeadLines(lines)));
@@ -62,22 +64,21 @@ fn open_object_set(scope: &UnitScope, set: ObjectSet, uncharged_bytes: usize) ->
     Ok(units)
 }
 
-fn unique_row_units(
-    scope: &UnitScope,
-    stored: &mut StoredStreams,
-    charge: &Arc<MemoryCharge>,
-) -> Result<Vec<ScanUnit>, QueryError> {
+/// Row groups with repeats get units of their own. The others can be cached, and sent to other queriers.
+fn row_group_units(scope: &UnitScope, ranges: &[RowGroupRange], charge: &Arc<MemoryCharge>) -> Vec<ScanUnit> {
     let mut units = Vec::new();
-    for (groups, duplicates) in stored.split_duplicates()? {
-        let scan = RowGroupScan { duplicates: duplicates.map(Arc::new), ..new_scan(scope, groups, charge) };
-        units.push(scope.unit(UnitSource::RowGroups(scan)));
+    for range in ranges {
+        for (_, groups) in range.split_by(&Vec::from_iter(range.groups().map(|group| range.reader.has_repeats(group))))
+        {
+            units.push(scope.unit(UnitSource::RowGroups(new_scan(scope, groups, charge))));
+        }
     }
-    Ok(units)
+    units
 }
 
 fn new_scan(scope: &UnitScope, groups: RowGroupRange, charge: &Arc<MemoryCharge>) -> RowGroupScan {
     let time_grid = scope.tenant.time_grid;
-    RowGroupScan { groups, duplicates: None, time_grid, cache_key: None, reader_charge: charge.clone() }
+    RowGroupScan { groups, time_grid, cache_key: None, reader_charge: charge.clone() }
 }
 
 /// Returns the row groups that may have selected rows, and the charge for their readers.
@@ -101,6 +102,9 @@ fn select_groups(
             // most columns.
             if object.is_some_and(|object| object.is_looked_up) {
                 opened.reader = opened.reader.without_key_tables();
+            }
+            if let Some(repeats) = object.and_then(|object| object.repeats.clone()) {
+                opened.reader = opened.reader.without_repeats(repeats);
             }
             ranges.extend(opened.keep_groups(object.and_then(|object| object.groups.as_deref())));
         }

@@ -44,7 +44,7 @@ struct GroupSpan {
 impl<'u> CacheableScan<'u> {
     fn new(ScanUnit { scope, source }: &'u ScanUnit) -> Option<CacheableScan<'u>> {
         let UnitSource::RowGroups(scan) = source else { return None };
-        if scope.hidden.is_some() || scan.duplicates.is_some() {
+        if scope.hidden.is_some() || scan.groups.has_repeats() {
             return None;
         }
         let results = scope.tenant.rows.backends.results.as_deref()?;

@@ -93,7 +93,7 @@ fn needs_envelope(scope: &UnitScope) -> bool {
 fn has_only_stored_rows(unit: &ScanUnit) -> bool {
     match &unit.source {
         UnitSource::Objects(set) => set.is_stored(),
-        UnitSource::RowGroups(scan) => scan.duplicates.is_none() && is_stored(&scan.groups.name),
+        UnitSource::RowGroups(scan) => !scan.groups.has_repeats() && is_stored(&scan.groups.name),
         UnitSource::HeadLines(_)
         | UnitSource::HeadResults(_)
         | UnitSource::RollupSums(_)

@@ -2,17 +2,16 @@
 
 use crate::error::QueryError;
 use crate::log_plan::tenant_scan::TenantScan;
-use crate::log_rows::duplicate_rows::{DuplicateRows, UnopenedObjects};
-use crate::log_rows::pending_object::{PendingObject, is_stored};
+use crate::log_rows::duplicate_rows::UnopenedObjects;
+use crate::log_rows::pending_object::PendingObject;
 use crate::log_rows::rollups::source_runs::SourceRun;
-use crate::log_rows::row_group_ranges::RowGroupRange;
 use crate::read_control::parallel_reads::map_on_threads;
 use crate::read_control::read_budget::MemoryCharge;
 use crate::result_cache::PartialKey;
 use crate::rows::tenant_rows::TenantRows;
 use delete_filter::HiddenRows;
 use eval::source::{PageIter, PartialResult};
-use logs::LineSelection;
+use logs::{LineSelection, RowGroupRange};
 use model::{TimeGrid, TimeRange, lock};
 use std::sync::{Arc, Mutex};
 use stored_logs::rollup::SumInterval;
@@ -72,9 +71,8 @@ pub struct HeadLines {
 
 #[derive(Clone)]
 pub struct RowGroupScan {
+    /// Their reader leaves out the rows that another unit has.
     pub groups: RowGroupRange,
-    /// Rows to leave out, because another unit has them.
-    pub duplicates: Option<Arc<DuplicateRows>>,
     /// See [`eval::source::ScanOptions::time_grid`].
     pub time_grid: TimeGrid,
     /// Set if the partial result of the unit is cached.
@@ -196,7 +194,7 @@ impl UnitScope {
 impl ObjectSet {
     /// Whether another querier can read all its rows.
     pub fn is_stored(&self) -> bool {
-        self.head_lines.is_none() && self.objects.iter().all(|object| is_stored(&object.name))
+        self.head_lines.is_none() && self.objects.iter().all(PendingObject::can_be_sent)
     }
 
     pub fn new(objects: Vec<PendingObject>) -> ObjectSet {

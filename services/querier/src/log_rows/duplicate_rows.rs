@@ -1,65 +1,21 @@
-//! Finds log lines that are stored twice because an agent sent them again in another batch, so that queries count them
-//! once.
-//!
-//! A row group has no duplicates, and neither has a head. So only streams that have rows in two row groups, or in a row
-//! group and a head, with overlapping times are compared: first their times, then the lines with equal times. Most
-//! streams arrive in order, which their spans in whole objects show; only the others go to `repeated_runs`.
+//! Removes the lines of heads that an object has too, because an agent sent them again in another batch.
 
 use crate::error::QueryError;
 use crate::log_rows::pending_object::PendingObject;
-use crate::log_rows::repeated_runs::{RepeatedRows, RunComparison, max_held_times};
-use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
-use crate::log_rows::stored_runs::{RowFingerprint, RunReader, StoredRun, row_fingerprint};
-use crate::log_rows::stream_index::StreamIndex;
+use crate::log_rows::query_comparison::working_bytes;
+use crate::log_rows::row_group_ranges::select_row_groups;
 use crate::read_control::read_budget::MemoryCharge;
 use crate::rows::tenant_rows::TenantRows;
 use hashbrown::HashMap;
 use hashbrown::hash_map::Entry;
-use log_columns::{ReadFailed, StoredRows};
-use logs::LineSelection;
+use logs::repeats::{RunReader, StoredRun, StreamIndex, row_fingerprint};
+use logs::{LineSelection, RowGroupRange};
 use model::{LogPage, Matcher, TimeRange};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 /// What a run takes in a `RunTimesCache` beside its times.
 const CACHED_RUN_BYTES: usize = 96;
-
-/// The rows of a row group that an earlier one has too.
-#[derive(Default)]
-pub struct DuplicateRows {
-    rows: HashSet<RowFingerprint>,
-    /// Their times, by the key of their stream.
-    times: HashMap<u64, hashbrown::HashSet<i64>>,
-}
-
-impl DuplicateRows {
-    fn add(&mut self, stream_key: u64, rows: HashSet<RowFingerprint>) {
-        self.times.entry(stream_key).or_default().extend(rows.iter().map(|(time, _)| *time));
-        self.rows.extend(rows);
-    }
-
-    /// Returns their positions in a batch with exact times. It builds only lines that have the time of a duplicate.
-    pub fn find_rows(&self, batch: &mut dyn StoredRows) -> Result<Vec<u32>, ReadFailed> {
-        let Some(times) = self.times.get(&logs::stream_key(batch.labels().as_packed())) else { return Ok(Vec::new()) };
-        let all = 0..batch.times().len() as u32;
-        let candidates: Vec<u32> = all.filter(|row| times.contains(&batch.times()[*row as usize])).collect();
-        if candidates.is_empty() {
-            return Ok(candidates);
-        }
-
-        // Fingerprints are of rows as they are stored. `read_rows` would add their levels.
-        let lines = batch.read_lines(&candidates)?;
-        let metadata = batch.read_metadata(&candidates)?;
-        let mut page = LogPage::new(batch.labels().clone());
-        for ((row, code), metadata) in candidates.iter().zip(&lines.codes).zip(metadata) {
-            page.push(batch.times()[*row as usize], lines.get(*code), metadata);
-        }
-
-        let stream = page.labels.id().0;
-        let found = (0..page.len()).filter(|row| self.rows.contains(&row_fingerprint(stream, &page, *row)));
-        Ok(found.map(|row| candidates[row]).collect())
-    }
-}
 
 /// The names and times of objects whose rows a query takes from a rollup.
 pub type SummedObjects = Arc<[(String, TimeRange)]>;
@@ -78,13 +34,10 @@ pub struct StoredStreams {
     reader: RunReader,
     range: TimeRange,
     spans: StreamIndex<StoredStream>,
-    /// The streams of each range whose runs may overlap others.
-    unordered: BTreeMap<usize, HashMap<u32, UnorderedStream>>,
     /// The newest time of all runs.
     newest: i64,
     run_times: RunTimesCache,
     unopened: UnopenedObjects,
-    skipped_ranges: usize,
     charge: MemoryCharge,
 }
 
@@ -93,14 +46,6 @@ pub struct StoredStreams {
 struct StoredStream {
     range_index: usize,
     stream: u32,
-    is_ordered: bool,
-}
-
-/// A stream whose runs may overlap others.
-struct UnorderedStream {
-    key: u64,
-    /// Whether its runs in this range have no rows in common.
-    is_unique_in_range: bool,
 }
 
 /// The distinct times of the runs that the pages of heads overlap, by range, row group and stream. A run is decoded as
@@ -119,23 +64,11 @@ impl StoredStreams {
         range: TimeRange,
     ) -> Result<StoredStreams, QueryError> {
         let mut spans = StreamIndex::default();
-        let mut unordered: BTreeMap<usize, HashMap<u32, UnorderedStream>> = BTreeMap::new();
         let mut newest = i64::MIN;
         let mut charge = rows.budget.charge();
         for (range_index, group_range) in row_groups.iter().enumerate() {
-            for (stream, span) in
-                group_range.reader.stream_spans(&group_range.selected_streams, range, group_range.groups())
-            {
-                let key = group_range.reader.stream_key(stream);
-                let own = StoredStream { range_index, stream, is_ordered: span.is_ordered };
-                let others: Vec<StoredStream> = spans.overlapping(key, span.times).copied().collect();
-                if !span.is_ordered || !others.is_empty() {
-                    for StoredStream { range_index, stream, is_ordered } in others.into_iter().chain([own]) {
-                        let compared = UnorderedStream { key, is_unique_in_range: is_ordered };
-                        unordered.entry(range_index).or_default().insert(stream, compared);
-                    }
-                }
-                spans.add(key, span.times, own);
+            for (stream, span) in group_range.stream_spans(range) {
+                spans.add(group_range.reader.stream_key(stream), span.times, StoredStream { range_index, stream });
                 newest = newest.max(span.times.max);
             }
             charge.resize(spans.memory_bytes())?;
@@ -146,64 +79,16 @@ impl StoredStreams {
             reader: RunReader::new(row_groups),
             range,
             spans,
-            unordered,
             newest,
             run_times: RunTimesCache::default(),
             unopened: UnopenedObjects::default(),
-            skipped_ranges: 0,
             charge,
         })
-    }
-
-    /// The first ranges are not read. They only tell which rows of the others are repeats.
-    pub fn skip_ranges(self, skipped_ranges: usize) -> StoredStreams {
-        StoredStreams { skipped_ranges, ..self }
     }
 
     pub fn with_unopened(mut self, unopened: UnopenedObjects) -> Result<StoredStreams, QueryError> {
         self.charge.add(unopened.summed.memory_bytes())?;
         Ok(StoredStreams { unopened, ..self })
-    }
-
-    /// Returns the rows that an earlier row group has too, by range and row group.
-    fn find_duplicates(&mut self) -> Result<BTreeMap<(usize, usize), DuplicateRows>, QueryError> {
-        let mut repeats: BTreeMap<(usize, usize), DuplicateRows> = BTreeMap::new();
-        let mut unordered = Vec::new();
-        for (range_index, streams) in std::mem::take(&mut self.unordered) {
-            unordered.push((range_index, self.reader.row_groups[range_index].clone(), streams));
-        }
-
-        let mut comparison = RunComparison::new(&self.rows, &mut self.reader, self.skipped_ranges);
-        for (range_index, group_range, streams) in unordered {
-            let mut wanted = vec![false; group_range.selected_streams.len()];
-            for stream in streams.keys() {
-                wanted[*stream as usize] = true;
-            }
-            for run in group_range.reader.runs(&wanted, self.range, group_range.groups()) {
-                let UnorderedStream { key, is_unique_in_range } = streams[&run.stream];
-                comparison.add_run(StoredRun { range_index, run }, key, is_unique_in_range)?;
-            }
-            self.rows.budget.check()?;
-        }
-
-        for RepeatedRows { range_index, group, stream_key, rows } in comparison.find_repeats()? {
-            repeats.entry((range_index, group)).or_default().add(stream_key, rows);
-        }
-        Ok(repeats)
-    }
-
-    /// Returns all row groups in order. One that repeats rows of an earlier one is a range of its own. Call it once.
-    pub fn split_duplicates(&mut self) -> Result<Vec<(RowGroupRange, Option<DuplicateRows>)>, QueryError> {
-        let mut repeats = self.find_duplicates()?;
-        let mut all = Vec::with_capacity(self.reader.row_groups.len());
-        for (number, range) in self.reader.row_groups.iter().enumerate().skip(self.skipped_ranges) {
-            let key = |group: usize| Some((number, group)).filter(|key| repeats.contains_key(key));
-            let keys: Vec<_> = range.groups().map(key).collect();
-            for (key, part) in range.split_by(&keys) {
-                all.push((part, key.and_then(|key| repeats.remove(&key))));
-            }
-        }
-        Ok(all)
     }
 
     /// Returns those of some sorted times that a run has too.
@@ -216,7 +101,7 @@ impl StoredStreams {
         match cache.runs.entry((stored.range_index, stored.run.group, stored.run.stream)) {
             Entry::Occupied(known) => {
                 let known = known.into_mut();
-                if known.is_none() && cache.held_times < max_held_times(&self.rows) {
+                if known.is_none() && cache.held_times * size_of::<i64>() < working_bytes(&self.rows) {
                     let mut all = self.reader.read_times(stored, stored.run.times)?;
                     all.dedup();
                     all.shrink_to_fit();
@@ -239,7 +124,7 @@ impl StoredStreams {
     /// Returns the runs of a stream that overlap some times.
     fn overlapping_runs(&self, key: u64, times: TimeRange) -> Vec<StoredRun> {
         let mut all = Vec::new();
-        for &StoredStream { range_index, stream, .. } in self.spans.overlapping(key, times) {
+        for &StoredStream { range_index, stream } in self.spans.overlapping(key, times) {
             let group_range = &self.reader.row_groups[range_index];
             all.extend(
                 group_range
@@ -267,9 +152,7 @@ impl StoredStreams {
         let mut stored = HashSet::new();
         for other in &overlapping {
             let times = self.find_common_times(other, &own)?;
-            if !times.is_empty() {
-                stored.extend(self.reader.read_rows(other, &times)?);
-            }
+            stored.extend(self.reader.read_rows(other, &times)?.into_iter().map(|(_, fingerprint)| fingerprint));
         }
         Ok(remove_rows(page, &stored))
     }
@@ -312,7 +195,7 @@ fn times_within(sorted: &[i64], range: TimeRange) -> &[i64] {
     &later[..later.partition_point(|time| *time <= range.max)]
 }
 
-fn remove_rows(page: LogPage, repeats: &HashSet<RowFingerprint>) -> LogPage {
+fn remove_rows(page: LogPage, repeats: &HashSet<u128>) -> LogPage {
     if repeats.is_empty() {
         return page;
     }

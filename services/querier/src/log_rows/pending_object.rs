@@ -5,7 +5,7 @@ use crate::object_cache::object_alias::stored_name;
 use crate::rows::period_indexes::CandidateGroups;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use control::catalog::{Catalog, ObjectName};
-use logs::LogPartReader;
+use logs::{LogPartReader, RepeatedRows};
 use model::TimeRange;
 use transport::v1::SearchedObject;
 
@@ -26,6 +26,10 @@ pub struct PendingObject {
     pub is_looked_up: bool,
     /// The part of its row groups that a search reads.
     pub share: GroupShare,
+    /// The rows that a scan leaves out. `None` if it must compare the object with the others.
+    pub repeats: Option<RepeatedRows>,
+    /// Whether a scan has its rows from a rollup, and only compares other objects with it.
+    pub is_summed: bool,
 }
 
 /// Whether other queriers can read an object. They cannot read parts of heads, and what is left of damaged objects.
@@ -35,7 +39,26 @@ pub fn is_stored(name: &str) -> bool {
 
 impl PendingObject {
     pub fn new(name: String, times: TimeRange, ordinal: u64) -> PendingObject {
-        PendingObject { name, times, ordinal, groups: None, is_looked_up: false, share: GroupShare::ALL }
+        PendingObject {
+            name,
+            times,
+            ordinal,
+            groups: None,
+            is_looked_up: false,
+            share: GroupShare::ALL,
+            repeats: None,
+            is_summed: false,
+        }
+    }
+
+    /// Whether it is known to repeat no row.
+    pub fn is_distinct(&self) -> bool {
+        self.repeats.as_ref().is_some_and(|repeats| repeats.is_empty())
+    }
+
+    /// Whether another querier would read the same rows of it. A request has no field for repeats.
+    pub fn can_be_sent(&self) -> bool {
+        is_stored(&self.name) && !self.is_summed && (self.repeats.is_none() || self.is_distinct())
     }
 
     /// Returns the objects of a snapshot, oldest first.
@@ -73,7 +96,7 @@ impl PendingObject {
     }
 
     pub fn encode(&self) -> SearchedObject {
-        let PendingObject { name, times, ordinal, groups, is_looked_up, share } = self.clone();
+        let PendingObject { name, times, ordinal, groups, is_looked_up, share, .. } = self.clone();
         SearchedObject {
             name,
             min_time: times.min,
@@ -84,6 +107,7 @@ impl PendingObject {
             share_end: share.end,
             share_total: share.total,
             is_looked_up,
+            is_distinct: self.is_distinct(),
         }
     }
 
@@ -95,6 +119,8 @@ impl PendingObject {
             groups: Some(object.groups.clone()).filter(|groups| !groups.is_empty()),
             is_looked_up: object.is_looked_up,
             share: GroupShare { start: object.share_start, end: object.share_end, total: object.share_total },
+            repeats: object.is_distinct.then(RepeatedRows::default),
+            is_summed: false,
         }
     }
 }

@@ -1,11 +1,9 @@
-//! Leaves out the rows of row groups that are deleted, past a shorter retention, or stored twice. The other rows stay
-//! columns.
+//! Leaves out the rows of row groups that are deleted or past a shorter retention. The other rows stay columns.
 
 use crate::error::in_object;
-use crate::log_rows::duplicate_rows::DuplicateRows;
 use delete_filter::{HiddenRowFinder, HiddenRows};
 use eval::source::{RowBatch, RowProducer, RowSink};
-use log_columns::{ReadFailed, RowView, StoredRows};
+use log_columns::RowView;
 use logs::LogPageIter;
 use model::TimeGrid;
 use std::ops::ControlFlow;
@@ -15,16 +13,15 @@ use stored_logs::row_batches::produce_rows;
 #[derive(Default)]
 pub struct RowMask {
     hidden: Option<HiddenRowFinder>,
-    duplicates: Option<Arc<DuplicateRows>>,
 }
 
 impl RowMask {
-    pub fn new(hidden: Option<Arc<HiddenRows>>, duplicates: Option<Arc<DuplicateRows>>) -> RowMask {
-        RowMask { hidden: hidden.map(HiddenRowFinder::new), duplicates }
+    pub fn new(hidden: Option<Arc<HiddenRows>>) -> RowMask {
+        RowMask { hidden: hidden.map(HiddenRowFinder::new) }
     }
 
     fn is_empty(&self) -> bool {
-        self.hidden.is_none() && self.duplicates.is_none()
+        self.hidden.is_none()
     }
 
     /// Starts to prefetch the pages of an object, and returns their other rows. For `time_grid`, see
@@ -45,8 +42,9 @@ impl RowMask {
             assert!(self.is_empty(), "counts cannot be masked");
             return sink(batch);
         };
+        let Some(hidden) = &mut self.hidden else { return sink(RowBatch::Stored(rows)) };
         // The store keeps the cause of a failure, and returns it.
-        let Ok(mut masked) = self.find_rows(rows) else { return ControlFlow::Break(()) };
+        let Ok(mut masked) = hidden.find_rows(rows) else { return ControlFlow::Break(()) };
         if masked.is_empty() {
             return sink(RowBatch::Stored(rows));
         }
@@ -58,16 +56,5 @@ impl RowMask {
             return ControlFlow::Continue(());
         }
         sink(RowBatch::Stored(&mut RowView::with_rows(rows, visible)))
-    }
-
-    fn find_rows(&mut self, batch: &mut dyn StoredRows) -> Result<Vec<u32>, ReadFailed> {
-        let mut masked = Vec::new();
-        if let Some(hidden) = &mut self.hidden {
-            masked = hidden.find_rows(batch)?;
-        }
-        if let Some(duplicates) = &self.duplicates {
-            masked.extend(duplicates.find_rows(batch)?);
-        }
-        Ok(masked)
     }
 }

@@ -98,8 +98,7 @@ fn summarize_group(
 ) -> Result<Arc<LogSummary>, QueryError> {
     let resolution = if request.zooms_into(*times) { 1 } else { usual_resolution(&rows.reader) };
     if *may_hide_rows {
-        let visible =
-            RowMask::new(Some(hidden.clone()), None).read(rows.name.clone(), rows.pages(wanted), TimeGrid::ALL);
+        let visible = RowMask::new(Some(hidden.clone())).read(rows.name.clone(), rows.pages(wanted), TimeGrid::ALL);
         return summarize_rows(&tenant_rows.budget, visible, resolution, builder);
     }
     let key = SummaryKey {

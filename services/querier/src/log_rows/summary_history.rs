@@ -2,13 +2,13 @@
 
 use crate::error::QueryError;
 use crate::log_rows::rollups::{FoldedSummary, take_summaries};
-use crate::log_rows::row_group_ranges::{RowGroupRange, select_row_groups};
+use crate::log_rows::row_group_ranges::select_row_groups;
 use crate::log_rows::summary_request::{MAX_HISTORY_ROWS, SummaryRequest};
 use crate::read_control::parallel_reads::MAX_PARALLEL_ITEMS;
 use crate::rows::tenant_rows::{RowSnapshot, TenantRows};
 use delete_filter::HiddenRows;
 use insights::{LogSummary, SecondsInterval};
-use logs::LineSelection;
+use logs::{LineSelection, RowGroupRange};
 use model::TimeRange;
 use std::cmp::Reverse;
 use std::sync::Arc;

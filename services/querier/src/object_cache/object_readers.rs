@@ -36,7 +36,7 @@ pub struct ObjectReaders {
     traces: ReaderCache<traces::TracePartReader>,
     pub decoded_spans: Arc<TraceCache>,
     pub span_counts: ReaderCache<VisibleSpanCounts>,
-    /// Pairs of runs of log streams without common rows; see `log_rows::duplicate_rows`.
+    /// Runs of log streams that repeat no rows of their neighbours; see `log_rows::query_comparison`.
     pub disjoint_runs: Cache<u64, ()>,
 }
 
@@ -61,7 +61,7 @@ pub struct VisibleSpanCounts {
 
 /// How many directories of opened objects are cached.
 const MAX_OPEN_DIRECTORIES: usize = 512;
-/// How many pairs of runs without common rows are remembered.
+/// How many runs without repeated rows are remembered.
 const MAX_DISJOINT_RUNS: usize = 1 << 17;
 
 impl ObjectReaders {

@@ -101,10 +101,45 @@ fn reports_of(reader: &LogReader, request: &SummaryRequest) -> serde_json::Value
 }
 
 #[test]
-fn sources_are_not_opened() {
+fn sources_in_order_are_not_opened() {
+    check_sources_are_not_opened(|_| {}, 18, false);
+}
+
+#[test]
+fn settled_sources_are_not_opened() {
+    // Neighbours share a time; one line is late; several senders cover the same time.
+    check_sources_are_not_opened(|_| {}, 20, true);
+    check_sources_are_not_opened(|rows| rows.rotate_left(1), 20, true);
+    check_sources_are_not_opened(|rows| rows.sort_by_key(|row| row.line.len()), 130, true);
+}
+
+#[test]
+fn only_a_source_with_repeats_is_opened() {
     let world = TestWorld::new(Signal::Logs, 1);
     let rows = ordered_rows(&mut seeded_choices(0));
-    Vec::from_iter(&rows).chunks(20).for_each(|segment| flush_rows(&world, segment));
+    for segment in Vec::from_iter(rows.iter().chain(&rows[100..110])).chunks(130) {
+        flush_rows(&world, segment);
+    }
+    world.settle_objects(|| true);
+    world.derive_object(ROLLUP_KIND).expect("a rollup");
+
+    let _within = RUNTIME.enter();
+    let sums = count_by_step(&world.log_reader(), TimeRange::new(0, 120 * MINUTE - 1), None);
+    assert_eq!(sums.values().map(|sum| sum[0]).sum::<u64>(), rows.len() as u64);
+    let backends = world.scope().backends;
+    let catalog = backends.catalog.last_fetched();
+    assert_eq!(catalog.segments().filter(|own| backends.object_readers.has_logs(&own.name, &tenant())).count(), 1);
+}
+
+fn check_sources_are_not_opened(arrange: fn(&mut [&Row]), segment_rows: usize, is_settled: bool) {
+    let world = TestWorld::new(Signal::Logs, 1);
+    let rows = ordered_rows(&mut seeded_choices(0));
+    let mut sent = Vec::from_iter(&rows);
+    arrange(&mut sent);
+    for segment in sent.chunks(segment_rows) {
+        flush_rows(&world, segment);
+    }
+    world.settle_objects(|| is_settled);
     world.derive_object(ROLLUP_KIND).expect("a rollup");
     world.request_delete(r#"{app="absent"}"#, TimeRange::ALL);
 
@@ -118,10 +153,13 @@ fn sources_are_not_opened() {
         let sums = count_by_step(&reader, range, Some(step));
         assert_eq!([0, 1].map(|measure| sums.values().map(|sum| sum[measure]).sum::<u64>()), counted);
     }
-    assert_eq!(reader.label_values("pod", &[], range).expect("values").join(" "), "a b");
     let home = reports(&reader, &[Matcher::equal("app", "web")], SecondsInterval { start: 0, end: 7200 });
     assert_eq!(home[0]["applications"][0]["lines"], rows.iter().filter(|row| row.stream == 2).count());
     assert!(world.scope().backends.object_readers.is_empty());
+
+    // A stream that begins before the range and ends after it may have no row within.
+    assert_eq!(reader.label_values("pod", &[], range).expect("values").join(" "), "a b");
+    assert!(world.scope().backends.object_readers.is_empty() || !sent.is_sorted_by_key(|row| row.time));
 }
 
 #[test]
@@ -186,6 +224,7 @@ fn random_world(mut chance: TestChoices, has_rollups: bool) -> TestWorld {
             segment.push(&rows[start.saturating_sub([0, 1, 1, 30][chance.choose(4)])]);
         }
         flush_rows(&world, &segment);
+        world.settle_objects(|| chance.choose(5) == 0 && has_rollups);
 
         let damage = (chance.choose(4) == 0).then(|| 37 * chance.choose(256));
         if chance.choose(3) == 0 && has_rollups {

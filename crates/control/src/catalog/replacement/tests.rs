@@ -68,7 +68,17 @@ fn merged_block(catalog: &Catalog, name: &str, owner: &str, removed: &[&str]) ->
 
 fn replace(catalog: &mut Catalog, removed: &[&str], added: Vec<BlockEntry>) -> CatalogReply {
     let removed = removed.iter().map(|name| (*name).to_owned()).collect();
-    catalog.apply(&CatalogCommand::Replace { epoch: 1, removed, added, without: Vec::new(), is_repair: false }.encode())
+    catalog.apply(
+        &CatalogCommand::Replace {
+            epoch: 1,
+            removed,
+            added,
+            without: Vec::new(),
+            is_repair: false,
+            settled: Vec::new(),
+        }
+        .encode(),
+    )
 }
 
 fn names(catalog: &Catalog, owner: &str, heads: &[(u32, u64)]) -> Result<Vec<String>, StaleHead> {
@@ -143,8 +153,14 @@ fn an_old_epoch_changes_nothing() {
     let before = catalog.clone();
     assert_eq!(replace(&mut catalog, &["0-0"], added.clone()), CatalogReply::Fenced { epoch: 2 });
     catalog.apply(&CatalogCommand::Lease(test_lease("", 2)).encode());
-    let command =
-        CatalogCommand::Replace { epoch: 3, removed: vec!["0-0".into()], added, without: Vec::new(), is_repair: false };
+    let command = CatalogCommand::Replace {
+        epoch: 3,
+        removed: vec!["0-0".into()],
+        added,
+        without: Vec::new(),
+        is_repair: false,
+        settled: Vec::new(),
+    };
     assert_eq!(catalog.apply(&command.encode()), CatalogReply::Fenced { epoch: 3 }, "nobody has the lease");
     assert_eq!((catalog.segments().count(), catalog.version()), (1, before.version()));
 }
@@ -170,7 +186,8 @@ fn the_inputs_of_blocks_are_remembered_until_the_blocks_are_verified() {
     let added = ["x2", "y2"].map(|name| merged_block(&catalog, name, "a", &["x", "y"])).to_vec();
     let removed = vec!["x".into(), "y".into()];
     let mut again = catalog.clone();
-    let repair = CatalogCommand::Replace { epoch: 1, removed, added, without: Vec::new(), is_repair: true };
+    let repair =
+        CatalogCommand::Replace { epoch: 1, removed, added, without: Vec::new(), is_repair: true, settled: Vec::new() };
     assert!(matches!(again.apply(&repair.encode()), CatalogReply::Done { .. }));
     assert_eq!(recorded_merges(&again), ["z of 0-0 0-2", "x2 y2 of 0-0 0-2"]);
 

@@ -1,5 +1,6 @@
 //! The differences between two catalogs. A flush is one segment, the position of its shard, and its tenants' usage.
 
+use super::repeats::RepeatsChange;
 use super::{BackupMark, Catalog};
 use crate::catalog::compaction_lease::{CompactionLease, MergeLeases};
 use crate::catalog::counts::TenantCounts;
@@ -42,6 +43,7 @@ pub enum CatalogChange {
     Installation(Option<InstallationId>),
     EndedHistories(Arc<Vec<HistoryEnd>>),
     Discarded(String, Option<u64>),
+    Repeats(RepeatsChange),
     Version(u64),
 }
 
@@ -75,7 +77,8 @@ pub(super) fn find_changes<'a>(older: &'a Catalog, newer: &'a Catalog) -> impl I
         value_change(&older.ended_histories, &newer.ended_histories).map(CatalogChange::EndedHistories),
         value_change(&older.version, &newer.version).map(CatalogChange::Version),
     ];
-    let objects = segments.chain(blocks).chain(derived).chain(gaps).chain(discarded).chain(counts);
+    let repeats = newer.settled.changes_since(&older.settled).into_iter().map(CatalogChange::Repeats);
+    let objects = segments.chain(blocks).chain(derived).chain(gaps).chain(discarded).chain(counts).chain(repeats);
     objects.chain(shards).chain(merge_records).chain(intake).chain(values.into_iter().flatten())
 }
 
@@ -106,6 +109,7 @@ pub(super) fn apply_change(catalog: &mut Catalog, change: CatalogChange) {
         CatalogChange::Installation(installation) => catalog.installation = installation,
         CatalogChange::EndedHistories(ended) => catalog.ended_histories = ended,
         CatalogChange::Discarded(name, version) => _ = set_in_map(&mut catalog.discarded, name, version),
+        CatalogChange::Repeats(change) => catalog.settled.apply(change),
         CatalogChange::Version(version) => catalog.version = version,
     }
 }

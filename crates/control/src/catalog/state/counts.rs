@@ -102,11 +102,11 @@ impl Catalog {
         }
     }
 
-    /// Reports the uncounted lines that expire when objects are removed or merged.
-    pub(super) fn report_expired_lines(&mut self, removed: &[String], added: &[BlockEntry]) {
+    /// Reports the uncounted lines that expire when objects are removed or merged. `lossless` tenants lose only repeats.
+    pub(super) fn report_expired_lines(&mut self, removed: &[String], added: &[BlockEntry], lossless: &[TenantId]) {
         let mut expired = Vec::new();
         for source in removed.iter().flat_map(|name| self.lines_in(name)) {
-            if self.line_counts(source.tenant).all(|progress| progress.has_counted(&source)) {
+            if lossless.contains(source.tenant) || self.line_counts(source.tenant).all(|own| own.has_counted(&source)) {
                 continue;
             }
             let oldest_kept = added.iter().filter(|block| block.tenant == *source.tenant).map(|block| block.min).min();
@@ -285,7 +285,8 @@ impl Catalog {
         all.filter(|progress| progress.definition.counts_lines())
     }
 
-    fn lines_in<'a>(&'a self, name: &str) -> impl Iterator<Item = CountSource<'a>> + use<'a> {
+    /// Returns the lines of each tenant in an object.
+    pub fn lines_in<'a>(&'a self, name: &str) -> impl Iterator<Item = CountSource<'a>> + use<'a> {
         self.sources_in(name).into_iter().filter(|source| source.signal == Signal::Logs)
     }
 

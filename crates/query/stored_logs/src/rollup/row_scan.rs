@@ -1,13 +1,13 @@
 //! Finds the extents and sums of a source in one pass over the stored times, classes and lengths of its rows.
 //!
-//! Lines are built only where another row group or source can have the same row, and in parts without classes.
+//! Lines are built only in parts without classes.
 
 use super::frame::MAX_SOURCE_BYTES;
-use super::streams::{MAX_EDGE_ROWS, StreamExtent, StreamList};
+use super::streams::{StreamExtent, StreamList};
 use super::sums::SumInterval;
 use crate::annotator::LEVEL_FIELDS;
 use eval::source::{RowSum, SummedRows};
-use hashbrown::{HashMap, HashSet};
+use hashbrown::HashMap;
 use line_reading::{CLASS_VERSION, LineClassifier, STORED_LABELS};
 use log_columns::{ReadFailed, StoredRows, TextColumn};
 use logs::{LineSelection, LogPartReader, LogStoreError, VisitedRows};
@@ -19,16 +19,13 @@ use wire::discover::DETECTED_LEVEL;
 /// The structured metadata by which rows are summed. Grafana's histogram groups by both.
 const SUMMED_METADATA: [&str; 2] = [DETECTED_LEVEL, "level"];
 const MAX_METADATA_NAMES: usize = 4096;
-/// Bounds the memory for finding duplicates. Streams with further rows to compare are marked instead.
-const MAX_COMPARED_ROWS: usize = 1_500_000;
 /// An estimate for a series without its texts and sums.
 const SERIES_BYTES: usize = 320;
 
 /// Returns the streams of a part, and its sums.
 pub fn scan_rows(reader: &LogPartReader) -> Result<(StreamList, SumTable), LogStoreError> {
-    let mut streams = list_streams(reader)?;
+    let mut streams = list_streams(reader);
     let mut metadata = MetadataNames::default();
-    let mut compared_rows = HashSet::new();
     let mut table = SumTable::default();
 
     let selection = LineSelection { level_fields: Some(LEVEL_FIELDS.as_slice().into()), ..LineSelection::all() };
@@ -36,15 +33,15 @@ pub fn scan_rows(reader: &LogPartReader) -> Result<(StreamList, SumTable), LogSt
         let VisitedRows::Stored(batch) = visited else { return ControlFlow::Continue(()) };
         let Some(stream) = streams.get_mut(batch.labels()) else { return ControlFlow::Continue(()) };
 
+        let rows = Vec::from_iter(0..batch.times().len() as u32);
+        stream.rows += rows.len() as u64;
+
         // If rows cannot be read, the scan fails with the cause.
-        let added = stream.find_new_rows(batch, &mut compared_rows).and_then(|rows| {
-            metadata.add_rows(batch, &rows)?;
-            table.add_rows(batch, &rows)
-        });
+        let added = metadata.add_rows(batch, &rows).and_then(|()| table.add_rows(batch, &rows));
         added.map_or(ControlFlow::Break(()), ControlFlow::Continue)
     })?;
 
-    let streams = streams.into_iter().map(|(labels, stream)| (labels, stream.finish())).collect();
+    let streams = streams.into_iter().collect();
     let other_metadata = (!metadata.is_full()).then_some(metadata.names);
     Ok((StreamList { streams, other_metadata }, table))
 }
@@ -77,73 +74,13 @@ impl MetadataNames {
     }
 }
 
-struct ScannedStream {
-    extent: StreamExtent,
-    /// Its first and last time, and those of rows that several of its row groups have. Sorted.
-    shared_times: Vec<i64>,
-}
-
-fn list_streams(reader: &LogPartReader) -> Result<HashMap<Labels, ScannedStream>, LogStoreError> {
-    let mut repeated = vec![Vec::new(); reader.streams().len()];
-    for (stream, time) in reader.repeated_times()? {
-        repeated[stream as usize].push(time);
-    }
+fn list_streams(reader: &LogPartReader) -> HashMap<Labels, StreamExtent> {
     let mut streams = HashMap::new();
     for (number, span) in reader.stream_spans(&reader.match_streams(&[]), TimeRange::ALL, 0..reader.group_count()) {
         let Some(labels) = reader.streams().get(number as usize) else { continue };
-        let shared_times = [&[span.times.min], &repeated[number as usize][..], &[span.times.max]].concat();
-        streams.insert(labels.to_labels(), ScannedStream { extent: StreamExtent::new(span.times), shared_times });
+        streams.insert(labels.to_labels(), StreamExtent { times: span.times, rows: 0, may_repeat: !span.is_ordered });
     }
-    Ok(streams)
-}
-
-impl ScannedStream {
-    /// Returns the rows of a batch that no earlier batch has.
-    fn find_new_rows(
-        &mut self,
-        batch: &mut dyn StoredRows,
-        compared_rows: &mut HashSet<u128>,
-    ) -> Result<Vec<u32>, ReadFailed> {
-        let extent = &mut self.extent;
-        let mut rows: Vec<u32> = (0..batch.times().len() as u32).collect();
-        let times = batch.times();
-        let is_shared = |row: &u32| self.shared_times.binary_search(&times[*row as usize]).is_ok();
-        let shared: Vec<u32> = rows.iter().copied().filter(is_shared).collect();
-        extent.rows += rows.len() as u64;
-        extent.may_repeat |= compared_rows.len() + shared.len() > MAX_COMPARED_ROWS;
-        if shared.is_empty() || extent.may_repeat {
-            return Ok(rows);
-        }
-
-        let page = read_stored_page(batch, &shared)?;
-        let stream_id = page.labels.id().0;
-        let mut duplicates = Vec::new();
-        for (position, &time) in page.times.iter().enumerate() {
-            let hash = page.line_hash(position);
-            if !compared_rows.insert(stream_id ^ hash ^ time as u128) {
-                duplicates.push(shared[position]);
-                continue;
-            }
-            for (edge, hashes) in
-                [(extent.times.min, &mut extent.first_rows), (extent.times.max, &mut extent.last_rows)]
-            {
-                hashes.extend((time == edge).then_some(hash as u32));
-            }
-        }
-        rows.retain(|row| duplicates.binary_search(row).is_err());
-        Ok(rows)
-    }
-
-    fn finish(self) -> StreamExtent {
-        let mut extent = self.extent;
-        for hashes in [&mut extent.first_rows, &mut extent.last_rows] {
-            if extent.may_repeat || hashes.len() > MAX_EDGE_ROWS {
-                hashes.clear();
-            }
-            hashes.sort_unstable();
-        }
-        extent
-    }
+    streams
 }
 
 /// Like [`StoredRows::read_rows`], without detected levels.

@@ -1,4 +1,4 @@
-//! The streams of some sources, with what shows that no other source has the same rows.
+//! The streams of some sources, with their times.
 
 use super::frame::{
     EncodedFrame, decode_labels, encode_labels, malformed, pack_columns, put_times, read_times, unpack_columns,
@@ -8,11 +8,10 @@ use encoding::varint::{put_bytes, put_varint};
 use hashbrown::HashMap;
 use logs::LogStoreError;
 use model::{Labels, TimeRange};
-use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-/// With more rows at the first or last time of a stream, their hashes are not kept.
-pub const MAX_EDGE_ROWS: usize = 1024;
+/// Older releases wrote two lists with up to this many hashes after each extent.
+const MAX_UNUSED_HASHES: usize = 1024;
 
 pub struct StreamList {
     pub streams: Vec<(Labels, StreamExtent)>,
@@ -26,75 +25,36 @@ pub struct StreamExtent {
     pub times: TimeRange,
     /// Includes duplicates.
     pub rows: u64,
-    /// Whether the sums may count a row twice.
+    /// Whether two of its row groups overlap in time. Only the catalog can then tell that no row is counted twice.
     pub may_repeat: bool,
-    /// The sorted hashes of all rows at the first and at the last time. Empty if they are unknown. With coarse
-    /// timestamps, consecutive sources share a time although the stream is in order.
-    pub(super) first_rows: Vec<u32>,
-    pub(super) last_rows: Vec<u32>,
 }
 
 impl StreamExtent {
-    /// Describes rows of which only the times are known.
-    pub fn new(times: TimeRange) -> StreamExtent {
-        StreamExtent { times, rows: 0, may_repeat: false, first_rows: Vec::new(), last_rows: Vec::new() }
-    }
-
-    /// Whether a row can be in both. `later` must not begin earlier.
-    pub fn may_share_rows(&self, later: &StreamExtent) -> bool {
-        if self.times.max != later.times.min {
-            return self.times.max > later.times.min;
+    /// `later` must not begin earlier.
+    fn followed_by(self, later: StreamExtent) -> StreamExtent {
+        StreamExtent {
+            times: self.times.union(later.times),
+            rows: self.rows.saturating_add(later.rows),
+            may_repeat: self.may_repeat || later.may_repeat || self.times.overlaps(later.times),
         }
-        let is_unknown = self.last_rows.is_empty() || later.first_rows.is_empty();
-        is_unknown || self.last_rows.iter().any(|hash| later.first_rows.binary_search(hash).is_ok())
-    }
-
-    pub fn memory_bytes(&self) -> usize {
-        size_of::<StreamExtent>() + size_of_val(&*self.first_rows) + size_of_val(&*self.last_rows)
-    }
-
-    fn followed_by(mut self, later: StreamExtent) -> StreamExtent {
-        self.may_repeat |= later.may_repeat || self.may_share_rows(&later);
-        if later.times.min == self.times.min {
-            join_edges(&mut self.first_rows, later.first_rows);
-        }
-        match later.times.max.cmp(&self.times.max) {
-            Ordering::Less => {}
-            Ordering::Equal => join_edges(&mut self.last_rows, later.last_rows),
-            Ordering::Greater => self.last_rows = later.last_rows,
-        }
-        StreamExtent { times: self.times.union(later.times), rows: self.rows.saturating_add(later.rows), ..self }
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
         put_times(out, self.times);
         put_varint(out, self.rows);
-        out.push(self.may_repeat.into());
-        for hashes in [&self.first_rows, &self.last_rows] {
-            put_varint(out, hashes.len() as u64);
-            out.extend(hashes.iter().flat_map(|hash| hash.to_le_bytes()));
-        }
+        out.extend([self.may_repeat.into(), 0, 0]);
     }
 
     fn decode(cursor: &mut ByteCursor<'_>) -> Result<StreamExtent, LogStoreError> {
-        let mut extent = StreamExtent::new(read_times(cursor)?);
-        extent.rows = cursor.read_varint()?;
-        extent.may_repeat = cursor.read_u8()? != 0;
-        for hashes in [&mut extent.first_rows, &mut extent.last_rows] {
-            for _ in 0..cursor.read_at_most(MAX_EDGE_ROWS)? {
-                hashes.push(cursor.read_u32_le()?);
+        let times = read_times(cursor)?;
+        let rows = cursor.read_varint()?;
+        let may_repeat = cursor.read_u8()? != 0;
+        for _list in 0..2 {
+            for _ in 0..cursor.read_at_most(MAX_UNUSED_HASHES)? {
+                cursor.read_u32_le()?;
             }
         }
-        Ok(extent)
-    }
-}
-
-fn join_edges(hashes: &mut Vec<u32>, others: Vec<u32>) {
-    if hashes.is_empty() || others.is_empty() || hashes.len() + others.len() > MAX_EDGE_ROWS {
-        hashes.clear();
-    } else {
-        hashes.extend(others);
-        hashes.sort_unstable();
+        Ok(StreamExtent { times, rows, may_repeat })
     }
 }
 

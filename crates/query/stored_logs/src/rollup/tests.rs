@@ -57,10 +57,24 @@ fn read_frame(rollup: &[u8], span: &RollupSpan, section: RollupSection) -> Vec<u
 }
 
 #[test]
-fn sums_are_those_of_the_distinct_rows() {
+fn streams_that_may_repeat_rows_are_marked() {
+    let rows = test_rows(12_000..13_500);
+    let again = [&rows[..], &rows[..1]].concat();
+    for (sources, marked) in
+        [(vec![&rows[..9], &rows[9..]], 0), (vec![&rows[..9], &rows[8..]], 1), (vec![&again[..]], 1)]
+    {
+        let rollup = write_rollup(sources.iter().map(|rows| RollupSource::compute(&open_part(rows)))).expect("writes");
+        let directory = read_directory(&rollup, sources.len()).expect("a directory");
+        let span = if sources.len() == 1 { &directory.sources[0] } else { &directory.totals[0] };
+        let list = StreamList::decode(&read_frame(&rollup, span, RollupSection::Streams)).expect("decodes");
+        assert_eq!(list.streams.iter().filter(|(_, extent)| extent.may_repeat).count(), marked);
+    }
+}
+
+#[test]
+fn sums_are_those_of_the_rows() {
     let rows = test_rows(12_000..14_000);
-    let parts = [open_part(&[&rows[..1500], &rows[..9]].concat()), open_part(&rows[1500..])];
-    assert_eq!(parts[0].rows(), 1509);
+    let parts = [open_part(&rows[..1500]), open_part(&rows[1500..])];
     let rollup = write_rollup(parts.iter().map(RollupSource::compute)).expect("writes");
     let total = &read_directory(&rollup, 2).expect("a directory").totals[0];
 

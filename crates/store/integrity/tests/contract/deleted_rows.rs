@@ -36,6 +36,7 @@ fn the_search_agrees_with_the_merge() {
                 limits: &Default::default(),
                 range: TimeRange::ALL,
                 deletes: &deletes,
+                repeats: &[],
                 part_bytes: u64::MAX,
                 expected_rows: None,
                 sampling_neighbours: None,

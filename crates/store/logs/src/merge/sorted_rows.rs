@@ -30,9 +30,6 @@ pub struct SortedRows {
 struct MergeSource {
     reader: LogPartReader,
     group: usize,
-    /// The ascending positions of rows that are left out, and of the row after `page`.
-    dropped_rows: Vec<u32>,
-    next_row: u32,
     pages: Option<LogPageIter>,
     page: LogPage,
     position: usize,
@@ -53,17 +50,15 @@ impl SortedRows {
         }
     }
 
-    /// Adds a row group before the first row is read. `duplicates` are the ascending positions of rows to leave out.
-    pub fn add_group(&mut self, reader: &LogPartReader, group: usize, duplicates: Vec<u32>) {
+    /// Adds a row group before the first row is read.
+    pub fn add_group(&mut self, reader: &LogPartReader, group: usize) {
         let run = reader.index().groups[group].runs.iter().find(|run| run.times.overlaps(self.range));
         let Some(first) = run.and_then(|run| reader.streams().get(run.stream as usize)) else { return };
         self.by_stream.push(Reverse((PackedLabels::to_labels(first), self.sources.len())));
-        self.duplicates += duplicates.len() as u64;
+        self.duplicates += reader.count_repeats(group);
         self.sources.push(MergeSource {
             reader: reader.clone(),
             group,
-            dropped_rows: duplicates,
-            next_row: 0,
             pages: None,
             page: LogPage::new(Labels::empty()),
             position: 0,
@@ -150,19 +145,10 @@ impl MergeSource {
     /// Loads the next page if needed. Returns false if no rows are left.
     fn load_page(&mut self, range: TimeRange, filter: Option<&LogPageFilter>) -> Result<bool, LogStoreError> {
         let pages = self.pages.get_or_insert_with(|| {
-            // Positions are known only if all rows are read.
-            let range = if self.dropped_rows.is_empty() { range } else { TimeRange::ALL };
             self.reader.group_pages(self.group, &LineSelection { range, ..LineSelection::all() })
         });
         while self.position >= self.page.len() {
-            let Some(mut page) = pages.next().transpose()? else { return Ok(false) };
-            if !self.dropped_rows.is_empty() {
-                let first_row = self.next_row;
-                self.next_row += page.len() as u32;
-                let is_dropped = |row: usize| self.dropped_rows.binary_search(&(first_row + row as u32)).is_ok();
-                page = page
-                    .select_rows((0..page.len()).filter(|row| range.contains(page.times[*row]) && !is_dropped(*row)));
-            }
+            let Some(page) = pages.next().transpose()? else { return Ok(false) };
             self.page = match filter {
                 Some(filter) => filter(page),
                 None => page,

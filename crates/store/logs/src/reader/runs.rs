@@ -1,5 +1,4 @@
-//! Lists which streams have rows in which row groups, and reads their times. Queries use this to find duplicates across
-//! row groups.
+//! Lists which streams have rows in which row groups, and reads their times. That is how repeated rows are found.
 
 use super::{LogPageIter, LogPartReader, LogPartState};
 use crate::error::LogStoreError;
@@ -106,14 +105,14 @@ impl LogPartReader {
     }
 
     /// Returns the lines of a run within a time range.
-    pub fn run_pages(&self, run: &StreamRun, range: TimeRange) -> LogPageIter {
+    pub(crate) fn run_pages(&self, run: &StreamRun, range: TimeRange) -> LogPageIter {
         let mut wanted = vec![false; self.0.index.streams.len()];
         wanted[run.stream as usize] = true;
         self.pages_of_streams(wanted.into(), &LineSelection { range, ..LineSelection::all() }, run.group..run.group + 1)
     }
 
     /// Opens the times of a row group without the rest of it.
-    pub fn open_times(&self, group: usize) -> Result<GroupTimes, LogStoreError> {
+    pub(crate) fn open_times(&self, group: usize) -> Result<GroupTimes, LogStoreError> {
         let meta = self
             .0
             .index
@@ -127,12 +126,7 @@ impl LogPartReader {
 }
 
 impl GroupTimes {
-    /// Returns the times of a run within a range, sorted.
-    pub fn times_within(&mut self, run: &StreamRun, range: TimeRange) -> Result<Vec<i64>, LogStoreError> {
-        Ok(self.rows_within(run, range)?.1)
-    }
-
-    /// Like `times_within`. Also returns the position of the first of these rows in the row group.
+    /// Returns the position of the first row of a run within a range, and the sorted times of these rows.
     pub(crate) fn rows_within(&mut self, run: &StreamRun, range: TimeRange) -> Result<(u32, Vec<i64>), LogStoreError> {
         let page_rows = self.inner.index.page_rows;
         let first = run.rows.start / page_rows;

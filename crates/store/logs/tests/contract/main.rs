@@ -5,6 +5,7 @@ mod filters;
 mod head_parts;
 mod id_mentions;
 mod merge;
+mod repeats;
 
 use block::{HeadPartPool, MemorySections, PartSections, TenantPart};
 use bytes::Bytes;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use wire::batch::BatchHeader;
 
 /// App, time, text, and a value of structured metadata, if there is one.
-type LineTuple = (String, i64, String, String);
+pub type LineTuple = (String, i64, String, String);
 
 fn batch(lines: &[LineTuple]) -> (BatchHeader, Bytes) {
     let mut builder = wire::loki::LokiPushBuilder::new();
@@ -34,7 +34,7 @@ fn settings() -> LogStoreSettings {
 }
 
 /// Flushes these batches and opens the part.
-fn flushed(batches: &[Vec<LineTuple>]) -> Option<LogPartReader> {
+pub fn flushed(batches: &[Vec<LineTuple>]) -> Option<LogPartReader> {
     let head = LogHead::new(settings());
     for (index, lines) in batches.iter().enumerate() {
         let (header, payload) = batch(lines);
@@ -51,7 +51,7 @@ fn open(part: TenantPart) -> LogPartReader {
     reader
 }
 
-fn lines(reader: &LogPartReader) -> Vec<LineTuple> {
+pub fn lines(reader: &LogPartReader) -> Vec<LineTuple> {
     let mut lines = Vec::new();
     for page in reader.pages(&LineSelection::all()) {
         let page = page.expect("decodes");
@@ -69,7 +69,7 @@ fn merged(inputs: &[LogPartReader], range: TimeRange, part_bytes: u64) -> Vec<Te
 }
 
 /// Sorts by stream and time. Ties keep their order.
-fn sorted(mut lines: Vec<LineTuple>) -> Vec<LineTuple> {
+pub fn sorted(mut lines: Vec<LineTuple>) -> Vec<LineTuple> {
     lines.sort_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
     lines
 }
@@ -149,7 +149,6 @@ fn full_row_groups_are_copied_unless_they_must_change() {
         let mut merge = merge.expect("begins").with_format(format);
         let part = merge.next().expect("a part").expect("merges");
         assert_eq!(part.sections[0].1[0], if format == LogFormat::Pages { 5 } else { 6 });
-        assert_eq!(open(part).repeated_times().expect("reads"), []);
         merge.copied_rows()
     };
 
@@ -164,7 +163,7 @@ fn full_row_groups_are_copied_unless_they_must_change() {
 
 #[test]
 fn duplicates_are_found_among_many_rows_after_a_late_one() {
-    // A window takes 1,792 rows of these pages. More than that have the last time.
+    // Half of the rows have the last time.
     let line = |n: i64| ("a".to_owned(), (1 << 50) + n.min(2000), format!("line {n}"), String::new());
     let mut lines: Vec<LineTuple> = (0..4000).map(line).collect();
     lines.insert(0, ("a".to_owned(), 1, "late".to_owned(), String::new()));

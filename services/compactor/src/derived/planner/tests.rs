@@ -101,7 +101,14 @@ impl PlannedBucket {
             arrival: None,
             counts: None,
         }];
-        self.apply(CatalogCommand::Replace { epoch: 1, removed, added, without: Vec::new(), is_repair: false });
+        self.apply(CatalogCommand::Replace {
+            epoch: 1,
+            removed,
+            added,
+            without: Vec::new(),
+            is_repair: false,
+            settled: Vec::new(),
+        });
     }
 
     fn next_job(&self, skipped: &HashSet<String>) -> Option<DerivedJob> {

@@ -2,6 +2,8 @@
 
 use super::*;
 use control::catalog::DerivedEntry;
+use control::catalog::repeats::{FoundRepeats, PartRepeats};
+use logs::repeats::{ComparedPart, settle_parts};
 
 impl TestWorld {
     /// Adds an object of a kind for all segments and blocks that have none. Returns its name.
@@ -47,6 +49,30 @@ impl TestWorld {
         assert!(matches!(catalog.apply(&command.encode()), CatalogReply::Done { .. }));
         self.backends.catalog.expire();
         Some(name)
+    }
+
+    /// Records the repeats of the objects with lines for which `choose` returns true.
+    pub fn settle_objects(&self, mut choose: impl FnMut() -> bool) {
+        let tenant = tenant();
+        let catalog = &mut self.ingesters.lock().catalog;
+        let chosen = catalog.count_sources(&tenant, Signal::Logs).filter(|_| choose());
+        let names = Vec::from_iter(chosen.map(|source| source.name.to_owned()));
+        let mut compared = Vec::new();
+        for source in catalog.compared_sources(&tenant, &names) {
+            let name = source.name.to_owned();
+            compared.push(ComparedPart { is_wanted: names.contains(&name), name, times: source.times });
+        }
+
+        let _within = RUNTIME.enter();
+        let found = settle_parts(&compared, &|name| {
+            let object = SegmentReader::open(self.store.object(name))?;
+            logs::LogPartReader::open(object.tenant_sections(&tenant).expect("a part"))
+        });
+        let wanted = compared.into_iter().zip(found.expect("compares")).filter(|(part, _)| part.is_wanted);
+        let parts = wanted.map(|(part, positions)| (part.name, PartRepeats::new(&positions))).collect();
+        let found = FoundRepeats { comparison: catalog.comparison_id(&tenant, &names), tenant, parts };
+        assert!(matches!(catalog.apply(&CatalogCommand::RecordRepeats { found }.encode()), CatalogReply::Done { .. }));
+        self.backends.catalog.expire();
     }
 
     /// Flips a bit of an object, at a position modulo its size.

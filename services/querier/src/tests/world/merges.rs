@@ -98,7 +98,14 @@ impl TestWorld {
             self.write_object(&name, data);
         }
         let without = asked.iter().map(|request| (tenant(), request.version)).collect();
-        let replace = CatalogCommand::Replace { epoch: EPOCH, removed: names, added, without, is_repair: false };
+        let replace = CatalogCommand::Replace {
+            epoch: EPOCH,
+            removed: names,
+            added,
+            without,
+            is_repair: false,
+            settled: Vec::new(),
+        };
         self.backends.catalog.expire();
         let replaced = state.catalog.apply(&replace.encode());
         assert!(matches!(replaced, CatalogReply::Done { .. }), "{replaced:?}");

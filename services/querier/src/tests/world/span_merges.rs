@@ -26,6 +26,7 @@ impl TestWorld {
             limits: &sampling.clone().unwrap_or_default(),
             range: TimeRange::ALL,
             deletes: &Vec::from_iter(catalog.deletes().open_requests().map(|(_, request)| request.clone())),
+            repeats: &[],
             part_bytes,
             expected_rows: None,
             sampling_neighbours: sampling.is_some().then_some(&neighbours[..]),

@@ -83,7 +83,10 @@ fn a_receipt_expires_with_the_first_of_its_blocks() {
     let added = ["a", "b"].map(|name| BlockEntry { level: 2, ..block_of_day(name, 1) }).to_vec();
     let removed = vec!["whole".to_owned()];
     let epoch = catalog.epoch();
-    catalog.apply(&CatalogCommand::Replace { epoch, removed, added, without: Vec::new(), is_repair: false }.encode());
+    catalog.apply(
+        &CatalogCommand::Replace { epoch, removed, added, without: Vec::new(), is_repair: false, settled: Vec::new() }
+            .encode(),
+    );
 
     catalog.apply(&CatalogCommand::Remove { names: vec!["a".to_owned()], epoch: None }.encode());
     assert_eq!(catalog.block("b").expect("not removed").imports, []);
@@ -97,8 +100,14 @@ fn a_receipt_goes_with_any_of_its_rows() {
         catalog.apply(&lease_command(&[input]));
         let added = outputs.iter().map(|name| BlockEntry { level, ..block_of_day(name, 1) }).collect();
         let removed = vec![input.to_owned()];
-        let replace =
-            CatalogCommand::Replace { epoch: catalog.epoch(), removed, added, without: Vec::new(), is_repair: false };
+        let replace = CatalogCommand::Replace {
+            epoch: catalog.epoch(),
+            removed,
+            added,
+            without: Vec::new(),
+            is_repair: false,
+            settled: Vec::new(),
+        };
         assert!(matches!(catalog.apply(&replace.encode()), CatalogReply::Done { .. }));
         assert_eq!(catalog.import_receipts(&TenantId::anonymous(), Signal::Metrics).count(), receipts, "{input}");
     }

@@ -158,6 +158,7 @@ impl BackedUpServer {
             added,
             without: Vec::new(),
             is_repair: false,
+            settled: Vec::new(),
         });
         name
     }

@@ -55,7 +55,9 @@ impl LogPageIter {
         if !self.counts_rows || !self.planned_groups.is_empty() || !self.current.as_ref().is_none_or(is_read) {
             return Ok(None);
         }
-        let Some(group) = self.order.get(self.next).map(|number| &groups[*number]) else { return Ok(None) };
+        // Stored counts include repeated rows.
+        let next = self.order.get(self.next).filter(|number| !self.reader.has_repeats(**number));
+        let Some(group) = next.map(|number| &groups[*number]) else { return Ok(None) };
         let is_wanted = |run: &GroupRun| self.is_selected(run);
         let Some(rounded) = self.find_counts(group) else { return Ok(None) };
         let mut all = Vec::new();

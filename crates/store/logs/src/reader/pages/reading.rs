@@ -4,6 +4,7 @@ use super::{LogPageIter, PlannedGroup, RowVisitor, VisitedRows};
 use crate::error::LogStoreError;
 use crate::reader::lines::{PageLines, PagePrefix};
 use crate::reader::row_part::RowPart;
+use log_columns::RowView;
 use model::{LogPage, TimeRange};
 use std::ops::{ControlFlow, Range};
 
@@ -73,7 +74,7 @@ impl LogPageIter {
         let prefix = PagePrefix { page: page.number, rows: page.rows_to_decode(), times, has_exact_times };
         let mut lines = reader.open_page(&inner, prefix);
         if let Some(visitor) = visitor {
-            if self.visit_runs(&page, &mut lines, visitor)?.is_break() {
+            if self.visit_runs(group.group, &page, &mut lines, visitor)?.is_break() {
                 return Ok(ControlFlow::Break(()));
             }
         } else {
@@ -147,6 +148,7 @@ impl LogPageIter {
 
     fn visit_runs(
         &self,
+        group: usize,
         page: &SelectedPage,
         lines: &mut PageLines<'_>,
         visitor: RowVisitor<'_>,
@@ -158,7 +160,11 @@ impl LogPageIter {
             let mut part =
                 RowPart { labels: &labels, rows: run.rows.clone(), page: lines, level_fields, failure: &mut failure };
 
-            let flow = visitor(VisitedRows::Stored(&mut part));
+            let flow = match self.reader.distinct_rows(group, page.number, &run.rows) {
+                None => visitor(VisitedRows::Stored(&mut part)),
+                Some(rows) if rows.is_empty() => continue,
+                Some(rows) => visitor(VisitedRows::Stored(&mut RowView::with_rows(&mut part, rows))),
+            };
             if let Some(error) = failure {
                 return Err(error);
             }
@@ -177,7 +183,8 @@ impl LogPageIter {
         lines: &mut PageLines<'_>,
     ) -> Result<(), LogStoreError> {
         for run in &page.runs {
-            let mut built = self.build_lines(run, lines)?;
+            let distinct = self.reader.distinct_rows(group, page.number, &run.rows);
+            let mut built = self.build_lines(run, distinct, lines)?;
             if built.is_empty() {
                 continue;
             }
@@ -194,8 +201,13 @@ impl LogPageIter {
         Ok(())
     }
 
-    /// Builds those rows that pass the filter of the selection, or else have its texts.
-    fn build_lines(&mut self, run: &PageRun, lines: &mut PageLines<'_>) -> Result<LogPage, LogStoreError> {
+    /// Builds those `distinct` rows that pass the filter of the selection, or else have its texts.
+    fn build_lines(
+        &mut self,
+        run: &PageRun,
+        distinct: Option<Vec<u32>>,
+        lines: &mut PageLines<'_>,
+    ) -> Result<LogPage, LogStoreError> {
         let selection = &*self.selection;
         let level_fields = selection.level_fields.as_deref();
         let labels = self.reader.0.labels(run.stream)?;
@@ -203,7 +215,7 @@ impl LogPageIter {
         let mut part =
             RowPart { labels: &labels, rows: run.rows.clone(), page: lines, level_fields, failure: &mut failure };
 
-        let rows = match &selection.hints.filter {
+        let mut rows = match &selection.hints.filter {
             Some(new_filter) => {
                 let filter = self.filter.get_or_insert_with(|| new_filter());
                 filter(&mut part).unwrap_or_default()
@@ -212,6 +224,9 @@ impl LogPageIter {
         };
         if let Some(error) = part.failure.take() {
             return Err(error);
+        }
+        if let Some(distinct) = distinct {
+            rows.retain(|row| distinct.binary_search(row).is_ok());
         }
         if rows.is_empty() {
             return Ok(LogPage::new(part.labels.clone()));

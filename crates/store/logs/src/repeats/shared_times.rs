@@ -1,6 +1,5 @@
 //! Finds the times that several runs of a stream have, by one merge of all their times.
 
-use crate::error::QueryError;
 use model::TimeRange;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -18,12 +17,14 @@ pub struct RunTimes {
 
 /// Decodes the times of runs, and takes the result of a merge.
 pub trait TimeMerge {
+    type Error;
+
     /// Returns the sorted times of a run within a range.
-    fn read_times(&mut self, run: usize, range: TimeRange) -> Result<Vec<i64>, QueryError>;
+    fn read_times(&mut self, run: usize, range: TimeRange) -> Result<Vec<i64>, Self::Error>;
     /// Reports that a run holds `after` times in memory, instead of `before`.
-    fn resize_held(&mut self, before: usize, after: usize) -> Result<(), QueryError>;
+    fn resize_held(&mut self, before: usize, after: usize) -> Result<(), Self::Error>;
     /// Reports a time with the two or more runs that have it, in ascending order of both.
-    fn add_shared(&mut self, time: i64, runs: &[usize]) -> Result<(), QueryError>;
+    fn add_shared(&mut self, time: i64, runs: &[usize]) -> Result<(), Self::Error>;
 }
 
 impl RunTimes {
@@ -41,7 +42,7 @@ impl RunTimes {
 
     /// Replaces the held times by up to `max_times` of the next ones. Those beyond them are decoded once more later,
     /// in ranges of that size.
-    pub fn load(&mut self, run: usize, max_times: usize, merge: &mut impl TimeMerge) -> Result<(), QueryError> {
+    pub fn load<M: TimeMerge>(&mut self, run: usize, max_times: usize, merge: &mut M) -> Result<(), M::Error> {
         let mut times = Vec::new();
         while times.len() < max_times
             && let Some(range) = self.unread.pop()
@@ -69,12 +70,12 @@ impl RunTimes {
 
 /// Merges the runs with the numbers `members`. Each holds at most `max_times`, and only while the merge is within them,
 /// unless it was loaded before.
-pub fn merge_times(
+pub fn merge_times<M: TimeMerge>(
     runs: &mut [RunTimes],
     members: &[usize],
     max_times: usize,
-    merge: &mut impl TimeMerge,
-) -> Result<(), QueryError> {
+    merge: &mut M,
+) -> Result<(), M::Error> {
     let heads = members.iter().filter_map(|run| Some(Reverse((runs[*run].next_time()?, *run))));
     let mut heads: BinaryHeap<Reverse<(i64, usize)>> = heads.collect();
     let mut current_time = i64::MIN;
@@ -112,7 +113,7 @@ pub fn merge_times(
     report_shared(current_time, &mut current_runs, merge)
 }
 
-fn report_shared(time: i64, runs: &mut Vec<usize>, merge: &mut impl TimeMerge) -> Result<(), QueryError> {
+fn report_shared<M: TimeMerge>(time: i64, runs: &mut Vec<usize>, merge: &mut M) -> Result<(), M::Error> {
     if runs.len() > 1 {
         merge.add_shared(time, runs)?;
     }
@@ -136,19 +137,21 @@ mod tests {
     }
 
     impl TimeMerge for RecordedMerge {
-        fn read_times(&mut self, run: usize, range: TimeRange) -> Result<Vec<i64>, QueryError> {
+        type Error = ();
+
+        fn read_times(&mut self, run: usize, range: TimeRange) -> Result<Vec<i64>, Self::Error> {
             let times: Vec<i64> = self.runs[run].iter().copied().filter(|time| range.contains(*time)).collect();
             self.decoded += times.len();
             Ok(times)
         }
 
-        fn resize_held(&mut self, before: usize, after: usize) -> Result<(), QueryError> {
+        fn resize_held(&mut self, before: usize, after: usize) -> Result<(), Self::Error> {
             self.held = self.held - before + after;
             self.most_held = self.most_held.max(self.held);
             Ok(())
         }
 
-        fn add_shared(&mut self, time: i64, runs: &[usize]) -> Result<(), QueryError> {
+        fn add_shared(&mut self, time: i64, runs: &[usize]) -> Result<(), Self::Error> {
             self.shared.push((time, runs.to_vec()));
             Ok(())
         }

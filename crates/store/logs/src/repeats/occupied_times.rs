@@ -1,39 +1,43 @@
 //! The times at which some row groups have lines. One late line widens the range of its object by days, and must not
 //! cause work for all that time.
 
-use crate::error::QueryError;
-use crate::log_rows::row_group_ranges::RowGroupRange;
-use crate::log_rows::stored_runs::{RunReader, StoredRun};
-use crate::read_control::read_budget::ReadBudget;
+use super::stored_runs::{RunReadError, RunReader, StoredRun};
+use crate::reader::RowGroupRange;
 use model::TimeRange;
 
-/// A run up to this length is taken as a whole. A longer one is split at gaps of this length.
-const MAX_GAP_NS: i64 = 15 * 60 * 1_000_000_000;
+/// A run up to this length is taken as a whole. A longer one is split at gaps of this length. The batches of a CDN
+/// are shorter.
+const MAX_GAP_NS: i64 = 5 * 60 * 1_000_000_000;
 
 /// Sorted ranges that do not overlap.
 pub struct OccupiedTimes(Vec<TimeRange>);
 
 impl OccupiedTimes {
     /// Blocks.
-    pub fn find(all: Vec<RowGroupRange>, range: TimeRange, budget: &ReadBudget) -> Result<OccupiedTimes, QueryError> {
+    pub fn find(all: Vec<RowGroupRange>, range: TimeRange) -> Result<OccupiedTimes, RunReadError> {
         let mut reader = RunReader::new(all.clone());
         let mut occupied = OccupiedTimes(Vec::new());
         for (range_index, groups) in all.iter().enumerate() {
-            for run in groups.reader.runs(&groups.selected_streams, range, groups.groups()) {
-                let times = run.times.intersect(range);
-                if times.max.saturating_sub(times.min) <= MAX_GAP_NS {
-                    occupied.0.push(times);
-                    continue;
-                }
-                let each = reader.read_times(&StoredRun { range_index, run }, times)?;
-                for close in each.chunk_by(|before, next| next.saturating_sub(*before) <= MAX_GAP_NS) {
-                    occupied.0.push(TimeRange::new(close[0], close[close.len() - 1]));
-                }
+            for run in groups.runs(range) {
+                occupied.0.extend(OccupiedTimes::of_run(&mut reader, &StoredRun { range_index, run }, range)?.0);
             }
             occupied.join_overlapping();
-            budget.check()?;
         }
         Ok(occupied)
+    }
+
+    pub(super) fn of_run(
+        reader: &mut RunReader,
+        stored: &StoredRun,
+        range: TimeRange,
+    ) -> Result<OccupiedTimes, RunReadError> {
+        let times = stored.run.times.intersect(range);
+        if times.max.saturating_sub(times.min) <= MAX_GAP_NS {
+            return Ok(OccupiedTimes(vec![times]));
+        }
+        let each = reader.read_times(stored, times)?;
+        let spans = each.chunk_by(|before, next| next.saturating_sub(*before) <= MAX_GAP_NS);
+        Ok(OccupiedTimes(spans.map(|close| TimeRange::new(close[0], close[close.len() - 1])).collect()))
     }
 
     fn join_overlapping(&mut self) {
@@ -48,13 +52,19 @@ impl OccupiedTimes {
     }
 
     pub fn overlaps(&self, times: TimeRange) -> bool {
-        let first = self.0.partition_point(|own| own.max < times.min);
-        self.0.get(first).is_some_and(|own| own.overlaps(times))
+        self.narrow(times).is_some()
+    }
+
+    /// Returns the shortest range that has all occupied times of another.
+    pub(super) fn narrow(&self, times: TimeRange) -> Option<TimeRange> {
+        let later = &self.0[self.0.partition_point(|own| own.max < times.min)..];
+        let within = &later[..later.partition_point(|own| own.min <= times.max)];
+        Some(within.first()?.union(*within.last()?).intersect(times))
     }
 
     /// Returns the row groups that may have a selected line at one of these times.
     pub fn keep_overlapping(&self, groups: RowGroupRange) -> Vec<RowGroupRange> {
-        let runs = groups.reader.runs(&groups.selected_streams, TimeRange::ALL, groups.groups());
+        let runs = groups.runs(TimeRange::ALL);
         let mut kept = Vec::from_iter(runs.filter(|run| self.overlaps(run.times)).map(|run| run.group as u32));
         kept.dedup();
         groups.keep_groups(Some(&kept))
