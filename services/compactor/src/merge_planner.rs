@@ -115,11 +115,22 @@ impl MergePlanner<'_> {
 
     /// Returns a block that is due for sampling, or has repeated lines. No rollup can count the latter.
     fn rewrite_job(&self) -> Option<MergeJob> {
-        let has_repeats =
-            |block: &BlockEntry| self.catalog.repeats(&block.tenant, &block.name).is_some_and(|own| own.rows() > 0);
-        let mut due = self.catalog.blocks().filter(|block| self.due.sampling.is_due(block) || has_repeats(block));
+        let mut due =
+            self.catalog.blocks().filter(|block| self.due.sampling.is_due(block) || self.can_drop_repeats(block));
         let block = due.find(|block| self.is_available(&block.name))?;
         Some(self.new_job(block.signal, MergeInputs { segments: Vec::new(), blocks: vec![block.clone()] }))
+    }
+
+    fn can_drop_repeats(&self, block: &BlockEntry) -> bool {
+        if self.catalog.repeats(&block.tenant, &block.name).is_none_or(|repeats| repeats.rows() == 0) {
+            return false;
+        }
+        // Without this block, the others of its merge would not be read back before their inputs are deleted.
+        let mut merges = self.catalog.merge_records().iter().filter_map(|record| record.blocks.get(&block.tenant));
+        let has_unverified_siblings = merges.any(|names| names.len() > 1 && names.contains(&block.name));
+        // The catalog would accept only one of two such rewrites.
+        let mut all = self.catalog.tenant_blocks(&block.tenant, block.signal).iter();
+        !has_unverified_siblings && !all.any(|other| other.place == block.place && self.leased.contains(&other.name))
     }
 
     /// Returns adjacent segments, the first of which has rows to delete, or one block that has some.

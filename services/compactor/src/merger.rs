@@ -85,7 +85,7 @@ impl BlockMerger {
         for tenant in job.inputs.tenants() {
             progress.set_tenant(tenant);
             if !job.due.deletes_everything(&job.inputs, job.signal, tenant) {
-                let repeats = self.repeats_of_inputs(&catalog, job, tenant).await?;
+                let repeats = self.repeats_of_inputs(&catalog, job, tenant).await;
                 if !repeats.is_empty() {
                     settled.push((tenant.clone(), catalog.version()));
                 }

@@ -38,17 +38,12 @@ impl BlockMerger {
 
     /// Returns the repeats of each input with rows of the tenant. Returns no list if the merge must keep all lines but
     /// those that its inputs share.
-    pub async fn repeats_of_inputs(
-        &self,
-        catalog: &Catalog,
-        job: &MergeJob,
-        tenant: &TenantId,
-    ) -> Result<Vec<RepeatedRows>, CompactorError> {
+    pub async fn repeats_of_inputs(&self, catalog: &Catalog, job: &MergeJob, tenant: &TenantId) -> Vec<RepeatedRows> {
         let mut names = job.names();
         names.retain(|name| catalog.segment(name).is_none_or(|segment| segment.tenant(tenant).is_some()));
         let recorded: Option<Vec<_>> = names.iter().map(|name| catalog.repeats(tenant, name)).collect();
         let Some(recorded) = recorded.filter(|_| job.sources.is_none() && job.damaged.is_none()) else {
-            return Ok(Vec::new());
+            return Vec::new();
         };
 
         // The second copy of a line is about to be destroyed, and the first may have been lost since the record was
@@ -60,14 +55,14 @@ impl BlockMerger {
             self.chunks.clear();
             match self.find_repeats(catalog, &again, WorkKind::Compactions).await {
                 Ok(repeats) => found = repeats,
-                Err(error) if error.is_transient() => return Err(error),
+                // An unreadable neighbour must not stop the merges of all tenants.
                 Err(error) => {
                     tracing::warn!(%tenant, %error, "a merge keeps repeated lines");
-                    return Ok(Vec::new());
+                    return Vec::new();
                 }
             }
         }
-        Ok(names.iter().map(|name| found.remove(name).unwrap_or_default()).collect())
+        names.iter().map(|name| found.remove(name).unwrap_or_default()).collect()
     }
 
     async fn find_repeats(

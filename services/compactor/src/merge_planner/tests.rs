@@ -175,3 +175,40 @@ fn a_run_does_not_end_between_the_blocks_of_one_merge() {
     let run = test_planner(&catalog, &settings, 0, &due).find_block_run(Signal::Logs, &blocks.each_ref(), &[], 0);
     assert_eq!(run.map(|run| run.len()), Some(4));
 }
+
+#[test]
+fn a_block_with_repeats_is_rewritten_after_its_siblings_are_read_back() {
+    use control::catalog::CatalogCommand;
+    use control::catalog::repeats::{FoundRepeats, PartRepeats};
+
+    let segment = segment_entry(Signal::Logs, 0, 0, 0);
+    let mut catalog = catalog_with([segment.clone()]);
+    let merged = replace_by_block(catalog.clone(), "a", &[&segment.name]);
+    let block = merged.blocks().next().expect("a block");
+    let added = ["first", "second"].map(|name| BlockEntry { name: name.into(), ..BlockEntry::clone(block) }).into();
+    let removed = vec![segment.name];
+    let merge = CatalogCommand::Replace {
+        epoch: 1,
+        removed,
+        added,
+        without: Vec::new(),
+        is_repair: false,
+        settled: Vec::new(),
+    };
+    catalog.apply(&merge.encode());
+    let version = catalog.version();
+
+    let found = FoundRepeats {
+        tenant: block.tenant.clone(),
+        comparison: catalog.comparison_id(&block.tenant, &["second".into()]),
+        parts: vec![("second".into(), PartRepeats::new(&[0..1, 2..3]))],
+    };
+    for (command, expected) in [
+        (CatalogCommand::RecordRepeats { found }, None),
+        (CatalogCommand::Settle { version, epoch: 1 }, Some("second")),
+    ] {
+        catalog.apply(&command.encode());
+        let job = test_planner(&catalog, &CompactorSettings::default(), 0, &Arc::default()).rewrite_job();
+        assert_eq!(job.map(|job| job.names().concat()).as_deref(), expected);
+    }
+}

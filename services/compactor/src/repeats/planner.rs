@@ -25,7 +25,8 @@ struct StoredLineSize {
     largest_part_rows: u64,
 }
 
-/// Returns the parts that are worth settling, the newest first: all large ones, and all of tenants who get rollups.
+/// Returns the parts that are worth settling: all large ones, and all of tenants who get rollups. They are sorted by
+/// tenant, and then the newest first.
 pub fn list_unsettled<'c>(catalog: &'c Catalog, settings: &CompactorSettings) -> Vec<CountSource<'c>> {
     let segments = catalog.segments().filter(|segment| segment.shard.signal == Signal::Logs);
     let parts = segments.flat_map(|segment| &segment.tenants).map(|part| (&part.tenant, part.rows, part.size.bytes));
@@ -45,36 +46,38 @@ pub fn list_unsettled<'c>(catalog: &'c Catalog, settings: &CompactorSettings) ->
             unsettled.extend(all.filter(|part| part.rows >= min_rows && catalog.repeats(tenant, part.name).is_none()));
         }
     }
-    unsettled.sort_by_key(|part| Reverse(part.arrival));
+    unsettled.sort_by_key(|part| (part.tenant, Reverse(part.arrival)));
     unsettled
 }
 
 impl ComparisonJob {
-    /// Takes the first of some parts, and the next ones of its tenant. `skipped` has inputs of leases. A part waits while
-    /// one of the `damaged` objects may have its lines.
+    /// Returns a job for each tenant, with the first of its parts. `skipped` has inputs of leases. A part waits while one
+    /// of the `damaged` parts may have its lines.
     pub fn plan(
-        catalog: &Catalog,
         unsettled: &[CountSource<'_>],
         skipped: &HashSet<String>,
-        damaged: &[String],
-    ) -> Option<ComparisonJob> {
-        let damaged = Vec::from_iter(damaged.iter().flat_map(|name| catalog.lines_in(name)));
-        let mut available = unsettled.iter().filter(|part| {
-            !skipped.contains(&lease_input(part.tenant, part.name))
-                && !damaged.iter().any(|other| other.rows > 0 && other.may_have_first_copies(part))
-        });
-
-        let first = available.next()?;
-        let mut job = ComparisonJob { tenant: first.tenant.clone(), names: vec![first.name.to_owned()] };
-        let mut rows = first.rows;
-        for part in available.filter(|part| part.tenant == first.tenant).take(MAX_JOB_PARTS - 1) {
-            rows += part.rows;
-            if rows > MAX_JOB_ROWS {
-                break;
+        damaged: &[CountSource<'_>],
+    ) -> Vec<ComparisonJob> {
+        let mut jobs = Vec::new();
+        for parts in unsettled.chunk_by(|a, b| a.tenant == b.tenant) {
+            let mut names = Vec::new();
+            let mut rows = 0;
+            for part in parts {
+                let is_blocked = damaged.iter().any(|other| other.rows > 0 && other.may_have_first_copies(part));
+                if is_blocked || skipped.contains(&lease_input(part.tenant, part.name)) {
+                    continue;
+                }
+                names.push(part.name.to_owned());
+                rows += part.rows;
+                if rows >= MAX_JOB_ROWS || names.len() == MAX_JOB_PARTS {
+                    break;
+                }
             }
-            job.names.push(part.name.to_owned());
+            if !names.is_empty() {
+                jobs.push(ComparisonJob { tenant: parts[0].tenant.clone(), names });
+            }
         }
-        Some(job)
+        jobs
     }
 
     pub fn lease_inputs(&self) -> Vec<String> {
@@ -105,8 +108,8 @@ mod tests {
         for (derive_bytes, damaged, expected) in [(0, "", "20"), (41, "", "20"), (40, "", "3210"), (40, "2", "10")] {
             let settings = CompactorSettings { derive_bytes: ByteSize(derive_bytes), ..CompactorSettings::default() };
             let unsettled = list_unsettled(&catalog, &settings);
-            let job = ComparisonJob::plan(&catalog, &unsettled, &HashSet::new(), &[damaged.to_owned()]);
-            assert_eq!(job.expect("a job").names.concat(), expected);
+            let jobs = ComparisonJob::plan(&unsettled, &HashSet::new(), &Vec::from_iter(catalog.lines_in(damaged)));
+            assert_eq!(jobs[0].names.concat(), expected);
         }
     }
 }

@@ -16,9 +16,13 @@ use std::ops::Range;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// By tenant and object.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct SettledParts(OrdMap<TenantId, OrdMap<String, Arc<PartRepeats>>>);
+pub struct SettledParts {
+    /// By tenant and object.
+    parts: OrdMap<TenantId, OrdMap<String, Arc<PartRepeats>>>,
+    /// A running total, because each command asks for the size of the catalog.
+    json_bytes: usize,
+}
 
 /// Sets or drops the record of a tenant's part of an object.
 pub type RepeatsChange = (TenantId, String, Option<Arc<PartRepeats>>);
@@ -35,21 +39,24 @@ pub struct ObjectExchange<'a> {
 
 impl SettledParts {
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.parts.is_empty()
     }
 
     pub fn apply(&mut self, (tenant, name, repeats): RepeatsChange) {
-        let mut own = self.0.remove(&tenant).unwrap_or_default();
-        set_in_map(&mut own, name, repeats);
+        let mut own = self.parts.remove(&tenant).unwrap_or_default();
+        self.json_bytes += repeats.as_deref().map_or(0, PartRepeats::json_bytes);
+        if let Some(replaced) = set_in_map(&mut own, name, repeats) {
+            self.json_bytes = self.json_bytes.saturating_sub(replaced.json_bytes());
+        }
         if !own.is_empty() {
-            self.0.insert(tenant, own);
+            self.parts.insert(tenant, own);
         }
     }
 
     pub fn changes_since(&self, older: &SettledParts) -> Vec<RepeatsChange> {
         let mut changes = Vec::new();
-        for (tenant, after) in map_changes(&older.0, &self.0) {
-            let before = older.0.get(&tenant).cloned().unwrap_or_default();
+        for (tenant, after) in map_changes(&older.parts, &self.parts) {
+            let before = older.parts.get(&tenant).cloned().unwrap_or_default();
             let after = after.unwrap_or_default();
             changes.extend(map_changes(&before, &after).map(|(name, repeats)| (tenant.clone(), name, repeats)));
         }
@@ -57,7 +64,7 @@ impl SettledParts {
     }
 
     pub fn size_bytes(&self) -> u64 {
-        self.0.values().flat_map(|own| own.values()).map(|repeats| repeats.json_bytes() as u64).sum()
+        self.json_bytes as u64
     }
 }
 
@@ -74,7 +81,7 @@ impl ObjectExchange<'_> {
 impl Catalog {
     /// Returns `None` unless the tenant's part of the object is settled.
     pub fn repeats(&self, tenant: &TenantId, name: &str) -> Option<&PartRepeats> {
-        Some(self.settled.0.get(tenant)?.get(name)?)
+        Some(self.settled.parts.get(tenant)?.get(name)?)
     }
 
     /// Returns the positions that a reader of these objects and times can leave out instead of comparing lines. It must
@@ -145,7 +152,7 @@ impl Catalog {
         let mut changes = Vec::new();
         let mut lossless = Vec::new();
         for (tenant, inputs) in self.lines_by_tenant(exchange.removed) {
-            if self.settled.0.contains_key(tenant) {
+            if self.settled.parts.contains_key(tenant) {
                 let keeps_lines = self.keeps_lines(tenant, &inputs, exchange);
                 changes.extend(self.find_changed_records(tenant, &inputs, exchange, keeps_lines));
                 if keeps_lines {

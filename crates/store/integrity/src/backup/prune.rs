@@ -205,9 +205,11 @@ impl<'a> NewestBackup<'a> {
         }
         let mut successors = Vec::new();
         for part in list_rows(ancestor, name) {
+            // A merge drops repeated lines, whose first copies are in older blocks.
+            let has_repeats = ancestor.repeats(&part.tenant, name).is_some_and(|repeats| repeats.rows() > 0);
             for block in self.catalog.tenant_blocks(&part.tenant, part.signal) {
                 if block.has_rows(&part.tenant, part.times)
-                    && created_time(ancestor, &block.name) != Some(block.created)
+                    && (has_repeats || created_time(ancestor, &block.name) != Some(block.created))
                 {
                     successors.push(block.name.clone());
                 }

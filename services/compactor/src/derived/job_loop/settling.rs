@@ -10,13 +10,19 @@ use std::sync::atomic::Ordering::Relaxed;
 use tokio::time::Instant;
 
 impl DerivedLoop {
-    /// Returns false if there is nothing to do.
+    /// Gives each tenant one turn. Returns false if there is nothing to do.
     pub(super) async fn settle_next_parts(&mut self, catalog: &Catalog) -> Result<bool, CompactorError> {
-        let Some(job) = node::run_blocking(|| self.plan_comparison(catalog)) else { return Ok(false) };
-        if self.directory.feature_version().await < FeatureVersion::SETTLED_REPEATS {
+        let jobs = node::run_blocking(|| self.plan_comparisons(catalog));
+        if jobs.is_empty() || self.directory.feature_version().await < FeatureVersion::SETTLED_REPEATS {
             return Ok(false);
         }
+        for job in jobs {
+            self.run_comparison(catalog, job).await?;
+        }
+        Ok(true)
+    }
 
+    async fn run_comparison(&mut self, catalog: &Catalog, job: ComparisonJob) -> Result<(), CompactorError> {
         let merger = self.merger.clone();
         // In a wrong bucket, these would be other objects of the same names.
         merger.store.check_owner().await?;
@@ -30,18 +36,23 @@ impl DerivedLoop {
                 Err(error) => self.postpone_comparison(catalog, &job, error).await?,
             },
             LeaseResult::HeldByOther(lease) => self.peer_jobs.record_lease(&lease, Instant::now()),
-            LeaseResult::InputsGone { .. } => return Ok(false),
+            LeaseResult::InputsGone { version } => return Err(CompactorError::InputsGone { version }),
         }
-        Ok(true)
+        Ok(())
     }
 
-    fn plan_comparison(&self, catalog: &Catalog) -> Option<ComparisonJob> {
+    fn plan_comparisons(&self, catalog: &Catalog) -> Vec<ComparisonJob> {
         let unsettled = list_unsettled(catalog, &self.merger.settings);
         self.counters.unsettled_lines.store(unsettled.iter().map(|part| part.rows).sum(), Relaxed);
 
         let mut skipped = self.peer_jobs.inputs();
         skipped.extend(self.failed.waiting());
-        ComparisonJob::plan(catalog, &unsettled, &skipped, &self.merger.damaged.names())
+        let mut damaged = Vec::new();
+        for object in self.merger.damaged.list() {
+            let parts = catalog.lines_in(&object.name);
+            damaged.extend(parts.filter(|part| object.findings.iter().any(|finding| finding.tenant == *part.tenant)));
+        }
+        ComparisonJob::plan(&unsettled, &skipped, &damaged)
     }
 
     async fn postpone_comparison(

@@ -112,7 +112,7 @@ impl ModelledCatalog {
         let kept = &self.all_lines(&self.names()) - expired;
         let reply = self.catalog.apply(&command.encode());
         assert!(kept.is_subset(&self.all_lines(&self.names())), "{command:?}");
-        for (name, repeats) in self.catalog.settled.0.values().flatten() {
+        for (name, repeats) in self.catalog.settled.parts.values().flatten() {
             assert!(self.catalog.contains(name));
             assert_eq!(repeats.positions(), as_repeats(&self.true_repeats(name)).positions(), "{name}: {command:?}");
         }
