@@ -10,9 +10,11 @@ use http::{HeaderMap, StatusCode, header};
 use http_body_util::BodyExt;
 use http_server::otlp::OtlpProtocol;
 use model::ByteSize;
+use std::sync::Arc;
 use std::time::Duration;
 use tenancy::{RateLimitStatus, TenantAccess, WriteAccess};
 use tokio::time::{Instant, timeout_at};
+use wire::lines::EntryBatch;
 use wire::otlp::OtlpSignal;
 use wire::prometheus::RemoteWriteVersion;
 
@@ -29,10 +31,19 @@ pub enum PushContent {
         signal: OtlpSignal,
         protocol: OtlpProtocol,
     },
-    /// Plain lines, already converted to an uncompressed Loki push.
-    Lines,
+    /// Plain lines that are already decoded. They take the place of the body, which is empty.
+    Lines(Arc<DecodedLines>),
     /// A list of spans in Zipkin's JSON v2.
     Zipkin,
+}
+
+/// A part of a body of plain lines.
+#[derive(Debug, PartialEq, Eq)]
+pub struct DecodedLines {
+    pub labels: String,
+    pub batch: EntryBatch,
+    /// Their length as a Loki push without discovered fields. Limits and counters use it.
+    pub push_bytes: u64,
 }
 
 impl PushContent {
@@ -44,6 +55,14 @@ impl PushContent {
             PushContent::Otlp { signal: OtlpSignal::Traces, .. } => 1,
             PushContent::Otlp { .. } | PushContent::RemoteWrite(RemoteWriteVersion::V2) => 16,
             _ => 1,
+        }
+    }
+
+    /// The bytes of rows that are not in the body.
+    pub fn decoded_bytes(&self) -> u64 {
+        match self {
+            PushContent::Lines(lines) => lines.push_bytes,
+            _ => 0,
         }
     }
 
@@ -185,6 +204,7 @@ fn too_large_error(admitted: &TenantAccess<WriteAccess>, len: u64, exact: bool, 
 /// The decompressed length that a body declares; `None` if the format does not declare it.
 pub fn declared_len(encoding: BodyEncoding, content: &PushContent, body: &[u8]) -> Option<u64> {
     match (encoding, content) {
+        (_, PushContent::Lines(lines)) => Some(lines.push_bytes),
         (BodyEncoding::Snappy, _) if snappy::is_framed(body) => None,
         (BodyEncoding::Snappy, _) | (BodyEncoding::None, PushContent::LokiProtobuf) => {
             snap::raw::decompress_len(body).ok().map(|len| len as u64)
@@ -238,7 +258,7 @@ fn inflate_snappy(body: Bytes, limit: usize) -> Result<InflatedBody, DecodeError
 pub fn limit_status(setting: RateLimitStatus, content: &PushContent) -> StatusCode {
     let by_protocol = match content {
         PushContent::RemoteWrite(_) | PushContent::Otlp { .. } => StatusCode::SERVICE_UNAVAILABLE,
-        PushContent::LokiJson | PushContent::LokiProtobuf | PushContent::Lines | PushContent::Zipkin => {
+        PushContent::LokiJson | PushContent::LokiProtobuf | PushContent::Lines(_) | PushContent::Zipkin => {
             StatusCode::TOO_MANY_REQUESTS
         }
     };

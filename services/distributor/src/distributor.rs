@@ -217,7 +217,9 @@ impl Distributor {
         let mut body = read_body(&headers, body, &admitted, &mut claim, self.settings.read_timeout)
             .instrument(child_span!("receive body", tenant = admitted.tenant().as_str()))
             .await?;
-        add_to_counter(&self.counters.bytes_received, body.len() as u64);
+        let arrived = body.len() as u64 + content.decoded_bytes();
+        claim.grow_to(arrived)?;
+        add_to_counter(&self.counters.bytes_received, arrived);
         let (body, encoding) = match content {
             PushContent::Otlp { protocol: OtlpProtocol::Grpc, .. } => {
                 let (_, encoding) = grpc::read_message(&body, encoding).map_err(PushError::Body)?;
@@ -287,7 +289,7 @@ impl Distributor {
             self.enforce_rate(admitted, tenant, len)?;
         }
         let inflated = inflate_body(encoding, &content, body, admitted)?;
-        let len = inflated.body.len() as u64;
+        let len = inflated.body.len() as u64 + content.decoded_bytes();
         if stated.is_none() {
             claim.grow_to(received + len)?;
             self.enforce_rate(admitted, tenant, len)?;

@@ -1,6 +1,6 @@
 //! Converts every format to one that shards store: a Loki push, a remote write, or spans in OTLP's protobuf.
 
-use crate::body::{InflatedBody, PushContent};
+use crate::body::{DecodedLines, InflatedBody, PushContent};
 use crate::checked_push::RefusalSummary;
 use crate::counters::DistributorCounters;
 use crate::discard::DiscardReason;
@@ -64,7 +64,7 @@ pub fn translate(
     counters: &DistributorCounters,
 ) -> Result<TranslatedPush, PushError> {
     let limits = admitted.limits();
-    let is_redacted = content == PushContent::Lines && redacts_while_reading(limits);
+    let is_redacted = matches!(content, PushContent::Lines(_)) && redacts_while_reading(limits);
     let translated = convert_format(content, inflated, admitted)?;
     let needs_redaction = match translated.kind {
         PushKind::Loki => !is_redacted,
@@ -113,7 +113,7 @@ fn convert_format(
             let sent_unit = TimeUnit::Milliseconds;
             TranslatedPush { payload, sent_unit, is_new: false, ..new(PushKind::RemoteWrite(version), body) }
         }
-        PushContent::Lines => translate_lines(&body, admitted)?,
+        PushContent::Lines(lines) => translate_lines(&lines, admitted)?,
         PushContent::Otlp { signal, protocol: OtlpProtocol::Json } => {
             let converted = convert_json(body, admitted, |json, limit| otlp::from_json_within(json, signal, limit))?;
             translate_json(signal, converted, admitted)?
@@ -194,11 +194,20 @@ fn translate_otlp_metrics(body: &[u8], limits: &TenantLimits) -> Result<Translat
     Ok(TranslatedPush::new(PushKind::RemoteWrite(RemoteWriteVersion::V2), translated.body, refused))
 }
 
-fn translate_lines(body: &[u8], admitted: &TenantAccess<WriteAccess>) -> Result<TranslatedPush, PushError> {
-    let body = match unwrap_cri(body, admitted)? {
+fn translate_lines(lines: &DecodedLines, admitted: &TenantAccess<WriteAccess>) -> Result<TranslatedPush, PushError> {
+    let DecodedLines { labels, batch, .. } = lines;
+    let limits = admitted.limits();
+    // The level of a container's line is known only once the line is unwrapped.
+    let unwrapped = if limits.discover.cri { unwrap_cri(&batch.encode_push(labels, None), admitted)? } else { None };
+    let body = match unwrapped {
         Some(unwrapped) => discover_fields(&unwrapped, admitted)?,
-        None => discover_fields(body, admitted)?,
+        None => batch.encode_discovered_push(labels, &limits.discover),
     };
+
+    let limit = limits.max_push_inflated.as_usize();
+    if body.len() > limit {
+        return Err(translation_error(DecodeError::TooLarge { len: body.len(), limit }, admitted));
+    }
     Ok(TranslatedPush::new(PushKind::Loki, body, RefusalSummary::default()))
 }
 

@@ -27,6 +27,11 @@ static LEVEL_WORDS: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&spellings.join("|")).expect("the names consist of letters")
 });
 
+thread_local! {
+    /// Threads that share a regular expression take a lock for each search.
+    static THREAD_LEVEL_WORDS: Regex = LEVEL_WORDS.clone();
+}
+
 /// Returns the service of a stream without the label `service_name`: the value of the first of `names` that is set,
 /// where `get` looks up a label. `None` if `names` is empty.
 pub fn service_name<'l>(names: &[String], get: impl Fn(&str) -> Option<&'l str>) -> Option<&'l str> {
@@ -129,7 +134,7 @@ pub fn level_in_line(line: &str, fields: &[String]) -> Option<LogLevel> {
 
 /// Finds the level of a line whose fields state none.
 pub fn level_in_text(line: &str) -> Option<LogLevel> {
-    match level_in_words(line) {
+    match THREAD_LEVEL_WORDS.with(|words| level_in_words(line, words)) {
         None if begins_crash_report(line) => Some(LogLevel::Error),
         found => found,
     }
@@ -137,9 +142,9 @@ pub fn level_in_text(line: &str) -> Option<LogLevel> {
 
 /// Finds the first word that is a level name. Ignores parts of addresses, file names and longer words, and names of
 /// fields with an empty value, such as `error=""`.
-fn level_in_words(line: &str) -> Option<LogLevel> {
+fn level_in_words(line: &str, words: &Regex) -> Option<LogLevel> {
     let bytes = line.as_bytes();
-    for found in LEVEL_WORDS.find_iter(bytes) {
+    for found in words.find_iter(bytes) {
         let (before, rest) = bytes.split_at(found.start());
         if !is_word_start(before) {
             continue;

@@ -2,6 +2,7 @@
 
 use super::body_offset::BodyOffset;
 use super::line_parameters::LineParameters;
+use crate::body::DecodedLines;
 use crate::error::PushError;
 use crate::redaction::redact_entries;
 use axum::body::Bytes;
@@ -43,10 +44,8 @@ pub struct LineReader {
 }
 
 pub enum ReadStep {
-    /// A Loki push without compression.
     Part {
-        rows: u64,
-        body: Bytes,
+        lines: Arc<DecodedLines>,
         /// For each rule of redaction.
         match_counts: Vec<u64>,
     },
@@ -109,7 +108,7 @@ impl LineReader {
         let mut inflated_bytes = 0;
         loop {
             if let Some(batch) = EntryBatch::take(&mut self.pending, self.part_bytes, self.has_ended) {
-                return self.encode_part(batch);
+                return self.build_part(batch);
             }
             if self.has_ended {
                 return ReadStep::Ended(self.damage.take().map_or(Ok(()), Err));
@@ -130,15 +129,17 @@ impl LineReader {
     /// Decodes the beginning of `input` and keeps the rest. Returns the decompressed length.
     fn decode_some(&mut self, input: &Bytes) -> usize {
         let mut rest = &input[..];
-        self.text.clear();
-        match self.inflater.inflate(&mut rest, &mut self.text) {
-            Ok(has_more) => {
-                self.decoder.feed(&self.text, &mut self.pending);
+        match self.inflater.next_text(&mut rest, &mut self.text) {
+            Ok((text, has_more)) => {
+                self.decoder.feed(text, &mut self.pending);
                 self.input = has_more.then(|| input.slice(input.len() - rest.len()..));
+                text.len()
             }
-            Err(damage) => self.end(Some(damage)),
+            Err(damage) => {
+                self.end(Some(damage));
+                0
+            }
         }
-        self.text.len()
     }
 
     fn end(&mut self, damage: Option<DecodeError>) {
@@ -148,7 +149,7 @@ impl LineReader {
     }
 
     /// Gives each entry a time at which it differs from the other lines of this body and of other ones.
-    fn encode_part(&mut self, mut batch: EntryBatch) -> ReadStep {
+    fn build_part(&mut self, mut batch: EntryBatch) -> ReadStep {
         let redactor = self.redactor.as_deref();
         let offset = self.offset.get_or_insert_with(|| BodyOffset::new(self.body_id, &batch.entries, redactor));
         offset.shift_times(&mut batch.entries);
@@ -158,9 +159,13 @@ impl LineReader {
             None => Vec::new(),
         };
         batch.assign_times(&mut self.previous_time, unix_nanos(), &mut self.window);
+        self.finish_part(batch, match_counts)
+    }
+
+    fn finish_part(&self, batch: EntryBatch, match_counts: Vec<u64>) -> ReadStep {
+        let push_bytes = batch.push_len(&self.labels) as u64;
         ReadStep::Part {
-            rows: batch.entries.len() as u64,
-            body: batch.encode_push(&self.labels, None).into(),
+            lines: Arc::new(DecodedLines { labels: self.labels.clone(), batch, push_bytes }),
             match_counts,
         }
     }

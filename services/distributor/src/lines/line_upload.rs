@@ -1,7 +1,7 @@
 //! Stores a body of plain lines in parts while it arrives, so that bodies of any length need little memory.
 
 use super::line_reader::{LineReader, ReadStep};
-use crate::body::PushContent;
+use crate::body::{DecodedLines, PushContent};
 use crate::distributor::{Distributor, PushRequest, PushResult};
 use crate::error::PushError;
 use axum::body::{Body, Bytes};
@@ -73,10 +73,11 @@ impl LineUpload {
             match step {
                 ReadStep::NeedsInput => reader.add_input(self.receive_piece(&mut body).await?),
                 ReadStep::Paused => {}
-                ReadStep::Part { rows, body, match_counts } => {
+                ReadStep::Part { lines, match_counts } => {
+                    let rows = lines.batch.entries.len() as u64;
                     self.distributor.counters().count_redactions(self.admitted.tenant(), &match_counts);
                     self.caller.recheck(self.admitted.tenant(), TenantRight::Write)?;
-                    let pushed = push_part(&self.distributor, &self.admitted, body, self.stored.parts == 0).await?;
+                    let pushed = push_part(&self.distributor, &self.admitted, lines, self.stored.parts == 0).await?;
                     self.stored.add(rows, pushed);
                 }
                 ReadStep::Ended(result) => {
@@ -123,16 +124,16 @@ impl LineUpload {
 async fn push_part(
     distributor: &Arc<Distributor>,
     admitted: &TenantAccess<WriteAccess>,
-    body: Bytes,
+    lines: Arc<DecodedLines>,
     is_first: bool,
 ) -> Result<PushResult, PushError> {
     let end = Instant::now() + distributor.settings().read_timeout;
     loop {
         let headers = HeaderMap::new();
-        let body = Body::from(body.clone());
+        let content = PushContent::Lines(Arc::clone(&lines));
         // The parts of an upload are stored one by one.
         let push =
-            PushRequest { content: PushContent::Lines, encoding: BodyEncoding::None, headers, body, may_linger: false };
+            PushRequest { content, encoding: BodyEncoding::None, headers, body: Body::empty(), may_linger: false };
         let error = match distributor.push(admitted.clone(), push).await {
             Ok(pushed) => return Ok(pushed),
             Err(error) => error,

@@ -2,8 +2,10 @@
 //! entries without one.
 
 use super::{LineEntry, RepeatWindow};
-use crate::loki::{put_entry, put_stream};
-use encoding::protobuf::put_uint;
+use crate::discover::DETECTED_LEVEL;
+use crate::loki::{discover_in_labels, entry_len, put_entry_with, put_stream_header};
+use encoding::protobuf::{field_len, put_uint};
+use tenancy::DiscoverySettings;
 
 /// The most entries in one push.
 pub const MAX_ENTRIES_PER_PUSH: usize = 10_000;
@@ -45,6 +47,9 @@ impl EntryBatch {
     pub fn assign_times(&mut self, previous: &mut Option<i64>, now: i64, window: &mut RepeatWindow) -> u64 {
         let mut known = previous.or_else(|| self.entries.iter().find_map(|entry| entry.time));
         let mut arrived = 0;
+        if known.is_some() {
+            window.reserve(self.entries.len());
+        }
         for entry in &mut self.entries {
             known = entry.time.or(known);
             match known {
@@ -62,25 +67,72 @@ impl EntryBatch {
     /// Encodes an uncompressed Loki push. Shards drop repeated batches by their content; a different `id` makes batches
     /// with equal lines and times distinct.
     pub fn encode_push(&self, labels: &str, id: Option<u64>) -> Vec<u8> {
-        let bytes: usize = self.entries.iter().map(|entry| entry.line.len() + ENTRY_OVERHEAD_BYTES).sum();
-        let mut fields = Vec::with_capacity(bytes);
-        for entry in &self.entries {
-            put_entry(&mut fields, entry.time.unwrap_or(0), &entry.line, &entry.metadata);
-        }
+        let mut last_fields = Vec::new();
         if let Some(id) = id {
-            put_uint(&mut fields, STREAM_HASH_FIELD, id);
+            put_uint(&mut last_fields, STREAM_HASH_FIELD, id);
+        }
+        self.encode_stream(labels, &[], &last_fields)
+    }
+
+    /// Encodes a push that already has what [`add_discovered_fields`](crate::loki::add_discovered_fields) would add.
+    pub fn encode_discovered_push(&self, labels: &str, settings: &DiscoverySettings) -> Vec<u8> {
+        let Some((labels, of_stream)) = discover_in_labels(labels, settings) else {
+            return self.encode_push(labels, None);
+        };
+        if !settings.levels {
+            return self.encode_push(&labels, None);
         }
 
+        let mut detectors = vec![of_stream; self.entries.len()];
+        let mut levels = Vec::with_capacity(self.entries.len());
+        for (entry, detector) in self.entries.iter().zip(&mut detectors) {
+            for (name, value) in &entry.metadata {
+                detector.add_field(name, value);
+            }
+            levels.push(detector.detect(&entry.line));
+        }
+        self.encode_stream(&labels, &levels, &[])
+    }
+
+    /// The length of what [`encode_push`](Self::encode_push) returns without an id.
+    pub fn push_len(&self, labels: &str) -> usize {
+        field_len(field_len(labels.len()) + self.entries_len(&[]))
+    }
+
+    /// Computes the length first, so that each line is copied once. `levels` has one for each entry, or is empty.
+    fn encode_stream(&self, labels: &str, levels: &[Option<&str>], last_fields: &[u8]) -> Vec<u8> {
         let mut body = Vec::new();
-        put_stream(&mut body, labels, &fields);
+        put_stream_header(&mut body, labels, self.entries_len(levels) + last_fields.len());
+        for (index, entry) in self.entries.iter().enumerate() {
+            let metadata = metadata_with_level(entry, levels.get(index).copied().flatten());
+            put_entry_with(&mut body, entry.time.unwrap_or(0), &entry.line, metadata);
+        }
+        body.extend_from_slice(last_fields);
         body
     }
+
+    fn entries_len(&self, levels: &[Option<&str>]) -> usize {
+        let mut len = 0;
+        for (index, entry) in self.entries.iter().enumerate() {
+            let metadata = metadata_with_level(entry, levels.get(index).copied().flatten());
+            len += field_len(entry_len(entry.time.unwrap_or(0), &entry.line, metadata));
+        }
+        len
+    }
+}
+
+fn metadata_with_level<'e>(
+    entry: &'e LineEntry,
+    level: Option<&'e str>,
+) -> impl Iterator<Item = (&'e str, &'e str)> + Clone {
+    let own = entry.metadata.iter().map(|(name, value)| (*name, value.as_str()));
+    own.chain(level.map(|level| (DETECTED_LEVEL, level)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::loki::streams;
+    use crate::loki::{add_discovered_fields, streams};
 
     fn entry(time: Option<i64>, line: &str) -> LineEntry {
         LineEntry { time, precision_nanos: 1, line: line.into(), metadata: Vec::new(), end_offset: 0, line_number: 0 }
@@ -125,6 +177,26 @@ mod tests {
             let stream = stream.expect("reads");
             let entries: Vec<_> = stream.entries().map(|entry| entry.map(|entry| (entry.time, entry.line))).collect();
             assert_eq!((stream.labels, entries), ("{a=\"b\"}", vec![Ok((5, "x"))]));
+        }
+    }
+
+    #[test]
+    fn fields_are_discovered_as_in_other_pushes() {
+        let mut entries = vec![entry(Some(-5), "plain"), entry(Some(i64::MAX), &"an error ".repeat(20))];
+        for (name, value) in [("severity", "notice"), ("severity", "warn"), (DETECTED_LEVEL, "own"), ("host", "a")] {
+            entries.push(LineEntry { metadata: vec![(name, value.to_owned())], ..entry(Some(5), "level=debug") });
+        }
+        let batch = EntryBatch { entries };
+
+        for labels in [r#"{job="a"}"#, r#"{service_name="a",level="info"}"#, "invalid"] {
+            let plain = batch.encode_push(labels, None);
+            assert_eq!(batch.push_len(labels), plain.len());
+            for levels in [true, false] {
+                let settings = DiscoverySettings { levels, ..DiscoverySettings::default() };
+                let body = batch.encode_discovered_push(labels, &settings);
+                assert_eq!(body.capacity(), body.len(), "the body is allocated once");
+                assert_eq!(Ok(body), add_discovered_fields(&plain, &settings, usize::MAX), "{labels}");
+            }
         }
     }
 }

@@ -107,6 +107,12 @@ impl SnappyChunks {
     }
 }
 
+fn take_plain_text<'i>(input: &mut &'i [u8]) -> &'i [u8] {
+    let (now, later) = input.split_at(input.len().min(MAX_OUTPUT_PER_CALL));
+    *input = later;
+    now
+}
+
 impl StreamInflater {
     pub fn new(compression: InputCompression, window_log: u32) -> Result<StreamInflater, DecodeError> {
         let state = match compression {
@@ -145,10 +151,8 @@ impl StreamInflater {
                 Ok(false)
             }
             InflaterState::Plain => {
-                let (now, later) = input.split_at(input.len().min(MAX_OUTPUT_PER_CALL));
-                out.extend_from_slice(now);
-                *input = later;
-                Ok(!later.is_empty())
+                out.extend_from_slice(take_plain_text(input));
+                Ok(!input.is_empty())
             }
             InflaterState::Snappy(chunks) => chunks.inflate(input, out),
             InflaterState::Gzip { open: false, .. } if input.is_empty() => Ok(false),
@@ -184,6 +188,20 @@ impl StreamInflater {
                 Ok(!input.is_empty() || status.bytes_written == MAX_OUTPUT_PER_CALL)
             }
         }
+    }
+
+    /// Like [`inflate`](Self::inflate), but returns the text. It is in `buffer` only if the input is compressed.
+    pub fn next_text<'t, 'i: 't>(
+        &mut self,
+        input: &mut &'i [u8],
+        buffer: &'t mut Vec<u8>,
+    ) -> Result<(&'t [u8], bool), DecodeError> {
+        if let InflaterState::Plain = self.state {
+            return Ok((take_plain_text(input), !input.is_empty()));
+        }
+        buffer.clear();
+        let has_more = self.inflate(input, buffer)?;
+        Ok((buffer, has_more))
     }
 
     /// Ends the input. Appends bytes that were held back, and returns an error if the data is truncated.

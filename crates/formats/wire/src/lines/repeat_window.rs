@@ -82,16 +82,23 @@ impl RepeatWindow {
         &self.lines
     }
 
+    /// Makes room for further lines at once.
+    pub(super) fn reserve(&mut self, lines: usize) {
+        self.keys.reserve(lines.min(WINDOW_LINES - self.lines.len()));
+    }
+
     /// Gives the next entry of the input the time `time` plus its step.
     pub(super) fn place_entry(&mut self, entry: &mut LineEntry, time: i64) {
         let content = entry.content_hash();
         let mut step = self.lowest_step(time);
         let mut stride = 1;
-        while self.keys.contains(&stored_key(content, time, step)) {
+        let mut key = stored_key(content, time, step);
+        while self.keys.contains(&key) {
             step += stride;
             stride = MAX_STRIDE.min(2 * stride);
+            key = stored_key(content, time, step);
         }
-        self.remember(WindowLine { time, step, key: stored_key(content, time, step) });
+        self.remember(WindowLine { time, step, key });
         let (stored_time, round) = apply_step(time, step);
         entry.time = Some(stored_time);
         if round > 0 {

@@ -153,28 +153,63 @@ impl LokiPushBuilder {
 
 /// Appends an entry to those of a stream, for callers that fill several streams at once. `time` is in Unix nanoseconds.
 pub fn put_entry<N: AsRef<str>, V: AsRef<str>>(entries: &mut Vec<u8>, time: i64, line: &str, metadata: &[(N, V)]) {
-    let seconds = time.div_euclid(1_000_000_000) as u64;
-    let nanos = time.rem_euclid(1_000_000_000) as u64;
-    let time_bytes = 2 + varint_len(seconds) + varint_len(nanos);
-    let pair_bytes = |(name, value): &(N, V)| field_len(name.as_ref().len()) + field_len(value.as_ref().len());
-    let metadata_bytes: usize = metadata.iter().map(|pair| field_len(pair_bytes(pair))).sum();
-    put_header(entries, ENTRIES, field_len(time_bytes) + field_len(line.len()) + metadata_bytes);
-    put_header(entries, TIMESTAMP, time_bytes);
+    put_entry_with(entries, time, line, metadata.iter().map(|(name, value)| (name.as_ref(), value.as_ref())));
+}
+
+/// Like [`put_entry`], for metadata that is not in one slice.
+pub(crate) fn put_entry_with<'m>(
+    entries: &mut Vec<u8>,
+    time: i64,
+    line: &str,
+    metadata: impl Iterator<Item = (&'m str, &'m str)> + Clone,
+) {
+    let (seconds, nanos) = split_time(time);
+    put_header(entries, ENTRIES, entry_len(time, line, metadata.clone()));
+    put_header(entries, TIMESTAMP, time_len(time));
     put_uint(entries, 1, seconds);
     put_uint(entries, 2, nanos);
     put_bytes(entries, LINE, line.as_bytes());
-    for pair in metadata {
-        put_header(entries, METADATA, pair_bytes(pair));
-        put_bytes(entries, NAME, pair.0.as_ref().as_bytes());
-        put_bytes(entries, VALUE, pair.1.as_ref().as_bytes());
+    for (name, value) in metadata {
+        put_header(entries, METADATA, pair_len(name, value));
+        put_bytes(entries, NAME, name.as_bytes());
+        put_bytes(entries, VALUE, value.as_bytes());
     }
+}
+
+/// The bytes of an entry's fields.
+pub(crate) fn entry_len<'m>(time: i64, line: &str, metadata: impl Iterator<Item = (&'m str, &'m str)>) -> usize {
+    let metadata_bytes: usize = metadata.map(|(name, value)| field_len(pair_len(name, value))).sum();
+    field_len(time_len(time)) + field_len(line.len()) + metadata_bytes
+}
+
+#[inline]
+fn split_time(time: i64) -> (u64, u64) {
+    (time.div_euclid(1_000_000_000) as u64, time.rem_euclid(1_000_000_000) as u64)
+}
+
+#[inline]
+fn time_len(time: i64) -> usize {
+    let (seconds, nanos) = split_time(time);
+    2 + varint_len(seconds) + varint_len(nanos)
+}
+
+#[inline]
+fn pair_len(name: &str, value: &str) -> usize {
+    field_len(name.len()) + field_len(value.len())
 }
 
 /// Appends a stream to an uncompressed push. `entries` come from [`put_entry`].
 pub fn put_stream(body: &mut Vec<u8>, labels: &str, entries: &[u8]) {
-    put_header(body, STREAMS, field_len(labels.len()) + entries.len());
-    put_bytes(body, LABELS, labels.as_bytes());
+    put_stream_header(body, labels, entries.len());
     body.extend_from_slice(entries);
+}
+
+/// Appends the start of a stream, and reserves room for the `entry_bytes` that must follow.
+pub(crate) fn put_stream_header(body: &mut Vec<u8>, labels: &str, entry_bytes: usize) {
+    let len = field_len(labels.len()) + entry_bytes;
+    body.reserve(field_len(len));
+    put_header(body, STREAMS, len);
+    put_bytes(body, LABELS, labels.as_bytes());
 }
 
 /// Replaces invalid UTF-8 in lines and metadata by U+FFFD. Senders written in Go do not check it. Label texts must be

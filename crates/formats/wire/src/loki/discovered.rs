@@ -21,25 +21,34 @@ pub fn with_service_name(labels: Labels, settings: &DiscoverySettings) -> Labels
     }
 }
 
+/// Returns the label text with `service_name`, and a detector that knows the labels. `None` if these are invalid.
+pub(crate) fn discover_in_labels<'s>(
+    text: &str,
+    settings: &'s DiscoverySettings,
+) -> Option<(String, LevelDetector<'s>)> {
+    let labels = parse_labels(text).ok()?;
+    let given = labels.len();
+    let labels = with_service_name(labels, settings);
+    let mut detector = LevelDetector::new(&settings.level_fields);
+    for (name, value) in labels.iter() {
+        detector.add_field(name, value);
+    }
+    let text = if labels.len() == given { text.to_owned() } else { label_text(labels.iter()) };
+    Some((text, detector))
+}
+
 /// Adds `service_name` to each stream and `detected_level` to each line, as far as they are missing and the tenant
 /// enables them. Returns an error if the result exceeds `limit` bytes. Streams with invalid labels do not change.
 pub fn add_discovered_fields(body: &[u8], settings: &DiscoverySettings, limit: usize) -> Result<Vec<u8>, DecodeError> {
     let mut builder = LokiPushBuilder::new();
     for stream in streams(body) {
         let stream = stream?;
-        let Ok(labels) = parse_labels(stream.labels) else {
+        let Some((labels, of_stream)) = discover_in_labels(stream.labels, settings) else {
             builder.copy_stream(&stream);
             continue;
         };
-        let given = labels.len();
-        let labels = with_service_name(labels, settings);
-        match labels.len() == given {
-            true => builder.begin_stream(stream.labels),
-            false => builder.begin_stream(&label_text(labels.iter())),
-        };
+        builder.begin_stream(&labels);
         builder.reserve_entries(stream.message().len() + stream.message().len() / LEVEL_GROWTH_DIVISOR);
-        let mut of_stream = LevelDetector::new(&settings.level_fields);
-        labels.iter().for_each(|(name, value)| of_stream.add_field(name, value));
         for entry in stream.entries() {
             let entry = entry?;
             let mut level = of_stream;

@@ -29,9 +29,8 @@ impl ObjectDecoder {
 
     /// Consumes a part of `input`, which gives at most 64 KiB of text. Returns whether it must be called again.
     pub fn feed(&mut self, input: &mut &[u8], entries: &mut Vec<LineEntry>) -> Result<bool, DecodeError> {
-        self.text.clear();
-        let has_more = self.inflater.inflate(input, &mut self.text)?;
-        self.lines.feed(&self.text, entries);
+        let (text, has_more) = self.inflater.next_text(input, &mut self.text)?;
+        self.lines.feed(text, entries);
         Ok(has_more)
     }
 

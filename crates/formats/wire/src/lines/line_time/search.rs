@@ -118,7 +118,10 @@ impl TimeSearch {
     }
 
     fn find_in_text<'l>(&mut self, line: &'l str) -> Option<SeenTime<'l>> {
-        let leading = self.parse_at(line);
+        let start = places::skip_opening(line);
+        let parsed = parse_leading_time(start).map(|(written, _)| written);
+        let is_parsed = parsed.is_some();
+        let leading = parsed.filter(|written| self.is_likely(written)).map(|written| SeenTime::parsed(written, start));
         if leading.as_ref().is_some_and(SeenTime::is_complete) {
             self.has_leading_times |= self.format.is_none();
             return leading;
@@ -137,13 +140,17 @@ impl TimeSearch {
             .or_else(|| keep_complete(places::in_access_log(line).and_then(|text| self.find_in_access_log(text))))
             .or_else(|| keep_complete(places::after_marker(line).and_then(|text| self.parse_at(text))))
             .or_else(|| keep_complete(self.find_in_logfmt(line)));
+        // Most lines have a complete time, and are spared this test.
+        if complete.is_none() && !is_parsed && looks_like_time(start) {
+            return Some(SeenTime::unreadable(start));
+        }
         complete.or(incomplete)
     }
 
     fn find_after_header<'l>(&self, line: &'l str) -> Option<SeenTime<'l>> {
         match places::after_level(line) {
             Some(text) if let Some(seen) = self.parse_at(text) => return Some(seen),
-            None if self.has_leading_times => return None,
+            None if self.has_leading_times || !line.starts_with('[') => return None,
             _ => {}
         }
         let mut times = places::after_header_parts(line).filter_map(|text| self.parse_at(text));

@@ -4,21 +4,6 @@ use super::cursor::TextCursor;
 use std::ops::Range;
 
 const WEEKDAYS: [&str; 7] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
-/// The names of each month: in English, and as `journalctl` and Java abbreviate them in western Europe.
-const MONTHS: [&[&str]; 12] = [
-    &["jan", "january", "janv", "jän", "ene", "gen"],
-    &["feb", "february", "févr", "fev"],
-    &["mar", "march", "mär", "märz", "mrz", "mars", "mrt"],
-    &["apr", "april", "avr", "avril", "abr"],
-    &["may", "mai", "mag", "mei", "maj"],
-    &["jun", "june", "juni", "juin", "giu"],
-    &["jul", "july", "juli", "juil", "lug"],
-    &["aug", "august", "août", "ago"],
-    &["sep", "september", "sept", "set"],
-    &["oct", "october", "okt", "ott", "out"],
-    &["nov", "november"],
-    &["dec", "december", "dez", "déc", "dic"],
-];
 /// More than the longest name of a month or weekday.
 const MAX_NAME_CHARS: usize = 10;
 /// The numbers that count as years where another number may stand.
@@ -180,10 +165,26 @@ fn is_weekday(word: &str) -> bool {
     WEEKDAYS.iter().any(|name| name.eq_ignore_ascii_case(word) || name[..3].eq_ignore_ascii_case(word))
 }
 
+/// Knows the names in English, and as `journalctl` and Java abbreviate them in western Europe.
 fn find_month(word: &str) -> Option<i16> {
-    if word.len() < 3 {
-        return None;
-    }
-    let is_named = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(word));
-    MONTHS.iter().zip(1..).find(|(names, _)| is_named(names)).map(|(_, month)| month)
+    // This sees the first word of most lines. A match is much faster than a search of a table.
+    let mut buffer = [0; MAX_NAME_CHARS];
+    let name = buffer.get_mut(..word.len()).filter(|name| name.len() >= 3)?;
+    name.copy_from_slice(word.as_bytes());
+    name.make_ascii_lowercase();
+    Some(match std::str::from_utf8(name).ok()? {
+        "jan" | "january" | "janv" | "jän" | "ene" | "gen" => 1,
+        "feb" | "february" | "févr" | "fev" => 2,
+        "mar" | "march" | "mär" | "märz" | "mrz" | "mars" | "mrt" => 3,
+        "apr" | "april" | "avr" | "avril" | "abr" => 4,
+        "may" | "mai" | "mag" | "mei" | "maj" => 5,
+        "jun" | "june" | "juni" | "juin" | "giu" => 6,
+        "jul" | "july" | "juli" | "juil" | "lug" => 7,
+        "aug" | "august" | "août" | "ago" => 8,
+        "sep" | "september" | "sept" | "set" => 9,
+        "oct" | "october" | "okt" | "ott" | "out" => 10,
+        "nov" | "november" => 11,
+        "dec" | "december" | "dez" | "déc" | "dic" => 12,
+        _ => return None,
+    })
 }
