@@ -1,7 +1,6 @@
 //! The route for plain lines, as sent by content delivery networks, hosting platforms and scripts, and the challenge by
 //! which Fastly verifies that a service may send its logs here.
 
-mod body_offset;
 mod line_parameters;
 mod line_reader;
 mod line_upload;

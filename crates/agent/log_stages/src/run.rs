@@ -18,6 +18,7 @@ use split_characters::SplitCharacters;
 use std::sync::Arc;
 use std::time::Instant;
 use stream_cache::RecentStreams;
+use wire::lines::InputOffset;
 use wire::loki::parse_cri_line;
 
 /// The first byte of what [`PipelineRun::save`] returns.
@@ -65,6 +66,14 @@ impl PipelineRun {
     pub fn with_source(mut self, id: &str) -> PipelineRun {
         self.state.streams = RecentStreams::new(SourceIdentity::within_job(&self.pipeline, id));
         self
+    }
+
+    /// Sets the offset of an object in a bucket, before its first line. Its lines then get the same times in each
+    /// reading, wherever that is interrupted.
+    pub fn set_offset(&mut self, offset: InputOffset) {
+        // The stage may read finer times than those that have decided the offset.
+        let replaces_times = self.pipeline.find_stage("timestamp").is_some();
+        self.state.streams.offset = Some(if replaces_times { offset.within_millisecond() } else { offset });
     }
 
     /// Runs the stages for a line. `time` is in Unix nanoseconds and may repeat: the run makes times distinct. The
@@ -120,11 +129,13 @@ impl PipelineRun {
     }
 
     /// Store it with the position behind the last pushed line. It has the held lines, at most about 1 MiB. Without
-    /// them it has a few dozen bytes.
+    /// them it has a few dozen bytes, or some hundred with an offset.
     pub fn save(&self) -> Vec<u8> {
-        let RunState { stages, held, times, .. } = &self.state;
+        let RunState { stages, held, times, streams } = &self.state;
+        // Another agent may read the same object without a pause, and must arrive at the same times.
+        let times = if streams.offset.is_some() { times.clone() } else { times.with_newest(SAVED_TIMES) };
         let split_characters = self.split_characters.clone().unwrap_or_default();
-        let saved = (SAVED_FORMAT, times.with_newest(SAVED_TIMES), &stages.last_times, split_characters, held);
+        let saved = (SAVED_FORMAT, times, &stages.last_times, split_characters, held);
         postcard::to_stdvec(&saved).unwrap_or_default()
     }
 
@@ -189,7 +200,7 @@ impl RunState {
             }
             index += 1;
         }
-        self.streams.write(pipeline, entry, self.times.assign(entry.time), sink);
+        self.streams.write(pipeline, entry, &mut self.times, sink);
     }
 
     /// Returns whether the entry has become part of another line, or is held.

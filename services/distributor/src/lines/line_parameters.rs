@@ -1,6 +1,5 @@
 //! Parses the query parameters and headers of a push of plain lines.
 
-use super::body_offset::read_body_id;
 use crate::body::content_encoding;
 use crate::error::PushError;
 use axum::extract::Query;
@@ -8,6 +7,11 @@ use http::{HeaderMap, Uri, header};
 use std::collections::BTreeMap;
 use wire::lines::{InputCompression, LineOptions, TextCharset};
 use wire::loki::is_label_name;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Headers whose value is new for each body and stays the same in its retries. `X-Request-Id` is not one: proxies set
+/// it for each attempt.
+const BODY_ID_HEADERS: [&str; 2] = ["idempotency-key", "logplex-frame-id"];
 
 const LABELS_HEADER: &str = "x-ouro-labels";
 const SUPPORTED_PARAMETERS: &str = "label, time_field, times, time_format, timezone, encoding and detect are supported";
@@ -91,6 +95,12 @@ fn declared_compression(headers: &HeaderMap) -> Result<InputCompression, PushErr
         "snappy" | "x-snappy-framed" => Ok(InputCompression::Snappy),
         found => Err(PushError::ContentEncoding { found: found.into(), expected: "gzip, zstd, snappy or nothing" }),
     }
+}
+
+/// Returns a hash of the id that the sender gives a body, if any.
+fn read_body_id(headers: &HeaderMap) -> Option<u64> {
+    let id = BODY_ID_HEADERS.iter().find_map(|name| headers.get(*name).filter(|id| !id.is_empty()))?;
+    Some(xxh3_64(id.as_bytes()))
 }
 
 #[cfg(test)]

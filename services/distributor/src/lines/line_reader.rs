@@ -1,6 +1,5 @@
 //! Converts a body of plain lines to pushes, in steps that each take some milliseconds.
 
-use super::body_offset::BodyOffset;
 use super::line_parameters::LineParameters;
 use crate::body::DecodedLines;
 use crate::error::PushError;
@@ -12,7 +11,8 @@ use model::clock::unix_nanos;
 use std::sync::Arc;
 use tenancy::{TenantAccess, WriteAccess};
 use wire::lines::{
-    EntryBatch, HTTP_WINDOW_LOG, LineDecoder, LineEntry, LineNotices, LineOptions, RepeatWindow, StreamInflater,
+    EntryBatch, HTTP_WINDOW_LOG, InputOffset, LineDecoder, LineEntry, LineNotices, LineOptions, RepeatWindow,
+    StreamInflater,
 };
 
 /// The approximate size of a part. Where a body is divided depends only on its lines. So a repeated body has the same
@@ -32,12 +32,14 @@ pub struct LineReader {
     damage: Option<DecodeError>,
     /// Decoded lines that are in no part yet.
     pending: Vec<LineEntry>,
+    /// The beginning of the next part. These lines have their final time, which later lines may share.
+    held: EntryBatch,
     /// The time of the last line that had one.
     previous_time: Option<i64>,
     window: RepeatWindow,
     body_id: Option<u64>,
     /// Set by the first part.
-    offset: Option<BodyOffset>,
+    offset: Option<InputOffset>,
     redactor: Option<Arc<Redactor>>,
     /// The buffer for decompressed input.
     text: Vec<u8>,
@@ -78,6 +80,7 @@ impl LineReader {
             has_ended: false,
             damage: None,
             pending: Vec::new(),
+            held: EntryBatch::default(),
             previous_time: None,
             window: RepeatWindow::default(),
             body_id,
@@ -105,10 +108,15 @@ impl LineReader {
     }
 
     pub fn step(&mut self) -> ReadStep {
+        let missing_bytes = self.part_bytes.saturating_sub(self.held.estimated_bytes());
         let mut inflated_bytes = 0;
         loop {
-            if let Some(batch) = EntryBatch::take(&mut self.pending, self.part_bytes, self.has_ended) {
+            if let Some(batch) = EntryBatch::take(&mut self.pending, missing_bytes, self.has_ended) {
                 return self.build_part(batch);
+            }
+            if self.has_ended && !self.held.entries.is_empty() {
+                let batch = std::mem::take(&mut self.held);
+                return self.finish_part(batch, Vec::new());
             }
             if self.has_ended {
                 return ReadStep::Ended(self.damage.take().map_or(Ok(()), Err));
@@ -151,7 +159,10 @@ impl LineReader {
     /// Gives each entry a time at which it differs from the other lines of this body and of other ones.
     fn build_part(&mut self, mut batch: EntryBatch) -> ReadStep {
         let redactor = self.redactor.as_deref();
-        let offset = self.offset.get_or_insert_with(|| BodyOffset::new(self.body_id, &batch.entries, redactor));
+        let offset = self.offset.get_or_insert_with(|| {
+            let offset = InputOffset::of_body(self.body_id, &batch.entries);
+            redactor.map_or(offset, |redactor| offset.map_hash(|hash| redactor.conceal(hash)))
+        });
         offset.shift_times(&mut batch.entries);
         // Lines that become equal here are repeats for the window.
         let match_counts = match redactor {
@@ -159,6 +170,15 @@ impl LineReader {
             None => Vec::new(),
         };
         batch.assign_times(&mut self.previous_time, unix_nanos(), &mut self.window);
+
+        // Parts can reach different row groups, whose lines of one nanosecond must be compared by their text. So a part
+        // ends where the time changes. Times of arrival, and those written with nanoseconds, differ anyway.
+        batch.entries.splice(..0, self.held.entries.drain(..));
+        let is_last = self.has_ended && self.pending.is_empty();
+        let is_coarse = self.previous_time.is_some() && batch.entries.iter().any(|entry| entry.precision_nanos > 1);
+        if is_coarse && !is_last {
+            self.held = batch.split_off_last_time();
+        }
         self.finish_part(batch, match_counts)
     }
 

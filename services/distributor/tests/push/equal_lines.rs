@@ -12,16 +12,24 @@ fn body(letters: &str) -> String {
     letters.chars().map(|letter| format!("2026-01-02T03:04:05Z {letter}\n")).collect()
 }
 
-/// Returns the entries that a query finds, as time and letter.
-fn distinct_entries(agent: &TestAgent) -> BTreeSet<(i64, char)> {
-    let mut entries = BTreeSet::new();
+fn stored_entries(agent: &TestAgent) -> Vec<(i64, String)> {
+    let mut entries = Vec::new();
     for (_, batch) in agent.shards.batches() {
         let body = batch.body().expect("reads");
         for entry in wire::loki::streams(&body).flat_map(|stream| stream.expect("reads").entries()) {
             let entry = entry.expect("reads");
-            assert!((1..1_000_000_000).contains(&(entry.time - TIME_NANOS)), "{}", entry.time);
-            entries.insert((entry.time, entry.line.chars().last().expect("a letter")));
+            entries.push((entry.time, entry.line.to_owned()));
         }
+    }
+    entries
+}
+
+/// Returns the entries that a query finds, as time and letter.
+fn distinct_entries(agent: &TestAgent) -> BTreeSet<(i64, char)> {
+    let mut entries = BTreeSet::new();
+    for (time, line) in stored_entries(agent) {
+        assert!((1..1_000_000_000).contains(&(time - TIME_NANOS)), "{time}");
+        entries.insert((time, line.chars().last().expect("a letter")));
     }
     entries
 }
@@ -98,5 +106,32 @@ async fn bodies_use_the_precision_of_their_times_and_share_no_nanosecond() {
             assert!(times.min == times.max && offsets.insert(times.min - TIME_NANOS));
         }
         assert!(offsets.last().is_some_and(|last| (range / 2..range).contains(last)), "{offsets:?}");
+    }
+}
+
+#[tokio::test]
+async fn parts_share_no_nanosecond_and_do_not_change_times() {
+    // Each line counts as 64 bytes, so the shorter body ends with its first part.
+    let line = |number: usize| format!("2026-01-02T03:04:{:02}Z {number:019}\n", number / 50);
+    for (lines, options) in [(1000, ""), (128, "&detect=none")] {
+        let whole = TestAgent::new();
+        let divided = TestAgent::with_limits(r#"{"max_push_body": "16KiB"}"#);
+        for agent in [&whole, &divided] {
+            let text: String = (0..lines).map(line).collect();
+            agent.post(&format!("{LINES_PATH}{options}"), &[], text).await.assert_status(204, &[]);
+        }
+
+        let parts = divided.shards.batches();
+        assert!(parts.len() > 1 && parts.is_sorted_by(|(_, a), (_, b)| a.header.times.max < b.header.times.min));
+        assert_eq!(stored_entries(&divided), stored_entries(&whole));
+    }
+}
+
+#[tokio::test]
+async fn a_body_gets_the_times_that_released_distributors_give_it() {
+    for (letters, last_nanos) in [("aba", 416_650), ("abcdefghijklmnopqa", 518_634_016)] {
+        let agent = TestAgent::new();
+        agent.post(LINES_PATH, &[], body(letters)).await.assert_status(204, &[]);
+        assert_eq!(distinct_entries(&agent).last(), Some(&(TIME_NANOS + last_nanos, 'a')));
     }
 }

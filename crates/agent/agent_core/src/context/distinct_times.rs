@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
+use wire::lines::InputOffset;
 
 /// The number of recent times whose lines are counted.
 const MAX_COUNTED_TIMES: usize = 32;
@@ -25,7 +26,7 @@ pub struct DistinctTimes {
 impl DistinctTimes {
     /// Returns the time to store for the next line. Both are in Unix nanoseconds.
     pub fn assign(&mut self, time: i64) -> i64 {
-        if self.forgotten_until.is_some_and(|until| time <= until) {
+        if self.is_forgotten(time) {
             self.late_lines = (self.late_lines + 1) % LATE_NANOS.len() as u32;
             return time.saturating_add(i64::from(LATE_NANOS.start + self.late_lines));
         }
@@ -42,6 +43,21 @@ impl DistinctTimes {
             self.forgotten_until = self.counts.pop_front().map(|(oldest, _)| oldest);
         }
         time
+    }
+
+    /// Like `assign`, for a source whose times must also differ from those of other sources.
+    pub fn assign_with_offset(&mut self, time: i64, offset: InputOffset) -> i64 {
+        // The other half of the precision is for counting lines.
+        let nanos = (offset.nanos_at(time) + 1) / 2;
+        // A late line is behind a small offset anyway, and both together could leave the millisecond.
+        if self.is_forgotten(time) && nanos < i64::from(LATE_NANOS.start) {
+            return self.assign(time);
+        }
+        self.assign(time).saturating_add(nanos)
+    }
+
+    fn is_forgotten(&self, time: i64) -> bool {
+        self.forgotten_until.is_some_and(|until| time <= until)
     }
 
     /// Returns a copy that counts only the newest times, and so is smaller when saved. Times stay distinct with it.

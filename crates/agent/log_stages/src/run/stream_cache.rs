@@ -6,10 +6,11 @@ use crate::entry::StageEntry;
 use crate::field_map::FieldMap;
 use crate::pipeline::StagePipeline;
 use crate::sink::LineSink;
-use agent_core::context::LogStream;
+use agent_core::context::{DistinctTimes, LogStream};
 use model::TenantId;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
+use wire::lines::InputOffset;
 
 const MAX_CACHED_STREAMS: usize = 16;
 /// A stream is not cached if its changes and metadata are larger.
@@ -21,6 +22,8 @@ const MAX_TENANTS: usize = 1000;
 #[derive(Debug)]
 pub(super) struct RecentStreams {
     identity: SourceIdentity,
+    /// Only objects in buckets have one.
+    pub offset: Option<InputOffset>,
     /// Newest first.
     streams: VecDeque<CachedStream>,
     tenants: Vec<Option<TenantId>>,
@@ -39,18 +42,23 @@ struct CachedStream {
 
 impl RecentStreams {
     pub fn new(identity: SourceIdentity) -> RecentStreams {
-        RecentStreams { identity, streams: VecDeque::new(), tenants: Vec::new() }
+        RecentStreams { identity, offset: None, streams: VecDeque::new(), tenants: Vec::new() }
     }
 
     pub fn tenants(&self) -> &[Option<TenantId>] {
         &self.tenants
     }
 
-    /// Gives the sink a line that has passed all stages. `time` is that of the entry, made distinct within the run.
-    pub fn write(&mut self, pipeline: &StagePipeline, entry: &StageEntry, time: i64, sink: &mut dyn LineSink) {
-        let stored_time = |source_hash: Option<u64>| {
-            source_hash.map_or(time, |hash| pipeline.offsets.assign(hash, entry.time, time, &entry.line))
-        };
+    /// Gives the sink a line that has passed all stages.
+    pub fn write(
+        &mut self,
+        pipeline: &StagePipeline,
+        entry: &StageEntry,
+        times: &mut DistinctTimes,
+        sink: &mut dyn LineSink,
+    ) {
+        let offset = self.offset;
+        let mut stored_time = |source_hash| assign_time(pipeline, entry, times, offset, source_hash);
         let is_wanted =
             |cached: &CachedStream| cached.label_changes == entry.label_changes && entry.has_source(&cached.source);
         if let Some(index) = self.streams.iter().position(is_wanted) {
@@ -88,6 +96,21 @@ impl RecentStreams {
             self.tenants.push(tenant.clone());
         }
     }
+}
+
+fn assign_time(
+    pipeline: &StagePipeline,
+    entry: &StageEntry,
+    times: &mut DistinctTimes,
+    offset: Option<InputOffset>,
+    source_hash: Option<u64>,
+) -> i64 {
+    if let Some(offset) = offset {
+        // Another job that writes to the stream may have an object with the same key.
+        return times.assign_with_offset(entry.time, offset.map_hash(|hash| hash ^ source_hash.unwrap_or(0)));
+    }
+    let time = times.assign(entry.time);
+    source_hash.map_or(time, |hash| pipeline.offsets.assign(hash, entry.time, time, &entry.line))
 }
 
 fn write_line(result: &FinalStream, entry: &StageEntry, time: i64, sink: &mut dyn LineSink) {

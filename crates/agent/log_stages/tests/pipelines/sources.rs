@@ -3,7 +3,8 @@
 use crate::{app_stream, push_all, read_stages, run_stages, texts};
 use agent_core::context::LogStream;
 use ouro_log_stages::LogJob;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use wire::lines::InputOffset;
 
 const TIMESTAMP: &str = "regex: {expression: '(?P<time>.+)'}, timestamp: {source: time, format: UnixNs}";
 const SECOND: i64 = 1_700_000_000_000_000_000;
@@ -67,5 +68,32 @@ fn stages_see_no_byte_order_mark_and_no_final_carriage_return() {
     ] {
         let stages = format!("{unwrap} regex: {{expression: '^<(?P<text>[^>]+)>$'}}, output: {{source: text}}");
         assert_eq!(texts(&run_stages(&stages, &lines)), ["a\rb"], "{lines:?}");
+    }
+}
+
+#[test]
+fn an_unsorted_object_keeps_its_order_and_gets_the_same_times_after_a_restart() {
+    let written: Vec<i64> = (0..300).map(|number| SECOND + number * 7 % 50 * 1_000_000).collect();
+    let lines: Vec<String> = written.iter().map(i64::to_string).collect();
+    let job = read_stages(TIMESTAMP);
+    for key in ["a", "b", "c"] {
+        let [whole, interrupted] = [lines.len(), 70].map(|lines_per_run| {
+            let mut saved: Option<Vec<u8>> = None;
+            let mut times = Vec::new();
+            for lines in lines.chunks(lines_per_run) {
+                let mut run = job.start_run(saved.as_deref());
+                run.set_offset(InputOffset::of_object(key, &[]));
+                times.extend(push_all(&mut run, &app_stream(), lines).iter().map(|line| line.time));
+                saved = Some(run.save());
+            }
+            times
+        });
+        assert_eq!(whole, interrupted);
+
+        let mut last_times = HashMap::new();
+        for (written, stored) in written.iter().zip(whole) {
+            let before = last_times.insert(written, stored).unwrap_or(*written);
+            assert!(before < stored && stored < written + 1_000_000, "{key}: {stored}");
+        }
     }
 }

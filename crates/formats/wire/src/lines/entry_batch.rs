@@ -15,7 +15,7 @@ const ENTRY_OVERHEAD_BYTES: usize = 24;
 const STREAM_HASH_FIELD: u32 = 3;
 
 /// Entries of one push.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EntryBatch {
     pub entries: Vec<LineEntry>,
 }
@@ -62,6 +62,20 @@ impl EntryBatch {
         }
         *previous = known;
         arrived as u64
+    }
+
+    /// Removes the entries at the end that have the same time, unless there are no others.
+    pub fn split_off_last_time(&mut self) -> EntryBatch {
+        let last_time = self.entries.last().and_then(|entry| entry.time);
+        match self.entries.iter().rposition(|entry| entry.time != last_time) {
+            Some(before) => EntryBatch { entries: self.entries.split_off(before + 1) },
+            None => EntryBatch::default(),
+        }
+    }
+
+    /// The size by which [`take`](Self::take) divides an input.
+    pub fn estimated_bytes(&self) -> usize {
+        self.entries.iter().map(|entry| entry.line.len() + ENTRY_OVERHEAD_BYTES).sum()
     }
 
     /// Encodes an uncompressed Loki push. Shards drop repeated batches by their content; a different `id` makes batches

@@ -62,7 +62,7 @@ impl ObjectIntake {
             self.ledger.finish(id, period, &mut self.writer);
             return self.commit_if_due().map(|()| true);
         };
-        let first = ObjectProgress { period, started: unix_nanos(), line_number: 0, pipeline: None };
+        let first = ObjectProgress { period, started: unix_nanos(), line_number: 0, pipeline: None, has_offset: true };
         let progress = self.ledger.progress(id).cloned().unwrap_or(first);
         let mut reader = ObjectReader {
             object,
@@ -72,6 +72,7 @@ impl ObjectIntake {
             writer: &mut self.writer,
             ledger: &mut self.ledger,
             thread: &self.thread,
+            has_read_head: false,
             rows: 0,
             unread_bytes: object.bytes,
             notices: LineNotices::default(),

@@ -31,6 +31,8 @@ pub struct ObjectProgress {
     /// The number of the last line that was taken, starting at 1.
     pub line_number: u64,
     pub pipeline: Option<Vec<u8>>,
+    /// False if a release that adds no offset to the times began the object. It is then finished without one.
+    pub has_offset: bool,
 }
 
 pub struct ObjectLedger {
@@ -111,7 +113,9 @@ impl ObjectLedger {
         match name.split('/').collect::<Vec<_>>()[..] {
             ["open_from"] => self.open_from = i64::from_le_bytes(value.try_into().ok()?),
             ["progress", id] => {
-                self.unfinished.insert(ObjectId(id.parse().ok()?), postcard::from_bytes(value).ok()?);
+                // Older releases do not write the last field, which the zero supplies. Excess bytes are ignored.
+                let value = [value, &[0]].concat();
+                self.unfinished.insert(ObjectId(id.parse().ok()?), postcard::from_bytes(&value).ok()?);
             }
             ["finished", period, _] => {
                 let objects = value.as_chunks().0.iter().map(|bytes| ObjectId(u64::from_le_bytes(*bytes)));

@@ -10,7 +10,7 @@ use agent_core::context::{LogStream, LogWriter};
 use encoding::error::DecodeError;
 use log_stages::PipelineRun;
 use objects::{ForeignBucket, ListedObject, ObjectStorageError};
-use wire::lines::{LineEntry, LineNotices, LineOptions};
+use wire::lines::{InputOffset, LineEntry, LineNotices, LineOptions, OBJECT_HEAD_LINES};
 
 const RANGE_BYTES: u64 = 1 << 20;
 /// The structured metadata with an object's key. It keeps equal lines of different objects distinct.
@@ -37,6 +37,8 @@ pub struct ObjectReader<'r> {
     pub writer: &'r mut LogWriter,
     pub ledger: &'r mut ObjectLedger,
     pub thread: &'r SourceThread,
+    /// Whether the first lines have decided the offset of the times.
+    pub has_read_head: bool,
     pub rows: u64,
     /// The bytes of the object that are not decoded yet.
     pub unread_bytes: u64,
@@ -54,7 +56,13 @@ impl ObjectReader<'_> {
             decoder.salvage(&mut entries);
         }
         self.notices = decoder.take_notices();
-        self.push_entries(&mut decoder, &mut entries)?;
+        // After other failures, the lines that wait for the rest of the head are left to the next reading.
+        if matches!(
+            result,
+            Ok(()) | Err(ObjectFailure::Damaged(_) | ObjectFailure::Store(ObjectStorageError::NotFound { .. }))
+        ) {
+            self.push_entries(&mut decoder, &mut entries)?;
+        }
         result
     }
 
@@ -66,7 +74,7 @@ impl ObjectReader<'_> {
 
     /// Records where the next reading continues.
     pub fn suspend(&mut self) {
-        if self.progress.line_number > 0 {
+        if self.rows > 0 {
             let progress = ObjectProgress { pipeline: Some(self.run.save()), ..self.progress };
             self.ledger.set_progress(ObjectId::of(&self.object.name), progress, self.writer);
         }
@@ -86,7 +94,9 @@ impl ObjectReader<'_> {
             while has_more {
                 has_more = decoder.feed(&mut input, entries).map_err(ObjectFailure::Damaged)?;
                 self.unread_bytes = self.object.bytes - end + input.len() as u64;
-                self.push_entries(decoder, entries)?;
+                if self.has_read_head || entries.len() >= OBJECT_HEAD_LINES {
+                    self.push_entries(decoder, entries)?;
+                }
                 self.thread.check_stop()?;
             }
         }
@@ -95,6 +105,11 @@ impl ObjectReader<'_> {
 
     fn push_entries(&mut self, decoder: &mut ObjectDecoder, entries: &mut Vec<LineEntry>) -> Result<(), SourceStopped> {
         let key = self.object.key();
+        if !self.has_read_head && self.progress.has_offset {
+            self.run.set_offset(InputOffset::of_object(&key, entries));
+        }
+        self.has_read_head = true;
+
         let mut metadata = Vec::new();
         for entry in &std::mem::take(entries) {
             let time = decoder.time_of(entry);

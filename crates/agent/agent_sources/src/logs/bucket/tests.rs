@@ -19,6 +19,8 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
 const BY_MINUTE: &str = "%Y/%m/%d/%H/%M";
+/// 2020-01-01T00:00:00Z
+const TIME_NANOS: i64 = 1_577_836_800_000_000_000;
 const HOUR: i64 = 3600;
 
 fn gzip(text: &str) -> Vec<u8> {
@@ -127,7 +129,7 @@ async fn time_format_finds_a_time_within_a_line() {
     let fixture = AgentFixture::start().await;
     put(&fixture, now() - 1, "a.log.gz", &gzip("download|Wed, 01 Jan 2020 00:00:00 GMT|US|/a.whl\n"));
     start(&fixture, "time_format: '%a, %d %b %Y %H:%M:%S GMT'");
-    assert_eq!(fixture.wait_for_lines(1).await[0].time, 1_577_836_800_000_000_000);
+    assert_eq!(fixture.wait_for_lines(1).await[0].time / 1_000_000, 1_577_836_800_000);
     fixture.stop().await;
 }
 
@@ -262,4 +264,47 @@ async fn equal_lines_of_two_jobs_with_equal_labels_stay_distinct() {
     let lines = fixture.wait_for_lines(2).await;
     assert_ne!(lines[0].time, lines[1].time);
     fixture.stop().await;
+}
+
+fn numbered_lines(count: usize) -> String {
+    (0..count).map(|number| format!("2020-01-01T00:00:00Z {number:04}\n")).collect()
+}
+
+/// Writes an object whose key does not depend on the time.
+fn put_at_top(fixture: &AgentFixture, time: i64, name: &str, text: &str) {
+    put(fixture, time, &format!("../../../../../{name}"), text.as_bytes());
+}
+
+#[tokio::test]
+async fn objects_share_no_nanosecond_and_get_the_same_times_from_any_agent() {
+    let mut readings = Vec::new();
+    for keys in ["threads: 1", "threads: 4"] {
+        let fixture = AgentFixture::start().await;
+        for edge in 0..16 {
+            put_at_top(&fixture, now() - 1, &edge.to_string(), &numbered_lines(100));
+        }
+        poll(&fixture, create_poller(&fixture, keys), now()).await;
+        fixture.stop().await;
+        readings.push(fixture.server.lines());
+    }
+
+    let lines = &readings[0];
+    assert_eq!(lines, &readings[1]);
+    assert!(lines.is_sorted_by(|a, b| a.time < b.time));
+    assert_eq!(texts(lines).join("\n") + "\n", numbered_lines(100).repeat(16));
+    assert!(lines[0].time > TIME_NANOS && (1_000_000..1_000_000_000).contains(&(lines[1599].time - TIME_NANOS)));
+}
+
+#[tokio::test]
+async fn an_object_that_a_released_agent_began_is_finished_without_an_offset() {
+    let fixture = AgentFixture::start().await;
+    put_at_top(&fixture, now() - 1, "a", &numbered_lines(30));
+    let key = format!("bucket/\"b\"/progress/{}", xxhash_rust::xxh3::xxh3_64(b"a"));
+    let progress = postcard::to_stdvec(&(now(), TIME_NANOS, 10u64, None::<Vec<u8>>)).unwrap();
+    let commit = OutboxCommit { bodies: Vec::new(), positions: vec![(key, Some(progress))] };
+    fixture.context.outbox.commit(commit).await.unwrap();
+
+    poll(&fixture, create_poller(&fixture, ""), now()).await;
+    fixture.stop().await;
+    assert!(fixture.server.lines().iter().map(|line| line.time - TIME_NANOS).eq(0..20));
 }
