@@ -2,8 +2,9 @@
 //!
 //! Fastly names an object after the time at which it began, and uploads it up to a period later. Continuing after the
 //! last key would therefore skip objects. Instead, `poller` lists all folders of a window, which `folder_pattern`
-//! names, and the `ledger` remembers what is read. `intake` takes each new object, which `object_reader` streams
-//! through `line_decoder`.
+//! names, and the `ledger` remembers what is read. It also knows this agent's `share` of the objects. `intake`
+//! divides the new ones among threads. In each, `object_reader` streams an object through `line_decoder` to an
+//! `object_writer`.
 
 mod config;
 mod folder_pattern;
@@ -11,7 +12,9 @@ mod intake;
 mod ledger;
 mod line_decoder;
 mod object_reader;
+mod object_writer;
 mod poller;
+mod share;
 
 pub use config::BucketConfig;
 

@@ -1,6 +1,7 @@
 //! The section `bucket` of a job.
 
 use super::folder_pattern::FolderPattern;
+use super::share::BucketShare;
 use agent_core::config::ConfigValue;
 use model::Labels;
 use objects::{ForeignBucket, ObjectStorageSettings};
@@ -14,6 +15,9 @@ const DEFAULT_WINDOW: Duration = Duration::from_hours(3);
 const DEFAULT_POLL_INTERVAL: Duration = Duration::from_secs(30);
 /// Bounds the number of folders of a poll.
 const MAX_DURATION: Duration = Duration::from_hours(366 * 24);
+/// Each thread takes some megabytes, and an agent often has little memory on a machine with many cores.
+const MAX_DEFAULT_THREADS: usize = 4;
+const MAX_THREADS: usize = 64;
 const LINE_OPTION_KEYS: [&str; 6] = ["times", "time_field", "time_format", "timezone", "encoding", "detect"];
 
 #[derive(Debug, Clone)]
@@ -27,6 +31,9 @@ pub struct BucketConfig {
     pub(super) max_age: Duration,
     pub(super) poll_interval: Duration,
     pub(super) line_options: LineOptions,
+    /// How many objects are read at a time.
+    pub(super) threads: usize,
+    pub(super) share: BucketShare,
 }
 
 impl BucketConfig {
@@ -44,6 +51,8 @@ impl BucketConfig {
             max_age: read_duration(&section.get("max_age"), window),
             poll_interval: read_duration(&section.get("poll_interval"), DEFAULT_POLL_INTERVAL),
             line_options,
+            threads: read_threads(&section.get("threads")),
+            share: BucketShare::read(&section.get("share")),
         }
     }
 
@@ -94,4 +103,13 @@ fn read_duration(value: &ConfigValue<'_>, default: Duration) -> Duration {
         value.error("expected a duration above 0, and of at most a year");
     }
     duration
+}
+
+fn read_threads(value: &ConfigValue<'_>) -> usize {
+    let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get());
+    let threads = value.parse().unwrap_or(cores.min(MAX_DEFAULT_THREADS));
+    if !(1..=MAX_THREADS).contains(&threads) {
+        value.error(format!("expected a number from 1 to {MAX_THREADS}"));
+    }
+    threads
 }

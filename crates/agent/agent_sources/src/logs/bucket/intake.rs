@@ -1,76 +1,157 @@
-//! Reads the objects that the poller finds, and records what has become of each.
+//! Reads the objects that the poller finds on several threads, and records what has become of each.
 
 use super::config::BucketConfig;
 use super::ledger::{ObjectId, ObjectLedger, ObjectProgress};
 use super::object_reader::{ObjectFailure, ObjectReader};
+use super::object_writer::BucketObjectWriter;
 use crate::logs::source_thread::{SourceStopped, SourceThread};
 use crate::logs::stream_cache::StreamCache;
 use agent_core::context::{LogWriter, SourceContext};
 use agent_core::outbox::OverflowPolicy;
-use agent_core::status::{SourceStatus, StatusBoard};
+use agent_core::status::SourceStatus;
 use log_stages::LogJob;
-use model::clock::{unix_nanos, unix_seconds};
+use model::clock::{since_epoch, unix_nanos, unix_seconds, unix_time};
+use model::lock;
 use objects::{ForeignBucket, ListedObject, ObjectStorageError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, OnceLock};
 use wire::lines::{LineNotices, NoticeKind};
 
 const KEY_LABEL: &str = "__bucket_key";
 const INVALID_KEY_REASON: &str = "object_key_invalid";
 
 pub struct ObjectIntake {
-    pub ledger: ObjectLedger,
+    pub ledger: Mutex<ObjectLedger>,
     pub status: SourceStatus,
     job: LogJob,
-    streams: StreamCache,
+    streams: Mutex<StreamCache>,
+    /// For the positions that belong to no object.
     writer: LogWriter,
     thread: SourceThread,
-    board: StatusBoard,
+    context: SourceContext,
     /// Shows the errors of single objects and folders, which the success of others must not hide.
-    failure_status: Option<SourceStatus>,
-    has_poll_failed: bool,
-    logged_notices: Vec<NoticeKind>,
+    failure_status: OnceLock<SourceStatus>,
+    has_poll_failed: AtomicBool,
+    logged_notices: Mutex<Vec<NoticeKind>>,
+}
+
+/// The objects of one listing, which the threads take one by one.
+struct ListingWork {
+    /// With their periods.
+    waiting: std::vec::IntoIter<(i64, ListedObject)>,
+    lag_bytes: u64,
+    oldest_unread_period: Option<i64>,
 }
 
 impl ObjectIntake {
     pub fn new(config: &BucketConfig, job: LogJob, context: &SourceContext, thread: SourceThread) -> ObjectIntake {
         let mut writer = context.log_writer(OverflowPolicy::PauseSource);
         let first_period = config.folders.period_of(unix_seconds() as i64 - config.max_age.as_secs() as i64);
+        let key_prefix = format!("bucket/{:?}/", job.name());
         ObjectIntake {
-            ledger: ObjectLedger::load(&context.outbox, format!("bucket/{:?}/", job.name()), first_period, &mut writer),
+            ledger: Mutex::new(ObjectLedger::load(
+                &context.outbox,
+                key_prefix,
+                first_period,
+                config.share,
+                &mut writer,
+            )),
             status: context.status.register("bucket", job.name(), &settings::redact_text(&config.store.url), None),
-            streams: StreamCache::new(&job, &config.labels, context),
+            streams: Mutex::new(StreamCache::new(&job, &config.labels, context)),
             job,
             writer,
             thread,
-            board: context.status.clone(),
-            failure_status: None,
-            has_poll_failed: false,
-            logged_notices: Vec::new(),
+            context: context.clone(),
+            failure_status: OnceLock::new(),
+            has_poll_failed: AtomicBool::new(false),
+            logged_notices: Mutex::default(),
+        }
+    }
+
+    pub fn open_from(&self) -> i64 {
+        lock(&self.ledger).open_from()
+    }
+
+    /// Takes objects with their periods, and commits what it reads. Returns the oldest period with an unfinished object.
+    pub fn read_objects(
+        &mut self,
+        store: &ForeignBucket,
+        config: &BucketConfig,
+        objects: Vec<(i64, ListedObject)>,
+    ) -> Result<Option<i64>, SourceStopped> {
+        let lag_bytes = objects.iter().map(|(_, object)| object.bytes).sum();
+        self.status.set_lag_bytes(lag_bytes);
+        if objects.is_empty() {
+            return Ok(None);
+        }
+        // After a crash, the positions of objects are of use only with the first period and the shares.
+        self.commit()?;
+
+        let threads = config.threads.min(objects.len());
+        let work = Mutex::new(ListingWork { waiting: objects.into_iter(), lag_bytes, oldest_unread_period: None });
+        std::thread::scope(|scope| {
+            let others: Vec<_> = (1..threads).map(|_| scope.spawn(|| self.run_thread(store, config, &work))).collect();
+            let mut result = self.run_thread(store, config, &work);
+            for other in others {
+                result = result.and(other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+            }
+            result
+        })?;
+        Ok(lock(&work).oldest_unread_period)
+    }
+
+    fn run_thread(
+        &self,
+        store: &ForeignBucket,
+        config: &BucketConfig,
+        work: &Mutex<ListingWork>,
+    ) -> Result<(), SourceStopped> {
+        let mut writer = BucketObjectWriter::new(self.context.log_writer(OverflowPolicy::PauseSource), &self.ledger);
+        loop {
+            let Some((period, object)) = lock(work).waiting.next() else { return writer.commit() };
+            let Ok(is_finished) = self.read_object(store, config, &object, period, &mut writer) else {
+                writer.commit()?;
+                return Err(SourceStopped);
+            };
+
+            let mut work = lock(work);
+            if is_finished {
+                work.lag_bytes -= object.bytes;
+                self.status.set_lag_bytes(work.lag_bytes);
+            } else if work.oldest_unread_period.is_none_or(|oldest| period < oldest) {
+                work.oldest_unread_period = Some(period);
+            }
         }
     }
 
     /// Returns whether the object is finished. If not, a later call continues it.
-    pub fn read_object(
-        &mut self,
+    fn read_object(
+        &self,
         store: &ForeignBucket,
         config: &BucketConfig,
         object: &ListedObject,
         period: i64,
+        writer: &mut BucketObjectWriter<'_>,
     ) -> Result<bool, SourceStopped> {
+        // Objects appear as a whole, but a local file may still be growing.
+        if store.is_local() && unix_time().abs_diff(since_epoch(object.modified)) < config.poll_interval {
+            return Ok(false);
+        }
+
         let id = ObjectId::of(&object.name);
         let key = object.key();
-        let Some(stream) = self.streams.stream_of(&[(KEY_LABEL, &key)]).cloned() else {
-            self.ledger.finish(id, period, &mut self.writer);
-            return self.commit_if_due().map(|()| true);
+        let Some(stream) = lock(&self.streams).stream_of(&[(KEY_LABEL, &key)]).cloned() else {
+            writer.finish(id, period);
+            return writer.commit_if_due().map(|()| true);
         };
         let first = ObjectProgress { period, started: unix_nanos(), line_number: 0, pipeline: None, has_offset: true };
-        let progress = self.ledger.progress(id).cloned().unwrap_or(first);
+        let progress = lock(&self.ledger).progress(id).cloned().unwrap_or(first);
         let mut reader = ObjectReader {
             object,
             stream: &stream,
             run: self.job.start_run(progress.pipeline.as_deref()),
             progress,
-            writer: &mut self.writer,
-            ledger: &mut self.ledger,
+            writer,
             thread: &self.thread,
             has_read_head: false,
             rows: 0,
@@ -87,7 +168,7 @@ impl ObjectIntake {
         }
         let ObjectReader { run, rows, unread_bytes, notices, .. } = reader;
         if let Some(reason) = loss_reason {
-            self.board.count_lost_bytes(stream.tenant.as_ref(), reason, unread_bytes);
+            self.context.status.count_lost_bytes(stream.tenant.as_ref(), reason, unread_bytes);
         }
         self.show_lines(object, rows, &notices);
         match failure {
@@ -103,25 +184,28 @@ impl ObjectIntake {
             }
             Some(ObjectFailure::Damaged(error)) => self.show_error(format!("{key}: {error}")),
         }
-        self.commit_if_due()?;
-        self.thread.wait_for_room(&run, &self.writer).map(|()| is_finished)
+        writer.commit_if_due()?;
+        self.thread.wait_for_room(&run, &writer.lines).map(|()| is_finished)
     }
 
     pub fn close_before(&mut self, period: i64) {
-        for _ in 0..self.ledger.close_before(period, &mut self.writer) {
-            self.board.count_lost_bytes(None, "object_deleted", 0);
+        for _ in 0..lock(&self.ledger).close_before(period, &mut self.writer) {
+            self.context.status.count_lost_bytes(None, "object_deleted", 0);
         }
     }
 
-    pub fn show_error(&mut self, text: String) {
-        let register = || self.board.register("bucket", self.job.name(), "unreadable objects", None);
-        self.failure_status.get_or_insert_with(register).record_error(text);
-        self.has_poll_failed = true;
+    pub fn show_error(&self, text: String) {
+        let register = || self.context.status.register("bucket", self.job.name(), "unreadable objects", None);
+        self.failure_status.get_or_init(register).record_error(text);
+        self.has_poll_failed.store(true, Ordering::Relaxed);
     }
 
     pub fn end_poll(&mut self) -> Result<(), SourceStopped> {
-        if !std::mem::take(&mut self.has_poll_failed) {
-            self.failure_status.iter().chain([&self.status]).for_each(|status| status.record_success(0));
+        if !self.has_poll_failed.swap(false, Ordering::Relaxed) {
+            self.status.record_success(0);
+            if let Some(status) = self.failure_status.get() {
+                status.record_success(0);
+            }
         }
         self.commit()
     }
@@ -131,20 +215,17 @@ impl ObjectIntake {
     }
 
     /// Logs each kind of notice once, since all objects of a job usually have the same format.
-    fn show_lines(&mut self, object: &ListedObject, rows: u64, notices: &LineNotices) {
+    fn show_lines(&self, object: &ListedObject, rows: u64, notices: &LineNotices) {
         if rows > 0 {
             self.status.record_success(rows);
         }
+        let mut logged = lock(&self.logged_notices);
         for notice in notices.iter() {
-            if !self.logged_notices.contains(&notice.kind) {
-                self.logged_notices.push(notice.kind);
+            if !logged.contains(&notice.kind) {
+                logged.push(notice.kind);
                 tracing::warn!(job = self.job.name(), object = object.key(), %notice, "unusual lines in an object");
             }
         }
-    }
-
-    fn commit_if_due(&mut self) -> Result<(), SourceStopped> {
-        if self.writer.is_due() { self.commit() } else { Ok(()) }
     }
 }
 

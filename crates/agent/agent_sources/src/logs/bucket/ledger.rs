@@ -4,8 +4,10 @@
 //! it was written. A period is *closed* once it is behind the window and all its objects are read. Its objects are then
 //! forgotten.
 
+use super::share::{BucketShare, BucketShareHistory};
 use agent_core::context::LogWriter;
 use agent_core::outbox::Outbox;
+use model::clock::unix_seconds;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -39,6 +41,7 @@ pub struct ObjectLedger {
     key_prefix: String,
     /// All periods before this are closed.
     open_from: i64,
+    shares: BucketShareHistory,
     finished: HashSet<ObjectId>,
     finished_by_period: BTreeMap<i64, Vec<ObjectId>>,
     unfinished: HashMap<ObjectId, ObjectProgress>,
@@ -46,11 +49,19 @@ pub struct ObjectLedger {
 
 impl ObjectLedger {
     /// `first_period` applies only if nothing is saved.
-    pub fn load(outbox: &Outbox, key_prefix: String, first_period: i64, writer: &mut LogWriter) -> ObjectLedger {
+    pub fn load(
+        outbox: &Outbox,
+        key_prefix: String,
+        first_period: i64,
+        share: BucketShare,
+        writer: &mut LogWriter,
+    ) -> ObjectLedger {
         let saved = outbox.positions(&key_prefix);
         let mut ledger = ObjectLedger {
             key_prefix,
             open_from: first_period,
+            // Releases that save no shares have read all objects.
+            shares: BucketShareHistory::new(if saved.is_empty() { share } else { BucketShare::WHOLE }),
             finished: HashSet::new(),
             finished_by_period: BTreeMap::new(),
             unfinished: HashMap::new(),
@@ -60,6 +71,9 @@ impl ObjectLedger {
                 tracing::warn!(key, "ignoring an invalid position");
             }
         }
+
+        ledger.shares.change_to(share, unix_seconds() as i64, ledger.open_from);
+        writer.set_position(&format!("{}shares", ledger.key_prefix), postcard::to_stdvec(&ledger.shares).ok());
         ledger.write_open_from(writer);
         ledger
     }
@@ -68,8 +82,10 @@ impl ObjectLedger {
         self.open_from
     }
 
-    pub fn is_finished(&self, object: ObjectId) -> bool {
-        self.finished.contains(&object)
+    /// Whether this agent still has to read an object. `written` is in Unix seconds.
+    pub fn is_due(&self, object: ObjectId, written: i64) -> bool {
+        self.unfinished.contains_key(&object)
+            || !self.finished.contains(&object) && self.shares.contains(object.0, written)
     }
 
     pub fn progress(&self, object: ObjectId) -> Option<&ObjectProgress> {
@@ -112,6 +128,7 @@ impl ObjectLedger {
     fn restore(&mut self, name: &str, value: &[u8]) -> Option<()> {
         match name.split('/').collect::<Vec<_>>()[..] {
             ["open_from"] => self.open_from = i64::from_le_bytes(value.try_into().ok()?),
+            ["shares"] => self.shares = postcard::from_bytes(value).ok()?,
             ["progress", id] => {
                 // Older releases do not write the last field, which the zero supplies. Excess bytes are ignored.
                 let value = [value, &[0]].concat();

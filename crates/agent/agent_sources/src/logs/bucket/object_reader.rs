@@ -3,10 +3,11 @@
 //! Compressed data cannot be entered in the middle. So an object that was partly read is decoded from its start, and
 //! the lines up to its position are passed over.
 
-use super::ledger::{ObjectId, ObjectLedger, ObjectProgress};
+use super::ledger::{ObjectId, ObjectProgress};
 use super::line_decoder::ObjectDecoder;
+use super::object_writer::BucketObjectWriter;
 use crate::logs::source_thread::{SourceStopped, SourceThread};
-use agent_core::context::{LogStream, LogWriter};
+use agent_core::context::LogStream;
 use encoding::error::DecodeError;
 use log_stages::PipelineRun;
 use objects::{ForeignBucket, ListedObject, ObjectStorageError};
@@ -29,13 +30,12 @@ impl From<SourceStopped> for ObjectFailure {
     }
 }
 
-pub struct ObjectReader<'r> {
+pub struct ObjectReader<'r, 'l> {
     pub object: &'r ListedObject,
     pub stream: &'r LogStream,
     pub progress: ObjectProgress,
     pub run: PipelineRun,
-    pub writer: &'r mut LogWriter,
-    pub ledger: &'r mut ObjectLedger,
+    pub writer: &'r mut BucketObjectWriter<'l>,
     pub thread: &'r SourceThread,
     /// Whether the first lines have decided the offset of the times.
     pub has_read_head: bool,
@@ -45,7 +45,7 @@ pub struct ObjectReader<'r> {
     pub notices: LineNotices,
 }
 
-impl ObjectReader<'_> {
+impl ObjectReader<'_, '_> {
     /// Afterwards, the caller must [`finish`](Self::finish) or [`suspend`](Self::suspend).
     pub fn read(&mut self, store: &ForeignBucket, options: &LineOptions) -> Result<(), ObjectFailure> {
         let mut decoder =
@@ -68,15 +68,15 @@ impl ObjectReader<'_> {
 
     /// Records that the object is never read again.
     pub fn finish(&mut self) {
-        self.run.finish(self.writer);
-        self.ledger.finish(ObjectId::of(&self.object.name), self.progress.period, self.writer);
+        self.run.finish(&mut self.writer.lines);
+        self.writer.finish(ObjectId::of(&self.object.name), self.progress.period);
     }
 
     /// Records where the next reading continues.
     pub fn suspend(&mut self) {
         if self.rows > 0 {
             let progress = ObjectProgress { pipeline: Some(self.run.save()), ..self.progress };
-            self.ledger.set_progress(ObjectId::of(&self.object.name), progress, self.writer);
+            self.writer.set_progress(ObjectId::of(&self.object.name), progress);
         }
     }
 
@@ -119,13 +119,13 @@ impl ObjectReader<'_> {
             metadata.clear();
             metadata.extend(entry.metadata.iter().map(|(name, value)| (*name, value.as_str())));
             metadata.push((OBJECT_METADATA, &key));
-            self.run.push(self.stream, time, &entry.line, &metadata, self.writer);
+            self.run.push(self.stream, time, &entry.line, &metadata, &mut self.writer.lines);
             self.progress.line_number = entry.line_number;
             self.rows += 1;
-            if self.writer.is_full() {
+            if self.writer.lines.is_full() {
                 self.suspend();
-                self.writer.commit_blocking()?;
-                self.thread.wait_for_room(&self.run, self.writer)?;
+                self.writer.commit()?;
+                self.thread.wait_for_room(&self.run, &self.writer.lines)?;
             }
         }
         Ok(())

@@ -6,7 +6,8 @@ use super::ledger::ObjectId;
 use crate::logs::source_thread::{SourceStopped, SourceThread};
 use agent_core::context::SourceContext;
 use log_stages::LogJob;
-use model::clock::{since_epoch, unix_seconds, unix_time};
+use model::clock::{since_epoch, unix_seconds};
+use model::lock;
 use objects::{ForeignBucket, ListedObject};
 use std::collections::HashMap;
 
@@ -62,7 +63,7 @@ impl BucketPoller {
     }
 
     fn poll_folders(&mut self, store: &ForeignBucket, now: i64, period_seconds: i64) -> Result<(), SourceStopped> {
-        let first_period = self.config.folders.period_of(self.intake.ledger.open_from());
+        let first_period = self.config.folders.period_of(self.intake.open_from());
         let mut failed_listings = 0;
         let mut are_all_read = true;
         for period in (first_period..=now).step_by(period_seconds as usize) {
@@ -93,9 +94,9 @@ impl BucketPoller {
     /// Closes the periods before `period`, as far as they are behind the window.
     fn close_before(&mut self, period: i64, now: i64) {
         let window_start = self.config.folders.period_of(now - self.config.window.as_secs() as i64);
-        if period.min(window_start) > self.intake.ledger.open_from() {
+        if period.min(window_start) > self.intake.open_from() {
             self.intake.close_before(period.min(window_start));
-            self.listed_at.retain(|period, _| *period >= self.intake.ledger.open_from());
+            self.listed_at.retain(|period, _| *period >= self.intake.open_from());
         }
     }
 
@@ -109,37 +110,24 @@ impl BucketPoller {
                 return Ok(ListingOutcome::Failed);
             }
         };
-        let mut lag_bytes = objects.iter().map(|(_, object)| object.bytes).sum();
-        let mut oldest_unread_period = None;
-        for (period, object) in objects {
-            self.intake.status.set_lag_bytes(lag_bytes);
-            if self.is_complete(store, &object) && self.intake.read_object(store, &self.config, &object, period)? {
-                lag_bytes -= object.bytes;
-            } else {
-                oldest_unread_period.get_or_insert(period);
-            }
-        }
-        self.intake.status.set_lag_bytes(lag_bytes);
+        let oldest_unread_period = self.intake.read_objects(store, &self.config, objects)?;
         Ok(ListingOutcome::Listed { oldest_unread_period })
     }
 
     /// Returns the objects with their periods, the oldest first.
     fn select_unread(&self, objects: Vec<ListedObject>, folder_period: Option<i64>) -> Vec<(i64, ListedObject)> {
-        let ledger = &self.intake.ledger;
-        let with_period = |object: ListedObject| {
-            let written_in = self.config.folders.period_of(since_epoch(object.modified).as_secs() as i64);
-            Some((folder_period.or((written_in >= ledger.open_from()).then_some(written_in))?, object))
-        };
-        let unread =
-            objects.into_iter().filter(|object| is_log(object) && !ledger.is_finished(ObjectId::of(&object.name)));
-        let mut unread: Vec<_> = unread.filter_map(with_period).collect();
+        let ledger = lock(&self.intake.ledger);
+        let mut unread = Vec::new();
+        for object in objects {
+            let written = since_epoch(object.modified).as_secs() as i64;
+            let period = folder_period.unwrap_or_else(|| self.config.folders.period_of(written));
+            let is_open = folder_period.is_some() || period >= ledger.open_from();
+            if is_open && is_log(&object) && ledger.is_due(ObjectId::of(&object.name), written) {
+                unread.push((period, object));
+            }
+        }
         unread.sort_by(|a, b| (a.0, &a.1.name).cmp(&(b.0, &b.1.name)));
         unread
-    }
-
-    /// Objects appear as a whole, but a local file may still be growing.
-    fn is_complete(&self, store: &ForeignBucket, object: &ListedObject) -> bool {
-        !store.is_local() || unix_time().abs_diff(since_epoch(object.modified)) >= self.config.poll_interval
     }
 }
 

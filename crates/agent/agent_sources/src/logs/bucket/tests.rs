@@ -2,7 +2,10 @@
 
 use super::BucketConfig;
 use super::folder_pattern::FolderPattern;
+use super::ledger::{ObjectId, ObjectLedger};
+use super::object_writer::BucketObjectWriter;
 use super::poller::BucketPoller;
+use super::share::BucketShare;
 use crate::logs::source_thread::SourceThread;
 use crate::logs::tests::{loss_events, noise, read_job, texts, wait_for_error};
 use agent_core::config::ConfigFile;
@@ -14,6 +17,7 @@ use model::clock::unix_seconds;
 use source_fixture::{AgentFixture, wait_for};
 use std::fs;
 use std::io::Write;
+use std::sync::Mutex;
 use std::time::{Duration, UNIX_EPOCH};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
@@ -161,11 +165,12 @@ async fn damaged_objects_are_counted_once_and_block_nothing() {
     let fixture = AgentFixture::start().await;
     let time = now() - 1;
     let long = gzip(&format!("before the cut\n{}\n", noise(0, 10_000)));
-    put(&fixture, time, "a.gz", &long[..long.len() / 2]);
+    put(&fixture, time - 1, "a.gz", &long[..long.len() / 2]);
     put(&fixture, time, "b.xz", b"\xfd7zXZ\0...");
     put(&fixture, time, "c.gz", b"\x1f\x8b\x08 is no gzip");
     put(&fixture, time, "d.gz", &gzip("good"));
-    let job = poll(&fixture, create_poller(&fixture, ""), time).await;
+    // The status shows the last error, so the order matters.
+    let job = poll(&fixture, create_poller(&fixture, "threads: 1"), time).await;
     wait_for_error(&fixture, "c.gz").await;
     poll(&fixture, job, time).await;
     fixture.stop().await;
@@ -307,4 +312,87 @@ async fn an_object_that_a_released_agent_began_is_finished_without_an_offset() {
     poll(&fixture, create_poller(&fixture, ""), now()).await;
     fixture.stop().await;
     assert!(fixture.server.lines().iter().map(|line| line.time - TIME_NANOS).eq(0..20));
+}
+
+#[tokio::test]
+async fn threads_read_objects_side_by_side_and_a_crash_loses_nothing() {
+    const LINES: usize = 1500;
+    let mut fixture = AgentFixture::start().await;
+    let text: String = (0..LINES).map(|number| format!("2020-01-01T00:00:00Z {}\n", noise(number, 8000))).collect();
+    for name in ["a", "b"] {
+        put_at_top(&fixture, now() - 1, name, &text);
+    }
+    fixture.server.answer_with(|_| 503);
+    start(&fixture, "threads: 2");
+    let count_begun = || fixture.context.outbox.positions("bucket/\"b\"/progress/").len();
+    wait_for("two begun objects", || (count_begun() == 2).then_some(())).await;
+    fixture.crash().await;
+
+    fixture.server.answer_with(|_| 204);
+    fixture.reopen();
+    start(&fixture, "threads: 2");
+    wait_for("the end of the objects", || (remembered_objects(&fixture) == 2).then_some(())).await;
+    fixture.stop().await;
+    assert!(texts(&fixture.server.lines()).join("\n") + "\n" == text.repeat(2));
+}
+
+#[tokio::test]
+async fn an_object_is_saved_as_finished_only_by_the_thread_that_has_its_lines() {
+    let fixture = AgentFixture::start().await;
+    let context = fixture.context.clone();
+    let work = tokio::task::spawn_blocking(move || {
+        let lines = || context.log_writer(OverflowPolicy::PauseSource);
+        let ledger = ObjectLedger::load(&context.outbox, "bucket/\"b\"/".into(), 0, BucketShare::WHOLE, &mut lines());
+        let ledger = Mutex::new(ledger);
+        let mut slow = BucketObjectWriter::new(lines(), &ledger);
+        let mut fast = BucketObjectWriter::new(lines(), &ledger);
+        slow.finish(ObjectId::of("a"), 0);
+        fast.finish(ObjectId::of("b"), 0);
+        fast.commit().unwrap();
+    });
+    work.await.unwrap();
+    fixture.stop().await;
+    assert_eq!(remembered_objects(&fixture), 1);
+}
+
+#[tokio::test]
+async fn an_added_agent_takes_its_share_of_the_later_objects() {
+    let since = now() + HOUR;
+    let mut objects = Vec::new();
+    for index in 0..2 {
+        let fixture = AgentFixture::start().await;
+        put_at_top(&fixture, now() - 1, "first", "first");
+        if index == 0 {
+            poll(&fixture, create_poller(&fixture, ""), now()).await;
+        }
+        let time = jiff::Timestamp::from_second(since).unwrap();
+        let keys = format!("share: {{agents: 2, index: {index}, since: '{time}'}}");
+        poll(&fixture, create_poller(&fixture, &keys), now()).await;
+
+        for number in -10..10 {
+            put_at_top(&fixture, since + number, &number.to_string(), &number.to_string());
+        }
+        poll(&fixture, create_poller(&fixture, &keys), since).await;
+        fixture.stop().await;
+        assert!(fixture.context.outbox.sent_lines() > 0);
+        objects.extend(fixture.server.lines().into_iter().map(|stored| stored.line));
+    }
+
+    objects.sort();
+    assert!(objects.len() == 21 && objects.is_sorted_by(|a, b| a < b), "{objects:?}");
+}
+
+#[test]
+fn invalid_threads_and_shares_are_refused() {
+    for keys in [
+        "threads: 0",
+        "threads: 65",
+        "share: {agents: 0, index: 0}",
+        "share: {agents: 2}",
+        "share: {agents: 2, index: 0, since: soon}",
+    ] {
+        let file = ConfigFile::parse("job.yaml", &format!("{{url: 's3://b', {keys}}}"));
+        BucketConfig::read(&file.root());
+        assert!(file.finish().iter().any(|finding| finding.is_error()), "{keys}");
+    }
 }
