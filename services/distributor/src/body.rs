@@ -195,6 +195,19 @@ pub async fn read_body(
     Ok(if rest.is_empty() { first } else { rest.into() })
 }
 
+/// Applies the limits of [`read_body`] to rows that are not in the body.
+pub fn claim_decoded(
+    content: &PushContent,
+    admitted: &TenantAccess<WriteAccess>,
+    claim: &mut InflightClaim,
+) -> Result<(), PushError> {
+    let len = content.decoded_bytes();
+    if len > admitted.limits().max_push_body.0 {
+        return Err(too_large_error(admitted, len, false, "max_push_body"));
+    }
+    if len > 0 { claim.grow_to(len) } else { Ok(()) }
+}
+
 fn too_large_error(admitted: &TenantAccess<WriteAccess>, len: u64, exact: bool, name: &'static str) -> PushError {
     let limits = admitted.limits();
     let limit = if name == "max_push_body" { limits.max_push_body } else { limits.max_push_inflated };

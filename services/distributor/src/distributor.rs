@@ -1,6 +1,6 @@
 //! Processes a push: reads, checks and stores it.
 
-use crate::body::{PushContent, declared_len, inflate_body, limit_status, read_body};
+use crate::body::{PushContent, claim_decoded, declared_len, inflate_body, limit_status, read_body};
 use crate::budget::{InflightBudget, InflightClaim};
 use crate::checked_push::{CheckContext, CheckedPush, RefusalSummary, WrittenCounts};
 use crate::counters::{DistributorCounters, add_to_counter};
@@ -217,9 +217,8 @@ impl Distributor {
         let mut body = read_body(&headers, body, &admitted, &mut claim, self.settings.read_timeout)
             .instrument(child_span!("receive body", tenant = admitted.tenant().as_str()))
             .await?;
-        let arrived = body.len() as u64 + content.decoded_bytes();
-        claim.grow_to(arrived)?;
-        add_to_counter(&self.counters.bytes_received, arrived);
+        claim_decoded(&content, &admitted, &mut claim)?;
+        add_to_counter(&self.counters.bytes_received, body.len() as u64 + content.decoded_bytes());
         let (body, encoding) = match content {
             PushContent::Otlp { protocol: OtlpProtocol::Grpc, .. } => {
                 let (_, encoding) = grpc::read_message(&body, encoding).map_err(PushError::Body)?;
