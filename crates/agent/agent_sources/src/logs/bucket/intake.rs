@@ -72,7 +72,7 @@ impl ObjectIntake {
         lock(&self.ledger).open_from()
     }
 
-    /// Takes objects with their periods, and commits what it reads. Returns the oldest period with an unfinished object.
+    /// Takes objects with their periods, and commits what it reads. Returns the oldest period that is not finished.
     pub fn read_objects(
         &mut self,
         store: &ForeignBucket,
