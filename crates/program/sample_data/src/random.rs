@@ -90,7 +90,11 @@ impl CorpusRng {
     pub fn hex_digits(&mut self, digits: usize) -> String {
         let mut text = String::with_capacity(digits + 16);
         while text.len() < digits {
-            text.push_str(&format!("{:016x}", self.next_u64()));
+            // With `format!`, each download of a load test would allocate four more times.
+            let number = self.next_u64();
+            for shift in (0..64).step_by(4).rev() {
+                text.push(char::from(b"0123456789abcdef"[(number >> shift & 15) as usize]));
+            }
         }
         text.truncate(digits);
         text
