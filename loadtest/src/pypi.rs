@@ -4,9 +4,12 @@
 //! a time, and their lines are interleaved.
 //!
 //! [`sample_data::pypi`] has the packages, clients and formats. [`planted`] has lines with ids that occur nowhere else.
+//! [`batches`] divides lines among the edges that deliver them.
 
+pub mod batches;
 pub mod planted;
 
+use sample_data::hashing::hash_parts;
 use sample_data::pypi::clients::IndexClient;
 use sample_data::pypi::formats::{HttpDate, IndexEvent, LineFormat};
 use sample_data::pypi::packages::{self, PackageFile};
@@ -14,10 +17,13 @@ use sample_data::random::CorpusRng;
 
 /// 5 billion a day.
 pub const LINES_PER_SECOND: u32 = 58_000;
+pub const MEAN_LINE_BYTES: f64 = 535.0;
 /// The popular package whose downloads are counted.
 pub const COUNTED_PACKAGE: &str = "requests";
 
 const RUNNING_INSTALLATIONS: usize = 300;
+/// A small batch has fewer installations. Otherwise it would have only the first line of each.
+const MIN_LINES_PER_INSTALLATION: usize = 40;
 const MEAN_PACKAGES_PER_INSTALLATION: f64 = 25.0;
 /// A mirror fetches all packages equally often.
 const MIRROR_SHARE: f64 = 0.015;
@@ -43,6 +49,8 @@ pub struct PypiLine<'a> {
     pub text: &'a str,
     /// Whether it is a download of [`COUNTED_PACKAGE`].
     pub is_counted: bool,
+    /// Whether it is a request with the status 404.
+    pub is_not_found: bool,
 }
 
 #[derive(Default)]
@@ -76,16 +84,24 @@ impl PypiTraffic {
         }
     }
 
+    /// The traffic of one of many batches. They have the same clients, and different lines.
+    fn of_batch(seed: u64, number: u64, lines: u64) -> PypiTraffic {
+        let mut traffic = PypiTraffic { rng: CorpusRng::new(hash_parts(&[seed, number])), ..PypiTraffic::new(seed) };
+        traffic.installations.truncate(1 + lines as usize / MIN_LINES_PER_INSTALLATION);
+        traffic
+    }
+
     pub fn next_line(&mut self, unix_seconds: i64) -> PypiLine<'_> {
         let rng = &mut self.rng;
-        let installation = &mut self.installations[rng.below(RUNNING_INSTALLATIONS as u64) as usize];
+        let index = rng.below(self.installations.len() as u64) as usize;
+        let installation = &mut self.installations[index];
         let event = installation.next_event(self.seed, rng);
 
         self.line.clear();
         let date = self.date.format(unix_seconds);
         event.write_line(&mut self.line, date, &installation.client, &installation.file, rng);
         let is_counted = event == IndexEvent::Download && installation.file.name == COUNTED_PACKAGE;
-        PypiLine { format: event.format(), text: &self.line, is_counted }
+        PypiLine { format: event.format(), text: &self.line, is_counted, is_not_found: event == IndexEvent::NotFound }
     }
 }
 

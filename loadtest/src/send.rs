@@ -21,7 +21,6 @@ pub const TENANT_HEADER: &str = "x-scope-orgid";
 
 pub const MIN_RETRY_PAUSE: Duration = Duration::from_millis(10);
 pub const RETRY_BACKOFF: RetryBackoff = RetryBackoff::new(Duration::from_millis(100), Duration::from_secs(5));
-pub const MAX_RETRY_AFTER: Duration = Duration::from_secs(30);
 
 /// Pushes bodies to the target.
 pub struct PushSender {
@@ -83,7 +82,7 @@ impl PushSender {
             }
             all_certain &= certain;
             let since = first_failure.get_or_insert_with(Instant::now).elapsed();
-            let next = asked.unwrap_or(backoff.next_pause()).clamp(MIN_RETRY_PAUSE, MAX_RETRY_AFTER);
+            let next = asked.unwrap_or(backoff.next_pause()).max(MIN_RETRY_PAUSE);
             if since + next > self.give_up {
                 self.counters.count_error("given up", &format!("after {} s", since.as_secs()));
                 break if all_certain { BodyOutcome::Refused } else { BodyOutcome::Maybe };

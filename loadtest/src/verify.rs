@@ -8,9 +8,7 @@ mod traces;
 use crate::args::TargetArgs;
 use crate::corpus::BodyGenerator;
 use crate::counters::LoadCounters;
-use crate::send::{
-    MAX_RETRY_AFTER, MIN_RETRY_PAUSE, RETRY_BACKOFF, TENANT_HEADER, build_client, error_chain, failure_kind,
-};
+use crate::send::{MIN_RETRY_PAUSE, RETRY_BACKOFF, TENANT_HEADER, build_client, error_chain, failure_kind};
 use crate::state::{LaneRecord, SavedRun};
 use crate::urls::TargetUrls;
 use anyhow::bail;
@@ -73,7 +71,7 @@ pub struct TargetReader {
     client: Client,
     urls: TargetUrls,
     give_up: Duration,
-    counters: Arc<LoadCounters>,
+    pub counters: Arc<LoadCounters>,
 }
 
 impl TargetReader {
@@ -118,7 +116,7 @@ impl TargetReader {
                 }
                 Err(error) => (self.count_failure(&error), None),
             };
-            let next = asked.unwrap_or(backoff.next_pause()).clamp(MIN_RETRY_PAUSE, MAX_RETRY_AFTER);
+            let next = asked.unwrap_or(backoff.next_pause()).max(MIN_RETRY_PAUSE);
             if start.elapsed() + next > self.give_up {
                 bail!("{tenant}: {path} {query:?} gave no answer for {} s: {text}", start.elapsed().as_secs());
             }

@@ -1,7 +1,7 @@
 //! Whether merges and indexes keep up with the lines.
 
 use super::cdn::{TENANT, unix_seconds};
-use super::usage::{status_mib, total_cpu_seconds};
+use super::usage::ServerProcesses;
 use crate::args::TargetArgs;
 use crate::seed::SeededRng;
 use crate::send::build_client;
@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 const MAX_SAMPLE_INTERVAL: Duration = Duration::from_secs(30);
-const MIN_SAMPLES: u32 = 4;
+const MIN_SAMPLES: u32 = 16;
 
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct BacklogSample {
@@ -42,26 +42,28 @@ struct BacklogProbe {
 /// Samples the backlog until `period` is over, and prints each sample with the usage of the processes.
 pub async fn watch_backlog(
     target: &TargetArgs,
-    processes: &[(String, u32)],
+    processes: &ServerProcesses,
+    start_unix_seconds: i64,
     period: Duration,
 ) -> anyhow::Result<Vec<BacklogSample>> {
     let mut probe = BacklogProbe {
         client: build_client(target, QUERY_TIMEOUT)?,
         status_url: format!("{}/compactor/status", target.query.first().context("no querier")?),
         reader: TargetReader::new(target, QUERY_TIMEOUT, Arc::default())?,
-        start_unix_seconds: unix_seconds(),
+        start_unix_seconds,
         flushes: FlushHistory::default(),
     };
     let start = Instant::now();
-    let cpu_before = total_cpu_seconds(processes);
+    let cpu_before = processes.cpu_seconds();
     let interval = MAX_SAMPLE_INTERVAL.min(period / MIN_SAMPLES);
 
     let mut samples = Vec::new();
     while start.elapsed() + interval < period {
         sleep_until(Instant::now() + interval).await;
+        let Some(_uptime) = processes.delay_outage() else { continue };
         let seconds = start.elapsed().as_secs();
-        let cores = (total_cpu_seconds(processes) - cpu_before) / start.elapsed().as_secs_f64();
-        let mib: u64 = processes.iter().filter_map(|(_, pid)| status_mib(*pid, "VmRSS:")).sum();
+        let cores = (processes.cpu_seconds() - cpu_before) / start.elapsed().as_secs_f64();
+        let mib = processes.resident_mib();
         let backlog = match probe.take_sample(seconds).await {
             Ok(sample) => {
                 samples.push(sample);

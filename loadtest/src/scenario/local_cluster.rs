@@ -1,9 +1,10 @@
 //! A temporary cluster of `ouro dev`, or one process. Its members are the only processes that `--chaos` kills.
 
 use super::args::ScenarioCommand;
-use super::usage::RoleUsage;
+use super::usage::{RoleUsage, ServerProcesses, sum_series};
 use crate::seed::SeededRng;
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
+use model::lock;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -15,6 +16,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 const READY_TIMEOUT: Duration = Duration::from_secs(90);
+/// An overloaded server has several GB to encode.
+const FLUSH_TIMEOUT: Duration = Duration::from_mins(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a killed member stays down.
 const DOWNTIME: Duration = Duration::from_secs(2);
@@ -81,7 +84,7 @@ impl LocalCluster {
 
     fn start_single_process(&mut self, program: &Path, port: u16) -> anyhow::Result<()> {
         let address = format!("127.0.0.1:{port}");
-        let log = std::fs::File::create(self.folder.path().join("log"))?;
+        let log = std::fs::File::options().create(true).append(true).open(self.folder.path().join("log"))?;
         let mut command = Command::new(program);
         command.args(["--listen", &address, "--data"]).arg(self.folder.path().join("data"));
         let pid = self.spawn(command.stdout(log.try_clone()?).stderr(log))?.id();
@@ -101,10 +104,10 @@ impl LocalCluster {
         self.members.iter().map(|member| (member.name.clone(), member.pid)).collect()
     }
 
-    pub async fn count_merges(&self) -> anyhow::Result<u64> {
-        let page = self.client.get(format!("{}/metrics", self.urls("compactor")[0])).send().await?.text().await?;
-        let value = page.lines().find_map(|line| line.strip_prefix("ouro_compactor_jobs_total "));
-        Ok(value.context("the compactor does not report its merges")?.parse::<f64>()? as u64)
+    /// Reads a counter of the first member with this role.
+    pub async fn read_counter(&self, role: &str, name: &str) -> anyhow::Result<u64> {
+        let page = self.client.get(format!("{}/metrics", self.urls(role)[0])).send().await?.text().await?;
+        Ok(sum_series(&page, name).with_context(|| format!("the {role} does not report {name}"))? as u64)
     }
 
     /// Kills one member at a time, every other time an ingester, until `period` is over. Returns their names.
@@ -136,14 +139,54 @@ impl LocalCluster {
         self.wait_until_ready().await
     }
 
+    /// Stops the single process with SIGTERM in the middle of the run, and starts it again after `outage`.
+    pub async fn stop_for(
+        &mut self,
+        outage: Duration,
+        command: &ScenarioCommand,
+        processes: &ServerProcesses,
+    ) -> anyhow::Result<()> {
+        sleep((command.period - outage) / 2).await;
+        let _no_requests = processes.uptime.write().await;
+        // A process that answers still has its id.
+        self.wait_until_ready().await?;
+        let pid = self.members[0].pid;
+        *lock(&processes.usage_before_outage) = RoleUsage::of_process(pid).unwrap_or_default();
+        lock(&processes.running).clear();
+
+        eprintln!("stopping the server for {} s", outage.as_secs());
+        send_signal(pid, Signal::TERM)?;
+        sleep(outage).await;
+        let deadline = Instant::now() + READY_TIMEOUT;
+        while self.children[0].try_wait()?.is_none() {
+            if Instant::now() > deadline {
+                self.children[0].kill()?;
+                bail!("the server has not ended {:?} after SIGTERM", outage + READY_TIMEOUT);
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+
+        self.members.clear();
+        self.children.clear();
+        self.start_single_process(command.start.as_ref().context("no program")?, command.base_port)?;
+        self.wait_until_ready().await?;
+        *lock(&processes.running) = self.processes();
+        eprintln!("the server is ready again");
+        Ok(())
+    }
+
     /// Returns the usage by role. The flush adds the cost of encoding the last rows.
-    pub async fn flush_and_measure(&self) -> anyhow::Result<BTreeMap<String, RoleUsage>> {
-        self.client.post(format!("{}/flush?wait=true", self.urls("ingester")[0])).send().await?.error_for_status()?;
+    pub async fn flush_and_measure(&self, processes: &ServerProcesses) -> anyhow::Result<BTreeMap<String, RoleUsage>> {
+        let url = format!("{}/flush?wait=true", self.urls("ingester")[0]);
+        self.client.post(url).timeout(FLUSH_TIMEOUT).send().await?.error_for_status()?;
         let mut roles = BTreeMap::<String, RoleUsage>::new();
         for member in &self.members {
             if let Some(usage) = RoleUsage::of_process(member.pid) {
                 roles.entry(member.role.clone()).or_default().include(&usage);
             }
+        }
+        if let Some(usage) = roles.get_mut(SINGLE_ROLE) {
+            usage.include(&lock(&processes.usage_before_outage));
         }
         Ok(roles)
     }

@@ -62,6 +62,8 @@ pub enum SourceKind {
     Dashboard(RunWorkload),
     CdnLines,
     PackageCounts,
+    LineCounts,
+    HomePage,
     PlantedSearches(PlantedId),
 }
 
@@ -153,6 +155,23 @@ fn noisy_sources(workload: RunWorkload) -> Vec<TrafficSource> {
     ]
 }
 
+/// The package index with its home page, and a small tenant beside it.
+pub fn proof_sources(seed: u64) -> Vec<TrafficSource> {
+    let neighbour = |kind| RunWorkload { seed, tenants: 1, tenant_prefix: "neighbour-".to_owned(), kind };
+    let lines = neighbour(WorkloadKind::Logs { streams: 5, lanes: 1, batch: 10, templates: TEMPLATES });
+    let samples = neighbour(WorkloadKind::Metrics { series: 100, churn: 0.0, rw2: false });
+
+    let mut sources = cdn_sources();
+    sources.extend([
+        TrafficSource::flat("home", SourceKind::HomePage, 1.0 / 60.0),
+        TrafficSource::flat("neighbour-logs", SourceKind::Pushes(lines.clone()), 20.0),
+        TrafficSource::flat("neighbour-logql", SourceKind::Dashboard(lines), 0.2),
+        TrafficSource::flat("neighbour-metrics", SourceKind::Pushes(samples.clone()), 100.0),
+        TrafficSource::flat("neighbour-promql", SourceKind::Dashboard(samples), 0.2),
+    ]);
+    sources
+}
+
 fn cdn_sources() -> Vec<TrafficSource> {
     let search = |name, id| TrafficSource::flat(name, SourceKind::PlantedSearches(id), PYPI_SEARCHES_PER_SECOND);
     vec![
@@ -163,6 +182,7 @@ fn cdn_sources() -> Vec<TrafficSource> {
             shape: RateShape::Daily,
         },
         TrafficSource::flat("logql", SourceKind::PackageCounts, PYPI_COUNTS_PER_SECOND),
+        TrafficSource::flat("count", SourceKind::LineCounts, PYPI_COUNTS_PER_SECOND),
         search("hash", PlantedId::FileHash),
         search("name", PlantedId::ShortName),
         search("address", PlantedId::Address),

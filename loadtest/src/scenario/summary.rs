@@ -1,7 +1,7 @@
 //! The results of a scenario, as text and as JSON.
 
 use super::backlog::BacklogSample;
-use super::cdn::CdnFindings;
+use super::cdn::{CdnFindings, PressureHistory};
 use super::memory::MemberMemory;
 use super::profile::{RateShape, SURGE, TrafficSource};
 use super::usage::RoleUsage;
@@ -122,6 +122,9 @@ pub struct ScenarioReport {
     pub usage: BTreeMap<String, RoleUsage>,
     pub memory: Vec<MemberMemory>,
     pub merges: Option<u64>,
+    /// What one ingester has written to its journal.
+    pub journal_bytes: Option<u64>,
+    pub pressure: Option<PressureHistory>,
     pub killed: Vec<String>,
     pub verify: Option<VerifyFindings>,
     pub cdn: Option<CdnFindings>,
@@ -139,11 +142,11 @@ impl ScenarioReport {
 
 impl fmt::Display for ScenarioReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "source      requests  failed   rows/s   p50 ms   p90 ms   p99 ms   max ms  slowdown")?;
+        writeln!(f, "source            requests  failed   rows/s   p50 ms   p90 ms   p99 ms   max ms  slowdown")?;
         for SourceSummary { name, requests, failed, rows_per_second, latency_ms, slowdown, .. } in &self.sources {
             let LatencyQuantiles { p50, p90, p99, max } = latency_ms;
             let slowdown = slowdown.map_or_else(|| "-".to_owned(), |ratio| format!("{ratio:.2}"));
-            write!(f, "{name:<11} {requests:>8} {failed:>7} {rows_per_second:>8.0}")?;
+            write!(f, "{name:<17} {requests:>8} {failed:>7} {rows_per_second:>8.0}")?;
             writeln!(f, " {p50:>8.1} {p90:>8.1} {p99:>8.1} {max:>8.1} {slowdown:>9}")?;
         }
         for source in &self.sources {
@@ -160,6 +163,18 @@ impl fmt::Display for ScenarioReport {
                 write!(f, " ({:.1} for each GB of lines)", cpu_seconds / line_bytes as f64 * 1e9)?;
             }
             writeln!(f, ", at most {peak_mib} MiB in a process")?;
+        }
+        if let Some(bytes) = self.journal_bytes
+            && line_bytes > 0
+        {
+            writeln!(
+                f,
+                "journal of one ingester: {:.3} bytes for each byte of lines",
+                bytes as f64 / line_bytes as f64
+            )?;
+        }
+        if let Some(pressure) = &self.pressure {
+            writeln!(f, "in the last quarter: {pressure}")?;
         }
         if let Some(server) = &self.server {
             write!(f, "{server}")?;

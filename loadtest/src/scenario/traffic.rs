@@ -2,9 +2,10 @@
 //! that stalls therefore cannot hide it by slowing down its clients.
 
 use super::args::ScenarioCommand;
-use super::cdn::{CdnRun, count_packages, deliver_lines, search_planted};
+use super::cdn::{CdnRun, count_packages, count_recent_lines, deliver_lines, search_planted, view_home};
 use super::profile::{RateShape, SourceKind, TrafficSource, dashboard};
 use super::summary::{SourceMeter, SourceSummary};
+use super::usage::ServerProcesses;
 use crate::args::TargetArgs;
 use crate::corpus::{BodyGenerator, BodyId, RunWorkload};
 use crate::seed::SeededRng;
@@ -19,20 +20,32 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-/// A request that is due while its source has this many unanswered ones is dropped, and counts as failed.
+/// A request that is due while its source has this many unanswered ones is dropped, and counts as failed. The
+/// batches of a CDN need no memory while they wait, so they are exempt.
 const MAX_PENDING_REQUESTS: usize = 2000;
 const QUERY_RANGE_SECONDS: i64 = 300;
+/// Besides `--give-up`, a CDN keeps a batch for this many times the outage, because catching up takes longer than that.
+const RETRIED_OUTAGES: u32 = 5;
 
 /// Returns the results of a source once all of its requests have ended, and the bodies that it pushed with `corpus`.
 pub async fn run_source(
     source: &TrafficSource,
     corpus: Option<&Arc<BodyGenerator>>,
     cdn_run: &Arc<CdnRun>,
+    processes: &ServerProcesses,
     command: &ScenarioCommand,
 ) -> anyhow::Result<(SourceSummary, Option<SavedRun>)> {
-    let give_up = if source.shape == RateShape::Noise { Duration::ZERO } else { command.target.give_up };
-    let target = TargetArgs { give_up, ..command.target.clone() };
-    let runner = SourceRunner { source, command, target, meter: Arc::default() };
+    let mut target = command.target.clone();
+    let mut meter = SourceMeter::default();
+    if source.shape == RateShape::Noise {
+        target.give_up = Duration::ZERO;
+    }
+    if source.is_cdn() {
+        target.give_up += command.outage().unwrap_or_default() * RETRIED_OUTAGES;
+        meter.attempts = Arc::clone(&cdn_run.pushes);
+    }
+
+    let runner = SourceRunner { source, command, target, meter: Arc::new(meter), processes };
     let mut pushed = None;
     match &source.kind {
         SourceKind::Pushes(workload) => {
@@ -42,6 +55,8 @@ pub async fn run_source(
         SourceKind::Dashboard(workload) => runner.query(workload).await?,
         SourceKind::CdnLines => deliver_lines(&runner, cdn_run).await?,
         SourceKind::PackageCounts => count_packages(&runner, cdn_run).await?,
+        SourceKind::LineCounts => count_recent_lines(&runner, cdn_run).await?,
+        SourceKind::HomePage => view_home(&runner).await?,
         SourceKind::PlantedSearches(id) => search_planted(&runner, cdn_run, *id).await?,
     }
     Ok((runner.meter.summarize(source, command.period), pushed))
@@ -52,6 +67,7 @@ pub struct SourceRunner<'a> {
     pub command: &'a ScenarioCommand,
     pub target: TargetArgs,
     pub meter: Arc<SourceMeter>,
+    processes: &'a ServerProcesses,
 }
 
 impl SourceRunner<'_> {
@@ -139,16 +155,24 @@ impl SourceRunner<'_> {
             while let Some(ended) = pending.try_join_next() {
                 failures.extend(ended?);
             }
-            if pending.len() >= MAX_PENDING_REQUESTS {
+            if pending.len() >= MAX_PENDING_REQUESTS && !self.source.is_cdn() {
                 self.meter.attempts.count_error("dropped", "too many earlier requests have no answer yet");
                 self.meter.record(progress, None);
                 continue;
             }
+            // Only a CDN sends during a planned outage, so each failure of another source is the server's.
+            let mut uptime = None;
+            if !self.source.is_cdn() {
+                let Some(guard) = self.processes.delay_outage() else { continue };
+                uptime = Some(guard);
+            }
+
             let response = request(sent, progress);
             let meter = self.meter.clone();
             sent += 1;
             pending.spawn(async move {
                 let result = response.await;
+                drop(uptime);
                 meter.record(progress, result.is_ok().then(|| due.elapsed()));
                 result.err()
             });

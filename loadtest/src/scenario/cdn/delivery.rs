@@ -1,28 +1,26 @@
-//! Sends lines as a CDN does: each goes to one of many senders, which take turns to post what they have gathered.
+//! Posts the batches of a CDN's edges. While the target is away or refuses them, later ones wait.
 
-use super::{CdnRun, SECOND_NANOS, TENANT};
+use super::tally::WindowCounts;
+use super::{CdnRun, TENANT};
 use crate::corpus::PushBody;
-use crate::pypi::PypiTraffic;
-use crate::pypi::planted::PlantedInstallation;
+use crate::pypi::batches::{EdgeBatch, TURN};
 use crate::scenario::traffic::SourceRunner;
-use crate::seed::SeededRng;
 use crate::send::{PushSender, build_client};
 use crate::state::BodyOutcome;
 use crate::urls::TargetUrls;
 use futures::future::join_all;
-use model::clock::unix_nanos;
 use model::lock;
 use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue};
 use sample_data::pypi::formats::LineFormat;
+use std::collections::HashMap;
 use std::io::Write;
-use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// With `TURN`, each sender posts every two seconds.
-const SENDERS: usize = 20;
-const TURN: Duration = Duration::from_millis(100);
-const TURNS_PER_PLANTED_INSTALLATION: usize = 100;
+/// Three seconds of traffic. Only these batches have their lines in memory.
+const MAX_BATCHES_IN_FLIGHT: usize = 12;
 
 #[derive(Debug, Clone, Copy, PartialEq, clap::ValueEnum)]
 pub enum BodyCompression {
@@ -31,100 +29,43 @@ pub enum BodyCompression {
     Zstd,
 }
 
-/// The lines of one format that one sender has gathered.
-#[derive(Default)]
-struct LineBatch {
-    text: Vec<u8>,
-    lines: u32,
-    counted_downloads: u64,
-}
-
-/// What a sender posts in its turn: a request for each format that has lines.
-#[derive(Default)]
-struct CdnDelivery {
-    batches: [LineBatch; 4],
-    planted: Option<u32>,
-}
-
-/// Generates lines, and distributes them among the senders.
-struct CdnSenders {
-    traffic: PypiTraffic,
-    rng: SeededRng,
-    gathered: Vec<CdnDelivery>,
-    /// The fraction of a line that earlier turns have left over.
-    owed_lines: f64,
+/// The lines of a batch that have one format.
+struct LinePost {
+    format: LineFormat,
+    body: PushBody,
+    counts: WindowCounts,
 }
 
 struct CdnEndpoints {
     /// One for each format.
     senders: Vec<PushSender>,
     compression: BodyCompression,
+    in_flight: Semaphore,
+    give_up: Duration,
+    /// By turn. Only these are repeated, so a repeat never changes the tally.
+    acknowledged: Mutex<HashMap<usize, EdgeBatch>>,
+    /// A text for each format. New ones would cost a page fault for every few lines.
+    spare_texts: Mutex<Vec<[Vec<u8>; 4]>>,
     run: Arc<CdnRun>,
 }
 
-/// Returns when all senders have posted their last lines. A delivery counts as one request.
+/// Returns when all batches are acknowledged or given up. A batch and the repeat after it count as one request.
 pub async fn deliver_lines(runner: &SourceRunner<'_>, run: &Arc<CdnRun>) -> anyhow::Result<()> {
     let command = runner.command;
     let endpoints = Arc::new(CdnEndpoints::new(runner, run)?);
-    let mut senders = CdnSenders::new(command.seed);
-    let start_nanos = unix_nanos();
-    let busy_turns = command.period.as_nanos().div_ceil(TURN.as_nanos()) as usize;
-    let mean_lines = runner.source.rate * command.scale * TURN.as_secs_f64();
+    let turns = command.period.as_nanos().div_ceil(TURN.as_nanos()) as usize;
+    let mean_lines = runner.mean_requests(runner.source.rate) / turns as f64;
 
+    let mut owed_lines = 0.0;
     let request = |turn: usize, progress: f64| {
-        let end_nanos = start_nanos + command.period.mul_f64(progress).as_nanos() as i64;
-        if turn < busy_turns {
-            senders.gather_lines(mean_lines * runner.source.shape.factor(progress), end_nanos);
-        }
-        let mut delivery = std::mem::take(&mut senders.gathered[turn % SENDERS]);
-        if turn < busy_turns && turn.is_multiple_of(TURNS_PER_PLANTED_INSTALLATION) {
-            delivery.plant((turn / TURNS_PER_PLANTED_INSTALLATION) as u32, end_nanos / SECOND_NANOS);
-        }
-        Arc::clone(&endpoints).post_delivery(delivery)
+        owed_lines += mean_lines * runner.source.shape.factor(progress);
+        let lines = owed_lines as u64;
+        owed_lines -= lines as f64;
+        Arc::clone(&endpoints).deliver_batch(EdgeBatch::new(command.seed, run.start_unix_seconds, turn, lines))
     };
-    let turns = (1..busy_turns + SENDERS).map(|turn| turn as f64 * TURN.div_duration_f64(command.period));
-    runner.send_on_schedule(turns, request).await?;
+    let arrivals = (0..turns).map(|turn| turn as f64 * TURN.div_duration_f64(command.period));
+    runner.send_on_schedule(arrivals, request).await?;
     Ok(())
-}
-
-impl CdnSenders {
-    fn new(seed: u64) -> CdnSenders {
-        let gathered = (0..SENDERS).map(|_| CdnDelivery::default()).collect();
-        CdnSenders { traffic: PypiTraffic::new(seed), rng: SeededRng::new(&[seed]), gathered, owed_lines: 0.0 }
-    }
-
-    /// Adds the lines of the turn that ends at this time.
-    fn gather_lines(&mut self, lines: f64, end_nanos: i64) {
-        self.owed_lines += lines;
-        let count = self.owed_lines as i64;
-        self.owed_lines -= count as f64;
-
-        for remaining in (0..count).rev() {
-            let time = end_nanos - TURN.as_nanos() as i64 * remaining / count;
-            let line = self.traffic.next_line(time / SECOND_NANOS);
-            let sender = self.rng.below(SENDERS as u64) as usize;
-            let batch = &mut self.gathered[sender].batches[line.format as usize];
-            batch.add_line(line.text);
-            batch.counted_downloads += u64::from(line.is_counted);
-        }
-    }
-}
-
-impl LineBatch {
-    fn add_line(&mut self, line: &str) {
-        self.text.extend_from_slice(line.as_bytes());
-        self.text.push(b'\n');
-        self.lines += 1;
-    }
-}
-
-impl CdnDelivery {
-    fn plant(&mut self, number: u32, unix_seconds: i64) {
-        for (format, line) in PlantedInstallation::new(number).into_lines(unix_seconds) {
-            self.batches[format as usize].add_line(&line);
-        }
-        self.planted = Some(number);
-    }
 }
 
 impl CdnEndpoints {
@@ -151,40 +92,98 @@ impl CdnEndpoints {
                 is_otlp: false,
             });
         }
-        Ok(CdnEndpoints { senders, compression, run: Arc::clone(run) })
+        Ok(CdnEndpoints {
+            senders,
+            compression,
+            in_flight: Semaphore::new(MAX_BATCHES_IN_FLIGHT),
+            give_up: target.give_up,
+            acknowledged: Mutex::default(),
+            spare_texts: Mutex::default(),
+            run: Arc::clone(run),
+        })
     }
 
-    async fn post_delivery(self: Arc<Self>, delivery: CdnDelivery) -> Result<(), ()> {
-        let mut posts = Vec::new();
-        for (format, batch) in LineFormat::ALL.into_iter().zip(delivery.batches) {
-            if batch.lines > 0 {
-                posts.push(self.post_batch(format, batch));
-            }
-        }
-        if join_all(posts).await.iter().any(|outcome| *outcome != BodyOutcome::Acked) {
+    async fn deliver_batch(self: Arc<Self>, batch: EdgeBatch) -> Result<(), ()> {
+        self.run.waiting_batches.fetch_add(1, Relaxed);
+        let result = self.post_and_repeat(batch).await;
+        self.run.waiting_batches.fetch_sub(1, Relaxed);
+        result
+    }
+
+    async fn post_and_repeat(self: &Arc<Self>, batch: EdgeBatch) -> Result<(), ()> {
+        let Ok(_permit) = tokio::time::timeout(self.give_up, self.in_flight.acquire()).await else {
+            self.run.pushes.count_error("dropped", "earlier batches have delayed this one for longer than --give-up");
             return Err(());
-        }
-        if let Some(number) = delivery.planted {
+        };
+        self.send_posts(self.generate_posts(batch.clone()).await?).await?;
+        if let Some(number) = batch.planted() {
             self.run.planted.send_modify(|numbers| numbers.push(number));
+        }
+        lock(&self.acknowledged).insert(batch.turn, batch.clone());
+
+        let original = batch.repeated_turn().and_then(|turn| lock(&self.acknowledged).get(&turn).cloned());
+        if let Some(original) = original {
+            let posts = self.generate_posts(original).await?;
+            self.send_posts(posts.into_iter().map(LinePost::into_repeat).collect()).await?;
+            self.run.repeated_batches.fetch_add(1, Relaxed);
         }
         Ok(())
     }
 
-    async fn post_batch(&self, format: LineFormat, batch: LineBatch) -> BodyOutcome {
-        let sender = &self.senders[format as usize];
-        // Newlines are no part of the lines.
-        let raw_len = batch.text.len() - batch.lines as usize;
-        let payload = match self.compression.compress(batch.text) {
-            Ok(payload) => payload.into(),
-            Err(error) => {
-                sender.counters.count_error("cannot compress", &error.to_string());
-                return BodyOutcome::Refused;
+    async fn generate_posts(self: &Arc<Self>, batch: EdgeBatch) -> Result<Vec<LinePost>, ()> {
+        let endpoints = Arc::clone(self);
+        let posts = tokio::task::spawn_blocking(move || endpoints.encode_batch(&batch)).await;
+        let posts = posts.unwrap_or_else(|error| Err(error.into()));
+        posts.map_err(|error| self.run.pushes.count_error("cannot compress", &error.to_string()))
+    }
+
+    fn encode_batch(&self, batch: &EdgeBatch) -> std::io::Result<Vec<LinePost>> {
+        let mut texts = lock(&self.spare_texts).pop().unwrap_or_default();
+        let mut counts: [(u32, WindowCounts); 4] = Default::default();
+        batch.generate_lines(|time, line| {
+            let text = &mut texts[line.format as usize];
+            text.extend_from_slice(line.text.as_bytes());
+            text.push(b'\n');
+            let (rows, by_window) = &mut counts[line.format as usize];
+            *rows += 1;
+            by_window.count_line(time, &line);
+        });
+
+        let mut posts = Vec::new();
+        for (format, (rows, counts)) in LineFormat::ALL.into_iter().zip(counts) {
+            let text = &mut texts[format as usize];
+            if rows > 0 {
+                // Newlines are no part of the lines.
+                let raw_len = text.len() - rows as usize;
+                let payload = self.compression.compress(text)?.into();
+                posts.push(LinePost { format, body: PushBody { rows, raw_len, payload }, counts });
             }
-        };
-        let body = PushBody { rows: batch.lines, raw_len, payload };
-        let outcome = sender.send(&HeaderValue::from_static(TENANT), &body).await;
-        lock(&self.run.tally).record_batch(format, batch.lines.into(), batch.counted_downloads, outcome);
-        outcome
+            text.clear();
+        }
+        lock(&self.spare_texts).push(texts);
+        Ok(posts)
+    }
+
+    async fn send_posts(&self, posts: Vec<LinePost>) -> Result<(), ()> {
+        join_all(posts.into_iter().map(|post| self.send_post(post))).await.into_iter().collect()
+    }
+
+    async fn send_post(&self, post: LinePost) -> Result<(), ()> {
+        lock(&self.run.tally).sent.include(&post.counts);
+        let sender = &self.senders[post.format as usize];
+        if sender.send(&HeaderValue::from_static(TENANT), &post.body).await != BodyOutcome::Acked {
+            return Err(());
+        }
+        lock(&self.run.tally).acknowledged.include(&post.counts);
+        Ok(())
+    }
+}
+
+impl LinePost {
+    /// The same bytes, which count neither in the tally nor in the rate.
+    fn into_repeat(self) -> LinePost {
+        let body = PushBody { rows: 0, raw_len: 0, ..self.body };
+        LinePost { format: self.format, body, counts: WindowCounts::default() }
     }
 }
 
@@ -198,15 +197,15 @@ impl BodyCompression {
     }
 
     /// Uses the fastest levels, because the generator often shares its machine with the target.
-    fn compress(self, text: Vec<u8>) -> std::io::Result<Vec<u8>> {
+    fn compress(self, text: &[u8]) -> std::io::Result<Vec<u8>> {
         match self {
-            Self::None => Ok(text),
+            Self::None => Ok(text.to_vec()),
             Self::Gzip => {
                 let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-                encoder.write_all(&text)?;
+                encoder.write_all(text)?;
                 encoder.finish()
             }
-            Self::Zstd => zstd::bulk::compress(&text, 1),
+            Self::Zstd => zstd::bulk::compress(text, 1),
         }
     }
 }

@@ -1,11 +1,13 @@
 //! The queries of a package index's people. They are rare, so they come at even intervals and not at random.
 
+use super::tally::{WINDOW_SECONDS, window_end};
 use super::{CdnRun, TENANT, unix_seconds};
-use crate::counters::LoadCounters;
 use crate::pypi::COUNTED_PACKAGE;
 use crate::pypi::planted::{PlantedId, PlantedInstallation};
 use crate::scenario::traffic::SourceRunner;
 use crate::verify::TargetReader;
+use anyhow::{Context, bail};
+use model::lock;
 use sample_data::hashing::mix_bits;
 use sample_data::pypi::formats::{DOWNLOAD_PARSER, LineFormat};
 use serde_json::Value;
@@ -13,6 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+pub const LOGQL_PATH: &str = "/loki/api/v1/query";
 const COUNTED_SECONDS: i64 = 300;
 /// Even a short run asks for the newest and an older installation, and sends both kinds of counts.
 const MIN_QUERIES: f64 = 2.0;
@@ -20,7 +23,6 @@ const MIN_QUERIES: f64 = 2.0;
 struct PlantedSearch {
     id: PlantedId,
     reader: TargetReader,
-    counters: Arc<LoadCounters>,
     run: Arc<CdnRun>,
     give_up: Duration,
 }
@@ -29,6 +31,67 @@ struct PlantedSearch {
 pub fn counted_downloads(run: &CdnRun) -> String {
     let downloads = run.stream(LineFormat::Downloads);
     format!(r#"{downloads} |= "|{COUNTED_PACKAGE}|" {DOWNLOAD_PARSER} | project="{COUNTED_PACKAGE}""#)
+}
+
+/// Counts the selected lines of one window.
+pub fn count_query(selection: &str) -> String {
+    format!("sum(count_over_time({selection} [{WINDOW_SECONDS}s]))")
+}
+
+/// Returns the sum of all series in the answer to an instant query.
+pub async fn fetch_sum(reader: &TargetReader, path: &str, query: &str, unix_seconds: i64) -> anyhow::Result<u64> {
+    let parameters = [("query", query.to_owned()), ("time", unix_seconds.to_string())];
+    let answer = fetch_whole_answer(reader, path, &parameters).await?;
+    let mut sum = 0;
+    for series in answer["data"]["result"].as_array().context("the answer has no result")? {
+        sum += series["value"][1].as_str().context("a series has no value")?.parse::<f64>()? as u64;
+    }
+    Ok(sum)
+}
+
+/// An answer with a warning is an error.
+async fn fetch_whole_answer(reader: &TargetReader, path: &str, parameters: &[(&str, String)]) -> anyhow::Result<Value> {
+    let answer: Value = serde_json::from_slice(&reader.get(TENANT, path, parameters).await?)?;
+    if let Some(warning) = answer["warnings"].get(0) {
+        reader.counters.count_error("partial answer", &warning.to_string());
+        bail!("the answer is partial: {warning}");
+    }
+    Ok(answer)
+}
+
+pub async fn view_home(runner: &SourceRunner<'_>) -> anyhow::Result<()> {
+    let reader = Arc::new(runner.reader()?);
+    let request = |_: usize, _: f64| {
+        let reader = Arc::clone(&reader);
+        async move { fetch_whole_answer(&reader, "/api/v1/ouro/overview", &[]).await.map(drop).map_err(drop) }
+    };
+    runner.send_on_schedule(even_arrivals(runner, 0.4), request).await?;
+    Ok(())
+}
+
+/// Counts all lines, in turn of the current window and of the one before it.
+pub async fn count_recent_lines(runner: &SourceRunner<'_>, run: &Arc<CdnRun>) -> anyhow::Result<()> {
+    let reader = Arc::new(runner.reader()?);
+    let request = |number: usize, _: f64| {
+        let time = unix_seconds() - (number % 2) as i64 * WINDOW_SECONDS;
+        check_live_count(Arc::clone(&reader), Arc::clone(run), window_end(time.max(run.first_unix_seconds())))
+    };
+    runner.send_on_schedule(even_arrivals(runner, 0.2), request).await?;
+    Ok(())
+}
+
+/// A count has at least what was acknowledged before its query, and at most what was sent until its answer.
+async fn check_live_count(reader: Arc<TargetReader>, run: Arc<CdnRun>, end: i64) -> Result<(), ()> {
+    let least = lock(&run.tally).acknowledged.all_lines(end);
+    let counted = fetch_sum(&reader, LOGQL_PATH, &count_query(&run.all_streams()), end).await.map_err(drop)?;
+    let most = lock(&run.tally).sent.all_lines(end);
+    if (least..=most).contains(&counted) {
+        return Ok(());
+    }
+    run.wrong_live_counts.fetch_add(1, Relaxed);
+    let text = format!("the {WINDOW_SECONDS} s before {end} have {least} to {most} lines; counted {counted}");
+    reader.counters.count_error("wrong answer", &text);
+    Err(())
 }
 
 /// Asks in turn for one package by version and for the top packages, both over the last five minutes.
@@ -42,7 +105,7 @@ pub async fn count_packages(runner: &SourceRunner<'_>, run: &CdnRun) -> anyhow::
     let request = |number: usize, _: f64| {
         let reader = Arc::clone(&reader);
         let now = unix_seconds();
-        let mut path = "/loki/api/v1/query";
+        let mut path = LOGQL_PATH;
         let mut parameters = vec![("query", top.clone()), ("time", now.to_string())];
         if number.is_multiple_of(2) {
             path = "/loki/api/v1/query_range";
@@ -50,7 +113,7 @@ pub async fn count_packages(runner: &SourceRunner<'_>, run: &CdnRun) -> anyhow::
             parameters =
                 vec![("query", by_version.clone()), ("start", start), ("end", now.to_string()), ("step", "60".into())];
         }
-        async move { reader.get(TENANT, path, &parameters).await.map(drop).map_err(drop) }
+        async move { fetch_whole_answer(&reader, path, &parameters).await.map(drop).map_err(drop) }
     };
     runner.send_on_schedule(even_arrivals(runner, 0.5), request).await?;
     Ok(())
@@ -58,13 +121,8 @@ pub async fn count_packages(runner: &SourceRunner<'_>, run: &CdnRun) -> anyhow::
 
 /// Searches the whole run for planted ids: in turn for the newest, and for any one.
 pub async fn search_planted(runner: &SourceRunner<'_>, run: &Arc<CdnRun>, id: PlantedId) -> anyhow::Result<()> {
-    let search = Arc::new(PlantedSearch {
-        id,
-        reader: runner.reader()?,
-        counters: runner.meter.attempts.clone(),
-        run: Arc::clone(run),
-        give_up: runner.target.give_up,
-    });
+    let search =
+        Arc::new(PlantedSearch { id, reader: runner.reader()?, run: Arc::clone(run), give_up: runner.target.give_up });
     let phase = match id {
         PlantedId::FileHash => 0.3,
         PlantedId::ShortName => 0.6,
@@ -84,16 +142,16 @@ fn even_arrivals(runner: &SourceRunner<'_>, phase: f64) -> impl Iterator<Item = 
 impl PlantedSearch {
     async fn search_once(self: Arc<Self>, number: usize) -> Result<(), ()> {
         let Some(planted) = self.choose_installation(number).await else {
-            self.counters.count_error("nothing to find", "no planted line was acknowledged");
+            self.reader.counters.count_error("nothing to find", "no planted line was acknowledged");
             return Err(());
         };
         let text = PlantedInstallation::new(planted).searched_text(self.id);
         let parameters = [
             ("query", format!(r#"{} |= "{text}""#, self.run.all_streams())),
-            ("start", self.run.start_unix_seconds.to_string()),
+            ("start", self.run.first_unix_seconds().to_string()),
             ("end", (unix_seconds() + 1).to_string()),
         ];
-        let answer = self.reader.get(TENANT, "/loki/api/v1/query_range", &parameters).await.map_err(drop)?;
+        let answer = fetch_whole_answer(&self.reader, "/loki/api/v1/query_range", &parameters).await.map_err(drop)?;
 
         let lines = parse_lines(&answer);
         let expected = self.id.line_count();
@@ -102,7 +160,7 @@ impl PlantedSearch {
             return Ok(());
         }
         self.run.wrong_searches.fetch_add(1, Relaxed);
-        self.counters.count_error("wrong answer", &format!("{text} is in {expected} lines; found {lines:?}"));
+        self.reader.counters.count_error("wrong answer", &format!("{text} is in {expected} lines; found {lines:?}"));
         Err(())
     }
 
@@ -118,8 +176,7 @@ impl PlantedSearch {
 }
 
 /// An answer that is no list of streams has no lines.
-fn parse_lines(answer: &[u8]) -> Vec<String> {
-    let answer: Value = serde_json::from_slice(answer).unwrap_or_default();
+fn parse_lines(answer: &Value) -> Vec<String> {
     let mut lines = Vec::new();
     for stream in answer["data"]["result"].as_array().into_iter().flatten() {
         for entry in stream["values"].as_array().into_iter().flatten() {
