@@ -4,7 +4,10 @@ import io
 import json
 import struct
 import subprocess
+import time
+import urllib.error
 import urllib.parse
+import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 from string import Template
@@ -20,6 +23,7 @@ PUSH_APIS = {"logs": "loki", "metrics": "prometheus"}
 SMALL_TENANT_OPTIONS = {"logs": ["--mb=2", "--batch-kb=64"], "metrics": ["--series=200"]}
 # Precedes each body in a file (src/corpus_files/body_file.rs): its length, rows, raw bytes, and the length of the tenant.
 BODY_HEADER = struct.Struct("<IIIH")
+POST_TIMEOUT_SECONDS = 600
 
 
 class Corpus:
@@ -40,9 +44,9 @@ class Corpus:
         for file in self._body_files():
             repeat_for_tenants(file, tenants)
 
-    def generate_pypi(self, mb: int) -> None:
+    def generate_pypi(self, mb: int, *, as_delivered: bool = False) -> None:
         """Writes the lines of a package index. Their signal is `logs`."""
-        self._run_loadtest("pypi", "--out", self.folder, f"--mb={mb}")
+        self._run_loadtest("pypi", "--out", self.folder, f"--mb={mb}", *(["--as-delivered"] if as_delivered else []))
 
     def manifest(self) -> dict[str, Any]:
         """Returns the number of rows, their bytes, and the time of the first and last one in Unix seconds."""
@@ -54,6 +58,12 @@ class Corpus:
     def push(self, url: str) -> None:
         """Pushes all files. Raises `LoadtestError` if a body was not acknowledged."""
         self._run_loadtest("push", "--url", url, "--kind", PUSH_APIS[self.signal], *self._body_files())
+
+    def post_lines(self, url: str) -> None:
+        """Posts the plain lines of a corpus that was generated as delivered, to the Ouro at `url`."""
+        for file in sorted((self.folder / "posts").iterdir()):
+            service = file.name.split(".")[1]
+            post_patiently(f"{url}/ingest/lines?label=job=fastly&label=service_name={service}", file.read_bytes())
 
     def queries(self, api: str, file: Path = QUERIES) -> Iterator[tuple[str, str]]:
         """Yields the title and the path of each query for an API, which is a section of the file."""
@@ -80,6 +90,20 @@ class Corpus:
 
     def _manifest_file(self) -> Path:
         return self.folder / f"{self.signal}-manifest.json"
+
+
+def post_patiently(url: str, body: bytes) -> None:
+    """Posts lines that zstd has compressed, and obeys `Retry-After`."""
+    request = urllib.request.Request(url, body, {"Content-Type": "text/plain", "Content-Encoding": "zstd"})
+    deadline = time.monotonic() + POST_TIMEOUT_SECONDS
+    while True:
+        try:
+            urllib.request.urlopen(request, timeout=POST_TIMEOUT_SECONDS).close()
+            return
+        except urllib.error.HTTPError as error:
+            if "Retry-After" not in error.headers or time.monotonic() > deadline:
+                raise LoadtestError(f"a post was refused: {error.read().decode()}") from None
+            time.sleep(float(error.headers["Retry-After"]))
 
 
 def repeat_for_tenants(file: Path, tenants: int) -> None:

@@ -1,17 +1,19 @@
 #!/usr/bin/env python3
 """Measures the whole life of a GB of a package index's lines, and what counting one package by version costs.
 
-    loadtest/benchmark/life.py [--peer VICTORIA_LOGS] [--mb 1000] [--bin target/release]
+    loadtest/benchmark/life.py [--peer VICTORIA_LOGS] [--mb 1000] [--runs 3] [--bin target/release]
 
-loadtest/README.md says how to build the programs. The lines are those of `loadtest run pypi`, at their true rate. Both
-systems receive the same bodies, by Loki's push API.
+loadtest/README.md says how to build the programs. The batches are those of `loadtest run pypi`, with late and repeated
+ones. Ouro receives them as plain lines, and must find their times. The peer has no such route, so it receives them by
+Loki's push API. A run measures both systems, and each cell has the median and the range of all runs.
 
-Ouro goes through each phase in a new process, whose settings allow only that phase. They remove the waits, and treat the
-tenant as a large one. Segments, blocks and row groups have their default sizes, unless --mb is below two segments. Each
-run of a query meets a new process too, which reads from an S3 server that is 20 ms away. The peer reads its own disk,
-merges while it ingests, and has no scrub.
+Ouro keeps figures, judges health and observes itself, as by default. It goes through each phase in a new process, whose
+compactor may not begin later phases. The settings remove the waits, and treat the tenant as a large one. Row groups have
+their default size, and so have segments and blocks if --mb fills them. Each query meets a new process too, which reads
+from an S3 server that is 20 ms away. The peer reads its own disk, merges while it ingests, keeps repeated lines, and has
+no scrub.
 
-Exits with 1 if a count differs from the generated lines, or if lines were not merged.
+Exits with 1 if a count or the figures differ from the generated lines, or if lines were not merged.
 """
 
 import argparse
@@ -34,26 +36,25 @@ from benchmark.answers import parse_rows
 from benchmark.corpus import Corpus
 from benchmark.measurement import folder_bytes, run_query
 from benchmark.systems import read_systems
-from benchmark.tables import MISSING, format_number, markdown_table
+from benchmark.tables import MISSING, markdown_table
 from distant_store import DistantStore, serve_folder
 from ouro import Ouro
 from server import LoadtestError, Server
 
 DEFAULT_SEGMENT_BYTES = 512 * 2**20
+DEFAULT_BLOCK_BYTES = 2 * 2**30
 # Twice the compactor's interval.
 QUIET_SECONDS = 4
 PHASE_TIMEOUT_SECONDS = 3600
 STORE_LATENCY_MS = 20
 IDLE_COMPACTOR = {"interval": "2s", "lease": "10s", "segment_age": "3650d", "derive_bytes": "0B", "scrub_rate": "0B"}
 INGEST = "ingest and flush"
-SCRUB = "one scrub"
-# What the compactor may do between these two.
-COMPACTOR_PHASES: dict[str, dict[str, Any]] = {
-    "indexes and rollups of segments": {"derive_bytes": "1B"},
-    "merges": {"segment_age": "0s", "fan_in": 2},
-    # Small blocks get no index before their window is over.
-    "indexes and rollups of blocks": {"derive_bytes": "1B", "segment_age": "0s", "window": "1s"},
-}
+BLOCKS = "figures, merges, indexes and rollups of blocks"
+DERIVING = {"derive_bytes": "1B"}
+# Without this wait, figures also count the unfinished hour at once.
+MERGING = DERIVING | {"segment_age": "0s", "fan_in": 2}
+# The last segments and small blocks wait until their window is over.
+FINISHING = MERGING | {"window": "1s"}
 DOWNLOADS = '{service_name="downloads"}'
 COUNT_TITLES = ("count one package by version", "the same without a line filter")
 
@@ -90,15 +91,18 @@ class OuroLife:
 
     @contextmanager
     def run_process(self, compactor: Json, store: DistantStore | None = None) -> Iterator[Ouro]:
-        segment_bytes = min(DEFAULT_SEGMENT_BYTES, self.corpus.manifest()["raw_bytes"] * 6 // 10)
+        raw_bytes = self.corpus.manifest()["raw_bytes"]
+        segment_bytes = min(DEFAULT_SEGMENT_BYTES, raw_bytes * 6 // 10)
+        # A block of half this size is final, as those of a large tenant are.
+        block_bytes = min(DEFAULT_BLOCK_BYTES, raw_bytes * 3 // 2)
         settings: Json = {
-            "observe": {"enabled": False},
-            "web": {"usage_by_application": False},
             "ingester": {"flush": {"bytes": f"{segment_bytes}B"}},
-            "compactor": IDLE_COMPACTOR | compactor,
+            "compactor": IDLE_COMPACTOR | {"block_bytes": f"{block_bytes}B"} | compactor,
         }
         if store:
-            server = Ouro(self.program, f"{self.folder}-reader", settings=settings | {"objects": store.settings})
+            # A round of health would warm the caches, and its reads would count as the query's.
+            settings |= {"objects": store.settings, "ruler": {"health": {"enabled": False}}}
+            server = Ouro(self.program, f"{self.folder}-reader", settings=settings)
         else:
             server = Ouro(self.program, self.folder, settings=settings)
         try:
@@ -111,38 +115,49 @@ class OuroLife:
         print(f"ouro: {title}", file=sys.stderr)
         with self.run_process(compactor) as server:
             yield server
-            self.cost.cpu_seconds[title] = server.cpu()
+            self.cost.cpu_seconds[title] = self.cost.cpu_seconds.get(title, 0) + server.cpu()
             self.cost.peak_mib = max(self.cost.peak_mib, server.memory("VmHWM"))
             if server.metric("ouro_compactor_failures_total") or server.metric("ouro_compactor_derived_failures_total"):
                 raise LoadtestError(f"the compactor failed: with --keep, {self.folder}.log says why")
 
-    def measure(self, s3_server: Path, runs: int) -> LifeCost:
+    def measure(self, s3_server: Path) -> LifeCost:
         with self.run_phase(INGEST, {}) as server:
-            self.corpus.push(f"{server.url}/loki/api/v1/push")
+            self.corpus.post_lines(server.url)
             server.send("/flush?wait=true", method="POST")
-        for title, compactor in COMPACTOR_PHASES.items():
+        for title, compactor in (("indexes and rollups of segments", DERIVING), (BLOCKS, MERGING), (BLOCKS, FINISHING)):
             with self.run_phase(title, compactor) as server:
                 server.wait_until_idle(QUIET_SECONDS, PHASE_TIMEOUT_SECONDS)
-        with self.run_phase(SCRUB, {"scrub_rate": "1GiB"}) as server:
+        with self.run_phase("one scrub", DERIVING | {"scrub_rate": "1GiB"}) as server:
+            check_work_is_done(server, self.corpus.manifest())
             self.cost.stored_bytes = scrub_once(server)
 
         # Without the marks of its owner, another installation takes the objects over.
         shutil.rmtree(self.folder / "objects/control")
         with serve_folder(s3_server, self.folder / "objects", STORE_LATENCY_MS) as store:
             for path in count_paths(self.corpus.manifest()):
-                self.cost.counts.append(median_cost([self.count_once(store, path) for _ in range(runs)]))
+                self.cost.counts.append(self.count_once(store, path))
         return self.cost
 
     def count_once(self, store: DistantStore, path: str) -> CountCost:
         with self.run_process({"interval": "1d"}, store) as server:
-            if any(level["kind"] == "segments" for level in json.loads(server.send("/compactor/status"))["objects"]):
-                raise LoadtestError("the compactor has not merged all segments")
             server.wait_until_idle(quiet_seconds=1)
             store.take_reads()
             run = run_query(server, path)
             fetched_mb = store.take_reads()["MB"]
         downloads = {labels["version"]: round(samples[0][1]) for labels, samples in parse_rows(run.body)}
         return CountCost(run.cpu_ms, fetched_mb, downloads)
+
+
+def check_work_is_done(server: Ouro, manifest: Json) -> None:
+    levels = json.loads(server.send("/compactor/status"))["objects"]
+    if sum(level["rows"] for level in levels if level["signal"] == "logs" and level["kind"] != "segments") < manifest["lines"]:
+        raise LoadtestError("the compactor has not merged all lines")
+
+    parameters = {"query": "sum(sum_over_time(ouro_application_lines[2d]))", "time": manifest["end"] + 3600}
+    rows = parse_rows(server.send("/prometheus/api/v1/query?" + urllib.parse.urlencode(parameters)))
+    lines = sum(round(samples[0][1]) for _, samples in rows)
+    if lines != manifest["lines"]:
+        raise LoadtestError(f"the figures have {lines} lines instead of {manifest['lines']}")
 
 
 def scrub_once(server: Ouro) -> float:
@@ -166,11 +181,7 @@ def count_paths(manifest: Json) -> list[str]:
     return paths
 
 
-def median_cost(runs: list[CountCost]) -> CountCost:
-    return dataclasses.replace(runs[0], cpu_ms=statistics.median(run.cpu_ms for run in runs))
-
-
-def measure_peer(program: str, folder: Path, corpus: Corpus, runs: int) -> LifeCost:
+def measure_peer(program: str, folder: Path, corpus: Corpus) -> LifeCost:
     print("victoria-logs", file=sys.stderr)
     system = read_systems()["victoria-logs"]
     assert system.logs and system.flush
@@ -183,7 +194,7 @@ def measure_peer(program: str, folder: Path, corpus: Corpus, runs: int) -> LifeC
         server.wait_until_idle(2 * QUIET_SECONDS, PHASE_TIMEOUT_SECONDS)
         cost = LifeCost({"all": server.cpu()}, folder_bytes(folder / "data"), server.memory("VmHWM"), [])
         # Its cheapest query stands for both of Ouro's.
-        count = median_cost([count_in_peer(server, corpus.manifest()["counted_package"]) for _ in range(runs)])
+        count = count_in_peer(server, corpus.manifest()["counted_package"])
         return dataclasses.replace(cost, counts=[count] * len(COUNT_TITLES))
     finally:
         server.kill()
@@ -208,31 +219,39 @@ def list_figures(cost: LifeCost, manifest: Json) -> dict[str, float]:
     return figures
 
 
-def format_table(manifest: Json, own: LifeCost, peer: LifeCost | None) -> str:
-    header = [f"{manifest['raw_bytes'] / 1e9:.2f} GB, {manifest['lines']:,} lines", "Ouro"]
-    rows = {title: [title, f"{value:.1f}"] for title, value in list_figures(own, manifest).items()}
-    if peer:
-        header += ["VictoriaLogs", "ratio"]
-        of_peer = list_figures(peer, manifest)
-        for title, value in list_figures(own, manifest).items():
-            other = of_peer.get(title)
-            rows[title] += [f"{other:.1f}", format_number(value / other)] if other else [MISSING, MISSING]
-    return markdown_table(header, list(rows.values()))
+def format_spread(values: list[float], digits: int = 1) -> str:
+    return f"{statistics.median(values):.{digits}f} ({min(values):.{digits}f} to {max(values):.{digits}f})"
 
 
-def print_plan_constants(manifest: Json, own: LifeCost) -> None:
+def format_table(manifest: Json, own: list[LifeCost], peer: list[LifeCost]) -> str:
+    """A ratio is taken within each run, because the speed of a machine varies between runs."""
+    size = f"{manifest['raw_bytes'] / 1e9:.2f} GB, {manifest['lines']:,} lines"
+    header = [f"{size}; median and range of {len(own)} runs", "Ouro", *(["VictoriaLogs", "ratio"] if peer else [])]
+    rows = []
+    for title in list_figures(own[0], manifest):
+        values = [list_figures(cost, manifest)[title] for cost in own]
+        others = [other for cost in peer if (other := list_figures(cost, manifest).get(title))]
+        row = [title, format_spread(values)]
+        if others:
+            row += [format_spread(others), format_spread([value / other for value, other in zip(values, others)], 2)]
+        rows.append(row + [MISSING] * (len(header) - len(row)))
+    return markdown_table(header, rows)
+
+
+def print_plan_constants(manifest: Json, own: list[LifeCost]) -> None:
     gb = manifest["raw_bytes"] / 1e9
     print("\ncosts for `ouro plan`:")
-    print(f"  LIFE_CPU_SECONDS_PER_GB = {own.total_cpu_seconds() / gb:.1f}")
-    print(f"  INGEST_CPU_SECONDS_PER_GB = {own.cpu_seconds[INGEST] / gb:.1f}")
-    print(f"  STORED_BYTES_PER_RAW_BYTE = {own.stored_bytes / manifest['raw_bytes']:.3f}")
+    print(f"  LIFE_CPU_SECONDS_PER_GB = {statistics.median(cost.total_cpu_seconds() for cost in own) / gb:.1f}")
+    print(f"  INGEST_CPU_SECONDS_PER_GB = {statistics.median(cost.cpu_seconds[INGEST] for cost in own) / gb:.1f}")
+    print(f"  STORED_BYTES_PER_RAW_BYTE = {statistics.median(cost.stored_bytes for cost in own) / manifest['raw_bytes']:.3f}")
 
 
-def check_counts(manifest: Json, counts: list[CountCost]) -> None:
+def check_counts(runs: list[LifeCost], expected: int) -> None:
+    counts = [count for cost in runs for count in cost.counts]
     for count in counts:
         downloads = sum(count.downloads_by_version.values())
-        if downloads != manifest["counted_downloads"]:
-            raise LoadtestError(f"a query counted {downloads} downloads instead of {manifest['counted_downloads']}")
+        if downloads != expected:
+            raise LoadtestError(f"a query counted {downloads} downloads instead of {expected}")
         if count.downloads_by_version != counts[0].downloads_by_version:
             raise LoadtestError("the queries disagree about the downloads of each version")
 
@@ -243,7 +262,7 @@ def main() -> None:
     parser.add_argument("--s3-server", type=Path, metavar="PROGRAM", help="s3-far-away, if not in --bin; a debug build will do")
     parser.add_argument("--peer", metavar="PROGRAM", help="VictoriaLogs")
     parser.add_argument("--mb", type=int, default=1000, help="the size of all lines")
-    parser.add_argument("--runs", type=int, default=3, help="of each query")
+    parser.add_argument("--runs", type=int, default=3, help="of the whole life, in each system")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="leave the data and the logs in this new folder")
     args = parser.parse_args()
     if args.mb < 1 or args.runs < 1:
@@ -257,14 +276,20 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as scratch:
         folder = args.keep or Path(scratch)
         corpus = Corpus(args.bin / "loadtest", folder / "corpus", "logs")
-        corpus.generate_pypi(args.mb)
+        corpus.generate_pypi(args.mb, as_delivered=True)
         manifest = corpus.manifest()
-        own = OuroLife(args.bin / "ouro", folder / "ouro", corpus).measure(s3_server, args.runs)
-        peer = measure_peer(args.peer, folder / "peer", corpus, args.runs) if args.peer else None
+        own: list[LifeCost] = []
+        peer: list[LifeCost] = []
+        for run in range(1, args.runs + 1):
+            print(f"run {run} of {args.runs}", file=sys.stderr)
+            own.append(OuroLife(args.bin / "ouro", folder / f"ouro-{run}", corpus).measure(s3_server))
+            if args.peer:
+                peer.append(measure_peer(args.peer, folder / f"peer-{run}", corpus))
 
     print(format_table(manifest, own, peer))
     print_plan_constants(manifest, own)
-    check_counts(manifest, own.counts + (peer.counts if peer else []))
+    check_counts(own, manifest["counted_downloads"])
+    check_counts(peer, manifest["counted_downloads"] + manifest["repeated_downloads"])
 
 
 if __name__ == "__main__":

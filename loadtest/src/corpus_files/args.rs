@@ -60,6 +60,10 @@ pub struct PypiCorpusArgs {
     /// The size of all lines in megabytes.
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub mb: u64,
+    /// Write the batches of `loadtest run pypi`, with late and repeated ones, instead of lines in order. The folder
+    /// `posts` gets the same batches as plain lines.
+    #[arg(long)]
+    pub as_delivered: bool,
 }
 
 #[derive(Debug, Args)]

@@ -14,8 +14,9 @@ pub struct WriteCosts {
     pub journal_bytes: RowCost,
 }
 
-// The life of a package index's lines in one process. `loadtest/benchmark/life.py` prints each by its name.
-/// Ingest and flush, indexes and rollups, merges, and one scrub.
+// The life of a package index's lines in one process, as its CDN delivers them. `loadtest/benchmark/life.py` prints
+// each by its name, as the median of three runs.
+/// Ingest and flush, figures, indexes and rollups, merges, and one scrub.
 pub const LIFE_CPU_SECONDS_PER_GB: f64 = 29.5;
 /// The part of it up to the flush. The rest is the work of compactors.
 pub const INGEST_CPU_SECONDS_PER_GB: f64 = 18.3;
