@@ -7,7 +7,7 @@ use crate::line_pattern::{LinePattern, PatternKind};
 use crate::masked_values::MaskedValues;
 use crate::masking::{WILDCARD, endpoint_into, mask_into, route_into};
 use crate::outcome::WorkOutcome;
-use crate::record::find_record_kind;
+use crate::record::{KnownRecordValues, find_record_kind};
 use crate::severity::LineSeverity;
 use crate::stack_trace::{find_exception, is_indented};
 use crate::stated_level::MAX_HEADER_LINES;
@@ -56,6 +56,7 @@ pub struct LineReader {
     /// As in [`MaskedValues`]. Only errors have them.
     pub values: String,
     titles: KnownTitles,
+    record_values: KnownRecordValues,
 }
 
 impl LineReader {
@@ -195,7 +196,7 @@ impl LineReader {
         }
         if error.is_empty()
             && !matches!(level, Some(LineSeverity::Error | LineSeverity::Warning))
-            && let Some(kind) = find_record_kind(first_line(text), &mut self.titles)
+            && let Some(kind) = find_record_kind(first_line(text), &mut self.record_values)
         {
             self.pattern.title.extend([kind, WILDCARD]);
             return self.set_class(PatternKind::Message, level, LineSeverity::default());

@@ -133,7 +133,9 @@ fn mask_of(word: &str) -> &'static str {
 
 /// Whether a text is a single word that [`mask_into`] replaces by a plain wildcard.
 pub fn is_variable_word(text: &str) -> bool {
-    let (word, flags) = leading_word(text);
+    // A loop without an early exit is faster, and only a query string can have a delimiter.
+    let all = text.bytes().fold(0, |flags, byte| flags | BYTE_FLAGS[usize::from(byte)]);
+    let (word, flags) = if all & DELIMITER == 0 { (text, all) } else { leading_word(text) };
     word.len() == text.len() && is_variable(word, flags) && mask_of(word) == WILDCARD
 }
 

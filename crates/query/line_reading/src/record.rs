@@ -7,32 +7,71 @@ use crate::format_table::TitleMeaning;
 use crate::masking::is_variable_word;
 use crate::stack_trace::is_exception_name;
 use crate::text_search::has_byte;
-use crate::title_signs::KnownTitles;
+use crate::title_signs::TitleSigns;
+use hashbrown::HashMap;
 
 /// Formats with a time, a level, a thread, a logger and a message have fewer.
 const MIN_VALUES: usize = 8;
 const MIN_OUTCOME_BYTES: usize = 5;
 const MAX_KIND_BYTES: usize = 64;
-/// Bounds the memory of [`KnownTitles`].
 const MAX_VALUE_BYTES: usize = 1024;
+/// Longer variable words, such as ids and paths, seldom repeat, and would displace the values that do.
+const MAX_KNOWN_VARIABLE_BYTES: usize = 32;
+const MAX_KNOWN_VALUES: usize = 1 << 14;
+const MAX_KNOWN_BYTES: usize = 4 << 20;
+
+/// For recent values with their delimiters, whether a record may have them.
+#[derive(Debug, Default)]
+pub struct KnownRecordValues {
+    verdicts: HashMap<Box<str>, bool>,
+    bytes: usize,
+}
+
+impl KnownRecordValues {
+    fn is_plain(&mut self, value: &str, delimited: &str) -> bool {
+        if let Some(verdict) = self.verdicts.get(delimited) {
+            return *verdict;
+        }
+        let value = value.trim_ascii();
+        let is_masked = value.is_empty() || is_variable_word(value);
+        if delimited.len() > if is_masked { MAX_KNOWN_VARIABLE_BYTES } else { MAX_VALUE_BYTES } {
+            return is_masked;
+        }
+
+        if self.verdicts.len() == MAX_KNOWN_VALUES || self.bytes >= MAX_KNOWN_BYTES {
+            self.verdicts.clear();
+            self.bytes = 0;
+        }
+        let verdict = is_masked || is_plain_text(value, delimited);
+        self.verdicts.insert(delimited.into(), verdict);
+        self.bytes += delimited.len();
+        verdict
+    }
+}
 
 /// Returns the start of a record: the word that names its kind, and the delimiter. `None` for any other line, and for
 /// a record with a sentence, a pair, a level, an outcome or a sign of a fault, whose title must show these.
-pub fn find_record_kind<'l>(line: &'l str, titles: &mut KnownTitles) -> Option<&'l str> {
+pub fn find_record_kind<'l>(line: &'l str, known: &mut KnownRecordValues) -> Option<&'l str> {
     let name_len = line.bytes().position(|byte| !byte.is_ascii_alphabetic() && !matches!(byte, b'_' | b'-'))?;
     let delimiter = line.as_bytes()[name_len];
     if name_len == 0 || name_len > MAX_KIND_BYTES || !matches!(delimiter, b'|' | b'\t') {
         return None;
     }
-    if is_variable_word(&line[..name_len]) || memchr::memchr_iter(delimiter, line.as_bytes()).count() < MIN_VALUES {
+
+    let mut ends = memchr::memchr_iter(delimiter, line.as_bytes());
+    let mut first_ends = [0; MIN_VALUES];
+    for end in &mut first_ends {
+        *end = ends.next()?;
+    }
+    if is_variable_word(&line[..name_len]) {
         return None;
     }
 
     let mut start = 0usize;
-    for end in memchr::memchr_iter(delimiter, line.as_bytes()).chain([line.len()]) {
+    for end in first_ends.into_iter().chain(ends).chain([line.len()]) {
         // The delimiters beside a word decide whether it is a level.
         let delimited = &line[start.saturating_sub(1)..line.len().min(end + 1)];
-        if !is_plain_value(line[start..end].trim_ascii(), delimited, titles) {
+        if start < end && !known.is_plain(&line[start..end], delimited) {
             return None;
         }
         start = end + 1;
@@ -40,14 +79,11 @@ pub fn find_record_kind<'l>(line: &'l str, titles: &mut KnownTitles) -> Option<&
     Some(&line[..=name_len])
 }
 
-fn is_plain_value(value: &str, delimited: &str, titles: &mut KnownTitles) -> bool {
-    if value.is_empty() || is_variable_word(value) {
-        return true;
-    }
-    if delimited.len() > MAX_VALUE_BYTES || has_byte(value, b'=') || begins_sentence(value) {
-        return false;
-    }
-    !is_outcome(value) && titles.find_signs(delimited, None).is_empty()
+fn is_plain_text(value: &str, delimited: &str) -> bool {
+    !has_byte(value, b'=')
+        && !begins_sentence(value)
+        && !is_outcome(value)
+        && TitleSigns::read(delimited, None).is_empty()
 }
 
 /// Matches `TIMEOUT`, `OOMKilled`, `denied` and `java.io.IOException`, but not the code of a country.
@@ -62,4 +98,24 @@ fn is_outcome(value: &str) -> bool {
 fn begins_sentence(value: &str) -> bool {
     let word_len = value.bytes().take_while(u8::is_ascii_alphabetic).count();
     matches!(value.as_bytes()[word_len..], [b' ', next, ..] if next.is_ascii_lowercase())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn known_values_keep_their_verdicts_and_are_bounded() {
+        let mut known = KnownRecordValues::default();
+        let cases = [("hit|1", true), ("denied|1", false), ("warn|1", false), ("a=b|1", false), (" |1", true)];
+        for (end, is_record) in cases.repeat(2) {
+            let line = format!("get|US|1|2|3||5|{end}");
+            assert_eq!(find_record_kind(&line, &mut known).is_some(), is_record, "{line}");
+        }
+
+        for number in 0..MAX_KNOWN_VALUES {
+            assert!(known.is_plain(&number.to_string(), &format!("|{number}|")));
+        }
+        assert!(known.verdicts.len() < MAX_KNOWN_VALUES);
+    }
 }

@@ -5,7 +5,7 @@ use crate::severity::LineSeverity;
 use hashbrown::HashMap;
 use wire::discover::level_in_text;
 
-/// Titles have up to about 300 bytes, and the values of records 1,024.
+/// Titles have up to about 300 bytes.
 const MAX_KNOWN_TITLES: usize = 4096;
 
 #[derive(Debug, Clone, Copy)]
@@ -23,7 +23,7 @@ impl TitleSigns {
         self.level.is_none() && !self.is_notable && self.word_level.is_none()
     }
 
-    fn read(title: &str, stated: Option<LineSeverity>) -> TitleSigns {
+    pub fn read(title: &str, stated: Option<LineSeverity>) -> TitleSigns {
         let level = stated.or_else(|| LineSeverity::of_header(title));
         TitleSigns {
             level,
