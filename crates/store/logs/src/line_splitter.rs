@@ -14,13 +14,14 @@ mod words;
 use crate::column::{ColumnEncoder, TextSpan, id_pool::IdPool};
 use hashbrown::HashMap;
 use json::NestedObjects;
-use template::{LearnedTemplate, SlotKind, TemplateDraft};
+use template::{BeginningNumbers, LearnedTemplate, SlotKind, TemplateDraft};
 use words::TextSkeletons;
 
 /// Splits the lines of one row group after the other. Keeps templates and buffers in between.
 pub struct LineSplitter {
     templates: Vec<LearnedTemplate>,
     template_by_hash: HashMap<u64, u32>,
+    beginnings: BeginningNumbers,
     /// How many lines without a template would have matched a new one, by the hash of that template.
     candidates: HashMap<u64, u8>,
     skeletons: TextSkeletons,
@@ -80,6 +81,7 @@ impl LineSplitter {
         let mut shredder = LineSplitter {
             templates: Vec::new(),
             template_by_hash: HashMap::new(),
+            beginnings: BeginningNumbers::new(),
             candidates: HashMap::new(),
             skeletons: TextSkeletons::default(),
             recent_templates: Vec::new(),
@@ -107,7 +109,8 @@ impl LineSplitter {
     /// Removes all templates, before the lines of another tenant.
     pub fn clear_templates(&mut self) {
         self.templates.clear();
-        self.templates.push(LearnedTemplate::whole_line());
+        self.beginnings = BeginningNumbers::new();
+        self.templates.push(LearnedTemplate::whole_line(&mut self.beginnings));
         self.template_by_hash.clear();
         self.candidates.clear();
         self.skeletons.clear();
@@ -273,10 +276,9 @@ impl LineSplitter {
         for position in 0..self.recent_templates.len().min(tried) {
             let at = self.recent_templates[position];
             let template = &self.templates[at as usize];
-            if failed.is_some_and(|failed| !template.may_match_after(failed, line, &self.spans)) {
-                continue;
-            }
-            if template.match_line(line, &mut self.spans) {
+            let common = failed.map_or(Some(0), |failed| template.resume_after(failed, line, &self.spans));
+            let Some(common) = common else { continue };
+            if template.match_line(line, common, &mut self.spans) {
                 self.recent_templates[..=position].rotate_right(1);
                 self.misses = self.misses.saturating_sub(1);
                 self.recent_misses = self.recent_misses.saturating_sub(1);
@@ -326,12 +328,12 @@ impl LineSplitter {
                     return None;
                 }
                 let at = self.templates.len() as u32;
-                self.templates.push(LearnedTemplate::new(line, &self.draft, hash));
+                self.templates.push(LearnedTemplate::new(line, &self.draft, hash, &mut self.beginnings));
                 self.template_by_hash.insert(hash, at);
                 at
             }
         };
-        if !self.templates[at as usize].match_line(line, &mut self.spans) {
+        if !self.templates[at as usize].match_line(line, 0, &mut self.spans) {
             return None; // two templates with one hash, or a slot with another end
         }
         self.misses = self.misses.saturating_sub(4);
@@ -375,10 +377,10 @@ impl LineSplitter {
 }
 
 impl LearnedTemplate {
-    fn whole_line() -> LearnedTemplate {
+    fn whole_line(beginnings: &mut BeginningNumbers) -> LearnedTemplate {
         let mut draft = TemplateDraft::default();
         draft.add_slot(0, 0, SlotKind::Rest, 0);
-        LearnedTemplate::new(b"", &draft, 0)
+        LearnedTemplate::new(b"", &draft, 0, beginnings)
     }
 }
 

@@ -4,6 +4,7 @@ use super::words::{classify_value, mix_hash};
 use crate::column::TextSpan;
 use crate::short_text::{VECTOR_BYTES, are_equal, find_in_vector};
 use encoding::json_scanner::{JsonScanner, find_closing_quote};
+use hashbrown::HashMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// How the end of a slot is found. Any end preserves the line, because a slot holds the text between two literals
@@ -102,11 +103,17 @@ impl TemplateDraft {
     }
 }
 
+/// Numbers the beginnings of templates, by the number of the beginning before, a literal and the slot after it. Unlike
+/// equal hashes, equal numbers prove that two templates begin alike.
+pub type BeginningNumbers = HashMap<(Option<u32>, Box<[u8]>, SlotKind), u32>;
+
 pub struct LearnedTemplate {
     pub hash: u64,
     /// The literal before each slot, and the slot's kind.
     steps: Vec<(Box<[u8]>, SlotKind)>,
     last_literal: Box<[u8]>,
+    /// For each step, the number of the beginning that ends with it.
+    beginnings: Vec<u32>,
     pub slots: Vec<LearnedSlot>,
     /// See [`crate::SplitRow::first_json_slot`].
     pub first_json_slot: Option<usize>,
@@ -120,11 +127,15 @@ pub struct LearnedTemplate {
 }
 
 impl LearnedTemplate {
-    pub fn new(line: &[u8], draft: &TemplateDraft, hash: u64) -> LearnedTemplate {
+    pub fn new(line: &[u8], draft: &TemplateDraft, hash: u64, numbers: &mut BeginningNumbers) -> LearnedTemplate {
+        let mut beginnings = Vec::with_capacity(draft.len());
         let mut steps = Vec::with_capacity(draft.len());
         let mut literal_start = 0;
         for ((start, end), slot) in &draft.slots {
-            steps.push((line[literal_start..*start as usize].into(), slot.kind));
+            let literal = &line[literal_start..*start as usize];
+            let next = numbers.len() as u32;
+            beginnings.push(*numbers.entry((beginnings.last().copied(), literal.into(), slot.kind)).or_insert(next));
+            steps.push((literal.into(), slot.kind));
             literal_start = *end as usize;
         }
 
@@ -134,6 +145,7 @@ impl LearnedTemplate {
             hash,
             steps,
             last_literal: line[literal_start..].into(),
+            beginnings,
             slots,
             first_json_slot,
             sampled: 0,
@@ -149,12 +161,12 @@ impl LearnedTemplate {
         (0..self.steps.len() + 1).map(|at| &**self.steps.get(at).map_or(&self.last_literal, |(literal, _)| literal))
     }
 
-    /// Returns whether a line matches this template. `spans` gets the values of its slots, as far as they match.
-    pub fn match_line(&self, line: &[u8], spans: &mut Vec<TextSpan>) -> bool {
+    /// Returns whether a line matches this template, of whose slots `spans` has the first `matched` already. It gets the
+    /// values of the others, as far as they match.
+    pub fn match_line(&self, line: &[u8], mut matched: usize, spans: &mut Vec<TextSpan>) -> bool {
         spans.resize(self.steps.len(), (0, 0));
-        let mut at = 0;
-        let mut matched = 0;
-        for ((literal, kind), span) in self.steps.iter().zip(spans.iter_mut()) {
+        let mut at = spans[..matched].last().map_or(0, |(_, end)| *end as usize);
+        for ((literal, kind), span) in self.steps[matched..].iter().zip(&mut spans[matched..]) {
             let start = at + literal.len();
             if !line.get(at..start).is_some_and(|part| are_equal(part, literal)) {
                 break;
@@ -168,16 +180,17 @@ impl LearnedTemplate {
         matched == self.steps.len() && are_equal(&line[at..], &self.last_literal)
     }
 
-    /// Returns false if a line cannot match, judged by the `spans` with which another template has failed. Templates
-    /// often differ only near their ends, and this reads their common beginning no second time.
-    pub fn may_match_after(&self, failed: &LearnedTemplate, line: &[u8], spans: &[TextSpan]) -> bool {
-        let pairs = self.slots.iter().zip(&failed.slots);
-        let common = pairs.take_while(|(own, other)| own.beginning == other.beginning).count();
-        let Some(matched) = spans.get(..common) else { return false };
+    /// Returns how many of the `spans` with which another template has failed hold for this one too, or `None` if the
+    /// line cannot match. Templates often differ only near their ends, and their common beginning is read only once.
+    #[inline]
+    pub fn resume_after(&self, failed: &LearnedTemplate, line: &[u8], spans: &[TextSpan]) -> Option<usize> {
+        // Most templates have the step at which the other has failed, or differ shortly before it.
+        let pairs = self.beginnings.iter().zip(&failed.beginnings);
+        let common = pairs.take(spans.len() + 1).rposition(|(own, other)| own == other).map_or(0, |last| last + 1);
 
-        let at = matched.last().map_or(0, |(_, end)| *end as usize);
+        let at = spans.get(..common)?.last().map_or(0, |(_, end)| *end as usize);
         let literal = self.steps.get(common).map_or(&self.last_literal, |(literal, _)| literal);
-        line.get(at..at + literal.len()).is_some_and(|part| are_equal(part, literal))
+        are_equal(line.get(at..at + literal.len())?, literal).then_some(common)
     }
 }
 
@@ -200,7 +213,7 @@ impl SlotKind {
             SlotKind::SingleQuoted => Some(at + memchr::memchr(b'\'', &line[at..])?),
             SlotKind::Token => end_of_value(line, at, &TOKEN_ENDS, |byte| byte <= b'"'),
             SlotKind::Number => end_of_run(line, at, |byte| byte.is_ascii_digit()),
-            SlotKind::Word => end_of_run(line, at, |byte| !WORD_DELIMITERS[usize::from(byte)]),
+            SlotKind::Word => end_of_value(line, at, &WORD_DELIMITERS, may_end_word),
             SlotKind::Time => {
                 let len = crate::column::form::TimeForm::prefix_len(&line[at..]);
                 (len > 0).then_some(at + len)
@@ -208,6 +221,12 @@ impl SlotKind {
             SlotKind::Rest => Some(line.len()),
         }
     }
+}
+
+/// Three ranges that have all [`WORD_DELIMITERS`], and few other bytes.
+#[inline(always)]
+fn may_end_word(byte: u8) -> bool {
+    (byte <= b',') | (byte.wrapping_sub(b';') <= b'>' - b';') | ((byte | 0x20).wrapping_sub(b'{') <= b'}' - b'{')
 }
 
 #[inline]
@@ -285,30 +304,49 @@ mod tests {
     use crate::line_splitter::json::NestedObjects;
     use crate::line_splitter::words::{TextSkeletons, draft_template};
 
-    fn learn(line: &str) -> LearnedTemplate {
+    fn learn(line: &str, numbers: &mut BeginningNumbers) -> LearnedTemplate {
         let mut draft = TemplateDraft::default();
         assert!(draft_template(line.as_bytes(), NestedObjects::Split, &mut draft, &mut TextSkeletons::default()));
-        LearnedTemplate::new(line.as_bytes(), &draft, 0)
+        LearnedTemplate::new(line.as_bytes(), &draft, 0, numbers)
     }
 
     #[test]
     fn a_failed_template_rules_out_only_those_that_fail_too() {
         let lines = ["a 1 b 2", "a 1 b 2 c", "a 1 b 2 c 3", "a 1 c 2", "a 1 b x/y", "a 1", "b 1", "b"];
-        let templates = lines.map(learn);
+        let mut numbers = BeginningNumbers::new();
+        let templates = lines.map(|line| learn(line, &mut numbers));
         let mut ruled_out = 0;
         for line in lines.map(str::as_bytes) {
             for failed in &templates {
                 let mut spans = Vec::new();
-                if failed.match_line(line, &mut spans) {
+                if failed.match_line(line, 0, &mut spans) {
                     continue;
                 }
-                for other in templates.iter().filter(|other| !other.may_match_after(failed, line, &spans)) {
-                    assert!(!other.match_line(line, &mut Vec::new()), "{}", String::from_utf8_lossy(line));
-                    ruled_out += 1;
+                for other in &templates {
+                    let mut expected = Vec::new();
+                    let matches = other.match_line(line, 0, &mut expected);
+                    let Some(common) = other.resume_after(failed, line, &spans) else {
+                        assert!(!matches, "{}", String::from_utf8_lossy(line));
+                        ruled_out += 1;
+                        continue;
+                    };
+                    let mut resumed = spans.clone();
+                    assert_eq!(other.match_line(line, common, &mut resumed), matches);
+                    assert_eq!(resumed, expected);
                 }
             }
         }
         assert!(ruled_out > 200, "{ruled_out}");
+    }
+
+    #[test]
+    fn words_end_at_delimiters_only() {
+        for byte in 0..=u8::MAX {
+            let mut line = [b'a'; 40];
+            line[20] = byte;
+            let end = if WORD_DELIMITERS[usize::from(byte)] { 20 } else { 40 };
+            assert_eq!(SlotKind::Word.find_end(&line, 0), Some(end), "{byte}");
+        }
     }
 
     proptest::proptest! {
