@@ -80,6 +80,7 @@ pub struct TextList {
     has_newlines: bool,
     /// Start and end of each value. Values that end with newlines are split on first use: a search does not need that.
     spans: OnceLock<Vec<(u32, u32)>>,
+    is_utf8: OnceLock<bool>,
 }
 
 impl TextList {
@@ -124,16 +125,23 @@ impl TextList {
             LAYOUT_LENGTHS => read_spans(&text, count)?.into(),
             _ => return Err(LogStoreError::corrupt("a list of texts has an unknown layout")),
         };
-        Ok(TextList { text, count, has_newlines: *kind == LAYOUT_NEWLINES, spans })
+        Ok(TextList { text, count, has_newlines: *kind == LAYOUT_NEWLINES, spans, is_utf8: OnceLock::new() })
     }
 
     pub fn from_ends(text: Vec<u8>, ends: &[u32]) -> TextList {
         let spans: Vec<_> = [0].iter().chain(ends).copied().zip(ends.iter().copied()).collect();
-        TextList { text, count: ends.len(), has_newlines: false, spans: spans.into() }
+        TextList { text, count: ends.len(), has_newlines: false, spans: spans.into(), is_utf8: OnceLock::new() }
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &[u8]> {
         (0..self.count).filter_map(|at| self.get(at))
+    }
+
+    /// Whether each value is. Only the first call reads them.
+    #[inline]
+    pub fn is_utf8(&self) -> bool {
+        let is_valid = |text| simdutf8::basic::from_utf8(text).is_ok();
+        *self.is_utf8.get_or_init(|| if self.has_newlines { is_valid(&self.text) } else { self.iter().all(is_valid) })
     }
 
     /// Returns the positions of the matching values in ascending order.

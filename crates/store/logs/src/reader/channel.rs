@@ -1,6 +1,7 @@
 //! The lines of a page, or its structured metadata: decodes columns on first use, and builds texts from them.
 
 mod line_building;
+mod piece_check;
 
 use super::LogPartState;
 use super::column::ColumnReader;

@@ -1,6 +1,7 @@
 //! Verifies a part, and finds the row groups that are damaged.
 
 use super::LogPartReader;
+use super::lines::{LINE_CHANNEL, PagePrefix};
 use crate::error::LogStoreError;
 use crate::index::{
     CLASSES_SECTION, COUNTS_SECTION, DATA_SECTION, INDEX_SECTION, LENGTHS_SECTION, LogPartIndex, RowGroupEntry,
@@ -15,7 +16,7 @@ use block::{FrameChecksum, PartDamage, PartSections};
 use std::sync::Arc;
 
 impl LogPartReader {
-    /// Decodes everything.
+    /// Decodes everything. Builds only the lines whose literals and values leave a doubt.
     ///
     /// # Errors
     /// The first error found.
@@ -62,13 +63,24 @@ impl LogPartReader {
 
     fn verify_rows(&self, number: usize) -> Result<(), LogStoreError> {
         let mut rows = 0;
-        for page in self.pages_in_groups(&LineSelection::all(), number..number + 1) {
+        let without_lines = LineSelection { needs_lines: false, ..LineSelection::all() };
+        for page in self.pages_in_groups(&without_lines, number..number + 1) {
             rows += page?.len();
         }
         if rows != self.0.index.groups[number].rows as usize {
             return Err(LogStoreError::corrupt("the pages and the index have different numbers of rows"));
         }
-        self.0.open_group(number)?.verify_ids(&self.0)
+
+        let mut reader = self.0.open_group(number)?;
+        for page in 0..reader.meta().page_count() {
+            let times = reader.times(&self.0, page, usize::MAX)?;
+            let rows = times.len();
+            let mut lines = reader.open_page(&self.0, PagePrefix { page, rows, times, has_exact_times: true });
+            if !lines.channel(LINE_CHANNEL)?.has_valid_pieces()? {
+                lines.read_lines(&Vec::from_iter(0..rows as u32))?;
+            }
+        }
+        reader.verify_ids(&self.0)
     }
 
     fn verify_keys(&self, group: &RowGroupEntry) -> Result<(), LogStoreError> {

@@ -177,11 +177,17 @@ impl DictionaryReader {
         Ok(self.chunks[number].get_or_init(|| chunk))
     }
 
+    /// Returns the chunk of an entry, and its position in that.
+    #[inline(always)]
+    pub fn locate(&self, entry: i64, bytes: &ColumnBytes) -> Result<(&TextList, usize), LogStoreError> {
+        let bits = self.layout.chunk_bits;
+        Ok((self.chunk(entry as usize >> bits, bytes)?, entry as usize & ((1 << bits) - 1)))
+    }
+
     #[inline(always)]
     pub fn append(&self, entry: i64, bytes: &ColumnBytes, out: &mut Vec<u8>) -> Result<(), LogStoreError> {
-        let bits = self.layout.chunk_bits;
-        let chunk = self.chunk(entry as usize >> bits, bytes)?;
-        chunk.append(entry as usize & ((1 << bits) - 1), out).ok_or(UNKNOWN_ENTRY)
+        let (chunk, position) = self.locate(entry, bytes)?;
+        chunk.append(position, out).ok_or(UNKNOWN_ENTRY)
     }
 
     /// Searches the entries that a page can have, each once in all. Returns whether one matches.
