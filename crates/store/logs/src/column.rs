@@ -239,7 +239,7 @@ impl ColumnEncoder {
     }
 
     fn extend_dictionary(&mut self, raw: &[u8], spans: &[TextSpan]) {
-        self.codes.extend(spans.iter().map(|span| self.dictionary.intern(&raw[span.0 as usize..span.1 as usize])));
+        self.codes.extend(spans.iter().map(|span| self.dictionary.intern_range(raw, span.0 as usize..span.1 as usize)));
     }
 
     fn has_poor_dictionary(&self) -> bool {

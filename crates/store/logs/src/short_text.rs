@@ -6,6 +6,7 @@ use std::ops::Range;
 pub const COPIED_BYTES: usize = 32;
 /// The width of the vectors that all supported CPUs have.
 pub const VECTOR_BYTES: usize = 16;
+pub const MAX_PACKED_BYTES: usize = 15;
 
 #[inline(always)]
 pub fn are_equal(a: &[u8], b: &[u8]) -> bool {
@@ -36,6 +37,27 @@ pub fn find_in_vector(test: impl Fn(usize) -> bool) -> Option<usize> {
     std::hint::black_box(&mut marks);
     let marks = u128::from_le_bytes(marks);
     (marks != 0).then(|| marks.trailing_zeros() as usize / 8)
+}
+
+/// Returns a number that no other text has, for a text of up to [`MAX_PACKED_BYTES`]: its bytes, and its length in the
+/// highest one. It reads on behind the range, so that no branch depends on the length.
+#[inline(always)]
+pub fn pack_range(text: &[u8], range: Range<usize>) -> u128 {
+    const MASKS: [u128; MAX_PACKED_BYTES + 1] = {
+        let mut masks = [0; MAX_PACKED_BYTES + 1];
+        let mut len = 0;
+        while len < masks.len() {
+            masks[len] = (1 << (8 * len)) - 1;
+            len += 1;
+        }
+        masks
+    };
+    let len = range.end - range.start;
+    let bytes = match text[range.start..].first_chunk() {
+        Some(chunk) => u128::from_le_bytes(*chunk) & MASKS[len],
+        None => text[range].iter().rfold(0, |bytes, byte| bytes << 8 | u128::from(*byte)),
+    };
+    bytes | (len as u128) << (8 * MAX_PACKED_BYTES)
 }
 
 /// Copies `text[range]` to `out[at..]`, and returns the end of the copy. May overwrite [`COPIED_BYTES`] bytes.

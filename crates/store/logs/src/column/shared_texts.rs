@@ -26,8 +26,8 @@ impl ColumnEncoder {
         // Values with equal counts stay in the order of their first use.
         let (order, ranks) = rank_by_frequency(&counts);
         let repeated = counts.iter().filter(|count| **count > 1).count() as i64;
-        let stored_code = |code: &u32| Some(ranks[*code as usize] + 1).filter(|code| *code <= repeated).unwrap_or(0);
-        let codes: Vec<i64> = self.codes.iter().map(stored_code).collect();
+        let stored: Vec<i64> = ranks.into_iter().map(|rank| if rank < repeated { rank + 1 } else { 0 }).collect();
+        let codes: Vec<i64> = self.codes.iter().map(|code| stored[*code as usize]).collect();
         let encoded = ints::encode(&codes, &self.page_ends)?;
 
         let mut descriptor = vec![KIND_DICTIONARY];
