@@ -3,12 +3,12 @@
 use super::keys::{
     BulkMarker, HEX_DIGITS, IN_WORDY_NAME, KeyScope, MAX_MARKED_BYTES, MAX_WORD_BYTES, MIN_NAME_BYTES, MIXING_FACTOR,
     NAME_START, NO_UPPER_CASE, characters_of, dotted_keys, is_like_uuid_group, piece_keys, suffix_keys, suffix_starts,
-    table_key, token_key, uuid_keys, word_characters,
+    table_key, token_key, uuid_keys, word_characters, word_key,
 };
 use super::stripes::Stripes;
 use super::terms::{
-    UUID_TAIL_BYTES, count_letters, find_dotted_numbers, find_uuids, fold_case, is_lower_case, names, resolve_escapes,
-    runs, tokens, words,
+    UUID_TAIL_BYTES, count_letters, find_dotted_numbers, find_uuids, fold_case, is_lower_case, is_plain_word, names,
+    resolve_escapes, runs, tokens, words,
 };
 use crate::column::dictionary::TextDictionary;
 use hashbrown::HashMap;
@@ -42,9 +42,10 @@ impl NameForm {
     /// `characters` are those of `folded`.
     fn new(name: &[u8], folded: &[u8], characters: u64) -> NameForm {
         let has_upper_case = name.iter().fold(false, |any, byte| any | byte.is_ascii_uppercase());
+        let is_hexadecimal = characters & !characters_of(b"0123456789abcdef-_") == 0;
         NameForm {
             len: folded.len().min(MAX_MARKED_BYTES) as u8,
-            letters: count_letters(folded) as u8,
+            letters: if is_hexadecimal { 0 } else { count_letters(folded) as u8 },
             has_upper_case,
             is_plain: !has_upper_case && characters & characters_of(b"0123456789") == 0,
             has_several_words: characters & characters_of(b"-_") != 0,
@@ -147,6 +148,12 @@ impl KeyCollector {
     }
 
     fn add_run(&mut self, run: &[u8], stripes: Stripes) {
+        // Most runs are their own only token and name.
+        if is_plain_word(run) {
+            self.add_key(word_key(run), stripes);
+            return self.add_name(run, stripes);
+        }
+
         let mut folded = std::mem::take(&mut self.folded);
         fold_case(run, &mut folded);
         self.add_tokens(&folded, stripes);
@@ -253,7 +260,7 @@ impl KeyCollector {
         let known = self.forms.entry(form).or_default();
         known.characters |= characters;
         if known.is_bulk {
-            return self.add_bulk_name(name, form, stripes);
+            return self.add_bulk_name(name, form, characters, stripes);
         }
         let number = known.names.intern(name) as usize;
         if let Some(earlier) = known.stripes.get_mut(number) {
@@ -283,14 +290,23 @@ impl KeyCollector {
         }
     }
 
-    /// `self.folded` has the name.
-    fn add_bulk_name(&mut self, name: &[u8], form: NameForm, stripes: Stripes) {
+    fn add_bulk_word(&mut self, word: &[u8], form: NameForm, characters: u64, stripes: Stripes) {
+        self.mark_word(word.len(), characters | if form.letters == 2 { IN_WORDY_NAME } else { 0 });
+        if word.len() > MAX_WORD_BYTES {
+            self.add_piece_keys(word, stripes);
+        }
+    }
+
+    /// `self.folded` has the name, which has these `characters`.
+    fn add_bulk_name(&mut self, name: &[u8], form: NameForm, characters: u64, stripes: Stripes) {
         let folded = std::mem::take(&mut self.folded);
-        for word in words(&folded).filter(|word| word.len() >= MIN_NAME_BYTES) {
-            let word = &folded[word];
-            self.mark_word(word.len(), word_characters(word, &folded));
-            if word.len() > MAX_WORD_BYTES {
-                self.add_piece_keys(word, stripes);
+        // Folding replaces some characters beyond ASCII with spaces.
+        if !form.has_several_words && name.is_ascii() {
+            self.add_bulk_word(&folded, form, characters, stripes);
+        } else {
+            for word in words(&folded).filter(|word| word.len() >= MIN_NAME_BYTES) {
+                let word = &folded[word];
+                self.add_bulk_word(word, form, characters_of(word), stripes);
             }
         }
         // The first word of a UUID has no key. The marker of its last word stands for it.

@@ -151,6 +151,11 @@ pub fn find_dotted_numbers(text: &[u8]) -> impl Iterator<Item = DottedNumbers<'_
     })
 }
 
+/// Whether a text has only digits and ASCII's lower case. Without an early exit, the compiler uses vector instructions.
+pub fn is_plain_word(text: &[u8]) -> bool {
+    text.iter().fold(true, |all, byte| all & (byte.is_ascii_digit() | byte.is_ascii_lowercase()))
+}
+
 pub fn is_lower_case(byte: &u8) -> bool {
     matches!(byte, b'a'..=b'z' | b'-' | b'_')
 }
