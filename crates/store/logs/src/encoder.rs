@@ -66,8 +66,12 @@ impl LogEncoder {
         lock(&IDLE_ENCODERS).push(self);
     }
 
-    /// Makes it an idle encoder, without its buffers. One that has buffers is used first.
+    /// Makes it an idle encoder, without its buffers, unless a task has just left them for the next one. An encoder that
+    /// has buffers is used first.
     pub fn release(mut self) {
+        if self.was_used {
+            return lock(&IDLE_ENCODERS).push(self);
+        }
         self.release_memory();
         lock(&IDLE_ENCODERS).insert(0, self);
     }
@@ -287,5 +291,25 @@ impl SectionBuffers {
     fn copy_since(&self, lengths: &PerSection<u64>) -> MemorySections {
         let tail = |kind: u8| (kind, self.get(kind)[*lengths.get(kind) as usize..].to_vec().into());
         MemorySections(ROW_GROUP_SECTIONS.map(tail).into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flush_frees_only_the_buffers_that_tasks_no_longer_use() {
+        let acquire = || LogEncoder::acquire().expect("an encoder");
+        let has_buffers = || lock(&IDLE_ENCODERS).iter().any(|encoder| encoder.rows.text.capacity() > 0);
+        let mut encoder = acquire();
+        encoder.rows.text.push(0);
+        encoder.keep();
+        acquire().release();
+        assert!(has_buffers());
+
+        release_idle_buffers();
+        acquire().release();
+        assert!(!has_buffers());
     }
 }
