@@ -82,26 +82,14 @@ pub fn pack_page(values: &[i64]) -> Vec<u8> {
     }
     let width = 64 - (max.wrapping_sub(*min) as u64).leading_zeros() as usize;
     let bits = 2 + (values.len() * width).div_ceil(8);
-    let runs = values.chunk_by(|a, b| a == b).count();
-    if runs * 2 < bits {
+    if prefers_runs(values, *min, bits) {
         out.push(PAGE_RUNS);
+        varint::put_signed(&mut out, *min);
         for run in values.chunk_by(|a, b| a == b) {
             varint::put_varint(&mut out, run.len() as u64);
             varint::put_varint(&mut out, run[0].wrapping_sub(*min) as u64);
-            if out.len() > bits + 10 {
-                break;
-            }
         }
-        varint::put_signed(&mut out, *min);
-        if out.len() <= bits + 10 {
-            // The base comes first, so that readers need one pass.
-            let mut page = vec![PAGE_RUNS];
-            varint::put_signed(&mut page, *min);
-            let end = out.len() - (page.len() - 1);
-            page.extend_from_slice(&out[1..end]);
-            return page;
-        }
-        out.clear();
+        return out;
     }
     out.push(PAGE_BITS);
     out.push(width as u8);
@@ -110,21 +98,34 @@ pub fn pack_page(values: &[i64]) -> Vec<u8> {
     out
 }
 
+/// `packed_bytes` is the size with packed bits, without the base, which takes up to ten bytes.
+fn prefers_runs(values: &[i64], min: i64, packed_bytes: usize) -> bool {
+    let runs = 1 + values.windows(2).filter(|pair| pair[0] != pair[1]).count();
+    if runs * 2 >= packed_bytes {
+        return false;
+    }
+    let varint_bytes = |number: u64| (number | 1).ilog2() as usize / 7 + 1;
+    let mut bytes = 1 + varint_bytes(varint::zigzag(min));
+    for run in values.chunk_by(|a, b| a == b) {
+        bytes += varint_bytes(run.len() as u64) + varint_bytes(run[0].wrapping_sub(min) as u64);
+    }
+    bytes <= packed_bytes + 10
+}
+
 fn pack_bits(values: &[i64], min: i64, width: usize, out: &mut Vec<u8>) {
+    out.reserve((values.len() * width).div_ceil(8));
     let mut pending = 0u128;
     let mut held = 0usize;
     for value in values {
         pending |= u128::from(value.wrapping_sub(min) as u64) << held;
         held += width;
-        while held >= 8 {
-            out.push(pending as u8);
-            pending >>= 8;
-            held -= 8;
+        if held >= 64 {
+            out.extend_from_slice(&(pending as u64).to_le_bytes());
+            pending >>= 64;
+            held -= 64;
         }
     }
-    if held > 0 {
-        out.push(pending as u8);
-    }
+    out.extend_from_slice(&pending.to_le_bytes()[..held.div_ceil(8)]);
 }
 
 /// Appends the first `count` of `stored` numbers.
