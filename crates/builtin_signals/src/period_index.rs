@@ -7,7 +7,7 @@ use block::{ObjectSource, PartSections};
 use control::deletes::DeleteRequest;
 use logs::LogPartReader;
 use model::ByteSize;
-use signals::{DerivedInput, DerivedKind, DerivedProfile, DerivedSources, SignalError};
+use signals::{DerivedAncestors, DerivedInput, DerivedKind, DerivedProfile, DerivedSources, SignalError};
 use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
@@ -30,14 +30,25 @@ impl DerivedKind for PeriodIndexKind {
             replaces: if is_logs { &[PERIOD_INDEX_KIND] } else { &[] },
             reads_whole_sources: is_logs,
             is_prompt: false,
+            can_inherit: is_logs,
             max_bytes: MAX_INDEX_BYTES,
         }
     }
 
-    fn build(&self, sources: DerivedSources<'_>, scratch: &Path, out: &mut dyn Write) -> Result<(), SignalError> {
+    fn build(
+        &self,
+        sources: DerivedSources<'_>,
+        ancestors: DerivedAncestors<'_>,
+        scratch: &Path,
+        out: &mut dyn Write,
+    ) -> Result<(), SignalError> {
         let mut builder = PeriodIndexBuilder::new(scratch);
         if let PeriodIndexKind::Logs(memory) = self {
             builder = builder.with_memory(memory.as_usize());
+            for ancestor in ancestors {
+                let index = open_index(&**ancestor).map_err(BuiltinSignalError::from)?;
+                builder.add_ancestor(index, &logs::FINGERPRINT_KEYS).map_err(BuiltinSignalError::from)?;
+            }
         }
         for part in sources {
             match self {
@@ -76,9 +87,16 @@ fn add_logs(builder: &mut PeriodIndexBuilder<'_>, part: Arc<dyn PartSections>) -
     let groups = reader.group_row_counts().count();
     builder.begin_source(groups);
     for group in 0..groups {
-        for key in reader.period_keys(group)? {
-            builder.add(key, group)?;
+        let fingerprint = reader.group_fingerprint(group)?;
+        if fingerprint.is_some_and(|fingerprint| builder.inherit_keys(group, fingerprint)) {
+            continue;
         }
+
+        let mut keys = reader.period_keys(group)?;
+        if let Some(fingerprint) = fingerprint {
+            keys.insert(keys.partition_point(|key| *key < fingerprint), fingerprint);
+        }
+        builder.add_keys(group, keys)?;
     }
     Ok(())
 }
@@ -87,7 +105,7 @@ fn add_traces(builder: &mut PeriodIndexBuilder<'_>, part: Arc<dyn PartSections>)
     // The part's own index finds the row groups, so all count as one. That makes each id smaller.
     builder.begin_source(1);
     let traces = TracePartReader::open(part)?.trace_index()?;
-    Ok(traces.entries().try_for_each(|(hash, _)| builder.add(hash, 0))?)
+    Ok(builder.add_keys(0, traces.entries().map(|(hash, _)| hash).collect())?)
 }
 
 fn open_input(input: &DerivedInput) -> Result<(PeriodIndex<'_>, Vec<bool>), PeriodIndexError> {

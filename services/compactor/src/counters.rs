@@ -196,7 +196,7 @@ impl CompactorCounters {
             ("ouro_compactor_scrub_passes_total", "Background checks of all objects completed.", &self.scrub_passes),
             ("ouro_compactor_deleted_orphans_total", "Unreferenced objects deleted.", &self.swept),
             ("ouro_compactor_deleted_orphan_bytes_total", "Bytes of unreferenced objects deleted.", &self.swept_bytes),
-            ("ouro_compactor_derived_builds_total", "Derived objects built from rows.", &self.derived_builds),
+            ("ouro_compactor_derived_builds_total", "Derived objects built for new sources.", &self.derived_builds),
             (
                 "ouro_compactor_derived_damaged_total",
                 "Derived objects removed because they were damaged or lost.",

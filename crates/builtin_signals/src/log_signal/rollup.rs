@@ -4,7 +4,7 @@ use crate::error::BuiltinSignalError;
 use block::BlockError;
 use bytes::Bytes;
 use logs::{LogPartReader, LogStoreError};
-use signals::{DerivedInput, DerivedKind, DerivedProfile, DerivedSources, SignalError};
+use signals::{DerivedAncestors, DerivedInput, DerivedKind, DerivedProfile, DerivedSources, SignalError};
 use std::io::Write;
 use std::ops::Range;
 use std::path::Path;
@@ -25,11 +25,18 @@ impl DerivedKind for RollupKind {
             replaces: &READABLE_ROLLUP_KINDS[1..],
             reads_whole_sources: true,
             is_prompt: true,
+            can_inherit: false,
             max_bytes: MAX_ROLLUP_BYTES,
         }
     }
 
-    fn build(&self, sources: DerivedSources<'_>, _: &Path, out: &mut dyn Write) -> Result<(), SignalError> {
+    fn build(
+        &self,
+        sources: DerivedSources<'_>,
+        _: DerivedAncestors<'_>,
+        _: &Path,
+        out: &mut dyn Write,
+    ) -> Result<(), SignalError> {
         let mut writer = RollupWriter::default();
         for part in sources {
             let source = LogPartReader::open(part?).and_then(|reader| RollupSource::compute(&reader));

@@ -45,7 +45,7 @@ pub use merge::{LogMerge, LogPageFilter};
 pub use reader::{
     LayoutCache, LogPageIter, LogPartReader, RepeatedRows, RowGroupRange, StreamRun, StreamSpan, VisitedRows,
 };
-pub use search_keys::{LOG_INDEX_KIND, period_query};
+pub use search_keys::{FINGERPRINT_KEYS, LOG_INDEX_KIND, period_query};
 pub use selection::LineSelection;
 pub use settings::LogStoreSettings;
 pub use view::{HeadPages, HeadReadControl, LogHeadView};

@@ -24,7 +24,7 @@ mod terms;
 mod typed_keys;
 
 pub use collector::KeyCollector;
-pub use keys::{KeyScope, UNINDEXED};
+pub use keys::{FINGERPRINT_KEYS, KeyScope, UNINDEXED};
 pub use query::{period_query, query_for_text, required_texts};
 pub use stripes::Stripes;
 pub use table::{KeyTable, encode_key_table};

@@ -21,12 +21,18 @@ pub struct DerivedProfile {
     pub reads_whole_sources: bool,
     /// Whether each source gets an object at once. That suits a kind that is cheap to build and to merge.
     pub is_prompt: bool,
+    /// Whether a build uses its ancestors. Objects are then kept for a while after their sources were merged.
+    pub can_inherit: bool,
     /// Objects are merged only up to this size together.
     pub max_bytes: u64,
 }
 
 /// The tenant's part of each source, in order. Each is opened when it is requested.
 pub type DerivedSources<'a> = &'a mut dyn Iterator<Item = Result<Arc<dyn PartSections>, SignalError>>;
+
+/// Earlier objects of a kind, from whose sources those of a build may have been merged. That is only a guess, and rows
+/// may have been deleted since. A kind must verify that what it takes from them describes the new sources.
+pub type DerivedAncestors<'a> = &'a [Arc<dyn ObjectSource>];
 
 /// A derived object that is merged.
 pub struct DerivedInput {
@@ -43,7 +49,13 @@ pub trait DerivedKind: Send + Sync {
     fn profile(&self) -> DerivedProfile;
 
     /// Writes the object of these sources, with all their rows.
-    fn build(&self, sources: DerivedSources<'_>, scratch: &Path, out: &mut dyn Write) -> Result<(), SignalError>;
+    fn build(
+        &self,
+        sources: DerivedSources<'_>,
+        ancestors: DerivedAncestors<'_>,
+        scratch: &Path,
+        out: &mut dyn Write,
+    ) -> Result<(), SignalError>;
 
     /// Writes one object for the remaining sources of one or more objects, without reading these sources.
     fn merge(&self, inputs: &[DerivedInput], scratch: &Path, out: &mut dyn Write) -> Result<(), SignalError>;

@@ -18,7 +18,7 @@ mod registry;
 mod store;
 mod stored_parts;
 
-pub use derived::{DerivedInput, DerivedKind, DerivedProfile, DerivedSources};
+pub use derived::{DerivedAncestors, DerivedInput, DerivedKind, DerivedProfile, DerivedSources};
 pub use erased::{DecodedBatch, FrozenHead, HeadView, MergedParts, RegisteredSignal, ShardHead};
 pub use error::SignalError;
 pub use head::{AdmittedBatch, HeadContext, PartTask, PayloadLocation, ShardHeadStats};

@@ -37,10 +37,12 @@ pub fn leased_object(input: &str) -> &str {
 
 pub struct DerivedJob {
     pub scope: DerivedScope,
-    /// The derived objects that it replaces. Without any, it is built from the rows of its sources.
+    /// The derived objects that it replaces. Without any, it is built from its sources.
     pub inputs: Vec<Arc<DerivedEntry>>,
     /// The sources of the new object.
     pub sources: Vec<String>,
+    /// The objects from which a build may inherit. It neither leases nor replaces them.
+    pub ancestors: Vec<Arc<DerivedEntry>>,
 }
 
 impl DerivedJob {
@@ -49,7 +51,7 @@ impl DerivedJob {
         let mut inputs: Vec<_> = inputs.iter().map(|input| Arc::clone(input)).collect();
         inputs.sort_by_key(|input| input.max);
         let sources = inputs.iter().flat_map(|input| &input.sources).filter(|name| catalog.contains(name));
-        DerivedJob { scope: scope.clone(), sources: sources.cloned().collect(), inputs }
+        DerivedJob { scope: scope.clone(), sources: sources.cloned().collect(), inputs, ancestors: Vec::new() }
     }
 
     pub fn length(&self) -> JobLength {

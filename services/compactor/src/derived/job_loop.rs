@@ -1,10 +1,12 @@
 //! Runs the jobs of one length in turn, concurrently with merges and with other compactors.
 //!
 //! Rows are deleted and expire only by objects that leave the catalog. So one rule removes their traces: a derived object
-//! is rewritten without such sources after `compactor.interval`, or else removed.
+//! is rewritten without such sources after `compactor.interval`, or else removed. Only an ancestor stays longer, for up
+//! to `compactor.grace`.
 
 mod settling;
 
+use super::ancestors::is_ancestor;
 use super::job::{DerivedJob, JobLength, leased_object};
 use super::planner::{DerivedPlanner, find_replaced};
 use super::removal::{check_derived, remove_derived};
@@ -166,16 +168,21 @@ impl DerivedLoop {
         let settings = &*self.merger.settings;
         self.outdated_since.retain(|name, _| catalog.contains(name));
         let mut outdated = Vec::new();
+        let mut ancestors = Vec::new();
         let length = self.length;
         for entry in catalog.all_derived_objects().filter(|_| length == JobLength::Long) {
             let remaining = entry.sources.iter().filter(|name| catalog.contains(name)).count();
-            if remaining == 0 {
-                return Some(DerivedStep::Remove(entry.clone()));
+            if remaining > 0 && remaining == entry.sources.len() {
+                continue;
             }
-            if remaining < entry.sources.len() {
+            let waited = self.outdated_since.entry(entry.name.clone()).or_insert_with(Instant::now).elapsed();
+            if waited < settings.grace && self.can_inherit(entry) && is_ancestor(catalog, entry) {
+                ancestors.push(entry.clone());
+            } else if remaining == 0 {
+                return Some(DerivedStep::Remove(entry.clone()));
+            } else if waited >= settings.interval {
                 // Sources tend to leave one after the other, and one rewrite should do for many.
-                let since = self.outdated_since.entry(entry.name.clone()).or_insert_with(Instant::now);
-                outdated.extend((since.elapsed() >= settings.interval).then(|| entry.clone()));
+                outdated.push(entry.clone());
             }
         }
 
@@ -191,11 +198,17 @@ impl DerivedLoop {
             now: unix_millis(),
             skipped: &skipped,
             outdated: &outdated,
+            ancestors: &ancestors,
         };
         match outdated.iter().find(|entry| planner.scope_of(entry).is_none()) {
             Some(unknown) => Some(DerivedStep::Remove(unknown.clone())),
             None => planner.next_job().map(DerivedStep::Write),
         }
+    }
+
+    fn can_inherit(&self, entry: &DerivedEntry) -> bool {
+        let of_signal = self.kinds.iter().filter(|(signal, _)| *signal == entry.signal);
+        of_signal.map(|(_, kind)| kind.profile()).any(|profile| profile.name == entry.kind && profile.can_inherit)
     }
 
     async fn run_job(&mut self, catalog: &Catalog, job: &DerivedJob, lease: &HeldLease) -> Result<(), CompactorError> {
@@ -242,14 +255,19 @@ impl DerivedLoop {
         let jobs = if inputs == 0 { &self.counters.derived_builds } else { &self.counters.derived_merges };
         jobs.fetch_add(1, Ordering::Relaxed);
         let sources = entry.sources.len();
+        let ancestors = job.ancestors.len();
+        let bytes = entry.bytes;
         let took = begun.elapsed();
-        tracing::info!(object = entry.name, inputs, sources, bytes = entry.bytes, ?took, "derived object written");
+        tracing::info!(object = entry.name, inputs, sources, ancestors, bytes, ?took, "derived object written");
         Ok(())
     }
 
     /// Looks for damage in the objects that a failed job has read.
     async fn check_inputs(&self, job: &DerivedJob) -> Result<(), CompactorError> {
         let catalog = self.merger.control.catalog(self.catalog_version).await?;
+        for ancestor in job.ancestors.iter().filter(|ancestor| catalog.contains(&ancestor.name)) {
+            check_derived(&self.merger, &self.counters, ancestor).await?;
+        }
         for input in job.lease_inputs() {
             let name = leased_object(&input);
             if let Some(entry) = catalog.derived_object(name) {

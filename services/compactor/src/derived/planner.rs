@@ -1,8 +1,9 @@
 //! Selects the next derived object to write. These are pure functions of the catalog, the settings and the time.
 //!
 //! An object describes sources of one group: a tenant's segments, or its blocks of one window. It is built from a few
-//! sources, and then merged in tiers. A row is thus read once in its segment and once in its last block.
+//! sources, and then merged in tiers. A row is thus decoded once in its segment, and once in a block unless that inherits.
 
+use super::ancestors::may_descend_from;
 use super::job::{DerivedJob, DerivedScope, JobLength};
 use crate::merge_planner::{MAX_LEVEL, is_small_block};
 use crate::settings::CompactorSettings;
@@ -25,6 +26,8 @@ const MAX_MERGE_INPUTS: usize = 16;
 const MAX_SOURCES: usize = 2048;
 /// An object is not rewritten to add others that are this many times smaller together.
 const MAX_SIZE_RATIO: u64 = 8;
+/// A build reads all of an ancestor. If that is this many times larger than the sources, decoding these is cheaper.
+const MAX_ANCESTOR_RATIO: u64 = 8;
 /// The window of all segments, which is after those of blocks.
 const SEGMENT_WINDOW: i64 = i64::MAX;
 
@@ -56,6 +59,8 @@ pub struct DerivedPlanner<'a> {
     pub skipped: &'a HashSet<String>,
     /// Objects that must be rewritten without the sources that have left the catalog.
     pub outdated: &'a [Arc<DerivedEntry>],
+    /// Objects that keep such sources until new blocks have inherited from them.
+    pub ancestors: &'a [Arc<DerivedEntry>],
 }
 
 /// Returns the objects of older kinds that queries no longer need, because a newer kind describes all their sources.
@@ -172,11 +177,14 @@ impl<'a> DerivedPlanner<'a> {
         let is_small = entry.bytes <= scope.kind.profile().max_bytes / 2 && entry.sources.len() <= MAX_SOURCES / 2;
         // When one segment has been merged, its neighbours follow soon.
         let stays = window != SEGMENT_WINDOW || entry.sources.iter().all(|name| self.catalog.contains(name));
-        is_small && stays && self.is_available(scope, &entry.name)
+        let is_ancestor = self.ancestors.iter().any(|ancestor| ancestor.name == entry.name);
+        is_small && stays && !is_ancestor && self.is_available(scope, &entry.name)
     }
 
     fn build_job(&self, scope: &DerivedScope, group: &SourceGroup<'_>, covered: &HashSet<&str>) -> Option<DerivedJob> {
-        let is_prompt = scope.kind.profile().is_prompt;
+        // Inheriting is cheap and ancestors do not stay, so such blocks wait neither for others nor for their next merge.
+        let uncovered: Vec<_> = group.sources.iter().filter(|source| !covered.contains(source.name)).collect();
+        let is_prompt = scope.kind.profile().is_prompt || !self.find_ancestors(scope, &uncovered).is_empty();
         let mut waiting: Vec<_> =
             group.sources.iter().skip_while(|source| source.is_provisional && !is_prompt).collect();
         waiting.retain(|SourcePart { name, .. }| {
@@ -189,8 +197,28 @@ impl<'a> DerivedPlanner<'a> {
 
         let count =
             count_within(waiting.iter().map(|source| source.bytes), MAX_BUILD_BYTES).clamp(1, MAX_BUILD_SOURCES);
+        let ancestors = self.find_ancestors(scope, &waiting[..count]);
+        // More blocks of the same ancestor are about to follow, and one pass over it should do for all.
+        let mut earlier_sources = ancestors.iter().flat_map(|ancestor| &ancestor.sources);
+        if count == waiting.len() && earlier_sources.any(|name| self.catalog.is_being_merged(name)) {
+            return None;
+        }
+
         let sources = waiting[..count].iter().rev().map(|source| source.name.to_owned()).collect();
-        Some(DerivedJob { scope: scope.clone(), inputs: Vec::new(), sources })
+        Some(DerivedJob { scope: scope.clone(), inputs: Vec::new(), sources, ancestors })
+    }
+
+    /// Returns the ancestors that are worth reading for some sources.
+    fn find_ancestors(&self, scope: &DerivedScope, sources: &[&SourcePart<'_>]) -> Vec<Arc<DerivedEntry>> {
+        let mut found = Vec::new();
+        for ancestor in self.ancestors.iter().filter(|ancestor| ancestor.kind == scope.kind.profile().name) {
+            let blocks = sources.iter().filter_map(|source| self.catalog.block(source.name));
+            let bytes: u64 = blocks.filter(|block| may_descend_from(block, ancestor)).map(|block| block.bytes).sum();
+            if bytes > ancestor.bytes / MAX_ANCESTOR_RATIO {
+                found.push(ancestor.clone());
+            }
+        }
+        found
     }
 
     fn tier_job(&self, scope: &DerivedScope, objects: &mut [&Arc<DerivedEntry>]) -> Option<DerivedJob> {

@@ -5,7 +5,7 @@ use crate::buffered_object::BufferedObject;
 use crate::error::CompactorError;
 use crate::lease::HeldLease;
 use crate::merger::{BlockMerger, MAX_WHOLE_READ_BYTES};
-use block::{PartSections, SegmentReader};
+use block::{ObjectSource, PartSections, SegmentReader};
 use control::catalog::{Catalog, DerivedEntry, ObjectName};
 use model::Reason;
 use node::{ComputePools, WorkKind};
@@ -39,6 +39,7 @@ pub async fn write_object(
     let caller = Arc::new(());
     let task = DerivedTask {
         scope: job.scope.clone(),
+        ancestors: job.ancestors.iter().map(|entry| Arc::new(merger.store.object(&entry.name)) as _).collect(),
         scratch: merger.scratch.clone(),
         compute: merger.compute.clone(),
         caller: Arc::downgrade(&caller),
@@ -65,6 +66,7 @@ fn open_inputs(merger: &BlockMerger, job: &DerivedJob) -> Vec<DerivedInput> {
 /// The blocking part of a job.
 struct DerivedTask {
     scope: DerivedScope,
+    ancestors: Vec<Arc<dyn ObjectSource>>,
     scratch: PathBuf,
     compute: ComputePools,
     /// Dropped when the lease is lost or the process stops.
@@ -80,7 +82,7 @@ impl DerivedTask {
         let mut out = BufWriter::with_capacity(WRITE_BUFFER_BYTES, file);
         if inputs.is_empty() {
             let mut parts = sources.into_iter().map(|source| self.open_part(source));
-            self.scope.kind.build(&mut parts, &self.scratch, &mut out)?;
+            self.scope.kind.build(&mut parts, &self.ancestors, &self.scratch, &mut out)?;
         } else {
             self.scope.kind.merge(inputs, &self.scratch, &mut out)?;
         }

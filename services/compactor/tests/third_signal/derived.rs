@@ -10,6 +10,7 @@ use integrity::backup::{BackupRepository, BackupRun, finish_restore, restore_obj
 use model::ByteSize;
 use ouro_compactor::Compactor;
 use std::path::Path;
+use std::time::Duration;
 
 const WORDS: [&str; 8] = ["w0", "w1", "w2", "w3", "w4", "w5", "w6", "w7"];
 
@@ -139,4 +140,71 @@ async fn a_rebuilt_catalog_keeps_them_and_a_backup_does_not() {
     finish_restore(&manifest, &store).await.expect("finished");
     assert!(!integrity::rebuild_catalog(&store).await.expect("rebuilt").catalog.contains(&name));
     assert!(store.get(&name).await.is_err());
+}
+
+const NEVER: Duration = Duration::from_hours(1000);
+
+/// Returns when two segments have derived objects, and a new process has merged them without building any.
+async fn merge_without_deriving(folder: &Path, grace: Duration) -> (ToyProcess, Compactor) {
+    let process = ToyProcess::start(folder, three_signals()).await;
+    for word in &WORDS[..2] {
+        process.push("a", word, 0).await;
+        process.flush().await;
+    }
+    process.start_compactor_with(|settings| {
+        settings.derive_bytes = ByteSize(1);
+        settings.segment_age = NEVER;
+    });
+    wait_for_derived(&process, &WORDS[..2]).await;
+    wait_until("the job has ended", async || process.catalog().merge_leases().is_empty()).await;
+    process.stop().await;
+
+    let process = ToyProcess::start(folder, three_signals()).await;
+    let compactor = process.start_compactor_with(|settings| {
+        settings.derive_bytes = ByteSize(0);
+        settings.grace = grace;
+    });
+    wait_for_blocks(&process, 1).await;
+    (process, compactor)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_ancestor_outlasts_a_pause_and_a_restart_unless_it_is_damaged() {
+    for is_damaged in [false, true] {
+        let folder = tempfile::tempdir().expect("a folder");
+        merge_without_deriving(folder.path(), NEVER).await.0.stop().await;
+        let process = ToyProcess::start(folder.path(), three_signals()).await;
+        wait_for_blocks(&process, 1).await;
+        let ancestor = derived_name(&process);
+        if is_damaged {
+            damage_derived(&process).await;
+        }
+
+        process.start_compactor_with(|settings| {
+            settings.derive_bytes = ByteSize(1);
+            settings.grace = NEVER;
+            settings.scrub_rate = ByteSize(0);
+        });
+        wait_until("the ancestor is removed", async || !process.catalog().contains(&ancestor)).await;
+        // A small block that cannot inherit waits for its next merge.
+        assert_eq!(process.catalog().all_derived_objects().count(), usize::from(!is_damaged));
+        process.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unused_ancestor_is_removed_after_the_grace_period() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (process, _) = merge_without_deriving(folder.path(), Duration::from_millis(100)).await;
+    wait_for_derived(&process, &[]).await;
+    process.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_delete_does_not_wait_for_an_ancestor() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (process, compactor) = merge_without_deriving(folder.path(), NEVER).await;
+    delete_word(&process, &compactor, "a", "w0").await;
+    assert_eq!(process.catalog().all_derived_objects().count(), 0);
+    process.stop().await;
 }

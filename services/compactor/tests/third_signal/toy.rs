@@ -5,8 +5,9 @@ use control::deletes::DeleteRequest;
 use control::state::FeatureVersion;
 use model::{Labels, Matcher, Reason, Signal, TenantId, TimeRange};
 use signals::{
-    AdmittedBatch, DerivedInput, DerivedKind, DerivedProfile, DerivedSources, EmitReply, HeadContext, MergeRequest,
-    PartContents, PayloadLocation, QueryResources, ShardHeadStats, ShardQuery, SignalError, SignalProfile, SignalStore,
+    AdmittedBatch, DerivedAncestors, DerivedInput, DerivedKind, DerivedProfile, DerivedSources, EmitReply, HeadContext,
+    MergeRequest, PartContents, PayloadLocation, QueryResources, ShardHeadStats, ShardQuery, SignalError,
+    SignalProfile, SignalStore,
 };
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -176,10 +177,26 @@ struct ToyIndex;
 
 impl DerivedKind for ToyIndex {
     fn profile(&self) -> DerivedProfile {
-        DerivedProfile { name: "words", replaces: &[], reads_whole_sources: true, is_prompt: false, max_bytes: 1 << 20 }
+        DerivedProfile {
+            name: "words",
+            replaces: &[],
+            reads_whole_sources: true,
+            is_prompt: false,
+            can_inherit: true,
+            max_bytes: 1 << 20,
+        }
     }
 
-    fn build(&self, sources: DerivedSources<'_>, _: &Path, out: &mut dyn Write) -> Result<(), SignalError> {
+    fn build(
+        &self,
+        sources: DerivedSources<'_>,
+        ancestors: DerivedAncestors<'_>,
+        _: &Path,
+        out: &mut dyn Write,
+    ) -> Result<(), SignalError> {
+        for ancestor in ancestors {
+            read_index(&**ancestor)?;
+        }
         let rows = sources.map(|part| <ToySignal>::open_part(part?)).collect::<Result<Vec<_>, _>>()?;
         serde_json::to_writer(out, &rows).map_err(internal)
     }

@@ -52,6 +52,7 @@ pub fn run(data: &[u8]) {
     }
     for group in 0..reader.group_count() {
         let _ = reader.period_keys(group);
+        let _ = reader.group_fingerprint(group);
     }
     let needle = LineSelection { contains: vec![ID.to_owned()], ..LineSelection::all() };
     reader.pages(&needle).for_each(drop);

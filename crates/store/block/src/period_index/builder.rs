@@ -1,19 +1,25 @@
-//! Sorts any number of postings. Those that exceed its memory wait in *runs*, which are indexes in temporary files.
+//! Sorts the keys of any number of row groups. Those that exceed its memory wait in *runs*, which are indexes in
+//! temporary files.
+//!
+//! A row group can instead inherit its keys from an *ancestor*: an earlier index that has the same row group. It is
+//! found by its *fingerprint*, a key that only row groups with the same contents have.
 
 use super::error::PeriodIndexError;
-use super::frames::Posting;
-use super::merge::{PostingCursor, merge_postings};
+use super::frames::{Posting, entries_with};
+use super::merge::{PostingInput, merge_postings};
 use super::reader::PeriodIndex;
-use super::writer::PeriodIndexWriter;
+use std::collections::HashMap;
 use std::fs::File;
 use std::io::Write;
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 /// 32 MiB.
-const RUN_POSTINGS: usize = 1 << 21;
-const MIN_RUN_POSTINGS: usize = 1 << 18;
-/// This many runs are merged into one, which bounds the open files.
-const MAX_RUNS: usize = 128;
+const RUN_POSTINGS: usize = 1 << 22;
+const MIN_RUN_POSTINGS: usize = 1 << 19;
+/// Each row group of a run, and each run, is an input of a merge with a buffer of its own.
+const MAX_RUN_GROUPS: usize = 256;
+const MAX_RUNS: usize = 64;
 
 pub struct PeriodIndexBuilder<'s> {
     scratch: &'s Path,
@@ -21,8 +27,18 @@ pub struct PeriodIndexBuilder<'s> {
     source_groups: Vec<usize>,
     /// The number of the first row group of the last source.
     first_group: usize,
-    postings: Vec<Posting>,
+    /// The row groups that are in no run yet, with their sorted keys.
+    groups: Vec<(u32, Vec<u64>)>,
     runs: Vec<PeriodIndex<'static>>,
+    ancestors: Vec<AncestorIndex<'s>>,
+}
+
+struct AncestorIndex<'s> {
+    index: PeriodIndex<'s>,
+    /// Its row groups that are not inherited yet, by fingerprint.
+    free_groups: HashMap<u64, u32>,
+    /// The new numbers of the others.
+    new_groups: Vec<Option<u32>>,
 }
 
 impl<'s> PeriodIndexBuilder<'s> {
@@ -33,17 +49,35 @@ impl<'s> PeriodIndexBuilder<'s> {
             run_postings: RUN_POSTINGS,
             source_groups: Vec::new(),
             first_group: 0,
-            postings: Vec::new(),
+            groups: Vec::new(),
             runs: Vec::new(),
+            ancestors: Vec::new(),
         }
     }
 
     /// Sorts in about this many bytes, if that is less than by default.
     pub fn with_memory(self, bytes: usize) -> PeriodIndexBuilder<'s> {
-        PeriodIndexBuilder {
-            run_postings: (bytes / size_of::<Posting>()).clamp(MIN_RUN_POSTINGS, RUN_POSTINGS),
-            ..self
+        PeriodIndexBuilder { run_postings: (bytes / size_of::<u64>()).clamp(MIN_RUN_POSTINGS, RUN_POSTINGS), ..self }
+    }
+
+    /// Lets row groups inherit from an index. Its keys within `fingerprints` must all be fingerprints.
+    pub fn add_ancestor(
+        &mut self,
+        index: PeriodIndex<'s>,
+        fingerprints: &RangeInclusive<u64>,
+    ) -> Result<(), PeriodIndexError> {
+        let mut free_groups = HashMap::new();
+        for directory in entries_with(&index.directories, fingerprints) {
+            let pages = index.read_directory(directory)?;
+            index.read_pages(entries_with(&pages, fingerprints), |Posting { key, group }| {
+                if fingerprints.contains(&key) {
+                    free_groups.insert(key, group);
+                }
+            })?;
         }
+        let new_groups = vec![None; index.group_count()];
+        self.ancestors.push(AncestorIndex { index, free_groups, new_groups });
+        Ok(())
     }
 
     /// Begins the next source, which has this many row groups.
@@ -52,45 +86,52 @@ impl<'s> PeriodIndexBuilder<'s> {
         self.source_groups.push(groups);
     }
 
-    /// Adds a key to a row group of the current source.
-    #[inline]
-    pub fn add(&mut self, key: u64, group: usize) -> Result<(), PeriodIndexError> {
-        self.postings.push(Posting { key, group: (self.first_group + group) as u32 });
-        if self.postings.len() == self.run_postings { self.spill_postings() } else { Ok(()) }
+    /// Gives a row group of the current source the keys that it has in an ancestor. Returns false if none has it.
+    pub fn inherit_keys(&mut self, group: usize, fingerprint: u64) -> bool {
+        for ancestor in &mut self.ancestors {
+            if let Some(earlier) = ancestor.free_groups.remove(&fingerprint) {
+                ancestor.new_groups[earlier as usize] = Some((self.first_group + group) as u32);
+                return true;
+            }
+        }
+        false
     }
 
-    pub fn finish(mut self, out: &mut dyn Write) -> Result<(), PeriodIndexError> {
-        if self.runs.is_empty() {
-            return self.write_postings(out);
-        }
-        self.spill_postings()?;
-        self.postings = Vec::new();
-        self.merge_runs(out)
+    /// Adds the keys of a row group of the current source. That is fastest if they ascend.
+    pub fn add_keys(&mut self, group: usize, mut keys: Vec<u64>) -> Result<(), PeriodIndexError> {
+        keys.sort_unstable();
+        keys.shrink_to_fit();
+        self.groups.push(((self.first_group + group) as u32, keys));
+
+        let postings: usize = self.groups.iter().map(|(_, keys)| keys.len()).sum();
+        if postings >= self.run_postings || self.groups.len() == MAX_RUN_GROUPS { self.write_run() } else { Ok(()) }
     }
 
-    fn spill_postings(&mut self) -> Result<(), PeriodIndexError> {
-        if self.runs.len() == MAX_RUNS {
-            let mut file = tempfile::tempfile_in(self.scratch)?;
-            self.merge_runs(&mut file)?;
-            self.runs = vec![open_run(file)?];
+    pub fn finish(self, out: &mut dyn Write) -> Result<(), PeriodIndexError> {
+        let mut inputs = self.list_inputs(&self.runs);
+        for AncestorIndex { index, new_groups, .. } in &self.ancestors {
+            if new_groups.iter().any(Option::is_some) {
+                inputs.push(PostingInput::of_index(index, new_groups.clone()));
+            }
         }
+        merge_postings(inputs, &self.source_groups, out)
+    }
+
+    fn write_run(&mut self) -> Result<(), PeriodIndexError> {
+        let joined_runs = if self.runs.len() == MAX_RUNS { std::mem::take(&mut self.runs) } else { Vec::new() };
         let mut file = tempfile::tempfile_in(self.scratch)?;
-        self.write_postings(&mut file)?;
+        merge_postings(self.list_inputs(&joined_runs), &self.source_groups, &mut file)?;
+        self.groups.clear();
         self.runs.push(open_run(file)?);
         Ok(())
     }
 
-    fn write_postings(&mut self, out: &mut dyn Write) -> Result<(), PeriodIndexError> {
-        self.postings.sort_unstable_by_key(|posting| u128::from(posting.key) << 64 | u128::from(posting.group));
-        let mut writer = PeriodIndexWriter::new(out)?;
-        self.postings.drain(..).try_for_each(|posting| writer.add(posting))?;
-        writer.finish(&self.source_groups)
-    }
-
-    fn merge_runs(&self, out: &mut dyn Write) -> Result<(), PeriodIndexError> {
-        let cursors =
-            self.runs.iter().map(|run| PostingCursor::new(run, (0..run.group_count() as u32).map(Some).collect()));
-        merge_postings(cursors.collect(), &self.source_groups, out)
+    /// Returns some runs, and the row groups in memory.
+    fn list_inputs<'i>(&'i self, runs: &'i [PeriodIndex<'static>]) -> Vec<PostingInput<'i>> {
+        let runs =
+            runs.iter().map(|run| PostingInput::of_index(run, (0..run.group_count() as u32).map(Some).collect()));
+        let groups = self.groups.iter().map(|(group, keys)| PostingInput::Group { keys, group: *group });
+        runs.chain(groups).collect()
     }
 }
 

@@ -64,9 +64,9 @@ pub fn entries_with<'e>(entries: &'e [FrameEntry], keys: &RangeInclusive<u64>) -
 
 /// `postings` ascend, and are not empty.
 pub fn encode_page(postings: &[Posting], compressor: &mut FrameCompressor) -> Result<Vec<u8>, PeriodIndexError> {
-    let mut key_gaps = Vec::new();
-    let mut first_groups = Vec::new();
-    let mut group_gaps = Vec::new();
+    let mut key_gaps = Vec::with_capacity(postings.len());
+    let mut first_groups = Vec::with_capacity(postings.len());
+    let mut group_gaps = Vec::with_capacity(postings.len());
     let mut key = postings[0].key;
     for same in postings.chunk_by(|a, b| a.key == b.key) {
         key_gaps.push((same[0].key - key) as i64);

@@ -12,6 +12,11 @@ const TRAILER_BYTES: u64 = 12;
 
 type RangeReader<'r> = Box<dyn Fn(Range<u64>) -> Result<Bytes, PeriodIndexError> + 'r>;
 
+pub(super) struct SealedPage {
+    first_key: u64,
+    bytes: Bytes,
+}
+
 /// An opened index. Holds the root and reads everything else on demand.
 pub struct PeriodIndex<'r> {
     read: RangeReader<'r>,
@@ -75,13 +80,26 @@ impl<'r> PeriodIndex<'r> {
         pages: &[FrameEntry],
         mut visit: impl FnMut(Posting),
     ) -> Result<(), PeriodIndexError> {
-        let Some((first, last)) = pages.first().zip(pages.last()) else { return Ok(()) };
-        let bytes = (self.read)(first.range.start..last.range.end)?;
-        let mut frames = ByteCursor::new(&bytes);
-        for FrameEntry { first_key, range } in pages {
-            let page = frame::open(frames.read_slice((range.end - range.start) as usize)?)?;
-            decode_page(page, *first_key, self.group_count(), &mut visit)?;
+        for page in self.fetch_pages(pages)? {
+            self.visit_page(&page, &mut visit)?;
         }
         Ok(())
+    }
+
+    /// Like `read_pages`, without decoding them.
+    pub(super) fn fetch_pages(&self, entries: &[FrameEntry]) -> Result<Vec<SealedPage>, PeriodIndexError> {
+        let Some((first, last)) = entries.first().zip(entries.last()) else { return Ok(Vec::new()) };
+        let bytes = (self.read)(first.range.start..last.range.end)?;
+        let mut frames = ByteCursor::new(&bytes);
+        let mut pages = Vec::new();
+        for FrameEntry { first_key, range } in entries {
+            let frame = frames.read_slice((range.end - range.start) as usize)?;
+            pages.push(SealedPage { first_key: *first_key, bytes: bytes.slice_ref(frame) });
+        }
+        Ok(pages)
+    }
+
+    pub(super) fn visit_page(&self, page: &SealedPage, visit: impl FnMut(Posting)) -> Result<(), PeriodIndexError> {
+        decode_page(frame::open(&page.bytes)?, page.first_key, self.group_count(), visit)
     }
 }

@@ -27,7 +27,7 @@ fn build(sources: &[PlainSource], run_postings: usize) -> Bytes {
     for source in sources {
         builder.begin_source(source.len());
         for (group, keys) in source.iter().enumerate() {
-            keys.iter().for_each(|key| builder.add(*key, group).unwrap());
+            builder.add_keys(group, keys.clone()).unwrap();
         }
     }
     let mut out = Vec::new();
@@ -60,13 +60,56 @@ fn lookups_agree_with_plain_lists() {
 
 #[test]
 fn spills_and_merges_give_the_same_bytes() {
-    let sources = plain_sources(12, 500);
+    let sources = plain_sources(40, 1500);
     assert_eq!(build(&sources, 70), build(&sources, usize::MAX));
 
     let open = |some| (PeriodIndex::from_bytes(build(some, usize::MAX)).unwrap(), vec![true, false, true, false]);
     let mut merged = Vec::new();
     merge_indexes(&Vec::from_iter(sources.chunks(4).map(open)), &mut merged).unwrap();
     assert_eq!(merged, build(&Vec::from_iter(sources.iter().step_by(2).cloned()), usize::MAX));
+}
+
+#[test]
+fn row_groups_inherit_in_any_order_and_leave_the_others_behind() {
+    const FINGERPRINTS: std::ops::RangeInclusive<u64> = 1 << 50..=1 << 51;
+    // All row groups share some keys, whose postings therefore cross pages and steps.
+    let keys_of = |id: u64| vec![FINGERPRINTS.start() + id, random_key(id), 1, 2, 3, 4, 5, 6, u64::MAX];
+    let index_of = |ids: &[u64]| build(&[ids.iter().copied().map(keys_of).collect()], usize::MAX);
+    let scratch = tempfile::tempdir().unwrap();
+    let mut builder = PeriodIndexBuilder::new(scratch.path());
+    for ids in [0..2000, 2000..2100, 5000..5010] {
+        builder.add_ancestor(PeriodIndex::from_bytes(index_of(&Vec::from_iter(ids))).unwrap(), &FINGERPRINTS).unwrap();
+    }
+
+    let ids = Vec::from_iter((100..2102).rev().chain([100]));
+    let mut without_ancestor = Vec::new();
+    builder.begin_source(ids.len());
+    for (group, id) in ids.iter().enumerate() {
+        if !builder.inherit_keys(group, keys_of(*id)[0]) {
+            without_ancestor.push(*id);
+            builder.add_keys(group, keys_of(*id)).unwrap();
+        }
+    }
+    let mut inherited = Vec::new();
+    builder.finish(&mut inherited).unwrap();
+    assert_eq!(without_ancestor, [2101, 2100, 100]);
+    assert_eq!(inherited, index_of(&ids));
+}
+
+#[test]
+fn a_build_has_every_posting() {
+    let sources = plain_sources(9, 3000);
+    let mut postings = std::collections::BTreeSet::new();
+    for (keys, group) in sources.iter().flatten().zip(0..) {
+        postings.extend(keys.iter().map(|key| Posting { key: *key, group }));
+    }
+    let mut expected = Vec::new();
+    let mut writer = PeriodIndexWriter::new(&mut expected).unwrap();
+    for posting in postings {
+        writer.add(posting).unwrap();
+    }
+    writer.finish(&Vec::from_iter(sources.iter().map(Vec::len))).unwrap();
+    assert_eq!(build(&sources, 20_000), expected);
 }
 
 #[test]

@@ -49,7 +49,7 @@ fn older_logs_get_a_period_index() {
         SegmentReader::open(test_object(data)).expect("opens").tenant_sections(&TenantId::anonymous()).expect("there")
     });
     let mut bytes = Vec::new();
-    kind.build(&mut parts.iter().cloned().map(Ok), &std::env::temp_dir(), &mut bytes).expect("builds");
+    kind.build(&mut parts.iter().cloned().map(Ok), &[], &std::env::temp_dir(), &mut bytes).expect("builds");
     let index = PeriodIndex::from_bytes(bytes.into()).expect("opens");
     let readers = parts.map(|part| LogPartReader::open(part).expect("opens"));
 

@@ -8,10 +8,38 @@ use super::lines::PagePrefix;
 use super::row_group::RowGroupReader;
 use crate::error::LogStoreError;
 use crate::format::LogFormat;
-use crate::search_keys::{KeyCollector, KeyScope, Stripes, TypedKeys, UNINDEXED};
+use crate::index::{DATA_SECTION, IDS_SECTION, TIMES_SECTION};
+use crate::search_keys::{FINGERPRINT_KEYS, KeyCollector, KeyScope, Stripes, TypedKeys, UNINDEXED};
 use crate::selection::LineSelection;
+use xxhash_rust::xxh3::Xxh3;
 
 impl LogPartReader {
+    /// Returns a hash of all that the keys of a row group follow from, within [`FINGERPRINT_KEYS`]. It decodes nothing,
+    /// and stays the same when a merge copies the row group. `None` for older formats, which no merge copies.
+    ///
+    /// # Panics
+    /// The part has no such row group.
+    pub fn group_fingerprint(&self, group: usize) -> Result<Option<u64>, LogStoreError> {
+        let index = &self.0.index;
+        if index.format() == LogFormat::Pages {
+            return Ok(None);
+        }
+
+        let entry = &index.groups[group];
+        let mut hasher = Xxh3::new();
+        hasher.update(&index.page_rows.to_le_bytes());
+        for run in &entry.runs {
+            hasher.update(&self.0.labels(run.stream)?.id().0.to_le_bytes());
+            hasher.update(&run.rows.to_le_bytes());
+        }
+        // `entry.checksum` cannot stand for these bytes: a CRC over frames that end with their own CRC depends only on
+        // their lengths. Times count because columns can be stored relative to them.
+        for kind in [TIMES_SECTION, DATA_SECTION, IDS_SECTION] {
+            hasher.update(&self.0.read(kind, entry.extent(kind))?);
+        }
+        Ok(Some(FINGERPRINT_KEYS.start() | (hasher.digest() & FINGERPRINT_KEYS.end())))
+    }
+
     /// Returns the distinct keys of the lines, structured metadata and stream labels of a row group.
     ///
     /// # Panics

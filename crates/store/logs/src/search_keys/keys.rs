@@ -21,6 +21,9 @@ const NEXT_DIGIT_BITS: u32 = 4;
 const DOTTED_BITS: u32 = 36;
 const THIRD_NUMBER_DIGITS: usize = 4;
 
+/// The fingerprints of row groups in a period index. They lie between dotted keys and suffixes, where no search looks.
+pub const FINGERPRINT_KEYS: RangeInclusive<u64> = FIRST_SUFFIX_KEY / 2..=FIRST_SUFFIX_KEY - 1;
+
 /// Shorter names and suffixes have no keys.
 pub const MIN_NAME_BYTES: usize = 5;
 /// The key of a suffix has a code for each of its first bytes,

@@ -199,3 +199,22 @@ fn damage_is_an_error() {
     let all: Vec<_> = merge.collect();
     assert!(all.len() == 1 && all[0].is_err());
 }
+
+#[test]
+fn a_row_group_shares_its_fingerprint_only_with_its_copies() {
+    let full_part = |app: &str, text: &str, metadata: &str| {
+        let line = |time| (app.to_owned(), time, text.repeat(20), metadata.to_owned());
+        flushed(&[(0..30).map(line).collect()]).expect("a part")
+    };
+    let fingerprint = |part: &LogPartReader, group| part.group_fingerprint(group).expect("reads").expect("has one");
+    // These have the same times and sizes.
+    let parts = [("b", "one", "x"), ("a", "one", "x"), ("b", "two", "x"), ("b", "one", "y")];
+    let parts = parts.map(|(app, text, metadata)| full_part(app, text, metadata));
+    let fingerprints = parts.each_ref().map(|part| fingerprint(part, 0));
+    assert_eq!(HashSet::from(fingerprints).len(), parts.len());
+
+    let copied = open(merged(&parts, TimeRange::ALL, u64::MAX).remove(0));
+    assert_eq!([0, 1, 2, 3].map(|group| fingerprint(&copied, group)), fingerprints);
+    let shortened = open(merged(&parts[..1], TimeRange::new(1, 99), u64::MAX).remove(0));
+    assert_ne!(fingerprint(&shortened, 0), fingerprints[0]);
+}

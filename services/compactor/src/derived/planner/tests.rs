@@ -1,9 +1,10 @@
 //! Follows a tenant's objects while they are flushed, merged and derived.
 
 use super::*;
+use crate::derived::ancestors::is_ancestor;
 use crate::test_catalogs::{catalog_with, segment_entry, tenant_entry, test_planner};
-use control::catalog::{CatalogCommand, CatalogReply, MergeInputs, ObjectName};
-use signals::{DerivedInput, DerivedProfile, DerivedSources, SignalError};
+use control::catalog::{CatalogCommand, CatalogReply, CompactionLease, MergeInputs, ObjectName};
+use signals::{DerivedAncestors, DerivedInput, DerivedProfile, DerivedSources, SignalError};
 use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
@@ -22,11 +23,18 @@ impl DerivedKind for PlannedKind {
             replaces: &["former"],
             reads_whole_sources: true,
             is_prompt: self.is_prompt,
+            can_inherit: false,
             max_bytes: MAX_OBJECT_BYTES,
         }
     }
 
-    fn build(&self, _: DerivedSources<'_>, _: &Path, _: &mut dyn Write) -> Result<(), SignalError> {
+    fn build(
+        &self,
+        _: DerivedSources<'_>,
+        _: DerivedAncestors<'_>,
+        _: &Path,
+        _: &mut dyn Write,
+    ) -> Result<(), SignalError> {
         Ok(())
     }
 
@@ -41,6 +49,7 @@ struct PlannedBucket {
     is_prompt: bool,
     /// Those of the jobs that run.
     lengths: &'static [JobLength],
+    ancestors: Vec<Arc<DerivedEntry>>,
     now: i64,
     /// Bytes of sources that builds have read, and of derived objects.
     read_bytes: u64,
@@ -55,6 +64,7 @@ impl PlannedBucket {
             settings,
             is_prompt: false,
             lengths: &[JobLength::Short, JobLength::Long],
+            ancestors: Vec::new(),
             now: 0,
             read_bytes: 0,
             written_bytes: 0,
@@ -112,10 +122,10 @@ impl PlannedBucket {
     }
 
     fn next_job(&self, skipped: &HashSet<String>) -> Option<DerivedJob> {
-        let PlannedBucket { catalog, settings, now, .. } = self;
+        let PlannedBucket { catalog, settings, now, ancestors, .. } = self;
         let kinds = &[(Signal::Logs, Arc::new(PlannedKind { is_prompt: self.is_prompt }) as Arc<dyn DerivedKind>)];
         self.lengths.iter().find_map(|&length| {
-            DerivedPlanner { catalog, settings, kinds, length, now: *now, skipped, outdated: &[] }.next_job()
+            DerivedPlanner { catalog, settings, kinds, length, now: *now, skipped, outdated: &[], ancestors }.next_job()
         })
     }
 
@@ -226,4 +236,50 @@ fn compactors_share_a_backlog_and_begin_with_its_end() {
         leased.extend(job.lease_inputs());
     }
     assert!(bucket.next_job(&leased).is_none());
+}
+
+/// Returns one small block, and the object of the segments of which it replaced the first two.
+fn bucket_with_ancestor() -> PlannedBucket {
+    let mut bucket = PlannedBucket::new();
+    bucket.settings.derive_bytes.0 = 1;
+    for _ in 0..4 {
+        bucket.flush(1 << 20);
+    }
+    bucket.derive_all();
+    bucket.ancestors = bucket.catalog.all_derived_objects().cloned().collect();
+    bucket.merge(&MergeInputs::from_names(&bucket.catalog, &bucket.ancestors[0].sources[..2]).expect("segments"));
+    bucket
+}
+
+#[test]
+fn a_small_block_inherits_at_once_and_then_frees_its_ancestor() {
+    let mut bucket = bucket_with_ancestor();
+    assert!(is_ancestor(&bucket.catalog, &bucket.ancestors[0]));
+    assert_eq!(bucket.next_job(&HashSet::new()).expect("a build").ancestors, bucket.ancestors);
+    bucket.derive_all();
+    assert!(!is_ancestor(&bucket.catalog, &bucket.ancestors[0]));
+}
+
+#[test]
+fn a_block_inherits_from_no_unrelated_or_much_larger_object() {
+    let mut bucket = bucket_with_ancestor();
+    let entry = DerivedEntry::clone(&bucket.ancestors[0]);
+    for other in [
+        DerivedEntry { tenant: TenantId::anonymous(), ..entry.clone() },
+        DerivedEntry { kind: "former".to_owned(), ..entry.clone() },
+        DerivedEntry { min: 2, max: 3, ..entry.clone() },
+        DerivedEntry { bytes: 1 << 30, ..entry },
+    ] {
+        bucket.ancestors = vec![Arc::new(other)];
+        assert!(bucket.next_job(&HashSet::new()).is_none(), "{:?}", bucket.ancestors);
+    }
+}
+
+#[test]
+fn a_block_waits_for_a_running_merge_of_the_same_ancestor() {
+    let mut bucket = bucket_with_ancestor();
+    let inputs = bucket.ancestors[0].sources[2..].to_vec();
+    let lease = CompactionLease { holder: "other".into(), inputs, ..CompactionLease::default() };
+    bucket.catalog.apply(&CatalogCommand::Lease(lease).encode());
+    assert!(bucket.next_job(&HashSet::new()).is_none());
 }

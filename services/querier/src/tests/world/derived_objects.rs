@@ -29,7 +29,7 @@ impl TestWorld {
         let open = |name: &String| SegmentReader::open(self.store.object(name)).expect("opens");
         let mut parts = sources.iter().map(|name| Ok(open(name).tenant_sections(tenant).expect("a part")));
         let mut data = Vec::new();
-        format.build(&mut parts, &std::env::temp_dir(), &mut data).expect("builds");
+        format.build(&mut parts, &[], &std::env::temp_dir(), &mut data).expect("builds");
 
         let name = ObjectName::derived(tenant, self.signal, kind, catalog.version()).to_string();
         let entry = DerivedEntry {
