@@ -27,7 +27,7 @@ const MAX_SOURCES: usize = 2048;
 /// An object is not rewritten to add others that are this many times smaller together.
 const MAX_SIZE_RATIO: u64 = 8;
 /// A build reads all of an ancestor. If that is this many times larger than the sources, decoding these is cheaper.
-const MAX_ANCESTOR_RATIO: u64 = 8;
+const MAX_ANCESTOR_RATIO: u64 = 3;
 /// The window of all segments, which is after those of blocks.
 const SEGMENT_WINDOW: i64 = i64::MAX;
 
