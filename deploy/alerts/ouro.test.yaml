@@ -345,6 +345,7 @@ tests:
       - {series: 'ouro_tenant_pushed_bytes_total{tenant="new"}', values: '_x150 0+9e8x50'}
       - {series: 'ouro_tenant_pushed_bytes_total{tenant="small"}', values: '0x150 0+1e6x50'}
       - {series: 'ouro_tenant_refused_pushes_total{tenant="loud", reason="rate_limited"}', values: '0x150 1+1x50'}
+      - {series: 'ouro_tenant_refused_pushes_total{tenant="new", reason="overloaded"}', values: '0x150 1+1x50'}
       - {series: 'ouro_tenant_refused_rows_total{tenant="new", reason="per_user_series_limit"}', values: '0x150 1+1x50'}
       - {series: 'ouro_tenant_refused_rows_total{tenant="small", reason="line_too_long"}', values: '0+1x200'}
       - {series: 'ouro_tenant_query_seconds_total{tenant="loud"}', values: '0+200x200'}
@@ -361,6 +362,7 @@ tests:
           - {labels: '{alertname="OuroTenantSurge", tenant="new"}', value: 1}
           - {labels: '{alertname="OuroTenantLimited", tenant="loud"}', value: 1}
           - {labels: '{alertname="OuroTenantLimited", tenant="new"}', value: 1}
+          - {labels: '{alertname="OuroTenantOverloaded", tenant="new"}', value: 1}
           - {labels: '{alertname="OuroTenantQueryLoad", tenant="loud"}', value: 1}
 
   - name: failures that last fire

@@ -557,6 +557,17 @@ groups:
             Rows of this tenant arrive late or are lost. `ouro why` names the limit.
           runbook: docs/runbook.md#ourotenantlimited
 
+      - alert: OuroTenantOverloaded
+        expr: sum by (namespace, job, tenant) (rate(ouro_tenant_refused_pushes_total{reason="overloaded"}[5m])) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: 'tenant {{ $labels.tenant }} sends more than the ingesters can store'
+          description: >-
+            Its senders are slowed, and lose rows when their buffers are full. Add cores with 1 GiB of memory.limit
+            each, or add ingesters and raise the tenant's shards.
+          runbook: docs/runbook.md#ourotenantoverloaded
+
       - alert: OuroTenantSurge
         expr: |
           sum by (namespace, job, tenant) (rate(ouro_tenant_pushed_bytes_total[5m])) > 1024 * 1024

@@ -19,6 +19,14 @@ const RATE_LIMITED: FindingKind = FindingKind {
              restart. `ouro why --tenant TENANT` names the limit.",
     docs: "docs/runbook.md#ourotenantlimited",
 };
+const OVERLOADED: FindingKind = FindingKind {
+    name: "tenant_overloaded",
+    severity: FindingSeverity::Problem,
+    message: "tenants send more than the ingesters can store, so their pushes are slowed or refused",
+    advice: "Unless they only catch up or the object store is away, add cores to the ingesters, each with 1 GiB of \
+             memory.limit. In a cluster, you can also add ingesters and raise tenants.TENANT.shards.",
+    docs: "docs/runbook.md#ourotenantoverloaded",
+};
 const SERIES_LIMITED: FindingKind = FindingKind {
     name: "tenant_series_limited",
     severity: FindingSeverity::Warning,
@@ -113,6 +121,7 @@ fn check_refusals<'a>(facts: &'a InstallationFacts, findings: &mut FindingList) 
         let tenant = entry.tenant.as_str();
         let kind = match entry.reason.as_str() {
             "rate_limited" => RATE_LIMITED,
+            "overloaded" => OVERLOADED,
             "per_user_series_limit" | "per_metric_series_limit" => SERIES_LIMITED,
             "unavailable" => PUSHES_FAILED,
             reason if INTENDED_REASONS.contains(&reason) => continue,

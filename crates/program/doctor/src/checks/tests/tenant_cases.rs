@@ -39,6 +39,7 @@ fn tenants_at_their_limits_are_named_once() {
             |facts| facts.refuse(&["rate_limited"]),
             &["Warning tenant_rate_limited: tenant a (an example of rate_limited)"],
         ),
+        (|facts| facts.refuse(&["overloaded"]), &["Problem tenant_overloaded: tenant a (an example of overloaded)"]),
         (|facts| facts.refuse(&["unavailable"]), &["Warning pushes_failed: tenant a (an example of unavailable)"]),
         (|facts| facts.refuse(&["y", "x", "y"]), &["Warning rows_refused: tenant a (x, y)"]),
         (|facts| facts.add_series(90), &[]),
