@@ -137,7 +137,7 @@ components:
           schema: {type: integer}
       content: *message
     Unavailable:
-      description: A member or the bucket is unavailable, or memory is short. Retry later.
+      description: A member or the bucket is unavailable, memory is short, or the tenant sends too fast. Retry later.
       headers: *retry
       content: *message
     Timeout:

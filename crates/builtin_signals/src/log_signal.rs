@@ -142,14 +142,27 @@ impl SignalStore for LogSignal {
     }
 
     fn part_tasks(head: &LogShardHead) -> Vec<PartTask> {
-        let erase = |task: logs::PartTask| -> PartTask {
-            Box::new(move || task.run().map_err(|error| BuiltinSignalError::Logs(error).into()))
+        let erase = |task: logs::PartTask| PartTask {
+            due: task.due.clone(),
+            run: Box::new(move || task.run().map_err(|error| BuiltinSignalError::Logs(error).into())),
         };
         head.rows.part_tasks().into_iter().map(erase).collect()
     }
 
     fn part_bytes(head: &LogShardHead) -> u64 {
         head.rows.part_bytes()
+    }
+
+    fn find_backlog(view: &LogHeadView, query: &ShardQuery) -> Option<u64> {
+        // Searching lines for a text is far quicker than encoding them.
+        if query.parts != v1::PartUse::Encode || !query.contains.is_empty() {
+            return None;
+        }
+        view.find_backlog(&query.tenant, &select::line_selection(query))
+    }
+
+    fn end_view_at(view: &mut LogHeadView, index: u64) {
+        view.end_at(index);
     }
 
     fn split_parts(view: LogHeadView, query: &ShardQuery) -> (Vec<Arc<HeadPart>>, LogHeadView) {

@@ -22,6 +22,7 @@ use signals::{
 use std::sync::Arc;
 use tenancy::TenantLimits;
 use traces::{FrozenSpans, SpanEncoder, SpanGroupTask, TraceHead, TracePartReader, TraceStoreSettings};
+use transport::v1::SelectKind;
 use wire::batch::ShardBatch;
 
 pub struct TraceSignal(pub TraceStoreSettings);
@@ -126,14 +127,23 @@ impl SignalStore for TraceSignal {
     }
 
     fn part_tasks(head: &TraceShardHead) -> Vec<PartTask> {
-        let erase = |task: SpanGroupTask| -> PartTask {
-            Box::new(move || task().map_err(|error| BuiltinSignalError::Traces(error).into()))
+        let erase = |(due, task): (_, SpanGroupTask)| PartTask {
+            due,
+            run: Box::new(move || task().map_err(|error| BuiltinSignalError::Traces(error).into())),
         };
         head.spans.group_tasks().into_iter().map(erase).collect()
     }
 
     fn part_bytes(head: &TraceShardHead) -> u64 {
         head.spans.part_bytes()
+    }
+
+    fn find_backlog(view: &TraceShardView, query: &ShardQuery) -> Option<u64> {
+        if query.kind == SelectKind::Rows { view.spans.find_backlog(&query.tenant, query.range) } else { None }
+    }
+
+    fn end_view_at(view: &mut TraceShardView, index: u64) {
+        view.spans.end_at(index);
     }
 
     fn split_parts(view: TraceShardView, query: &ShardQuery) -> (Vec<Arc<HeadPart>>, TraceShardView) {

@@ -9,7 +9,7 @@ use encoding::snappy;
 use http::{HeaderMap, StatusCode, header};
 use http_body_util::BodyExt;
 use http_server::otlp::OtlpProtocol;
-use model::ByteSize;
+use model::{ByteSize, Signal};
 use std::sync::Arc;
 use std::time::Duration;
 use tenancy::{RateLimitStatus, TenantAccess, WriteAccess};
@@ -47,6 +47,14 @@ pub struct DecodedLines {
 }
 
 impl PushContent {
+    pub fn signal(&self) -> Signal {
+        match self {
+            PushContent::RemoteWrite(_) | PushContent::Otlp { signal: OtlpSignal::Metrics, .. } => Signal::Metrics,
+            PushContent::Zipkin | PushContent::Otlp { signal: OtlpSignal::Traces, .. } => Signal::Traces,
+            _ => Signal::Logs,
+        }
+    }
+
     /// How much more work a body of some kilobytes can be than its length suggests. In these formats, many rows share
     /// one copy of their labels.
     pub fn growth_factor(&self) -> u64 {

@@ -49,7 +49,9 @@ impl InflightClaim {
         let claimed = self.bytes + bytes;
         let limit = self.budget.limit;
         let tenant = self.tenant.inflight.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        if tenant > limit.0 / 2 && tenant > claimed {
+        // Half of what the others leave, so that several large tenants leave room too.
+        let others = self.budget.counted.load(Ordering::Relaxed).saturating_sub(tenant - bytes);
+        if tenant > limit.0.saturating_sub(others) / 2 && tenant > claimed {
             self.tenant.inflight.fetch_sub(bytes, Ordering::Relaxed);
             return Err(PushError::TenantBusy { tenant: self.tenant_id.clone(), used: ByteSize(tenant), limit });
         }
@@ -130,6 +132,20 @@ mod tests {
         }
         drop(claims);
         assert_eq!(budget.used(), 0);
+    }
+
+    #[test]
+    fn several_large_tenants_leave_room() {
+        let budget = Arc::new(InflightBudget::new(ByteSize(1000)));
+        let tenants = TenantStates::default();
+        let mut claims = Vec::new();
+        for turn in 0..400 {
+            let name = TenantId::new(&format!("t{}", turn % 4)).expect("a name");
+            let mut claim = InflightClaim::new(Arc::clone(&budget), name.clone(), tenants.get_or_create(&name, 0));
+            let _ = claim.grow(10);
+            claims.push(claim);
+        }
+        assert_eq!(budget.used(), 800);
     }
 
     #[test]

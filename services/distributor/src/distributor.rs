@@ -8,6 +8,7 @@ use crate::discard::DiscardReason;
 use crate::error::PushError;
 use crate::ha_election::{HaReplica, ReplicaDecision, ReplicaElector};
 use crate::known_series::KnownSeries;
+use crate::overload::OverloadPauses;
 use crate::push_clock::PushClock;
 use crate::push_retention::PushRetention;
 use crate::redactors::RedactorCache;
@@ -48,6 +49,7 @@ pub struct Distributor {
     shard_queues: Arc<ShardQueues>,
     budget: Arc<InflightBudget>,
     tenant_states: TenantStates,
+    overloads: OverloadPauses,
     replica_elector: ReplicaElector,
     known_series: KnownSeries,
     redactors: RedactorCache,
@@ -116,6 +118,7 @@ impl Distributor {
             shard_queues: Arc::new(ShardQueues::new(&settings, append, Arc::clone(&counters))),
             budget: Arc::new(InflightBudget::new(settings.inflight)),
             tenant_states: TenantStates::default(),
+            overloads: OverloadPauses::default(),
             replica_elector: ReplicaElector::new(control.clone()),
             known_series: KnownSeries::new(settings.known_series),
             redactors: RedactorCache::default(),
@@ -185,6 +188,10 @@ impl Distributor {
         &self.tenant_states
     }
 
+    pub(crate) fn overloads(&self) -> &OverloadPauses {
+        &self.overloads
+    }
+
     pub(crate) fn redactors(&self) -> &RedactorCache {
         &self.redactors
     }
@@ -199,6 +206,7 @@ impl Distributor {
         admitted: TenantAccess<WriteAccess>,
         push: PushRequest,
     ) -> Result<PushResult, PushError> {
+        self.overloads.check(admitted.tenant(), push.content.signal())?;
         let status = limit_status(admitted.limits().rate_limit_status, &push.content);
         self.read_and_store(admitted, push).await.map_err(|error| match error.reason() {
             Reason::OverLimit => PushError::Limited { error: Box::new(error), status },
@@ -278,6 +286,8 @@ impl Distributor {
         body: Bytes,
         mut claim: InflightClaim,
     ) -> Result<PreparationResult, PushError> {
+        // A pause may have begun while this push waited for a thread.
+        self.overloads.check(admitted.tenant(), content.signal())?;
         let received = body.len() as u64;
         // Check the declared length first, so that refusing a push costs no decompression. Claim memory before the rate
         // is charged, so that a push that must be retried for lack of memory is charged once.
@@ -441,7 +451,12 @@ impl Distributor {
             Err(several) => join_all(several.into_iter().map(append)).await,
         };
         for answer in answers {
-            for refusal in answer.map_err(PushError::Append)?.refused {
+            let outcome = answer.map_err(PushError::Append)?;
+            if let Some(why) = outcome.overload {
+                self.overloads.begin(&tenant, signal, &why);
+                return Err(PushError::Overloaded { why });
+            }
+            for refusal in outcome.refused {
                 let count = u64::from(refusal.count);
                 rows = rows.saturating_sub(count);
                 // Leaders do not report the type of refused samples. Count them as floats first, which are far more

@@ -47,8 +47,14 @@ pub enum PushError {
          (limits.ingestion_burst): this push has {len}"
     )]
     RateExceeded { tenant: TenantId, rate: ByteSize, burst: ByteSize, len: ByteSize, retry_after: Duration },
-    #[error("pushes of tenant {tenant} in flight take {used}, the limit is half of {limit} (distributor.inflight)")]
+    #[error(
+        "pushes of tenant {tenant} in flight take {used}, the limit is half of {limit} (distributor.inflight), or of \
+         what other tenants leave"
+    )]
     TenantBusy { tenant: TenantId, used: ByteSize, limit: ByteSize },
+    /// A leader has refused the tenant, which sends more than it can take.
+    #[error("{why}")]
+    Overloaded { why: String },
     #[error("pushes in flight take {used}, the limit is {limit} (distributor.inflight)")]
     Busy { used: ByteSize, limit: ByteSize },
     #[error(
@@ -106,6 +112,7 @@ impl PushError {
             PushError::TenantBusy { .. }
             | PushError::TooManyUploads { .. }
             | PushError::Busy { .. }
+            | PushError::Overloaded { .. }
             | PushError::NoShards { .. }
             | PushError::SignalNotStarted { .. } => Reason::Unavailable,
             PushError::ReadTimeout { .. } => Reason::Timeout,

@@ -89,8 +89,11 @@ impl LeaderAppender {
         batches: &[ShardBatch],
         deadline: Instant,
     ) -> Result<Vec<AppendOutcome>, AppendError> {
-        let request =
-            AppendRequest { shard: Some(rows::encode_shard(shard)), entry: ShardLogEntry::encode_batches(batches) };
+        let request = AppendRequest {
+            shard: Some(rows::encode_shard(shard)),
+            entry: ShardLogEntry::encode_batches(batches),
+            reads_overload: true,
+        };
         let call = |link: ServiceLink| {
             let mut client = IngestClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
             let request = request.clone();
@@ -128,7 +131,11 @@ fn read_outcomes(shard: ShardId, count: usize, reply: AppendReply) -> Result<Vec
     let refusals = |refused: Vec<transport::v1::Refusal>| {
         refused.into_iter().map(|r| RefusedRows { text: r.text, count: r.rows, reason: r.reason }).collect()
     };
-    let read = |sent: Outcome| AppendOutcome { refused: refusals(sent.refused), is_unlisted: sent.is_unlisted };
+    let read = |sent: Outcome| AppendOutcome {
+        refused: refusals(sent.refused),
+        is_unlisted: sent.is_unlisted,
+        overload: sent.overload,
+    };
     Ok(reply.outcomes.into_iter().map(read).collect())
 }
 

@@ -3,6 +3,7 @@
 //! The modules, in the order in which a push passes them:
 //!
 //! - `api`, `otlp` and `lines` have the routes of Loki, Prometheus and Zipkin senders, of OTLP, and of plain lines.
+//! - `overload` refuses a tenant that a leader has just refused.
 //! - `body` reads and decompresses a body within the `budget` for pushes in flight. `rate` enforces the tenant's
 //!   ingestion rate, and `shared_rates` extends it to all distributors.
 //! - `translate` converts every format to a Loki push, a remote write or OTLP's spans. `redaction` replaces text in
@@ -36,6 +37,7 @@ mod linger;
 mod log_split;
 mod loki_check;
 mod otlp;
+mod overload;
 mod push_clock;
 mod push_retention;
 mod rate;

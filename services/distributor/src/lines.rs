@@ -19,6 +19,7 @@ use http_server::{GET, POST, PUT, RouteTable};
 use line_parameters::LineParameters;
 use line_reader::LineReader;
 use line_upload::{LineUpload, UploadResult};
+use model::Signal;
 use std::sync::Arc;
 use tenancy::RequestCaller;
 
@@ -52,6 +53,7 @@ async fn upload_lines(
     let admitted = tenancy::admit_write(distributor.limits(), &caller)?;
     let record = |error: &PushError| record_failed_push(distributor, admitted.tenant(), error);
     let parameters = LineParameters::from_request(&parts.uri, &parts.headers).inspect_err(record)?;
+    distributor.overloads().check(admitted.tenant(), Signal::Logs).inspect_err(record)?;
     let redactor = match redacts_while_reading(admitted.limits()) {
         true => distributor.redactors().find(admitted.limits()).inspect_err(record)?,
         false => None,

@@ -23,6 +23,7 @@ pub fn record_refused_rows(distributor: &Distributor, tenant: &TenantId, refused
 
 pub fn record_failed_push(distributor: &Distributor, tenant: &TenantId, error: &PushError) {
     let reason = match error.reason() {
+        _ if matches!(error, PushError::Overloaded { .. }) => "overloaded",
         Reason::BadInput | Reason::Unprocessable | Reason::UnsupportedMedia | Reason::NotFound => "invalid_push",
         Reason::Unauthenticated | Reason::Forbidden => "access_denied",
         Reason::TooLarge => "push_too_large",

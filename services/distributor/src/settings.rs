@@ -10,8 +10,8 @@ const MAX_LINGER: Duration = Duration::from_secs(1);
 #[serde(default, deny_unknown_fields)]
 pub struct DistributorSettings {
     /// Memory for pushes in flight, counted as received and decompressed bytes. Pushes beyond it are answered with 503
-    /// and retried by agents. One tenant may use half of it. Raise it if `ouro_push_inflight_bytes` stays near this
-    /// limit.
+    /// and retried by agents. One tenant may use half of what the others leave. Raise it if `ouro_push_inflight_bytes`
+    /// stays near this limit.
     pub inflight: ByteSize,
     /// How long a push's body may take to arrive. Raise it for agents with slow connections.
     #[serde(with = "settings::duration")]

@@ -61,6 +61,8 @@ pub struct AppendOutcome {
     pub refused: Vec<RefusedRows>,
     /// Queries may miss the rows until [`ShardAppender::list_guest`] has succeeded.
     pub is_unlisted: bool,
+    /// Set if nothing was stored, because the tenant must slow down. The text is for the client.
+    pub overload: Option<String>,
 }
 
 /// Rows that the shard's leader refused for one reason: too old for their series, a different value at the same time,

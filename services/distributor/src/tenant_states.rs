@@ -22,6 +22,8 @@ pub struct TenantState {
     pub token_bucket: TokenBucket,
     /// For the bodies of plain lines that are being read.
     pub upload_turns: OnceLock<Arc<Semaphore>>,
+    /// How many of their parts were stored.
+    pub uploaded_parts: AtomicU64,
     busy_streams: Mutex<BusyStreams>,
 }
 
@@ -72,6 +74,7 @@ impl TenantStates {
                 inflight: AtomicU64::new(0),
                 token_bucket: TokenBucket::new(burst),
                 upload_turns: OnceLock::new(),
+                uploaded_parts: AtomicU64::new(0),
                 busy_streams: Mutex::new(BusyStreams::new(Instant::now())),
             })
         };

@@ -1,5 +1,6 @@
 //! Appends a distributor's batches: checks them, logs them, and answers once queries can see them.
 
+use crate::admission::TenantAdmission;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
 use crate::guest_tenants::GuestTenants;
@@ -45,16 +46,24 @@ impl InFlightBytes {
     }
 }
 
+/// What the appends of all shards share.
+pub struct AppendContext<'a> {
+    pub limits: Arc<LimitTable>,
+    pub control: &'a ControlReplica,
+    pub compute: &'a ComputePools,
+    pub zstd_readers: &'a ZstdReaders,
+    pub guests: &'a GuestTenants,
+    pub admission: &'a TenantAdmission,
+}
+
 /// Appends the batches of one log entry. The reply has one outcome for each batch, in order.
 pub async fn append_entry(
     shard: &Arc<LocalShard>,
-    entry: Bytes,
-    limits: Arc<LimitTable>,
-    control: &ControlReplica,
-    compute: &ComputePools,
-    zstd_readers: &ZstdReaders,
-    guests: &GuestTenants,
+    request: v1::AppendRequest,
+    context: AppendContext<'_>,
 ) -> Result<v1::AppendReply, IngesterError> {
+    let AppendContext { limits, control, compute, zstd_readers, guests, admission } = context;
+    let entry = request.entry;
     let batches = decode_batches(shard, entry.clone())?;
     // Wait for the replay: a head without all rows could accept samples that contradict them.
     shard.wait_until_serving(REPLAY_TIMEOUT).await?;
@@ -63,18 +72,25 @@ pub async fn append_entry(
         return Err(IngesterError::ZstdNotReadable { shard: shard.id });
     }
 
+    // Distributors combine only small batches.
+    let _charge = if let [only] = &batches[..] { Some(admission.charge_in_flight(shard.id, only)?) } else { None };
+    let verdicts = batches.iter().map(|batch| admission.admit(batch)).collect();
+    let mut outcomes = report_overloads(verdicts, request.reads_overload)?;
     let tenants: Vec<TenantId> = batches.iter().map(|batch| batch.header.tenant.clone()).collect();
+    let (positions, batches): (Vec<usize>, Vec<ShardBatch>) =
+        batches.into_iter().enumerate().filter(|(at, _)| outcomes[*at].overload.is_none()).unzip();
+
     let total_shards = control.table().borrow().writable().count(shard.id.signal);
     let head = shard.head();
     let admit = move || admit_batches(&*head, batches, &limits, total_shards);
     let admitted = if shard.profile().admits_inline { admit()? } else { compute.run(WorkKind::Writes, admit).await? };
-    let mut untouched = admitted.iter().all(|a| a.refused.is_empty() && a.batch.is_some());
-    let mut outcomes: Vec<v1::Outcome> = Vec::with_capacity(admitted.len());
+    let mut untouched =
+        admitted.len() == outcomes.len() && admitted.iter().all(|a| a.refused.is_empty() && a.batch.is_some());
     let mut kept = Vec::new();
     let mut places = Vec::new();
     let mut decoded = Vec::new();
-    for (at, admission) in admitted.into_iter().enumerate() {
-        outcomes.push(v1::Outcome { refused: admission.refused, ..v1::Outcome::default() });
+    for (at, admission) in positions.into_iter().zip(admitted) {
+        outcomes[at].refused = admission.refused;
         let Some(mut batch) = admission.batch else { continue };
         let id = choose_batch_id(shard, control, &batch.header).await;
         untouched &= id == batch.header.id;
@@ -93,9 +109,28 @@ pub async fn append_entry(
     }
 
     for (outcome, tenant) in outcomes.iter_mut().zip(&tenants) {
-        outcome.is_unlisted = guests.needs_listing(shard, tenant);
+        outcome.is_unlisted = outcome.overload.is_none() && guests.needs_listing(shard, tenant);
     }
     Ok(v1::AppendReply { outcomes })
+}
+
+/// Begins the outcome of each batch. An older distributor would take a refused batch for stored, so its entry is
+/// refused whole, and only if that hits no other tenant.
+fn report_overloads(
+    verdicts: Vec<Result<(), IngesterError>>,
+    reads_overload: bool,
+) -> Result<Vec<v1::Outcome>, IngesterError> {
+    let is_shared = verdicts.iter().any(Result::is_ok);
+    let mut outcomes = Vec::with_capacity(verdicts.len());
+    for verdict in verdicts {
+        let overload = match verdict {
+            Err(error) if reads_overload => Some(error.to_string()),
+            Err(error) if !is_shared => return Err(error),
+            _ => None,
+        };
+        outcomes.push(v1::Outcome { overload, ..v1::Outcome::default() });
+    }
+    Ok(outcomes)
 }
 
 fn decode_batches(shard: &LocalShard, entry: Bytes) -> Result<Vec<ShardBatch>, IngesterError> {
@@ -141,6 +176,20 @@ async fn propose_batches(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_older_distributor_loses_no_batch_and_fails_no_neighbour() {
+        for (refused, reads_overload, want) in [
+            ([true, false], true, Some(vec![true, false])),
+            ([true, true], true, Some(vec![true, true])),
+            ([true, false], false, Some(vec![false, false])),
+            ([true, true], false, None),
+        ] {
+            let verdicts = refused.map(|is_refused| if is_refused { Err(IngesterError::Starting) } else { Ok(()) });
+            let outcomes = report_overloads(verdicts.into(), reads_overload).ok();
+            assert_eq!(outcomes.map(|all| all.iter().map(|own| own.overload.is_some()).collect()), want);
+        }
+    }
 
     #[test]
     fn bytes_are_returned_on_drop() {

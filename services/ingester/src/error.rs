@@ -1,6 +1,6 @@
 //! The errors of an ingester.
 
-use model::{ByteSize, Reason, ShardId};
+use model::{ByteSize, Reason, ShardId, Signal, TenantId};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -43,6 +43,21 @@ pub enum IngesterError {
     HeadsFull { used: ByteSize, limit: ByteSize },
     #[error("batches in flight take {used}, the limit is {limit} (ingester.memory.in_flight)")]
     TooManyInFlight { used: ByteSize, limit: ByteSize },
+    #[error(
+        "batches of tenant {tenant} in flight would take over half of {limit} (ingester.memory.in_flight, \
+         ingester.consensus.max_uncommitted)"
+    )]
+    TenantInFlight { tenant: TenantId, limit: ByteSize },
+    #[error(
+        "tenant {tenant} sends {signal} faster than they are encoded: {bytes} wait, the limit is {limit}. Add cores with \
+         1 GiB each (memory.limit), or ingesters and shards (limits.shards)"
+    )]
+    TenantBacklog { tenant: TenantId, signal: Signal, bytes: ByteSize, limit: ByteSize },
+    #[error(
+        "tenant {tenant} sends {signal} faster than they are flushed: the journal takes {used}, the limit is {limit} \
+         (ingester.consensus.journal.max_size, or its disk). Check the object store, or add disk space, cores or ingesters"
+    )]
+    JournalShare { tenant: TenantId, signal: Signal, used: ByteSize, limit: ByteSize },
     #[error("shard {shard} has reached the limit of concurrent reads (ingester.reads)")]
     TooManyReads { shard: ShardId },
     #[error("the entry cannot be read: {0}")]
@@ -50,7 +65,7 @@ pub enum IngesterError {
     #[error("a replica of shard {shard} is not known to read zstd (distributor.compression)")]
     ZstdNotReadable { shard: ShardId },
     #[error("an entry of {found} was sent to shard {shard}")]
-    WrongSignal { shard: ShardId, found: model::Signal },
+    WrongSignal { shard: ShardId, found: Signal },
     #[error(transparent)]
     Signal(#[from] signals::SignalError),
     #[error(transparent)]
@@ -109,7 +124,9 @@ impl IngesterError {
             | IngesterError::UnknownPeer { .. }
             | IngesterError::PeerFailed { .. }
             | IngesterError::HomeNotInformed { .. }
-            | IngesterError::TooManyReads { .. }
+            | IngesterError::TenantInFlight { .. }
+            | IngesterError::TenantBacklog { .. }
+            | IngesterError::JournalShare { .. }
             | IngesterError::HeadsFull { .. }
             | IngesterError::TooManyInFlight { .. }
             | IngesterError::FlushLate { .. }
@@ -132,6 +149,8 @@ impl IngesterError {
             IngesterError::OpenLog { .. } | IngesterError::DataFolder { .. } | IngesterError::Mesh(_) => {
                 Reason::Unavailable
             }
+            // Not `Unavailable`, for which a querier would answer without this shard.
+            IngesterError::TooManyReads { .. } => Reason::OverLimit,
             IngesterError::MalformedEntry(error) => error.reason(),
             IngesterError::WrongSignal { .. } | IngesterError::ZstdNotReadable { .. } => Reason::BadInput,
             IngesterError::Signal(error) => error.reason(),

@@ -8,6 +8,7 @@
 use crate::append::REPLAY_TIMEOUT;
 use crate::control::ControlReplica;
 use crate::error::IngesterError;
+use crate::head_parts::wait_for_parts;
 use crate::rollback_check::RollbackCheck;
 use crate::select::CONFIRM_TIMEOUT;
 use crate::settings::FlushSettings;
@@ -124,13 +125,13 @@ impl HeadFlusher {
     }
 
     /// Flushes until everything up to a log index is in the object store. One flush may not reach it, because rows that
-    /// were frozen earlier go first.
+    /// were frozen earlier go first. Goes on with the rows that were frozen meanwhile.
     async fn flush_through(&self, shard: &Arc<LocalShard>, through: u64) -> Result<(), IngesterError> {
         loop {
             let before = *shard.flushed_through.borrow();
             self.flush_next(shard).await?;
             let after = *shard.flushed_through.borrow();
-            if after >= through || after == before {
+            if (after >= through && shard.frozen_through().is_none()) || after == before {
                 return Ok(());
             }
         }
@@ -170,6 +171,8 @@ impl HeadFlusher {
         frozen: Arc<FrozenRows>,
         term: u64,
     ) -> Result<(SegmentEntry, Vec<Bytes>), IngesterError> {
+        wait_for_parts(shard, frozen.through, &self.compute).await;
+
         let created = unix_millis();
         let after = frozen.after;
         let through = frozen.through;
@@ -256,6 +259,7 @@ impl HeadFlusher {
         shard.log_flushed(FlushPosition { through, version }, through).await?;
         fail::fail_point!("flush::after_flushed");
         shard.head().drop_idle_series();
+        shard.wake_part_worker();
         Ok(())
     }
 }

@@ -1,17 +1,21 @@
 //! Encodes the rows of heads as parts while they arrive, and keeps the memory of these parts within its limit.
+//!
+//! Tenants take turns, so that a backlog delays no other tenant. Each begins with its oldest rows, which the flush needs.
 
+use crate::admission::{TenantAdmission, TenantSignal};
 use crate::open_shards::OpenShards;
 use crate::shard::LocalShard;
-use block::{HEAD_PART_LEASE, HeadPartPool};
+use block::{DueRowGroup, HEAD_PART_LEASE, HeadPartPool};
 use futures::StreamExt;
-use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use model::{ShardId, TenantId};
 use node::{ComputePools, WorkKind};
 use signals::{PartTask, SignalRegistry};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Notify, Semaphore};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 /// The unit of time in which heads decide whether pending batches are due.
 const TICK_INTERVAL: Duration = Duration::from_millis(500);
@@ -25,6 +29,68 @@ pub struct PartWorker {
     pub compute: ComputePools,
     /// Notified by a head that has a part to encode.
     pub wakeups: Arc<Notify>,
+    pub admission: Arc<TenantAdmission>,
+}
+
+type ShardTask = (Arc<LocalShard>, PartTask);
+
+/// Chooses among the tasks that are due.
+#[derive(Default)]
+pub struct PartSchedule {
+    /// The tasks that run, or have ended in this tick. One that fails and stays due is thus not repeated at once.
+    started: HashSet<(ShardId, DueRowGroup)>,
+    /// The number of each waiting tenant's last turn.
+    last_turns: HashMap<(ShardId, TenantId), u64>,
+    turns: u64,
+}
+
+impl PartSchedule {
+    /// Takes up to `count` tasks for which there is memory. `helps_flushes` is false with one thread.
+    pub fn choose(&mut self, mut due: Vec<ShardTask>, count: usize, helps_flushes: bool) -> Vec<ShardTask> {
+        let owner = |(shard, task): &ShardTask| (shard.id, task.due.tenant.clone());
+        let waiting: HashSet<_> = due.iter().map(owner).collect();
+        self.last_turns.retain(|owner, _| waiting.contains(owner));
+        due.retain(|(shard, task)| {
+            !self.started.contains(&(shard.id, task.due.clone())) && has_memory(shard, &task.due, helps_flushes)
+        });
+
+        let mut chosen = Vec::new();
+        while chosen.len() < count
+            && let Some(next) = (0..due.len()).min_by_key(|at| self.last_turns.get(&owner(&due[*at])))
+        {
+            self.turns += 1;
+            self.last_turns.insert(owner(&due[next]), self.turns);
+            let (shard, task) = due.remove(next);
+            self.started.insert((shard.id, task.due.clone()));
+            chosen.push((shard, task));
+        }
+        chosen
+    }
+}
+
+/// The parts of the next segment need no room in the pool, since only its flush can make room.
+fn has_memory(shard: &LocalShard, due: &DueRowGroup, helps_flushes: bool) -> bool {
+    shard.part_pool().has_room_for(&due.tenant)
+        || (helps_flushes && shard.next_flush_through().is_some_and(|through| due.first_index <= through))
+}
+
+/// With one thread, a flush is as quick by itself, and needs no memory for parts.
+fn helps_flushes(compute: &ComputePools) -> bool {
+    compute.threads(WorkKind::Flushes) > 1
+}
+
+/// Waits until all threads have encoded the full row groups of the next segment, which ends at `through`.
+pub async fn wait_for_parts(shard: &LocalShard, through: u64, compute: &ComputePools) {
+    let is_needed = |task: &PartTask| task.due.backlog_bytes > 0 && task.due.first_index <= through;
+    while helps_flushes(compute)
+        && shard.is_serving()
+        && shard.next_flush_through() == Some(through)
+        && shard.head().part_tasks().iter().any(is_needed)
+    {
+        shard.wake_part_worker();
+        // No task ends if the head is dropped meanwhile.
+        let _ = timeout(TICK_INTERVAL, shard.part_encoded.notified()).await;
+    }
 }
 
 impl PartWorker {
@@ -39,8 +105,9 @@ impl PartWorker {
     }
 
     async fn encode_parts(&self) {
-        // Tasks wait here and not in the pool, so that a flush waits for one of them at most.
-        let turns = Semaphore::new(self.compute.threads(WorkKind::Flushes));
+        let mut schedule = PartSchedule::default();
+        let mut running = FuturesUnordered::new();
+        let mut ended = Vec::new();
         let mut next_tick = Instant::now();
         loop {
             tokio::select! {
@@ -50,42 +117,48 @@ impl PartWorker {
                     for shard in self.shards_with_parts() {
                         shard.head().tick();
                     }
+                    for task in ended.drain(..) {
+                        schedule.started.remove(&task);
+                    }
                 }
+                Some(task) = running.next() => ended.push(task),
                 () = self.wakeups.notified() => {}
             }
-            join_all(self.shards_with_parts().map(|shard| self.encode_head(shard, &turns))).await;
+
+            let due = self.list_tasks();
+            self.admission.update_backlogs(sum_backlogs(&due));
+            // Tasks wait here and not in the pool, so that a flush waits for one of them at most.
+            let free_threads = self.compute.threads(WorkKind::Flushes) - running.len();
+            for (shard, task) in schedule.choose(due, free_threads, helps_flushes(&self.compute)) {
+                running.push(self.run_task(shard, task));
+            }
         }
     }
 
-    async fn encode_head(&self, shard: Arc<LocalShard>, turns: &Semaphore) {
-        let awaited = shard.standby.awaited_parts();
-        let has_awaited_rows = awaited.is_some_and(|index| shard.group().is_ok_and(|group| group.has_replayed(index)));
-
-        let tasks = if self.pool.has_room() { shard.head().part_tasks() } else { Vec::new() };
-        let mut waiting = tasks.into_iter();
-        let mut running = FuturesUnordered::new();
-        loop {
-            // Other shards get their turns between those of a long backlog.
-            let free_threads = self.compute.threads(WorkKind::Flushes) - running.len();
-            for task in waiting.by_ref().take(free_threads) {
-                running.push(self.run_task(&shard, task, turns));
+    /// Also tells each successor when it has the parts that it waits for.
+    fn list_tasks(&self) -> Vec<ShardTask> {
+        let mut due = Vec::new();
+        for shard in self.shards_with_parts() {
+            let awaited = shard.standby.awaited_parts();
+            let replayed = awaited.filter(|index| shard.group().is_ok_and(|group| group.has_replayed(*index)));
+            let tasks = shard.head().part_tasks();
+            if let Some(index) = replayed
+                && !tasks.iter().any(|task| task.due.first_index <= index && self.pool.has_room_for(&task.due.tenant))
+            {
+                shard.standby.finish_parts();
             }
-            if running.next().await.is_none() {
-                break;
-            }
+            due.extend(tasks.into_iter().map(|task| (shard.clone(), task)));
         }
-
-        if has_awaited_rows {
-            shard.standby.finish_parts();
-        }
+        due
     }
 
     /// Shares the threads of flushes, which bounds the row groups in memory.
-    async fn run_task(&self, shard: &LocalShard, task: PartTask, turns: &Semaphore) {
-        let _turn = turns.acquire().await;
-        if let Err(error) = self.compute.run(WorkKind::Flushes, task).await {
+    async fn run_task(&self, shard: Arc<LocalShard>, task: PartTask) -> (ShardId, DueRowGroup) {
+        if let Err(error) = self.compute.run(WorkKind::Flushes, task.run).await {
             tracing::warn!(shard = %shard.id, %error, "cannot encode recent rows; queries are slower");
         }
+        shard.part_encoded.notify_one();
+        (shard.id, task.due)
     }
 
     async fn release_memory(&self) {
@@ -93,7 +166,7 @@ impl PartWorker {
             sleep(HEAD_PART_LEASE).await;
             self.pool.expire_leases();
             self.signals.iter().for_each(|signal| signal.release_idle_buffers());
-            if !self.pool.has_room() {
+            if self.pool.is_nearly_full() {
                 self.flush_largest_head();
             }
         }
@@ -107,4 +180,12 @@ impl PartWorker {
             shard.flush_requested.notify_one();
         }
     }
+}
+
+fn sum_backlogs(due: &[ShardTask]) -> HashMap<TenantSignal, u64> {
+    let mut backlogs = HashMap::new();
+    for (shard, task) in due.iter().filter(|(shard, task)| shard.is_serving() && task.due.backlog_bytes > 0) {
+        *backlogs.entry((task.due.tenant.clone(), shard.id.signal)).or_default() += task.due.backlog_bytes;
+    }
+    backlogs
 }

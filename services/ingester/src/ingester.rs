@@ -2,6 +2,7 @@
 
 mod row_services;
 
+use crate::admission::TenantAdmission;
 use crate::append::InFlightBytes;
 use crate::bucket_owner::BucketClaims;
 use crate::catalog_rebuild::{self, ShardLogs};
@@ -47,6 +48,8 @@ use transport::v1::StopPhase;
 const STORE_RETRY_BACKOFF: RetryBackoff = RetryBackoff::new(Duration::from_millis(100), Duration::from_secs(2));
 /// How often the journal is checked for a shard that keeps its oldest file.
 const PRESSURE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// The same under pressure. Several shards may keep that file, and large tenants wait until all are flushed.
+const PRESSED_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -72,6 +75,7 @@ struct IngesterShared {
     read_permits: Arc<Semaphore>,
     head_reads: AtomicU64,
     in_flight: InFlightBytes,
+    admission: Arc<TenantAdmission>,
     counters: Arc<FlushCounters>,
     claims: BucketClaims,
     copier: StateCopier,
@@ -165,7 +169,9 @@ impl Ingester {
         let OpenedLog { host, me, control, peers, recovery_ledger } = opened;
         let store = claims.store();
         let journal_limit = settings.consensus.journal.max_size;
-        node.spawn_until_stop("ingester: journal", watch_journal(host.clone(), journal_limit, node.health().clone()));
+        let admission = Arc::new(TenantAdmission::new(host.clone(), settings, node));
+        let journal_watch = watch_journal(host.clone(), admission.clone(), journal_limit, node.health().clone());
+        node.spawn_until_stop("ingester: journal", journal_watch);
         control.set_awaits_repair(recovery_ledger.needs_catalog_repair());
         let copier = StateCopier::new(control.clone(), store.clone());
         node.spawn_until_stop("ingester: copies of the state", copier.clone().run(node.health().clone()));
@@ -186,6 +192,7 @@ impl Ingester {
             pool: pool.clone(),
             compute: node.compute().clone(),
             wakeups: wakeups.clone(),
+            admission: admission.clone(),
         };
         let wake_part_worker = Arc::new(move || wakeups.notify_one());
         let watched = control.clone();
@@ -219,6 +226,7 @@ impl Ingester {
             read_permits: Arc::new(Semaphore::new(settings.reads)),
             head_reads: AtomicU64::new(0),
             in_flight: InFlightBytes::new(settings.memory.in_flight),
+            admission,
             counters: supervisor.flusher.counters.clone(),
             claims,
             copier,
@@ -246,9 +254,11 @@ impl Ingester {
         let mut secret_removal = SecretRemoval::default();
         let mut purge = JournalPurge::default();
         loop {
+            let is_pressed = self.inner.host.journal_pressure().is_some();
+            let interval = if is_pressed { PRESSED_CHECK_INTERVAL } else { PRESSURE_CHECK_INTERVAL };
             tokio::select! {
                 () = stopping.wait() => return,
-                () = node::sleep_aligned(PRESSURE_CHECK_INTERVAL) => {}
+                () = node::sleep_aligned(interval) => {}
             }
             self.inner.control.truncate_long_log().await;
             secret_removal.advance(&self.inner.control, &self.inner.host).await;
@@ -425,6 +435,7 @@ impl Ingester {
         out.gauge("ouro_head_part_bytes", "Memory of encoded lines in heads.", &[], inner.head_parts.used().0 as f64);
         let reads = inner.head_reads.load(Ordering::Relaxed);
         out.counter("ouro_head_reads_total", "Requests of queriers to heads.", &[], reads);
+        inner.admission.write_metrics(out);
         inner.control.write_metrics(out);
         out.gauge("ouro_ingester_draining", "1 after `ouro drain`.", &[], self.evicts_replicas().into());
         let help = "Memory of heads that do not serve yet.";

@@ -3,7 +3,7 @@
 //! The path of a row: `append` takes a distributor's batches and logs them; `shard_state_machine` applies committed
 //! entries to the shard's head; `head_parts` encodes rows there; `flush` writes heads as segments and adds them to the
 //! catalog in the `control` group; `select` reads heads for queriers. The heads themselves come from a
-//! `signals::SignalRegistry`.
+//! `signals::SignalRegistry`. `admission` refuses the tenants that send more than this path can take.
 //!
 //! In a cluster, `join` enters and leaves it; `mesh_transport` carries Raft messages; `shard_supervisor` opens and closes
 //! shards as the placement assigns them; on the leader of the control group, `placement_loop` changes the placement,
@@ -22,6 +22,7 @@
 //! continue without their majority, and `salvage` saves what is left of a log without other replicas.
 //! `journal_watcher` and `damage_watcher` report faults of the disk.
 
+mod admission;
 mod api;
 mod append;
 mod bucket_owner;

@@ -4,6 +4,7 @@
 //! semaphore and not by a thread pool: a querier that reads its shards one after the other could otherwise deadlock
 //! with others. A query of this process that wants the whole answer reads the head on its own thread.
 
+use crate::admission::TenantAdmission;
 use crate::error::IngesterError;
 use crate::guest_tenants::GuestTenants;
 use crate::shard::LocalShard;
@@ -33,23 +34,61 @@ const COLLECTED_MEMORY_DIVISOR: u64 = 4;
 type SelectMessage = Result<v1::SelectReply, Status>;
 pub type SelectMessages = BoxStream<'static, SelectMessage>;
 
+/// What the reads of all shards share.
+pub struct SelectContext<'a> {
+    pub reads: &'a Arc<Semaphore>,
+    pub compute: &'a ComputePools,
+    pub guests: &'a GuestTenants,
+    pub admission: &'a TenantAdmission,
+}
+
+/// What a query may do instead of reading a backlog of the encoders; see `v1::SelectRequest`.
+pub struct BacklogPolicy {
+    pub awaits: bool,
+    pub skips: bool,
+    pub through_index: Option<u64>,
+}
+
+impl BacklogPolicy {
+    /// Shortens the view as far as the query allows. Returns whether the querier must ask again later.
+    pub fn apply(&self, view: &mut dyn HeadView, query: &ShardQuery, will_shrink: impl FnOnce() -> bool) -> bool {
+        if let Some(index) = self.through_index {
+            view.end_at(index);
+        }
+        let Some(first_index) = view.find_backlog(query) else { return false };
+        if !will_shrink() {
+            return false;
+        }
+        if self.skips {
+            view.end_at(first_index.saturating_sub(1));
+            return false;
+        }
+        self.awaits
+    }
+}
+
 /// Answers a query: first a `HeadPosition` that says where the head begins and lists its parts, then the other rows.
 pub async fn select_from_head(
     shard: &Arc<LocalShard>,
     query: ShardQuery,
+    backlog: BacklogPolicy,
     reader: Option<LocalReader>,
     memory: Arc<QueryMemory>,
-    reads: &Arc<Semaphore>,
-    compute: &ComputePools,
-    guests: &GuestTenants,
+    context: SelectContext<'_>,
 ) -> Result<SelectMessages, IngesterError> {
+    let SelectContext { reads, compute, guests, admission } = context;
     let Ok(Ok(permit)) = tokio::time::timeout(CONFIRM_TIMEOUT, reads.clone().acquire_owned()).await else {
         return Err(IngesterError::TooManyReads { shard: shard.id });
     };
     shard.confirm_leadership(CONFIRM_TIMEOUT).await?;
     let scope = guests.find_query_scope(shard, &query.tenant).await?;
-    let (flushed, applied, view) = shard.view()?;
+    let (flushed, applied, mut view) = shard.view()?;
     let pool = shard.part_pool();
+    let will_shrink = || {
+        let can_encode = pool.has_room_for(&query.tenant) || shard.frozen_through().is_some();
+        can_encode && !admission.is_stalled(&(query.tenant.clone(), shard.id.signal))
+    };
+    let is_encoding = backlog.apply(&mut *view, &query, will_shrink);
     let start = v1::HeadPosition {
         flushed: flushed.through,
         version: flushed.version.max(scope.catalog_version),
@@ -57,7 +96,11 @@ pub async fn select_from_head(
         parts: Vec::new(),
         shard_count: scope.shard_count,
         tenant_shards: scope.tenant_shards,
+        is_encoding,
     };
+    if is_encoding {
+        return Ok(stream::iter([Ok(v1::SelectReply { reply: Some(HeadReply::Position(start)) })]).boxed());
+    }
 
     // Waking a thread costs more than an empty answer.
     let is_empty = query.kind != v1::SelectKind::Tenants && !view.may_have_tenant(&query.tenant);
@@ -264,7 +307,7 @@ fn limit_exceeded(query: &ShardQuery, limit: &str) -> Status {
 }
 
 #[cfg(test)]
-mod tests {
+pub mod tests {
     use super::*;
     use model::{TenantId, TimeRange};
     use signals::{EmitReply, SignalError, SignalProfile};
@@ -280,6 +323,12 @@ mod tests {
         fn may_have_tenant(&self, _: &TenantId) -> bool {
             true
         }
+
+        fn find_backlog(&self, _: &ShardQuery) -> Option<u64> {
+            None
+        }
+
+        fn end_at(&mut self, _: u64) {}
 
         fn split_parts(self: Box<Self>, _: &ShardQuery) -> (Vec<Arc<HeadPart>>, Box<dyn HeadView>) {
             (self.0.clone(), self)
@@ -300,8 +349,8 @@ mod tests {
         new_answer(LargeView(Vec::new()), Arc::new(HeadPartPool::new(ByteSize(0)))).collect(&resources)
     }
 
-    fn new_answer(view: LargeView, pool: Arc<HeadPartPool>) -> HeadAnswer {
-        let query = ShardQuery {
+    pub fn query_of_rows() -> ShardQuery {
+        ShardQuery {
             tenant: TenantId::anonymous(),
             kind: v1::SelectKind::Rows,
             matchers: Vec::new(),
@@ -316,8 +365,11 @@ mod tests {
             stored_until: None,
             parts: v1::PartUse::Unspecified,
             times_only: false,
-        };
-        HeadAnswer::new(v1::HeadPosition::default(), Box::new(view), query, pool)
+        }
+    }
+
+    fn new_answer(view: LargeView, pool: Arc<HeadPartPool>) -> HeadAnswer {
+        HeadAnswer::new(v1::HeadPosition::default(), Box::new(view), query_of_rows(), pool)
     }
 
     #[test]

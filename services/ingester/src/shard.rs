@@ -38,6 +38,8 @@ pub struct LocalShard {
     pub rollback_checked_term: tokio::sync::Mutex<u64>,
     /// Notified to request a flush now.
     pub flush_requested: Notify,
+    /// Notified when a part task of the head has ended.
+    pub part_encoded: Notify,
     /// The head's memory as of the last entry. Read at every append, which must not wait for the lock.
     memory: AtomicU64,
     /// The log index up to which the shard is flushed.
@@ -150,6 +152,7 @@ impl LocalShard {
             leading_term: watch::Sender::new(None),
             rollback_checked_term: Default::default(),
             flush_requested: Notify::new(),
+            part_encoded: Notify::new(),
             memory: AtomicU64::new(0),
             flushed_through: watch::Sender::new(0),
             is_closed: watch::Sender::new(false),
@@ -278,6 +281,15 @@ impl LocalShard {
     /// The last entry of the frozen rows that wait to be flushed, if there are any.
     pub fn frozen_through(&self) -> Option<u64> {
         self.lock().frozen.back().map(|frozen| frozen.through)
+    }
+
+    /// The last entry of the next segment, if its rows are frozen.
+    pub fn next_flush_through(&self) -> Option<u64> {
+        self.lock().frozen.front().map(|frozen| frozen.through)
+    }
+
+    pub fn wake_part_worker(&self) {
+        (self.head_context.wake_part_worker)();
     }
 
     pub fn oldest_arrival(&self) -> Option<Instant> {

@@ -41,6 +41,8 @@ pub struct QueryOptions {
     pub allows_gaps: bool,
     /// Fail if a shard has no leader, even if the answer may lack damaged objects.
     pub needs_heads: bool,
+    /// Leave out the rows of a backlog of the encoders instead of waiting for them.
+    pub skips_backlog: bool,
     /// A timeout shorter than the tenant's limit.
     pub timeout: Option<Duration>,
     /// Do not evaluate again without an unreadable object, because output was already sent.
@@ -102,7 +104,8 @@ impl QueryExecutor {
                 Arc::new(
                     PartialResponse::new(options.require_complete)
                         .allow_gaps(options.allows_gaps)
-                        .need_heads(options.needs_heads),
+                        .need_heads(options.needs_heads)
+                        .skip_backlog(options.skips_backlog),
                 )
             })
             .collect();

@@ -3,6 +3,7 @@
 
 mod aggregated;
 mod anywhere;
+mod busy_leaders;
 mod cached;
 mod deleted;
 mod guest_shards;

@@ -1,8 +1,9 @@
 //! Pushes over a limit are refused with an error that names the limit, and succeed once there is room again.
 
-use crate::new_home;
+use crate::{new_cluster, new_home};
 use ouro_tests::client::{TestClient, wait_until};
 use ouro_tests::ledger::{GeneratedPush, PushGenerator, RowLedger};
+use ouro_tests::process_cluster::ClusterSpec;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Pushes until one is refused with 503, and returns that one.
@@ -140,4 +141,44 @@ async fn rate_limits_are_separate_for_each_tenant() {
     wait_until("the rate lets it in", async || limited.send(&client).await.is_ok_and(|a| a.status == 204)).await;
     ledger.record_acked(&limited);
     ledger.check_rows(&client, "two tenants").await;
+}
+
+/// The floods outrun the flushes on any machine, because the object store is away at first.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn floods_slow_their_tenants_and_spare_the_neighbour() {
+    let cluster = new_cluster(ClusterSpec { flush_age: "1h", ..ClusterSpec::default() });
+    for name in cluster.ingesters() {
+        let path = cluster.settings_path(&name);
+        let settings = std::fs::read_to_string(&path).expect("read").replace("\"1GiB\"", "\"8MiB\"");
+        std::fs::write(path, format!("{settings}[ingester.logs]\nrow_group = \"300KiB\"\n")).expect("written");
+    }
+    let _running = cluster.start_all().await;
+    cluster.wait_settled(3).await;
+    let distributor = cluster.distributor_client();
+    let querier = cluster.querier_client();
+    let floods = ["cdn", "mirror"].map(|tenant| PushGenerator::with_padding(tenant, 4000));
+    let small = PushGenerator::new("small");
+    let mut ledger = RowLedger::default();
+    ledger.send_many(&distributor, &small, 2).await;
+
+    let obstacle = cluster.objects_folder().join("segments");
+    std::fs::write(&obstacle, "not a folder").expect("written");
+    for flood in &floods {
+        push_until_refused(&distributor, &mut ledger, || flood.next_logs(), &["sends logs faster than"]).await;
+        ledger.send_many(&distributor, &small, 4).await;
+    }
+    ledger.check_rows(&querier, "while the floods are refused").await;
+    let why = querier.get_json("cdn", "/api/v1/ouro/refused", &[]).await.to_string();
+    for text in [why, querier.get_text("/doctor").await] {
+        assert!(["overloaded", "tenant cdn sends logs", "cores"].iter().all(|words| text.contains(words)), "{text}");
+    }
+
+    // The neighbour's samples now keep every file of the journal, which the floods fill once more.
+    std::fs::remove_file(obstacle).expect("removed");
+    for flood in floods.iter().cycle().take(200) {
+        let push = flood.next_logs();
+        wait_until("the flood goes on", async || ledger.try_send(&distributor, &push).await).await;
+        ledger.send(&distributor, &small.next_push()).await;
+    }
+    ledger.check_rows(&querier, "after the floods").await;
 }

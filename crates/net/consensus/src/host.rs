@@ -16,7 +16,7 @@ use crate::shared::{GroupPhase, HostShared, lock};
 use crate::snapshot::SnapshotDirectory;
 use crate::snapshot_worker::{SnapshotQueue, SnapshotWorker};
 use crate::state_machine::{FollowerMode, NodeId, RaftTransport, StateMachine};
-use crate::stats::ConsensusStats;
+use crate::stats::{ConsensusStats, JournalFill};
 use crate::stepper::HostStepper;
 use bytes::Bytes;
 use journal::{Journal, OpenedJournal, faults::DiskFaults};
@@ -203,8 +203,20 @@ impl RaftHost {
         journal::DiskSpace::measure(self.inner.shared.files.path_on_disk())
     }
 
-    /// The group whose entries keep the journal's oldest file, while the journal is over three quarters of its limit or
-    /// its disk is full. Its leader should flush and call `propose_truncation`, which truncates the log of every
+    /// Lets the journal's capacity follow the free space on its disk. Call it every second.
+    pub fn measure_journal_capacity(&self) {
+        let Ok(disk) = self.disk_space() else { return };
+        let stats = self.stats();
+        let capacity = disk.free_bytes.saturating_add(stats.journal_bytes + stats.journal_spare_bytes);
+        self.inner.shared.disk_capacity.store(capacity, std::sync::atomic::Ordering::Relaxed);
+    }
+
+    pub fn journal_fill(&self) -> JournalFill {
+        self.inner.shared.journal_fill(self.stats().journal_bytes)
+    }
+
+    /// The group whose entries keep the journal's oldest file, while the journal is over three quarters of its capacity
+    /// or its disk is full. Its leader should flush and call `propose_truncation`, which truncates the log of every
     /// member.
     pub fn journal_pressure(&self) -> Option<GroupId> {
         *lock(&self.inner.shared.pressure)
@@ -272,6 +284,7 @@ impl HostParts {
             foreign_senders: Mutex::default(),
             stats: Mutex::default(),
             pressure: Mutex::default(),
+            disk_capacity: u64::MAX.into(),
             failed: OnceLock::new(),
             simulation_seed,
         });

@@ -60,4 +60,4 @@ pub use progress::FollowerProgress;
 pub use repair::ReplicaDamage;
 pub use salvage::{LogLoss, LogSalvage, SalvageOutcome};
 pub use state_machine::{CommittedEntry, FollowerMode, NoPeers, NodeId, RaftTransport, StateMachine};
-pub use stats::ConsensusStats;
+pub use stats::{ConsensusStats, JournalFill};

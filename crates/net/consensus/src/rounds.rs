@@ -28,8 +28,6 @@ use tokio::time::Instant;
 
 /// Ticks between attempts to give back space of the journal.
 const RECLAIM_INTERVAL_TICKS: u64 = 20;
-/// The journal is under pressure when it is over this many quarters of its limit.
-const PRESSURE_QUARTERS: u64 = 3;
 
 pub(crate) struct RoundRunner {
     shared: Arc<HostShared>,
@@ -324,8 +322,7 @@ impl RoundRunner {
     }
 
     fn is_pressed(&self) -> bool {
-        let limit = self.shared.settings.journal.max_size.0;
-        self.is_full || self.journal.stats().bytes > limit / 4 * PRESSURE_QUARTERS
+        self.is_full || self.shared.journal_fill(self.journal.stats().bytes).excess() > 0
     }
 
     /// Writes the commit indexes, which rounds omit, so that the next start can apply entries before a leader is known.

@@ -6,11 +6,11 @@ use crate::inbox::Inbox;
 use crate::settings::ConsensusSettings;
 use crate::snapshot::SnapshotDirectory;
 use crate::state_machine::NodeId;
-use crate::stats::ConsensusStats;
+use crate::stats::{ConsensusStats, JournalFill};
 use journal::{GroupLog, JournalReader};
 use model::GroupId;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 pub(crate) use model::lock;
@@ -31,6 +31,8 @@ pub(crate) struct HostShared {
     pub foreign_senders: Mutex<BTreeSet<(GroupId, NodeId)>>,
     pub stats: Mutex<ConsensusStats>,
     pub pressure: Mutex<Option<GroupId>>,
+    /// The size in bytes that the journal could reach on its disk, as last measured.
+    pub disk_capacity: AtomicU64,
     /// Set until the round thread has called `Journal::retire_files`.
     pub must_retire_files: AtomicBool,
     pub failed: OnceLock<String>,
@@ -50,6 +52,13 @@ pub(crate) enum GroupPhase {
 const MAX_FOREIGN_SENDERS: usize = 1024;
 
 impl HostShared {
+    pub fn journal_fill(&self, used: u64) -> JournalFill {
+        let file = self.settings.journal.segment_size.0;
+        // No flush frees the active file, so that alone must not count as pressure.
+        let on_disk = self.disk_capacity.load(Ordering::Relaxed).max(2 * file);
+        JournalFill { used, capacity: on_disk.min(self.settings.journal.max_size.0) / file * file, file }
+    }
+
     pub(crate) fn note_foreign(&self, group: GroupId, from: NodeId) {
         let mut foreign = lock(&self.foreign_senders);
         if foreign.len() < MAX_FOREIGN_SENDERS {

@@ -39,3 +39,24 @@ pub struct ConsensusStats {
     /// Damaged entries and files that were repaired or replaced.
     pub repairs: u64,
 }
+
+/// The journal is under pressure when it is over this many quarters of its capacity.
+const PRESSURE_QUARTERS: u64 = 3;
+
+/// How full the journal is, in bytes.
+#[derive(Debug, Clone, Copy)]
+pub struct JournalFill {
+    /// Includes all of the active file.
+    pub used: u64,
+    /// What its limit and its disk allow, in whole files.
+    pub capacity: u64,
+    /// The size of one file.
+    pub file: u64,
+}
+
+impl JournalFill {
+    /// What flushes must free to end the pressure.
+    pub fn excess(&self) -> u64 {
+        self.used.saturating_sub(self.capacity / 4 * PRESSURE_QUARTERS)
+    }
+}

@@ -643,6 +643,9 @@ pub struct AppendRequest {
     /// A log entry of batches, as the shard's log keeps it.
     #[prost(bytes = "bytes", tag = "2")]
     pub entry: ::prost::bytes::Bytes,
+    /// The sender reads Outcome.overload. Otherwise the entry is stored or refused as a whole.
+    #[prost(bool, tag = "3")]
+    pub reads_overload: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AppendReply {
@@ -660,6 +663,9 @@ pub struct Outcome {
     /// Queries may miss the rows until Groups.ListGuest has succeeded for the tenant. From feature version 6 on.
     #[prost(bool, tag = "3")]
     pub is_unlisted: bool,
+    /// The batch was not stored, because its tenant must slow down. The text is for the client.
+    #[prost(string, optional, tag = "4")]
+    pub overload: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// Rows that the leader refused, with a text for the client.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1566,6 +1572,15 @@ pub struct SelectRequest {
     /// Logs: the query uses only times and labels. This decides whether encoding pays; the answer still has the lines.
     #[prost(bool, tag = "16")]
     pub times_only: bool,
+    /// The querier reads HeadPosition.is_encoding.
+    #[prost(bool, tag = "17")]
+    pub awaits_backlog: bool,
+    /// The answer may end where a backlog of the encoders begins.
+    #[prost(bool, tag = "18")]
+    pub skips_backlog: bool,
+    /// Later log entries arrived while the query waited, and may be left out.
+    #[prost(uint64, optional, tag = "19")]
+    pub through_index: ::core::option::Option<u64>,
 }
 /// A block of one tenant in the memory of a leader. It never changes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1677,6 +1692,9 @@ pub struct HeadPosition {
     /// From the tenant's home shard: the indexes of all shards whose heads can have its rows. Empty if unknown.
     #[prost(uint32, repeated, tag = "6")]
     pub tenant_shards: ::prost::alloc::vec::Vec<u32>,
+    /// The answer has no rows, because many are about to be encoded. Ask again, with `applied` as `through_index`.
+    #[prost(bool, tag = "7")]
+    pub is_encoding: bool,
 }
 /// Values of a label, or names of tenants. Each occurs once in an answer.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use model::{ByteSize, Signal, TenantId, TimeRange, lock};
 use std::collections::HashMap;
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_128;
@@ -18,14 +17,28 @@ use xxhash_rust::xxh3::xxh3_128;
 /// A part that was listed or read stays readable for at least this long, even if its head drops it.
 pub const HEAD_PART_LEASE: Duration = Duration::from_secs(6);
 
+/// One tenant leaves one part in this many of the pool to the others.
+const RESERVE_DIVISOR: u64 = 8;
+
+/// The batches of one row group that are to be encoded as a part.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct DueRowGroup {
+    pub tenant: TenantId,
+    /// The log index of the first batch.
+    pub first_index: u64,
+    /// Tells apart the row groups that begin in one log entry.
+    pub position: usize,
+    /// The size of the batches before compression. 0 while the row group is not full.
+    pub backlog_bytes: u64,
+}
+
 pub struct HeadPart {
     id: u128,
     tenant: TenantId,
     times: TimeRange,
     data: Bytes,
     sections: Vec<SectionEntry>,
-    /// The total of its pool.
-    pool_bytes: Arc<AtomicU64>,
+    pool_usage: Arc<Mutex<PartPoolUsage>>,
 }
 
 impl HeadPart {
@@ -58,14 +71,34 @@ impl HeadPart {
 
 impl Drop for HeadPart {
     fn drop(&mut self) {
-        self.pool_bytes.fetch_sub(self.size(), Relaxed);
+        lock(&self.pool_usage).update(&self.tenant, |bytes| bytes - self.size());
+    }
+}
+
+/// In bytes.
+#[derive(Default)]
+struct PartPoolUsage {
+    tenants: HashMap<TenantId, u64>,
+    /// The sum in which no tenant has more than `max_share`. What it exceeds that by takes no room from others.
+    counted: u64,
+    max_share: u64,
+}
+
+impl PartPoolUsage {
+    fn update(&mut self, tenant: &TenantId, change: impl FnOnce(u64) -> u64) {
+        let before = self.tenants.remove(tenant).unwrap_or(0);
+        let after = change(before);
+        self.counted = self.counted - before.min(self.max_share) + after.min(self.max_share);
+        if after > 0 {
+            self.tenants.insert(tenant.clone(), after);
+        }
     }
 }
 
 /// The head parts of a process: their memory, and the leases of those that queriers know.
 pub struct HeadPartPool {
     limit: ByteSize,
-    used_bytes: Arc<AtomicU64>,
+    usage: Arc<Mutex<PartPoolUsage>>,
     leases: Mutex<HashMap<u128, PartLease>>,
 }
 
@@ -85,7 +118,8 @@ impl PartLease {
 
 impl HeadPartPool {
     pub fn new(limit: ByteSize) -> HeadPartPool {
-        HeadPartPool { limit, used_bytes: Arc::default(), leases: Mutex::default() }
+        let usage = PartPoolUsage { max_share: limit.0 - limit.0 / RESERVE_DIVISOR, ..PartPoolUsage::default() };
+        HeadPartPool { limit, usage: Arc::new(Mutex::new(usage)), leases: Mutex::default() }
     }
 
     pub fn limit(&self) -> ByteSize {
@@ -94,12 +128,21 @@ impl HeadPartPool {
 
     /// The memory of all parts that heads or leases hold.
     pub fn used(&self) -> ByteSize {
-        ByteSize(self.used_bytes.load(Relaxed))
+        ByteSize(lock(&self.usage).tenants.values().sum())
     }
 
-    /// Whether another part may be encoded. Its size is not known before, so the last one exceeds the limit.
-    pub fn has_room(&self) -> bool {
-        self.used().0 < self.limit.0
+    /// Whether another part of a tenant may be encoded. A tenant gets most of what the others leave, but never all.
+    /// The size of a part is not known before, so the last ones exceed that.
+    pub fn has_room_for(&self, tenant: &TenantId) -> bool {
+        let usage = lock(&self.usage);
+        let free = self.limit.0.saturating_sub(usage.counted);
+        usage.tenants.get(tenant).copied().unwrap_or(0) / (RESERVE_DIVISOR - 1) < free
+    }
+
+    /// True if any tenant lacks room.
+    pub fn is_nearly_full(&self) -> bool {
+        let usage = lock(&self.usage);
+        usage.counted + RESERVE_DIVISOR > usage.max_share
     }
 
     /// Creates a part. `after` is the log index after which its rows begin.
@@ -110,8 +153,8 @@ impl HeadPartPool {
         let meta = BlockMeta { signal, level: 1, epoch: 0, created: 0, order: 0, after, shard: 0, flushed: Vec::new() };
         let (data, directory) = crate::write_block(meta, part);
         let sections = directory.parts.into_iter().flat_map(|part| part.sections).collect();
-        self.used_bytes.fetch_add(data.len() as u64, Relaxed);
-        Arc::new(HeadPart { id: xxh3_128(&data), tenant, times, data, sections, pool_bytes: self.used_bytes.clone() })
+        lock(&self.usage).update(&tenant, |bytes| bytes + data.len() as u64);
+        Arc::new(HeadPart { id: xxh3_128(&data), tenant, times, data, sections, pool_usage: self.usage.clone() })
     }
 
     /// Makes parts readable by their ids, before they are listed for a querier.
@@ -159,6 +202,21 @@ mod tests {
     }
 
     #[test]
+    fn a_tenant_leaves_room_for_others_even_beyond_the_limit() {
+        let pool = HeadPartPool::new(ByteSize(10_000));
+        let mut parts = Vec::new();
+        while pool.has_room_for(&tenant("a")) {
+            parts.push(leased_part(&pool));
+        }
+        assert!(pool.is_nearly_full() && pool.used() < pool.limit());
+
+        parts.extend((0..100).map(|_| leased_part(&pool)));
+        assert!(pool.used() > pool.limit() && pool.has_room_for(&tenant("b")));
+        drop(parts);
+        assert!(pool.has_room_for(&tenant("a")) && !pool.is_nearly_full());
+    }
+
+    #[test]
     fn a_part_is_read_only_by_its_tenant_and_within_its_size() {
         let pool = HeadPartPool::new(ByteSize::mib(1));
         let part = leased_part(&pool);
@@ -178,7 +236,7 @@ mod tests {
             pool.expire_leases();
             assert!(pool.read(&tenant("a"), id, 0..0).is_some());
         }
-        assert!(!pool.has_room());
+        assert!(!pool.has_room_for(&tenant("a")));
         pool.expire_leases();
         pool.expire_leases();
         assert_eq!(pool.read(&tenant("a"), id, 0..0), None);

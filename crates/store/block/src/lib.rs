@@ -21,7 +21,7 @@ pub use damage::{FrameChecksum, PartDamage, RowLoss};
 pub use decompress::decompress;
 pub use directory::{BlockMeta, ContainerDirectory, ContainerMeta, PartEntry, SectionEntry, SegmentMeta};
 pub use error::BlockError;
-pub use head_part::{HEAD_PART_LEASE, HeadPart, HeadPartPool};
+pub use head_part::{DueRowGroup, HEAD_PART_LEASE, HeadPart, HeadPartPool};
 pub use part::{MemorySections, ObjectSource, PartSections, TenantPart};
 pub use segment::SegmentReader;
 pub use writer::{write_block, write_block_pieces, write_segment, write_segment_pieces};

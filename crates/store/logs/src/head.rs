@@ -154,6 +154,7 @@ impl LogHead {
     pub fn freeze(&self, through: u64) -> FrozenLogs {
         let mut state = self.lock();
         let cut = std::mem::take(&mut state.active);
+        cut.freeze(&self.encoder.settings);
         state.known_streams = Arc::new(cut.known_streams());
         state.frozen.push((through, cut.clone()));
         FrozenLogs::new(through, cut, self.encoder.settings.clone(), (self.encoder.format)(), self.encoder.annotator)
@@ -177,14 +178,14 @@ impl LogHead {
     }
 
     /// Returns the work that keeps queries cheap: full row groups without a part, and pending batches that queries
-    /// read or whose tenant has stopped sending.
+    /// read or whose tenant has stopped sending. The oldest batches of a tenant come first.
     pub fn part_tasks(&self) -> Vec<PartTask> {
         let (generations, now) = {
             let state = self.lock();
             (state.generations(), state.ticks)
         };
         let mut tasks = Vec::new();
-        for generation in generations.iter().rev() {
+        for generation in &generations {
             generation.for_each_tenant(|batches| tasks.extend(PartTask::find(&self.encoder, batches, now)));
         }
         tasks

@@ -38,6 +38,8 @@ pub struct LogHeadView {
     generations: Vec<Arc<LogGeneration>>,
     /// Batches with a higher sequence number arrived later.
     max_sequence: u64,
+    /// Set by `end_at`.
+    last_index: Option<u64>,
     /// The head's tick when the view was taken.
     tick: u64,
     encoder: Arc<PartEncoder>,
@@ -66,11 +68,16 @@ impl LogHeadView {
         tick: u64,
         encoder: Arc<PartEncoder>,
     ) -> LogHeadView {
-        LogHeadView { generations, max_sequence, tick, encoder, remaining: None, control: None }
+        LogHeadView { generations, max_sequence, last_index: None, tick, encoder, remaining: None, control: None }
     }
 
     pub fn with_control(self, control: HeadReadControl) -> LogHeadView {
         LogHeadView { control: Some(control), ..self }
+    }
+
+    /// Leaves out the log entries after `index`. A part may still have some of their rows.
+    pub fn end_at(&mut self, index: u64) {
+        self.last_index = Some(index);
     }
 
     /// Returns each tenant with rows at least once.
@@ -219,7 +226,9 @@ impl LogHeadView {
 
     /// Returns the position of the first batch that arrived after the view was taken.
     fn visible_end(&self, batches: &TenantBatches) -> usize {
-        batches.partition_point(|batch| batch.sequence <= self.max_sequence)
+        batches.partition_point(|batch| {
+            batch.sequence <= self.max_sequence && self.last_index.is_none_or(|last| batch.index <= last)
+        })
     }
 }
 

@@ -74,6 +74,8 @@ pub trait FrozenHead: Send + Sync {
 pub trait HeadView: Send + Sync {
     fn profile(&self) -> SignalProfile;
     fn may_have_tenant(&self, tenant: &TenantId) -> bool;
+    fn find_backlog(&self, query: &ShardQuery) -> Option<u64>;
+    fn end_at(&mut self, index: u64);
     fn split_parts(self: Box<Self>, query: &ShardQuery) -> (Vec<Arc<HeadPart>>, Box<dyn HeadView>);
     fn select(&self, query: &ShardQuery, resources: &QueryResources, emit: EmitReply<'_>) -> Result<(), SignalError>;
 }
@@ -217,6 +219,14 @@ impl<S: SignalStore> HeadView for ErasedView<S> {
 
     fn may_have_tenant(&self, tenant: &TenantId) -> bool {
         S::may_have_tenant(&self.0, tenant)
+    }
+
+    fn find_backlog(&self, query: &ShardQuery) -> Option<u64> {
+        S::find_backlog(&self.0, query)
+    }
+
+    fn end_at(&mut self, index: u64) {
+        S::end_view_at(&mut self.0, index);
     }
 
     fn split_parts(self: Box<Self>, query: &ShardQuery) -> (Vec<Arc<HeadPart>>, Box<dyn HeadView>) {

@@ -1,7 +1,7 @@
 //! What a shard passes to its head, and gets back.
 
 use crate::error::SignalError;
-use block::HeadPartPool;
+use block::{DueRowGroup, HeadPartPool};
 use bytes::Bytes;
 use control::state::FeatureVersion;
 use std::io;
@@ -23,7 +23,11 @@ pub struct HeadContext {
 }
 
 /// Encodes one head part. The tasks of a head can run at the same time, and beside its flush.
-pub type PartTask = Box<dyn FnOnce() -> Result<(), SignalError> + Send>;
+pub struct PartTask {
+    pub due: DueRowGroup,
+    /// Does not ask whether the pool has room. Blocks.
+    pub run: Box<dyn FnOnce() -> Result<(), SignalError> + Send>,
+}
 
 /// The result of checking a batch before it is logged.
 pub struct AdmittedBatch<D> {

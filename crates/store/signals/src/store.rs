@@ -110,7 +110,8 @@ pub trait SignalStore: Send + Sync + 'static {
     /// Called twice a second, as the clock by which a head decides that pending rows are due.
     fn tick(_head: &Self::Head) {}
 
-    /// Returns the parts that are due. Called after each tick and wake-up, while the pool has room.
+    /// Returns the parts that are due or being encoded, the oldest of a tenant first. They are its backlog, by which
+    /// its pushes are admitted. Called after each tick, wake-up and task.
     fn part_tasks(_head: &Self::Head) -> Vec<PartTask> {
         Vec::new()
     }
@@ -119,6 +120,14 @@ pub trait SignalStore: Send + Sync + 'static {
     fn part_bytes(_head: &Self::Head) -> u64 {
         0
     }
+
+    /// Returns the log index at which a backlog begins, if the query should leave that to the part tasks.
+    fn find_backlog(_view: &Self::View, _query: &ShardQuery) -> Option<u64> {
+        None
+    }
+
+    /// Allows a view to leave out the log entries after `index`. `find_backlog` must then ignore them.
+    fn end_view_at(_view: &mut Self::View, _index: u64) {}
 
     /// Returns the encoded parts that the querier reads by itself, and a view of the other rows. May block.
     fn split_parts(view: Self::View, _query: &ShardQuery) -> (Vec<Arc<HeadPart>>, Self::View) {

@@ -14,8 +14,9 @@ pub use view::{FrozenSpans, PendingSpans, TraceHeadView};
 
 use crate::error::TraceStoreError;
 use batch_group::LoggedBatch;
+use block::DueRowGroup;
 use bytes::Bytes;
-use model::{Signal, TenantId, lock};
+use model::{Signal, TenantId, TimeRange, lock};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use tenant_spans::TenantSpans;
@@ -28,7 +29,7 @@ const TENANT_MEMORY_BYTES: u64 = 512;
 /// Reads the compressed body of a batch from the journal. May block.
 pub type ReadSpanPayload = Box<dyn Fn() -> std::io::Result<Bytes> + Send + Sync>;
 
-/// Encodes one full group of batches. Blocks.
+/// Encodes one full group of batches, whether or not the pool has room. Blocks.
 pub type SpanGroupTask = Box<dyn Fn() -> Result<(), TraceStoreError> + Send>;
 
 pub struct TraceHead {
@@ -113,6 +114,9 @@ impl TraceHead {
     pub fn freeze(&self, through: u64) -> FrozenSpans {
         let mut state = lock(&self.state);
         let generation = std::mem::take(&mut state.active);
+        for spans in generation.tenants() {
+            spans.freeze(&self.encoder.settings);
+        }
         let counts = std::mem::take(&mut state.active_counts);
         state.frozen.push(FrozenGeneration { through, generation: generation.clone(), counts });
         FrozenSpans::new(generation, self.encoder.clone())
@@ -127,18 +131,18 @@ impl TraceHead {
         TraceHeadView::new(self.generations(), self.encoder.clone())
     }
 
-    /// Returns a task for each tenant and full group without its part. Tenants take turns.
-    pub fn group_tasks(&self) -> Vec<SpanGroupTask> {
-        let mut due = Vec::new();
+    /// Returns a task for each full group without its part. The oldest groups of a tenant come first.
+    pub fn group_tasks(&self) -> Vec<(DueRowGroup, SpanGroupTask)> {
+        let mut tasks: Vec<(DueRowGroup, SpanGroupTask)> = Vec::new();
         for spans in self.all_tenants() {
-            due.extend(spans.due_groups().into_iter().enumerate().map(|(turn, group)| (turn, group, spans.clone())));
+            for due in spans.due_groups(TimeRange::ALL) {
+                let spans = spans.clone();
+                let encoder = self.encoder.clone();
+                let group = due.position;
+                tasks.push((due, Box::new(move || spans.encode_full_group(group, &encoder))));
+            }
         }
-        due.sort_by_key(|(turn, _, _)| *turn);
-        let to_task = |(_, group, spans): (usize, usize, Arc<TenantSpans>)| -> SpanGroupTask {
-            let encoder = self.encoder.clone();
-            Box::new(move || spans.encode_full_group(group, &encoder))
-        };
-        due.into_iter().map(to_task).collect()
+        tasks
     }
 
     /// The memory of the parts in bytes. The cost grows with their number.

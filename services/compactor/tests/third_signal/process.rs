@@ -146,7 +146,11 @@ impl ToyProcess {
         };
         let entry =
             ShardLogEntry::encode_batches(&[ShardBatch { header, payload: encoding::snappy::compress(&body).into() }]);
-        let request = AppendRequest { shard: Some(transport::rows::encode_shard(ShardId::new(TOY, 0))), entry };
+        let request = AppendRequest {
+            shard: Some(transport::rows::encode_shard(ShardId::new(TOY, 0))),
+            entry,
+            reads_overload: false,
+        };
         let reply = IngestClient::new(self.ingester.in_process_link()).append(request).await.expect("appended");
         assert_eq!(reply.into_inner().outcomes, [Default::default()]);
     }

@@ -4,13 +4,18 @@ use super::line_reader::{LineReader, ReadStep};
 use crate::body::{DecodedLines, PushContent};
 use crate::distributor::{Distributor, PushRequest, PushResult};
 use crate::error::PushError;
+use crate::refusals::record_failed_push;
 use axum::body::{Body, Bytes};
 use encoding::compression::BodyEncoding;
 use encoding::error::DecodeError;
 use http::HeaderMap;
 use http_body_util::BodyExt;
+use model::Signal;
 use std::fmt::Write as _;
+use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 use tenancy::{RequestCaller, TenantAccess, TenantRight, WriteAccess};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
@@ -22,6 +27,10 @@ const MIN_TURNS: u64 = 8;
 /// Decompressing zstd takes as much again.
 const ZSTD_TURNS: u32 = 2;
 const ZSTD_FIRST_BYTE: u8 = 0x28;
+/// A part asks again sooner than a refused sender, so bodies that have begun go before new ones.
+const PART_RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// How long one part waits while its tenant is overloaded. That outlasts a flush, and a CDN's regular burst.
+const MAX_OVERLOAD_WAIT: Duration = Duration::from_mins(2);
 
 /// A body of lines that is being stored.
 pub struct LineUpload {
@@ -114,34 +123,83 @@ impl LineUpload {
         let state = self.distributor.tenant_states().get_or_create(tenant, self.admitted.limits().ingestion_burst.0);
         let limit = (settings.inflight.0 / INFLIGHT_BYTES_PER_TURN).clamp(MIN_TURNS, u16::MAX.into()) as usize;
         let all_turns = state.upload_turns.get_or_init(|| Arc::new(Semaphore::new(limit))).clone();
-        let turn = timeout(settings.read_timeout, all_turns.acquire_many_owned(turns)).await;
-        turn.ok().and_then(Result::ok).ok_or_else(|| PushError::TooManyUploads { tenant: tenant.clone(), limit })
+
+        // The bodies of a burst wait for as long as those before them advance, and the leaders keep up.
+        let mut turn = pin!(all_turns.acquire_many_owned(turns));
+        let too_many = || PushError::TooManyUploads { tenant: tenant.clone(), limit };
+        loop {
+            let parts_before = state.uploaded_parts.load(Relaxed);
+            if let Ok(turn) = timeout(settings.read_timeout, &mut turn).await {
+                return turn.map_err(|_| too_many());
+            }
+            self.distributor.overloads().check(tenant, Signal::Logs)?;
+            if state.uploaded_parts.load(Relaxed) == parts_before {
+                return Err(too_many());
+            }
+        }
     }
 }
 
-/// Stores one part. After the first part, it retries while the server is busy or the rate is exceeded: if the upload
-/// failed instead, the client would start again from the first part.
+/// Stores one part.
 async fn push_part(
     distributor: &Arc<Distributor>,
     admitted: &TenantAccess<WriteAccess>,
     lines: Arc<DecodedLines>,
     is_first: bool,
 ) -> Result<PushResult, PushError> {
-    let end = Instant::now() + distributor.settings().read_timeout;
+    let mut retries = PartRetries { distributor, admitted, is_first, begun: Instant::now(), is_reported: false };
     loop {
         let headers = HeaderMap::new();
         let content = PushContent::Lines(Arc::clone(&lines));
         // The parts of an upload are stored one by one.
         let push =
             PushRequest { content, encoding: BodyEncoding::None, headers, body: Body::empty(), may_linger: false };
-        let error = match distributor.push(admitted.clone(), push).await {
-            Ok(pushed) => return Ok(pushed),
-            Err(error) => error,
-        };
-        match error.retry_after().filter(|wait| !is_first && Instant::now() + *wait < end) {
-            Some(wait) => sleep(wait).await,
-            None => return Err(error),
+        if let Some(pushed) = retries.settle(distributor.push(admitted.clone(), push).await).await? {
+            return Ok(pushed);
         }
+    }
+}
+
+/// After the first part, an upload retries while the server is busy or the rate is exceeded: if it failed instead, the
+/// client would start again from the first part.
+struct PartRetries<'a> {
+    distributor: &'a Distributor,
+    admitted: &'a TenantAccess<WriteAccess>,
+    is_first: bool,
+    begun: Instant,
+    is_reported: bool,
+}
+
+impl PartRetries<'_> {
+    /// Takes the result of an attempt. Returns `None` when the next one is due.
+    async fn settle(&mut self, attempt: Result<PushResult, PushError>) -> Result<Option<PushResult>, PushError> {
+        let tenant = self.admitted.tenant();
+        let Err(error) = attempt else {
+            let state =
+                self.distributor.tenant_states().get_or_create(tenant, self.admitted.limits().ingestion_burst.0);
+            state.uploaded_parts.fetch_add(1, Relaxed);
+            return attempt.map(Some);
+        };
+
+        let read_timeout = self.distributor.settings().read_timeout;
+        let (pause, max_wait) = match (&error, error.retry_after()) {
+            // The parts of the tenant's other bodies hold that memory, as in a burst.
+            (PushError::TenantBusy { .. }, _) => (PART_RETRY_PAUSE, MAX_OVERLOAD_WAIT),
+            (PushError::Overloaded { .. }, _) if !self.is_first => (PART_RETRY_PAUSE, MAX_OVERLOAD_WAIT),
+            (_, Some(pause)) if !self.is_first => (pause, read_timeout),
+            _ => return Err(error),
+        };
+        if self.begun.elapsed() + pause >= max_wait {
+            return Err(error);
+        }
+
+        // Operators must also learn of a tenant that is only slowed.
+        if matches!(error, PushError::Overloaded { .. }) && !self.is_reported {
+            record_failed_push(self.distributor, tenant, &error);
+            self.is_reported = true;
+        }
+        sleep(pause).await;
+        Ok(None)
     }
 }
 

@@ -9,6 +9,7 @@ mod lines;
 mod logs;
 mod metrics;
 mod otlp;
+mod overload;
 mod parts;
 mod redaction;
 mod relabel;

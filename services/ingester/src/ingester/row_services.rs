@@ -1,9 +1,9 @@
 //! The gRPC services by which distributors append rows and queriers read them.
 
 use super::{Ingester, IngesterShared};
-use crate::append;
+use crate::append::{self, AppendContext};
 use crate::error::{IngesterError, bad_request};
-use crate::select::{self, SelectMessages};
+use crate::select::{self, BacklogPolicy, SelectContext, SelectMessages};
 use futures::Stream;
 use model::{ByteSize, Matcher, QueryMemory, TenantId, TimeRange};
 use signals::{CompleteAnswer, LocalReader, ShardQuery};
@@ -28,9 +28,10 @@ impl Ingester {
             return Err(IngesterError::ClusterStopping);
         }
         let limits = inner.limits.clone();
-        let IngesterShared { control, compute, zstd_readers, guests, .. } = &**inner;
+        let IngesterShared { control, compute, zstd_readers, guests, admission, .. } = &**inner;
         let shard = inner.shards.find(shard)?;
-        append::append_entry(&shard, request.entry, limits, control, compute, zstd_readers, guests).await
+        let context = AppendContext { limits, control, compute, zstd_readers, guests, admission };
+        append::append_entry(&shard, request, context).await
     }
 
     /// A querier in this process passes the account of its request. For any other, the answer gets one of its own.
@@ -49,6 +50,11 @@ impl Ingester {
         let reader: Option<LocalReader> = extensions.remove();
         let kind = request.kind();
         let parts = request.parts();
+        let backlog = BacklogPolicy {
+            awaits: request.awaits_backlog,
+            skips: request.skips_backlog,
+            through_index: request.through_index,
+        };
         let shard = rows::decode_shard(request.shard).map_err(bad_request)?;
         let matchers = match &reader {
             Some(reader) => reader.matchers.clone(),
@@ -73,9 +79,9 @@ impl Ingester {
         let inner = &self.inner;
         let shard = inner.shards.find(shard)?;
         inner.head_reads.fetch_add(1, Ordering::Relaxed);
-        let messages =
-            select::select_from_head(&shard, query, reader, memory, &inner.read_permits, &inner.compute, &inner.guests)
-                .await;
+        let IngesterShared { read_permits, compute, guests, admission, .. } = &**inner;
+        let context = SelectContext { reads: read_permits, compute, guests, admission };
+        let messages = select::select_from_head(&shard, query, backlog, reader, memory, context).await;
         messages.map_err(Status::from)
     }
 

@@ -1,5 +1,6 @@
 //! A shard on a single-node log, with flushes by another leader.
 
+mod backlog;
 mod deleted_rows;
 mod standby;
 
@@ -36,16 +37,19 @@ impl StateMachine for TestShardMachine {
     }
 }
 
+fn new_context(pool: model::ByteSize) -> HeadContext {
+    HeadContext {
+        limits: Arc::default(),
+        pool: Arc::new(block::HeadPartPool::new(pool)),
+        wake_part_worker: Arc::new(|| ()),
+        feature_version: Arc::new(|| control::state::FeatureVersion::SUPPORTED),
+    }
+}
+
 fn open_replica(host: &RaftHost, me: NodeId, voters: &[NodeId], flush: &FlushSettings) -> Arc<LocalShard> {
     let id = ShardId::new(Signal::Logs, 0);
     let signal = builtin_signals::default_registry().get(id.signal).expect("built in").clone();
-    let pool = Arc::new(block::HeadPartPool::new(model::ByteSize::mib(64)));
-    let context = HeadContext {
-        limits: Arc::default(),
-        pool,
-        wake_part_worker: Arc::new(|| ()),
-        feature_version: Arc::new(|| control::state::FeatureVersion::SUPPORTED),
-    };
+    let context = new_context(model::ByteSize::mib(64));
     let shard = LocalShard::new(id, me, signal, &context, flush);
     host.open_group(id.group(), voters, Box::new(TestShardMachine(shard.clone()))).expect("a group");
     shard

@@ -38,11 +38,17 @@ const MIN_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 /// A leader that has accepted a query and sends nothing for this long is encoding its newest rows. Until then, a failure
 /// makes the query go to another replica.
 const BUSY_LEADER_DELAY: Duration = Duration::from_secs(1);
-/// How long that may take.
+/// How long that may take for a read without a deadline of its own.
 const BUSY_LEADER_TIMEOUT: Duration = Duration::from_secs(60);
+/// A leader in this process may compute its whole answer within the call. The query's own deadline ends that.
+const LOCAL_READ_TIMEOUT: Duration = Duration::from_hours(24);
+/// How often a leader is asked whether it has encoded a backlog.
+const BACKLOG_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_REMEMBERED_TENANTS: usize = 10_000;
 /// A search with a higher limit may find its lines elsewhere, and stop reading a head.
 const MAX_WHOLE_ANSWER_LINES: usize = 5_000;
+
+type ShardAnswers = BTreeMap<ShardId, Result<HeadStream, QueryError>>;
 
 pub struct ShardHeads {
     directory: ShardDirectory,
@@ -79,6 +85,10 @@ pub struct HeadQuery<'a> {
     pub budget: Option<&'a Arc<ReadBudget>>,
     /// Whether the query may leave the answer unread while it waits for the heads of other tenants.
     pub has_other_tenants: bool,
+    /// See `SelectRequest`. `ShardHeads` sets these itself.
+    pub awaits_backlog: bool,
+    pub skips_backlog: bool,
+    pub through_index: Option<u64>,
 }
 
 impl<'a> HeadQuery<'a> {
@@ -101,6 +111,9 @@ impl<'a> HeadQuery<'a> {
             times_only: false,
             budget: None,
             has_other_tenants: false,
+            awaits_backlog: false,
+            skips_backlog: false,
+            through_index: None,
         }
     }
 
@@ -140,6 +153,7 @@ pub struct HeadStream {
     /// See `HeadPosition`.
     shard_count: u32,
     tenant_shards: Vec<u32>,
+    is_encoding: bool,
     messages: HeadMessages,
     /// Replies of the last message that have not been taken yet.
     buffered: vec::IntoIter<SelectReply>,
@@ -196,7 +210,9 @@ impl ShardHeads {
         }
         // A query with many selections waits for a missing leader only once.
         let skipped = partial.skipped_shards();
-        let answers = self.query_tenant_shards(query, &BTreeMap::new(), &skipped, LEADER_TIMEOUT).await;
+        let query =
+            HeadQuery { awaits_backlog: query.budget.is_some(), skips_backlog: partial.skips_backlog, ..*query };
+        let answers = self.query_after_backlogs(&query, &skipped).await?;
         let mut heads = Vec::with_capacity(answers.len());
         for (shard, answer) in answers {
             match answer {
@@ -205,6 +221,33 @@ impl ShardHeads {
             }
         }
         Ok(heads)
+    }
+
+    /// Asks until no leader is still encoding a backlog of the rows that it had at first. All answers are from the last
+    /// round, because a leader keeps the parts of an earlier one only for seconds.
+    async fn query_after_backlogs(
+        &self,
+        query: &HeadQuery<'_>,
+        skipped: &[ShardId],
+    ) -> Result<ShardAnswers, QueryError> {
+        let mut ends = BTreeMap::new();
+        loop {
+            let query_of = |shard| HeadQuery { through_index: ends.get(&shard).copied(), ..*query };
+            let answers = self.query_tenant_shards(query, query_of, skipped, LEADER_TIMEOUT).await;
+            if !answers.values().flatten().any(|head| head.is_encoding) {
+                return Ok(answers);
+            }
+
+            // The other leaders begin their answers in vain, so they are asked less often.
+            let has_others = answers.values().flatten().any(|head| !head.is_encoding);
+            for head in answers.into_values().flatten() {
+                ends.entry(head.shard).or_insert(head.applied);
+            }
+            tokio::time::sleep(if has_others { BUSY_LEADER_DELAY } else { BACKLOG_POLL_INTERVAL }).await;
+            if let Some(budget) = query.budget {
+                budget.check()?;
+            }
+        }
     }
 
     /// Whether leaders are in other processes, so that each question takes a round trip.
@@ -223,22 +266,26 @@ impl ShardHeads {
         query: &HeadQuery<'_>,
         places: &BTreeMap<ShardId, u64>,
     ) -> Result<Vec<HeadStream>, QueryError> {
-        let answers = self.query_tenant_shards(query, places, &[], TAIL_LEADER_TIMEOUT).await;
-        answers.into_values().filter(|answer| !matches!(answer, Err(error) if error.is_transient())).collect()
+        let query_of =
+            |shard| HeadQuery { after_index: places.get(&shard).copied().unwrap_or(query.after_index), ..*query };
+        let answers = self.query_tenant_shards(query, query_of, &[], TAIL_LEADER_TIMEOUT).await;
+        answers
+            .into_values()
+            .filter(|answer| !matches!(answer, Err(error) if error.is_transient() || error.reason == Reason::OverLimit))
+            .collect()
     }
 
-    /// Does not wait for a shard that was asked in vain. `positions` replace the query's `after_index`.
-    async fn query_tenant_shards(
+    /// Does not wait for a shard that was asked in vain. `query_of` adapts the query to a shard.
+    async fn query_tenant_shards<'q>(
         &self,
         query: &HeadQuery<'_>,
-        positions: &BTreeMap<ShardId, u64>,
+        query_of: impl Fn(ShardId) -> HeadQuery<'q>,
         skipped: &[ShardId],
         timeout: Duration,
-    ) -> BTreeMap<ShardId, Result<HeadStream, QueryError>> {
+    ) -> ShardAnswers {
         let begun = Instant::now();
         let ask = |shard: ShardId| {
-            let query =
-                HeadQuery { after_index: positions.get(&shard).copied().unwrap_or(query.after_index), ..*query };
+            let query = query_of(shard);
             let timeout = timeout.saturating_sub(begun.elapsed()).max(MIN_LEADER_TIMEOUT);
             async move { (shard, self.query_shard(shard, &query, timeout).await) }
         };
@@ -317,8 +364,12 @@ impl ShardHeads {
             stored_until: query.stored_until,
             parts: query.parts.into(),
             times_only: query.times_only,
+            awaits_backlog: query.awaits_backlog,
+            skips_backlog: query.skips_backlog,
+            through_index: query.through_index,
         };
         let reader = if self.are_remote() { None } else { query.local_reader() };
+        let timeout = if reader.is_some() { LOCAL_READ_TIMEOUT } else { timeout };
         let call = |link: ServiceLink| {
             let mut client = ReadClient::new(link).max_decoding_message_size(MAX_MESSAGE_BYTES);
             let mut request = tonic::Request::new(request.clone());
@@ -339,7 +390,7 @@ impl ShardHeads {
             self.directory.call_leader(shard, Instant::now() + timeout, call).instrument(span).await?;
         let first = match first {
             Some(message) => message,
-            None => wait_for_busy_leader(shard, &mut messages).await?,
+            None => wait_for_busy_leader(shard, &mut messages, query.budget).await?,
         };
 
         let Some(Reply::Position(position)) = first.and_then(|message| message.reply) else {
@@ -348,7 +399,8 @@ impl ShardHeads {
                 format!("shard {shard} answered without the start of its head"),
             ));
         };
-        let HeadPosition { flushed, version: catalog_version, applied, parts, shard_count, tenant_shards } = position;
+        let HeadPosition { flushed, version: catalog_version, applied, parts, shard_count, tenant_shards, is_encoding } =
+            position;
         let parts = parts.iter().map(|part| ListedPart::decode(shard, query.tenant, part)).collect::<Result<_, _>>()?;
         let messages = match query.budget {
             Some(budget) if query.has_other_tenants && !is_complete => HeadMessages::relayed(messages, budget.charge()),
@@ -363,6 +415,7 @@ impl ShardHeads {
             parts,
             shard_count,
             tenant_shards,
+            is_encoding,
             messages,
             buffered,
         })
@@ -372,7 +425,11 @@ impl ShardHeads {
 async fn wait_for_busy_leader(
     shard: ShardId,
     messages: &mut Streaming<SelectReply>,
+    budget: Option<&Arc<ReadBudget>>,
 ) -> Result<Option<SelectReply>, QueryError> {
+    if let Some(budget) = budget {
+        return budget.run_until_cancelled(async { Ok(messages.message().await?) }).await;
+    }
     let Ok(message) = tokio::time::timeout(BUSY_LEADER_TIMEOUT, messages.message()).await else {
         let text = format!("the leader of shard {shard} is overloaded: it sent nothing for {BUSY_LEADER_TIMEOUT:?}");
         return Err(QueryError::new(Reason::Unavailable, text));

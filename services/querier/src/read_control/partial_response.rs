@@ -11,6 +11,8 @@ use std::sync::Mutex;
 pub struct PartialResponse {
     /// Whether the client wants an error instead of a partial answer.
     pub require_complete: bool,
+    /// Whether the rows of a head may end where a backlog of the encoders begins, as if the rest had not arrived.
+    pub skips_backlog: bool,
     allows_gaps: bool,
     needs_heads: bool,
     missing_shards: Mutex<BTreeMap<ShardId, String>>,
@@ -40,6 +42,10 @@ impl PartialResponse {
     /// With `true`, no shard is skipped.
     pub fn need_heads(self, needs_heads: bool) -> PartialResponse {
         PartialResponse { needs_heads, ..self }
+    }
+
+    pub fn skip_backlog(self, skips_backlog: bool) -> PartialResponse {
+        PartialResponse { skips_backlog, ..self }
     }
 
     /// Skips a shard whose leader cannot be reached. Returns the error if the answer must be complete, or if a retry

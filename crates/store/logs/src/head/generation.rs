@@ -105,6 +105,13 @@ impl LogGeneration {
         Ok(tenant.push(batch, tick, settings))
     }
 
+    /// No batch may follow.
+    pub fn freeze(&self, settings: &LogStoreSettings) {
+        for batches in self.0.write().unwrap_or_else(PoisonError::into_inner).tenants.values_mut() {
+            batches.freeze(settings);
+        }
+    }
+
     /// Returns the streams of all tenants, except of those with so many that they probably change all the time. Unlike
     /// the generation, this keeps no payloads alive.
     pub fn known_streams(&self) -> KnownStreams {

@@ -8,7 +8,7 @@ use crate::error::LogStoreError;
 use crate::format::FormatSource;
 use crate::settings::LogStoreSettings;
 use crate::sorted_streams::SortedStreams;
-use block::HeadPartPool;
+use block::{DueRowGroup, HeadPartPool};
 use model::{Signal, lock};
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
@@ -33,6 +33,7 @@ pub struct PartEncoder {
 
 /// Batches of one tenant that are to be encoded in the background. Tasks can run at the same time.
 pub struct PartTask {
+    pub due: DueRowGroup,
     encoder: Arc<PartEncoder>,
     batches: Arc<TenantBatches>,
     /// `None` for the pending batches of the open row group.
@@ -40,15 +41,13 @@ pub struct PartTask {
 }
 
 impl PartTask {
-    /// Returns the tasks that are due at the tick `now`, newest batches first.
+    /// Returns the tasks that are due at the tick `now`, oldest batches first.
     pub(super) fn find(encoder: &Arc<PartEncoder>, batches: &TenantBatches, now: u64) -> Vec<PartTask> {
+        let mut groups: Vec<_> = batches.backlog().into_iter().map(Some).collect();
         let progress = batches.progress();
         if progress.has_failed || progress.is_flushed {
             return Vec::new();
         }
-
-        let unencoded = batches.full_groups().filter(|group| progress.parts.find(group).is_none());
-        let mut groups: Vec<_> = unencoded.map(Some).collect();
         if groups.is_empty() {
             let was_read = progress.pending_read_at.is_some_and(|tick| now >= tick + MAX_PENDING_READ_TICKS);
             let are_pending_due = (was_read || batches.arrivals.has_paused(now, batches.len()))
@@ -60,22 +59,33 @@ impl PartTask {
         }
 
         let batches = Arc::new(batches.clone());
-        let new_task = |full_group| PartTask { encoder: encoder.clone(), batches: batches.clone(), full_group };
-        groups.into_iter().rev().map(new_task).collect()
+        let mut tasks = Vec::with_capacity(groups.len());
+        for group in groups {
+            let position = group.map_or(batches.open_group().start, |group| group.positions.start);
+            let due = DueRowGroup {
+                tenant: batches.tenant.clone(),
+                first_index: batches.get(position).index,
+                position,
+                backlog_bytes: group.map_or(0, |group| group.bytes),
+            };
+            let full_group = group.map(|group| group.positions.clone());
+            tasks.push(PartTask { due, encoder: encoder.clone(), batches: batches.clone(), full_group });
+        }
+        tasks
     }
 
-    /// Encodes one row group at most. Blocks.
+    /// Encodes one row group at most, whether or not the pool has room. Blocks.
     ///
     /// # Errors
     /// A batch cannot be read or encoded. The tenant's batches then stay as they are until the flush.
     pub fn run(self) -> Result<(), LogStoreError> {
-        let PartTask { encoder, batches, full_group } = self;
+        let PartTask { encoder, batches, full_group, .. } = self;
         let _group = full_group.as_ref().and_then(|group| batches.lock_full_group(group.start));
         let is_wanted = {
             let progress = batches.progress();
             !progress.has_failed && !progress.is_flushed
         };
-        if !is_wanted || !encoder.pool.has_room() {
+        if !is_wanted {
             return Ok(());
         }
 
@@ -110,7 +120,7 @@ impl PartEncoder {
         let _pending = batches.lock_pending();
         let mut has_waited = false;
         while *spent < MAX_QUERY_COST
-            && self.pool.has_room()
+            && self.pool.has_room_for(&batches.tenant)
             && let Some(QueryPart { positions, is_backlog }) = next_query_part(batches)
         {
             if is_backlog && !std::mem::replace(&mut has_waited, true) {

@@ -8,6 +8,8 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 const BATCHES_PER_CHUNK: usize = 64;
+/// The flush itself encodes a last row group below this fraction of the full size, which is not worth a task.
+const MIN_LAST_GROUP_DIVISOR: u64 = 32;
 
 /// A batch with all that is known without reading its body.
 #[derive(Clone)]
@@ -38,14 +40,20 @@ pub struct TenantBatches {
     pub arrivals: ArrivalTicks,
     /// In log order.
     chunks: Vec<Arc<Vec<IndexedBatch>>>,
-    /// The positions at which full row groups end.
-    group_ends: Vec<usize>,
-    /// One for each of them, held while a task encodes it.
-    group_locks: Vec<Arc<Mutex<()>>>,
+    full_groups: Vec<Arc<FullRowGroup>>,
     /// Bytes and rows since the last of them.
     open_bytes: u64,
     open_rows: u64,
     encoding: Arc<EncodingState>,
+}
+
+/// A row group to which no more batches will be added.
+pub struct FullRowGroup {
+    pub positions: Range<usize>,
+    /// Before compression.
+    pub bytes: u64,
+    /// Held while a task encodes it.
+    encoding: Mutex<()>,
 }
 
 #[derive(Default)]
@@ -73,8 +81,7 @@ impl TenantBatches {
             streams: Arc::default(),
             arrivals: ArrivalTicks { first: tick, last: tick },
             chunks: Vec::new(),
-            group_ends: Vec::new(),
-            group_locks: Vec::new(),
+            full_groups: Vec::new(),
             open_bytes: 0,
             open_rows: 0,
             encoding: Arc::default(),
@@ -89,10 +96,7 @@ impl TenantBatches {
             self.open_bytes + bytes <= settings.row_group.0 && self.open_rows + rows <= u64::from(settings.group_rows);
         let ends_group = !fits && !self.open_group().is_empty();
         if ends_group {
-            self.group_ends.push(self.len());
-            self.group_locks.push(Arc::default());
-            self.open_bytes = 0;
-            self.open_rows = 0;
+            self.end_group();
         }
         self.open_bytes += bytes;
         self.open_rows += rows;
@@ -102,6 +106,20 @@ impl TenantBatches {
             _ => self.chunks.push(Arc::new(vec![batch])),
         }
         ends_group
+    }
+
+    /// Lets tasks encode the last row group too. No batch may follow.
+    pub fn freeze(&mut self, settings: &LogStoreSettings) {
+        if self.open_bytes > settings.row_group.0 / MIN_LAST_GROUP_DIVISOR {
+            self.end_group();
+        }
+    }
+
+    fn end_group(&mut self) {
+        let group = FullRowGroup { positions: self.open_group(), bytes: self.open_bytes, encoding: Mutex::default() };
+        self.full_groups.push(Arc::new(group));
+        self.open_bytes = 0;
+        self.open_rows = 0;
     }
 
     pub fn len(&self) -> usize {
@@ -130,24 +148,26 @@ impl TenantBatches {
 
     /// Whether batches arrive so fast that the pending ones will soon be encoded in a full row group.
     pub fn is_busy(&self, now: u64, settings: &LogStoreSettings) -> bool {
-        let bytes = settings.row_group.0.saturating_mul(self.group_ends.len() as u64).saturating_add(self.open_bytes);
+        let bytes = settings.row_group.0.saturating_mul(self.full_groups.len() as u64).saturating_add(self.open_bytes);
         self.arrivals.is_busy(now, bytes, settings.row_group.0)
     }
 
-    /// The batches of each row group to which no more will be added.
-    pub fn full_groups(&self) -> impl Iterator<Item = Range<usize>> {
-        let starts = std::iter::once(0).chain(self.group_ends.iter().copied());
-        starts.zip(&self.group_ends).map(|(start, end)| start..*end)
+    /// The full row groups that lack their part, oldest first. Empty after a failure, since they will not get it.
+    pub fn backlog(&self) -> Vec<&FullRowGroup> {
+        let progress = self.progress();
+        let groups = self.full_groups.iter().map(Arc::as_ref);
+        groups.filter(|group| !progress.has_failed && progress.parts.find(&group.positions).is_none()).collect()
     }
 
-    /// The batches of the last row group.
+    /// The batches after the full row groups.
     pub fn open_group(&self) -> Range<usize> {
-        self.group_ends.last().copied().unwrap_or(0)..self.len()
+        self.full_groups.last().map_or(0, |group| group.positions.end)..self.len()
     }
 
     /// The batches of each row group.
     pub fn groups(&self) -> impl Iterator<Item = Range<usize>> {
-        self.full_groups().chain([self.open_group()])
+        let full = self.full_groups.iter().map(|group| group.positions.clone());
+        full.chain([self.open_group()]).filter(|group| !group.is_empty())
     }
 
     pub fn progress(&self) -> MutexGuard<'_, EncodingProgress> {
@@ -167,7 +187,7 @@ impl TenantBatches {
 
     /// Waits until nobody else encodes the full row group of the batch at `position`. `None` for the open one.
     pub fn lock_full_group(&self, position: usize) -> Option<MutexGuard<'_, ()>> {
-        let group = self.group_ends.partition_point(|end| *end <= position);
-        Some(lock(self.group_locks.get(group)?))
+        let group = self.full_groups.partition_point(|group| group.positions.end <= position);
+        Some(lock(&self.full_groups.get(group)?.encoding))
     }
 }

@@ -13,13 +13,47 @@ const MIN_SELECTED_FRACTION: u64 = 4;
 /// Those of a busy tenant are encoded soon anyway, so a query encodes them only if it would parse one in this many of
 /// their rows.
 const MIN_PARSED_FRACTION: u64 = 2;
+/// Encoders that keep up leave no more full row groups than this without a part.
+const MAX_USUAL_GROUPS: u64 = 2;
 
 impl LogHeadView {
+    /// Returns the log index at which the tenant's backlog begins, if a query would parse so much of it that the
+    /// encoders are done about as soon.
+    pub fn find_backlog(&self, tenant: &TenantId, selection: &LineSelection) -> Option<u64> {
+        let mut first_index = None;
+        let mut total_bytes = 0;
+        let mut selected_bytes = 0;
+        for batches in self.generations.iter().filter_map(|generation| generation.batches(tenant)) {
+            let backlog = batches.backlog();
+            if backlog.is_empty() {
+                continue;
+            }
+            let wanted = Vec::from_iter(batches.streams.all_labels().iter().map(|labels| selection.matches(labels)));
+            let end = self.visible_end(&batches);
+            for batch in
+                backlog.iter().flat_map(|group| batches.slice(group.positions.start..group.positions.end.min(end)))
+            {
+                first_index.get_or_insert(batch.index);
+                total_bytes += u64::from(batch.body_len);
+                if !selected_times(batch, &wanted, selection.range).is_empty() {
+                    selected_bytes += u64::from(batch.body_len);
+                }
+            }
+        }
+
+        let usual_bytes = self.encoder.settings.row_group.0.saturating_mul(MAX_USUAL_GROUPS);
+        if selected_bytes > usual_bytes.max(total_bytes / MIN_SELECTED_FRACTION) { first_index } else { None }
+    }
+
     /// Prepares a query that evaluates all selected lines: encodes those without a part, if that pays. Blocks.
     ///
     /// # Errors
     /// A batch cannot be read or encoded. The view still has all rows.
     pub fn encode_selected(&self, tenant: &TenantId, selection: &LineSelection) -> Result<(), LogStoreError> {
+        // This begins with the newest batches, which a shortened view leaves out.
+        if self.last_index.is_some() {
+            return Ok(());
+        }
         let mut spent = 0;
         for batches in self.generations.iter().rev().filter_map(|generation| generation.batches(tenant)) {
             if self.is_worth_encoding(&batches, selection) {

@@ -75,6 +75,38 @@ fn the_flush_reads_no_batch_of_an_encoded_row_group_again() {
 }
 
 #[test]
+fn tasks_begin_with_the_oldest_rows_and_leave_the_flush_none() {
+    let mut store = TestStore::new(small_settings());
+    store.add_batches(24);
+    let frozen = store.head.freeze(store.next);
+    store.add_batches(14);
+    let starts = Vec::from_iter(store.head.part_tasks().iter().map(|task| task.due.first_index));
+    assert_eq!(starts, [0, 10, 20, 24].map(|batches| starts[0] + batches));
+
+    store.run_tasks();
+    assert_eq!(store.reads.load(Ordering::Relaxed), 34);
+    assert_eq!(frozen.encode().next().expect("a part").expect("encodes").rows, 24 * 20);
+    assert_eq!(store.reads.load(Ordering::Relaxed), 34);
+}
+
+#[test]
+fn a_query_meets_only_the_backlog_that_it_selects() {
+    let mut store = TestStore::new(small_settings());
+    store.add_batches(44);
+    store.head.part_tasks().remove(0).run().expect("encodes");
+    let start = store.head.part_tasks()[0].due.first_index;
+    let mut view = store.head.view();
+    let narrow = LineSelection { range: TimeRange::new(0, 2000), ..LineSelection::all() };
+    assert_eq!(view.find_backlog(&tenant("a"), &LineSelection::all()), Some(start));
+    assert_eq!(view.find_backlog(&tenant("a"), &narrow), None);
+    assert_eq!(view.find_backlog(&tenant("b"), &LineSelection::all()), None);
+
+    view.end_at(start + 4);
+    assert_eq!(view.find_backlog(&tenant("a"), &LineSelection::all()), None);
+    assert_eq!(lines_of_view(&view).len(), 15 * 20);
+}
+
+#[test]
 fn what_the_flush_has_encoded_is_not_encoded_again() {
     let mut store = TestStore::new(small_settings());
     store.add_batches(34);
@@ -193,7 +225,7 @@ fn pending_batches_are_encoded_only_if_they_are_read_or_their_tenant_pauses() {
 fn a_full_pool_leaves_rows_as_lines() {
     let mut store = TestStore::with_pool(1);
     store.add_batches(34);
-    store.run_tasks();
+    store.head.part_tasks().remove(0).run().expect("fills the pool");
     store.query(&LineSelection::all());
     assert_eq!(store.shape(), (1, 24 * 20));
     assert_eq!(store.encode()[0].rows, 34 * 20);

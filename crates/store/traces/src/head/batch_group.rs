@@ -51,7 +51,7 @@ impl LoggedBatch {
 pub(super) struct BatchGroup {
     batches: Vec<Arc<LoggedBatch>>,
     spans: u64,
-    body_bytes: u64,
+    pub body_bytes: u64,
     /// It gets no more batches.
     pub is_full: bool,
     pub starts: TimeRange,
@@ -104,6 +104,11 @@ impl BatchGroup {
 
     pub fn batches(&self) -> &[Arc<LoggedBatch>] {
         &self.batches
+    }
+
+    /// The log index of the first batch.
+    pub fn first_index(&self) -> u64 {
+        self.batches.first().map_or(0, |batch| batch.index)
     }
 
     pub fn has_starts_in(&self, range: TimeRange) -> bool {

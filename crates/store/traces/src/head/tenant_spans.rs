@@ -5,10 +5,13 @@ use super::lock;
 use super::part_encoder::{SpanEncoder, SpanPartBuilder, wait_for_query_turn};
 use crate::error::TraceStoreError;
 use crate::settings::TraceStoreSettings;
-use block::{HeadPart, TenantPart};
+use block::{DueRowGroup, HeadPart, TenantPart};
 use model::{Signal, TenantId, TimeRange};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
+
+/// The flush itself encodes a last group below this fraction of the full size, which is not worth a task.
+const MIN_LAST_GROUP_DIVISOR: u64 = 32;
 
 pub(super) struct TenantSpans {
     pub tenant: TenantId,
@@ -42,6 +45,13 @@ impl TenantSpans {
         has_filled || groups[last].is_full
     }
 
+    /// Lets tasks encode the last group too. No batch may follow.
+    pub fn freeze(&self, settings: &TraceStoreSettings) {
+        if let Some(last) = lock(&self.groups).last_mut() {
+            last.is_full |= last.body_bytes > settings.row_group.0 / MIN_LAST_GROUP_DIVISOR;
+        }
+    }
+
     pub fn has_starts_in(&self, range: TimeRange) -> bool {
         lock(&self.groups).iter().any(|group| group.has_starts_in(range))
     }
@@ -50,10 +60,21 @@ impl TenantSpans {
         lock(&self.groups).iter().flat_map(BatchGroup::parts).map(|part| part.size()).sum()
     }
 
-    /// Returns the full groups that are not one part yet.
-    pub fn due_groups(&self) -> Vec<usize> {
-        let groups = lock(&self.groups);
-        (0..groups.len()).filter(|group| self.is_due(&groups[*group])).collect()
+    /// Returns the full groups that are not one part yet, and have spans that may start in the range.
+    pub fn due_groups(&self, range: TimeRange) -> Vec<DueRowGroup> {
+        let mut due = Vec::new();
+        for (position, group) in lock(&self.groups).iter().enumerate() {
+            if self.is_due(group) && group.starts.overlaps(range) {
+                let tenant = self.tenant.clone();
+                due.push(DueRowGroup {
+                    tenant,
+                    first_index: group.first_index(),
+                    position,
+                    backlog_bytes: group.body_bytes,
+                });
+            }
+        }
+        due
     }
 
     fn is_due(&self, group: &BatchGroup) -> bool {
@@ -63,22 +84,27 @@ impl TenantSpans {
     pub fn encode_full_group(&self, group: usize, encoder: &SpanEncoder) -> Result<(), TraceStoreError> {
         let encoding = self.encoding_lock(group);
         let _encoding = lock(&encoding);
-        if !self.is_due(&lock(&self.groups)[group]) || !encoder.pool.has_room() {
+        if !self.is_due(&lock(&self.groups)[group]) {
             return Ok(());
         }
         self.encode_part(group, encoder).inspect_err(|_| self.skips_tasks.store(true, Relaxed))
     }
 
-    /// Returns the groups with spans that start in the range, each with its current number of batches.
-    pub fn groups_in(&self, range: TimeRange) -> Vec<(usize, usize)> {
+    /// Returns the groups with spans that start in the range, each with its current number of batches. Leaves out those
+    /// that begin after the log index `last_index`.
+    pub fn groups_in(&self, range: TimeRange, last_index: u64) -> Vec<(usize, usize)> {
         let groups = lock(&self.groups);
-        let overlapping = groups.iter().enumerate().filter(|(_, group)| group.starts.overlaps(range));
+        let overlapping = groups
+            .iter()
+            .enumerate()
+            .filter(|(_, group)| group.starts.overlaps(range) && group.first_index() <= last_index);
         overlapping.map(|(position, group)| (position, group.batches().len())).collect()
     }
 
     /// Makes sure that the first `batches` of a group are in parts, unless the pool is full.
     pub fn encode_for_query(&self, group: usize, batches: usize, encoder: &SpanEncoder) -> Result<(), TraceStoreError> {
-        let is_needed = || lock(&self.groups)[group].encoded_batches() < batches && encoder.pool.has_room();
+        let is_needed =
+            || lock(&self.groups)[group].encoded_batches() < batches && encoder.pool.has_room_for(&self.tenant);
         if !is_needed() {
             return Ok(());
         }

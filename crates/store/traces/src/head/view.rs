@@ -10,10 +10,14 @@ use model::{TenantId, TimeRange};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+/// A query encodes up to this many full groups itself.
+const MAX_USUAL_GROUPS: usize = 4;
+
 /// Has all spans of a head at one moment, and may have later ones.
 pub struct TraceHeadView {
     generations: Vec<Arc<SpanGeneration>>,
     encoder: Arc<SpanEncoder>,
+    last_index: u64,
 }
 
 /// At most one group of batches that no head part has.
@@ -33,7 +37,19 @@ impl PendingSpans {
 
 impl TraceHeadView {
     pub(super) fn new(generations: Vec<Arc<SpanGeneration>>, encoder: Arc<SpanEncoder>) -> TraceHeadView {
-        TraceHeadView { generations, encoder }
+        TraceHeadView { generations, encoder, last_index: u64::MAX }
+    }
+
+    /// Makes `encode_parts` leave out the groups that begin after the log entry `index`.
+    pub fn end_at(&mut self, index: u64) {
+        self.last_index = index;
+    }
+
+    /// Returns the log index at which the tenant's backlog in the range begins, unless that is short.
+    pub fn find_backlog(&self, tenant: &TenantId, range: TimeRange) -> Option<u64> {
+        let due = self.spans_of(tenant).flat_map(|spans| spans.due_groups(range));
+        let starts = Vec::from_iter(due.map(|group| group.first_index).filter(|index| *index <= self.last_index));
+        if starts.len() > MAX_USUAL_GROUPS { Some(starts[0]) } else { None }
     }
 
     /// Sorted by name.
@@ -56,7 +72,8 @@ impl TraceHeadView {
     /// spans for which the pool has no room, or whose encoding failed. Blocks.
     pub fn encode_parts(&self, tenant: &TenantId, range: TimeRange) -> (Vec<Arc<HeadPart>>, Vec<PendingSpans>) {
         // Batches that arrive from here on need not be encoded.
-        let wanted: Vec<_> = self.spans_of(tenant).map(|spans| (spans.groups_in(range), spans)).collect();
+        let wanted: Vec<_> =
+            self.spans_of(tenant).map(|spans| (spans.groups_in(range, self.last_index), spans)).collect();
         let mut parts = Vec::new();
         let mut pending = Vec::new();
         for (groups, spans) in wanted {

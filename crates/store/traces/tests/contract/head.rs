@@ -77,7 +77,7 @@ impl SpanTestHead {
     }
 
     fn run_tasks(&self) {
-        self.head.group_tasks().iter().for_each(|task| task().expect("encoded"));
+        self.head.group_tasks().iter().for_each(|(_, task)| task().expect("encoded"));
     }
 
     fn query(&self, name: &str) -> Vec<TracePartReader> {
@@ -200,6 +200,21 @@ fn a_full_group_is_encoded_once_for_tasks_queries_and_the_flush() {
 }
 
 #[test]
+fn a_query_can_leave_a_backlog_to_the_tasks() {
+    let mut test = SpanTestHead::new(1, u64::MAX);
+    for id in 1..=9 {
+        test.push("a", &[span(id)]);
+    }
+    test.head.group_tasks()[0].1().expect("encoded");
+    let mut view = test.head.view();
+    assert_eq!(view.find_backlog(&tenant("a"), TimeRange::ALL), Some(2));
+
+    view.end_at(3);
+    assert_eq!(view.find_backlog(&tenant("a"), TimeRange::ALL), None);
+    assert_eq!(view.encode_parts(&tenant("a"), TimeRange::ALL).0.len(), 3);
+}
+
+#[test]
 fn one_request_is_cut_by_spans_bytes_and_keys() {
     let check = |spans: Vec<PlainSpan>, want: &[u32]| {
         let mut test = SpanTestHead::new(10, u64::MAX);
@@ -233,7 +248,7 @@ fn an_unreadable_body_fails_queries_and_the_flush() {
     let test = SpanTestHead::new(1, u64::MAX);
     let read = || Err(std::io::Error::other("the disk has failed"));
     test.head.apply(1, &header_of("a", b"", 1), Box::new(read)).expect("applied");
-    assert!(test.head.group_tasks()[0]().is_err());
+    assert!(test.head.group_tasks()[0].1().is_err());
     assert!(test.head.group_tasks().is_empty(), "the task is not repeated");
     let (_, pending) = test.head.view().encode_parts(&tenant("a"), TimeRange::ALL);
     assert!(pending[0].encode().is_err());

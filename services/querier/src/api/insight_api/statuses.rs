@@ -54,7 +54,8 @@ impl Querier {
         work: QueryWork<Vec<ApplicationStatus>>,
     ) -> Result<Vec<ApplicationStatus>, QueryError> {
         // Rows that are lost for good are no reason to stop judging for ten days.
-        let options = QueryOptions { needs_heads: true, ..QueryOptions::default() };
+        // A backlog can outlast a round, so a later round judges its rows.
+        let options = QueryOptions { needs_heads: true, skips_backlog: true, ..QueryOptions::default() };
         let (statuses, _) = self.executor().run_query(vec![admitted.clone()], options, work).await?;
         Ok(statuses)
     }
