@@ -60,6 +60,10 @@ impl BucketShareHistory {
     pub fn change_to(&mut self, share: BucketShare, now: i64, open_from: i64) {
         self.former.retain(|(_, end)| *end >= open_from);
         if share != self.current {
+            // A change that is still to come can be postponed.
+            for (_, end) in self.former.iter_mut().filter(|(_, end)| *end > now) {
+                *end = share.since.max(*end);
+            }
             self.former.push((self.current, share.since.max(now)));
             self.current = share;
         }
@@ -97,6 +101,14 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_postponed_change_leaves_no_object_out() {
+        let mut shares = BucketShareHistory::new(BucketShare::WHOLE);
+        shares.change_to(share(2, 0, 12), 10, 0);
+        shares.change_to(share(2, 0, 15), 11, 0);
+        assert_eq!([14, 15].map(|written| shares.contains(1, written)), [true, false]);
     }
 
     #[test]
