@@ -10,7 +10,7 @@ use http::{HeaderMap, StatusCode, header};
 use http_body_util::BodyExt;
 use http_server::otlp::OtlpProtocol;
 use model::{ByteSize, Signal};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tenancy::{RateLimitStatus, TenantAccess, WriteAccess};
 use tokio::time::{Instant, timeout_at};
@@ -44,6 +44,8 @@ pub struct DecodedLines {
     pub batch: EntryBatch,
     /// Their length as a Loki push without discovered fields. Limits and counters use it.
     pub push_bytes: u64,
+    /// Set once they count against the tenant's rate, so that the distributor's own retries do not.
+    pub charged: OnceLock<()>,
 }
 
 impl PushContent {

@@ -31,7 +31,7 @@ use http::HeaderMap;
 use http_server::otlp::OtlpProtocol;
 use model::{ByteSize, Reason, ShardId, Signal, TenantId};
 use node::ReadPermits;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use telemetry::{Exposition, child_span};
 use tenancy::{LimitTable, RefusalLog, TenantAccess, WriteAccess};
 use tracing::Instrument;
@@ -295,7 +295,11 @@ impl Distributor {
             declared_len(encoding, &content, &body).filter(|len| *len <= admitted.limits().max_push_inflated.0);
         if let Some(len) = stated {
             claim.grow_to(received + len)?;
-            self.enforce_rate(admitted, tenant, len)?;
+            let charged = if let PushContent::Lines(lines) = &content { &lines.charged } else { &OnceLock::new() };
+            if charged.get().is_none() {
+                self.enforce_rate(admitted, tenant, len)?;
+                charged.get_or_init(|| ());
+            }
         }
         let inflated = inflate_body(encoding, &content, body, admitted)?;
         let len = inflated.body.len() as u64 + content.decoded_bytes();

@@ -185,7 +185,12 @@ impl LineReader {
     fn finish_part(&self, batch: EntryBatch, match_counts: Vec<u64>) -> ReadStep {
         let push_bytes = batch.push_len(&self.labels) as u64;
         ReadStep::Part {
-            lines: Arc::new(DecodedLines { labels: self.labels.clone(), batch, push_bytes }),
+            lines: Arc::new(DecodedLines {
+                labels: self.labels.clone(),
+                batch,
+                push_bytes,
+                charged: Default::default(),
+            }),
             match_counts,
         }
     }

@@ -36,12 +36,13 @@ async fn only_that_tenant_and_signal_are_refused_unread_until_the_retry() {
 
 #[tokio::test(start_paused = true)]
 async fn a_body_that_has_begun_is_slowed_and_not_refused() {
-    let agent = TestAgent::new();
+    // That is enough for the body, but not for each of its retries.
+    let agent = TestAgent::with_limits(r#"{"ingestion_rate": "1B", "ingestion_burst": "512KiB"}"#);
     agent.shards.queue_result(Ok(vec![AppendOutcome::default()]));
     for _ in 0..100 {
         refuse_next(&agent);
     }
-    let body: String = (0..10_010).map(|number| format!("line {number}\n")).collect();
+    let body: String = (0..10_500).map(|number| format!("line {number}\n")).collect();
     agent.post(LINES_PATH, &[], body).await.assert_status(204, &[]);
     assert_eq!(agent.shards.entries().len(), 102);
     assert_eq!(agent.distributor.refusals().tenants().len(), 1);
