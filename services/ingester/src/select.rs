@@ -11,7 +11,7 @@ use crate::shard::LocalShard;
 use block::{HeadPart, HeadPartPool};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt};
-use model::{ByteSize, MemoryReservation, QueryMemory, Reason};
+use model::{ByteSize, MemoryReservation, QueryMemory, Reason, TimeRange};
 use node::ComputePools;
 use prost::Message;
 use signals::{HeadReply, HeadView, LocalReader, QueryResources, ShardQuery};
@@ -24,6 +24,9 @@ use transport::{status, v1};
 
 /// How long a leader may take to confirm its leadership.
 pub const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
+/// A query may skip only a backlog of rows that are mostly newer than this. An application whose rows are left out for
+/// five minutes would be judged as silent.
+const MAX_SKIPPED_AGE_MS: i64 = 3 * 60 * 1000;
 /// Messages queued for the reader.
 const MAX_QUEUED_MESSAGES: usize = 8;
 /// Replies are packed until they have this many bytes, because each message wakes the reader's threads.
@@ -47,6 +50,7 @@ pub struct BacklogPolicy {
     pub awaits: bool,
     pub skips: bool,
     pub through_index: Option<u64>,
+    pub now_ms: i64,
 }
 
 impl BacklogPolicy {
@@ -59,7 +63,10 @@ impl BacklogPolicy {
         if !will_shrink() {
             return false;
         }
-        if self.skips {
+        let old =
+            TimeRange::new(i64::MIN, (self.now_ms - MAX_SKIPPED_AGE_MS) * view.profile().signal.units_per_milli());
+        let range = query.range.intersect(old);
+        if self.skips && (range.is_empty() || view.find_backlog(&ShardQuery { range, ..query.clone() }).is_none()) {
             view.end_at(first_index.saturating_sub(1));
             return false;
         }
@@ -309,7 +316,7 @@ fn limit_exceeded(query: &ShardQuery, limit: &str) -> Status {
 #[cfg(test)]
 pub mod tests {
     use super::*;
-    use model::{TenantId, TimeRange};
+    use model::TenantId;
     use signals::{EmitReply, SignalError, SignalProfile};
 
     /// Answers with four replies of 1 MiB, and has these parts.

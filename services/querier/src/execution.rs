@@ -110,7 +110,11 @@ impl QueryExecutor {
             })
             .collect();
         let context = Arc::new(self.new_context(&admitted, &partials, limits, &deadline));
-        let holder = permit_holder(&admitted);
+        let mut holder = permit_holder(&admitted);
+        if options.skips_backlog {
+            // The tenant's other queries keep their permits while they wait for a backlog.
+            holder += "\nstatus";
+        }
         let mut query = self.query_log.start(&context);
         let mut attempt = async |work: QueryWork<()>| {
             let left = timeout.saturating_sub(started.elapsed());

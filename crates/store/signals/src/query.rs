@@ -9,6 +9,7 @@ use std::time::Duration;
 use transport::v1;
 
 /// A querier's request to a head.
+#[derive(Clone)]
 pub struct ShardQuery {
     pub tenant: TenantId,
     pub kind: v1::SelectKind,

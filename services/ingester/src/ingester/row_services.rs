@@ -51,6 +51,7 @@ impl Ingester {
         let kind = request.kind();
         let parts = request.parts();
         let backlog = BacklogPolicy {
+            now_ms: model::clock::unix_millis(),
             awaits: request.awaits_backlog,
             skips: request.skips_backlog,
             through_index: request.through_index,

@@ -152,11 +152,14 @@ impl TenantBatches {
         self.arrivals.is_busy(now, bytes, settings.row_group.0)
     }
 
-    /// The full row groups that lack their part, oldest first. Empty after a failure, since they will not get it.
+    /// The full row groups that lack their part, oldest first. Empty after a failure or a flush, since they will not get it.
     pub fn backlog(&self) -> Vec<&FullRowGroup> {
         let progress = self.progress();
+        if progress.has_failed || progress.is_flushed {
+            return Vec::new();
+        }
         let groups = self.full_groups.iter().map(Arc::as_ref);
-        groups.filter(|group| !progress.has_failed && progress.parts.find(&group.positions).is_none()).collect()
+        groups.filter(|group| progress.parts.find(&group.positions).is_none()).collect()
     }
 
     /// The batches after the full row groups.

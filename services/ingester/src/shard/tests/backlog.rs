@@ -54,7 +54,18 @@ fn a_backlog_is_awaited_or_skipped_only_if_it_will_shrink() {
         (false, false, None, true, (false, true)),
     ] {
         let mut view = shard.head().view();
-        let must_wait = BacklogPolicy { awaits, skips, through_index }.apply(&mut *view, &query, || will_shrink);
+        let must_wait =
+            BacklogPolicy { awaits, skips, through_index, now_ms: 0 }.apply(&mut *view, &query, || will_shrink);
         assert_eq!((must_wait, view.find_backlog(&query).is_some()), want);
+    }
+}
+
+#[test]
+fn a_backlog_of_old_rows_is_not_skipped() {
+    let query = ShardQuery { parts: PartUse::Encode, ..query_of_rows() };
+    for (now_ms, must_wait) in [(170_000, false), (190_000, true)] {
+        let mut view = shard_with_backlog(ByteSize::mib(1)).head().view();
+        let policy = BacklogPolicy { awaits: true, skips: true, through_index: None, now_ms };
+        assert_eq!(policy.apply(&mut *view, &query, || true), must_wait);
     }
 }
