@@ -12,12 +12,12 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use head_messages::HeadMessages;
 use mesh::ShardDirectory;
-use model::{LogPage, Matcher, Reason, ShardId, Signal, TenantId, TimeRange};
+use model::{LogPage, Matcher, Reason, ShardId, Signal, TenantId, TimeRange, lock};
 use quick_cache::sync::Cache;
 use shard_selection::ShardSelection;
 use signals::{CompleteAnswer, LocalReader};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::vec;
 use tokio::time::Instant;
@@ -212,7 +212,7 @@ impl ShardHeads {
         let skipped = partial.skipped_shards();
         let query =
             HeadQuery { awaits_backlog: query.budget.is_some(), skips_backlog: partial.skips_backlog, ..*query };
-        let answers = self.query_after_backlogs(&query, &skipped).await?;
+        let answers = self.query_after_backlogs(&query, &skipped, &partial.head_ends).await?;
         let mut heads = Vec::with_capacity(answers.len());
         for (shard, answer) in answers {
             match answer {
@@ -229,10 +229,10 @@ impl ShardHeads {
         &self,
         query: &HeadQuery<'_>,
         skipped: &[ShardId],
+        ends: &Mutex<BTreeMap<ShardId, u64>>,
     ) -> Result<ShardAnswers, QueryError> {
-        let mut ends = BTreeMap::new();
         loop {
-            let query_of = |shard| HeadQuery { through_index: ends.get(&shard).copied(), ..*query };
+            let query_of = |shard| HeadQuery { through_index: lock(ends).get(&shard).copied(), ..*query };
             let answers = self.query_tenant_shards(query, query_of, skipped, LEADER_TIMEOUT).await;
             if !answers.values().flatten().any(|head| head.is_encoding) {
                 return Ok(answers);
@@ -241,7 +241,7 @@ impl ShardHeads {
             // The other leaders begin their answers in vain, so they are asked less often.
             let has_others = answers.values().flatten().any(|head| !head.is_encoding);
             for head in answers.into_values().flatten() {
-                ends.entry(head.shard).or_insert(head.applied);
+                lock(ends).entry(head.shard).or_insert(head.applied);
             }
             tokio::time::sleep(if has_others { BUSY_LEADER_DELAY } else { BACKLOG_POLL_INTERVAL }).await;
             if let Some(budget) = query.budget {

@@ -13,6 +13,9 @@ pub struct PartialResponse {
     pub require_complete: bool,
     /// Whether the rows of a head may end where a backlog of the encoders begins, as if the rest had not arrived.
     pub skips_backlog: bool,
+    /// The last log index of each head when the query began to wait for a backlog. Its further reads end there too, or
+    /// it would wait for as long as the tenant sends.
+    pub head_ends: Mutex<BTreeMap<ShardId, u64>>,
     allows_gaps: bool,
     needs_heads: bool,
     missing_shards: Mutex<BTreeMap<ShardId, String>>,

@@ -44,7 +44,7 @@ impl Read for LaggingLeader {
 
 #[tokio::test(start_paused = true)]
 async fn a_query_waits_for_the_rows_before_it_until_its_own_deadline() {
-    for (skips_backlog, deadline_seconds, applied) in [(false, 120, Some(20)), (true, 120, Some(0)), (false, 10, None)]
+    for (skips_backlog, deadline_seconds, applied) in [(false, 300, Some(20)), (true, 300, Some(0)), (false, 10, None)]
     {
         let begun = Instant::now();
         let mut table = PlacementTable::default();
@@ -58,6 +58,11 @@ async fn a_query_waits_for_the_rows_before_it_until_its_own_deadline() {
         let query = HeadQuery { budget: Some(&budget), ..HeadQuery::new(&tenant, Signal::Logs, SelectKind::Rows) };
         let partial = PartialResponse::new(false).skip_backlog(skips_backlog);
         assert_eq!(heads.query_all(&query, &partial).await.ok().map(|heads| heads[0].applied), applied);
+        if let Some(applied) = applied {
+            // A scan asks again if a segment was flushed meanwhile.
+            let again = heads.query_all(&query, &partial).await.expect("answers");
+            assert_eq!(again[0].applied, applied + 70);
+        }
         assert!(!partial.is_partial());
     }
 }
