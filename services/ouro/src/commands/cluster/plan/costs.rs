@@ -17,11 +17,11 @@ pub struct WriteCosts {
 // The life of a package index's lines in one process, as its CDN delivers them. `loadtest/benchmark/life.py` prints
 // each by its name, as the median of three runs.
 /// Ingest and flush, figures, indexes and rollups, merges, and one scrub.
-pub const LIFE_CPU_SECONDS_PER_GB: f64 = 29.5;
+pub const LIFE_CPU_SECONDS_PER_GB: f64 = 41.0;
 /// The part of it up to the flush. The rest is the work of compactors.
-pub const INGEST_CPU_SECONDS_PER_GB: f64 = 18.3;
+pub const INGEST_CPU_SECONDS_PER_GB: f64 = 31.5;
 /// Blocks with their indexes and rollups.
-pub const STORED_BYTES_PER_RAW_BYTE: f64 = 0.065;
+pub const STORED_BYTES_PER_RAW_BYTE: f64 = 0.068;
 
 /// What a cluster in three zones sends between them for lines, with the default of `distributor.compression`. It is an
 /// ingester's `ouro_journal_entry_bytes_total` for each raw byte, times `ZONE_CROSSINGS`.
