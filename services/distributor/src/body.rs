@@ -14,6 +14,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tenancy::{RateLimitStatus, TenantAccess, WriteAccess};
 use tokio::time::{Instant, timeout_at};
+use wire::batch::BodyFormat;
 use wire::lines::EntryBatch;
 use wire::otlp::OtlpSignal;
 use wire::prometheus::RemoteWriteVersion;
@@ -50,11 +51,14 @@ pub struct DecodedLines {
 
 impl PushContent {
     pub fn signal(&self) -> Signal {
-        match self {
-            PushContent::RemoteWrite(_) | PushContent::Otlp { signal: OtlpSignal::Metrics, .. } => Signal::Metrics,
-            PushContent::Zipkin | PushContent::Otlp { signal: OtlpSignal::Traces, .. } => Signal::Traces,
-            _ => Signal::Logs,
-        }
+        let format = match self {
+            PushContent::RemoteWrite(_) | PushContent::Otlp { signal: OtlpSignal::Metrics, .. } => BodyFormat::PromV1,
+            PushContent::Zipkin | PushContent::Otlp { signal: OtlpSignal::Traces, .. } => {
+                BodyFormat::Opaque(Signal::Traces)
+            }
+            _ => BodyFormat::LokiPush,
+        };
+        format.signal()
     }
 
     /// How much more work a body of some kilobytes can be than its length suggests. In these formats, many rows share

@@ -19,9 +19,9 @@ use http_server::{GET, POST, PUT, RouteTable};
 use line_parameters::LineParameters;
 use line_reader::LineReader;
 use line_upload::{LineUpload, UploadResult};
-use model::Signal;
 use std::sync::Arc;
 use tenancy::RequestCaller;
+use wire::batch::BodyFormat;
 
 /// Routes: `POST` and `PUT /ingest/lines?label=NAME=VALUE`, and `GET /.well-known/fastly/logging/challenge`.
 pub fn router(distributor: Arc<Distributor>) -> Router {
@@ -53,7 +53,7 @@ async fn upload_lines(
     let admitted = tenancy::admit_write(distributor.limits(), &caller)?;
     let record = |error: &PushError| record_failed_push(distributor, admitted.tenant(), error);
     let parameters = LineParameters::from_request(&parts.uri, &parts.headers).inspect_err(record)?;
-    distributor.overloads().check(admitted.tenant(), Signal::Logs).inspect_err(record)?;
+    distributor.overloads().check(admitted.tenant(), BodyFormat::LokiPush.signal()).inspect_err(record)?;
     let redactor = match redacts_while_reading(admitted.limits()) {
         true => distributor.redactors().find(admitted.limits()).inspect_err(record)?,
         false => None,

@@ -314,7 +314,10 @@ fn limit_exceeded(query: &ShardQuery, limit: &str) -> Status {
 }
 
 #[cfg(test)]
-pub mod tests {
+pub use tests::query_of_rows;
+
+#[cfg(test)]
+mod tests {
     use super::*;
     use model::TenantId;
     use signals::{EmitReply, SignalError, SignalProfile};

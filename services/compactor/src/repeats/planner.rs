@@ -3,9 +3,9 @@
 use crate::settings::CompactorSettings;
 use control::catalog::counts::CountSource;
 use control::catalog::{Catalog, CompactionLease};
-use model::{Signal, TenantId};
+use model::TenantId;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{HashMap, HashSet};
 
 /// A query compares fewer lines within milliseconds. Settling them would cost requests for each tenant of each flush.
 const MIN_SETTLED_ROWS: u64 = 10_000;
@@ -19,33 +19,24 @@ pub struct ComparisonJob {
     pub names: Vec<String>,
 }
 
-#[derive(Default)]
-struct StoredLineSize {
-    bytes: u64,
-    largest_part_rows: u64,
-}
-
 /// Returns the parts that are worth settling: all large ones, and all of tenants who get rollups. They are sorted by
 /// tenant, and then the newest first.
 pub fn list_unsettled<'c>(catalog: &'c Catalog, settings: &CompactorSettings) -> Vec<CountSource<'c>> {
-    let segments = catalog.segments().filter(|segment| segment.shard.signal == Signal::Logs);
-    let parts = segments.flat_map(|segment| &segment.tenants).map(|part| (&part.tenant, part.rows, part.size.bytes));
-    let blocks = catalog.blocks().filter(|block| block.signal == Signal::Logs);
-    let mut sizes: BTreeMap<&TenantId, StoredLineSize> = BTreeMap::new();
-    for (tenant, rows, bytes) in parts.chain(blocks.map(|block| (&block.tenant, block.rows, block.bytes))) {
-        let size = sizes.entry(tenant).or_default();
-        size.bytes += bytes;
-        size.largest_part_rows = size.largest_part_rows.max(rows);
-    }
-
+    let in_segments = catalog
+        .segments()
+        .flat_map(|segment| catalog.lines_in(&segment.name).zip(segment.tenants.iter().map(|part| part.size.bytes)));
+    let in_blocks = catalog.blocks().flat_map(|block| catalog.lines_in(&block.name).zip([block.bytes]));
+    let mut stored_bytes: HashMap<&TenantId, u64> = HashMap::new();
     let mut unsettled = Vec::new();
-    for (tenant, size) in sizes {
-        let min_rows = if (1..=size.bytes).contains(&settings.derive_bytes.0) { 1 } else { MIN_SETTLED_ROWS };
-        if size.largest_part_rows >= min_rows {
-            let all = catalog.count_sources(tenant, Signal::Logs);
-            unsettled.extend(all.filter(|part| part.rows >= min_rows && catalog.repeats(tenant, part.name).is_none()));
+    for (part, bytes) in in_segments.chain(in_blocks) {
+        *stored_bytes.entry(part.tenant).or_default() += bytes;
+        if part.rows > 0 && !part.times.is_empty() && catalog.repeats(part.tenant, part.name).is_none() {
+            unsettled.push(part);
         }
     }
+
+    let gets_rollups = |tenant: &TenantId| (1..=stored_bytes[tenant]).contains(&settings.derive_bytes.0);
+    unsettled.retain(|part| part.rows >= MIN_SETTLED_ROWS || gets_rollups(part.tenant));
     unsettled.sort_by_key(|part| (part.tenant, Reverse(part.arrival)));
     unsettled
 }
@@ -94,7 +85,7 @@ fn lease_input(tenant: &TenantId, object: &str) -> String {
 mod tests {
     use super::*;
     use crate::test_catalogs::{catalog_with, segment_entry};
-    use model::ByteSize;
+    use model::{ByteSize, Signal};
 
     #[test]
     fn small_parts_and_those_behind_damage_wait() {

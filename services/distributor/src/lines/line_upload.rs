@@ -10,7 +10,6 @@ use encoding::compression::BodyEncoding;
 use encoding::error::DecodeError;
 use http::HeaderMap;
 use http_body_util::BodyExt;
-use model::Signal;
 use std::fmt::Write as _;
 use std::pin::pin;
 use std::sync::Arc;
@@ -19,6 +18,7 @@ use std::time::Duration;
 use tenancy::{RequestCaller, TenantAccess, TenantRight, WriteAccess};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
+use wire::batch::BodyFormat;
 
 /// A tenant has one turn for each such part of `distributor.inflight`. A body that is being read holds one, for its
 /// pending lines and those that it remembers.
@@ -132,7 +132,7 @@ impl LineUpload {
             if let Ok(turn) = timeout(settings.read_timeout, &mut turn).await {
                 return turn.map_err(|_| too_many());
             }
-            self.distributor.overloads().check(tenant, Signal::Logs)?;
+            self.distributor.overloads().check(tenant, BodyFormat::LokiPush.signal())?;
             if state.uploaded_parts.load(Relaxed) == parts_before {
                 return Err(too_many());
             }

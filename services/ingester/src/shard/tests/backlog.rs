@@ -2,8 +2,7 @@
 
 use super::*;
 use crate::head_parts::PartSchedule;
-use crate::select::BacklogPolicy;
-use crate::select::tests::query_of_rows;
+use crate::select::{BacklogPolicy, query_of_rows};
 use model::ByteSize;
 use signals::ShardQuery;
 use transport::v1::PartUse;
