@@ -25,9 +25,9 @@ pub const STORED_BYTES_PER_RAW_BYTE: f64 = 0.068;
 
 /// What a cluster in three zones sends between them for lines, with the default of `distributor.compression`. It is an
 /// ingester's `ouro_journal_entry_bytes_total` for each raw byte, times `ZONE_CROSSINGS`.
-pub const ZONE_BYTES_PER_RAW_BYTE: f64 = 0.38;
+pub const ZONE_BYTES_PER_RAW_BYTE: f64 = 0.34;
 /// The same with `snappy`.
-const SNAPPY_ZONE_BYTES_PER_RAW_BYTE: f64 = 0.76;
+const SNAPPY_ZONE_BYTES_PER_RAW_BYTE: f64 = 0.66;
 /// Two of three pushes reach a leader in another zone, and each goes to two followers.
 pub const ZONE_CROSSINGS: f64 = 2.0 / 3.0 + 2.0;
 
