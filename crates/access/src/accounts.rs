@@ -3,6 +3,7 @@
 //! - `issuing` creates and revokes credentials, each time with an audit line.
 //! - `delegation` bounds how long they last.
 //! - `creator` records who created them, `creator_text` describes that, and `departure` finds them by it.
+//! - `ownership` says whom a link or a page belongs to, and when it ends.
 //! - `lasting_access` tells whether the owner of a subscription still has access.
 //! - `token_api`, `people_api` and `group_api` manage tokens, sessions, invited people and groups.
 //! - `sign_in` starts and ends sessions; `page` is what a browser shows.
@@ -17,6 +18,7 @@ mod group_api;
 mod issuing;
 mod lasting_access;
 pub mod login_socket;
+mod ownership;
 mod page;
 mod people_api;
 mod refusal_api;
@@ -30,6 +32,7 @@ pub use departure::{CreationSummary, DEPARTURE_WARNING_HEADER, DepartureSearch, 
 pub use group_api::GroupSummary;
 pub use issuing::{check_revocable, issue_link, revoke_credential};
 pub use lasting_access::{AccessHolder, NewestSessions};
+pub use ownership::{LastingOwner, confirm_manager};
 pub use people_api::{IssuedInvitation, PersonSummary};
 pub use refusal_api::{RefusalReport, refusal_router};
 pub use token_api::{CredentialSummary, TokenRequest};
