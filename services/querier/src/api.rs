@@ -4,6 +4,7 @@ mod api_request;
 mod body_pieces;
 mod delete_requests;
 mod dialect;
+pub mod direct_query;
 pub mod insight_api;
 mod jaeger;
 mod label_counts;

@@ -12,6 +12,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use futures::future::BoxFuture;
 use http_server::{GET, POST};
+use model::TenantId;
 use std::sync::Arc;
 use telemetry::traces::REQUEST_ID_HEADER;
 use tenancy::{ReadAccess, RequestCaller, TenantAccess};
@@ -82,6 +83,19 @@ impl FromRequest<Querier> for ApiRequest {
 }
 
 impl ApiRequest {
+    /// Returns a request without parameters, for a tenant that is already admitted.
+    pub(crate) fn for_tenant(querier: Querier, tenant: &TenantId) -> ApiRequest {
+        ApiRequest {
+            querier,
+            caller: RequestCaller::trusted_for(tenant.as_str()),
+            params: RequestParams::default(),
+            headers: HeaderMap::new(),
+            body: Bytes::new(),
+            path_name: String::new(),
+            route: None,
+        }
+    }
+
     /// Checks that the caller may read every tenant of the request.
     pub fn admit_tenants(&self) -> Result<Vec<TenantAccess<ReadAccess>>, QueryError> {
         Ok(tenancy::admit_reads(&self.querier.state.limits, &self.caller)?)

@@ -18,7 +18,7 @@ use self::progress::{SearchProgress, respond_with_progress};
 use self::request::{
     DataWithWarnings, LokiRequest, check_query_range, failure, parse_logql, parse_selector, respond, respond_bare,
 };
-use crate::api::api_request::{ApiEndpoint, GET_OR_POST, endpoint};
+use crate::api::api_request::{ApiEndpoint, ApiRequest, GET_OR_POST, endpoint};
 use crate::api::loki_json::{self, LokiStats};
 use crate::api::request_params::{self, parse_loki_time};
 use crate::error::QueryError;
@@ -76,6 +76,14 @@ fn query_endpoint(
             Err(error) => failure(&error),
         }
     })
+}
+
+/// Answers like the route `query` or `query_range`, but returns an error as a value.
+pub async fn answer_query(request: ApiRequest, is_range: bool) -> Result<Response, QueryError> {
+    let request = LokiRequest::from(request);
+    let work = if is_range { prepare_range(&request, None)? } else { query(&request)? };
+    let (data, warnings) = request.run_query(work).await?;
+    Ok(loki_json::success(data, &warnings))
 }
 
 fn query(request: &LokiRequest) -> Result<QueryWork<String>, QueryError> {

@@ -9,7 +9,7 @@ mod series_metadata;
 mod status;
 
 use self::request::{PreparedQuery, PrometheusRequest, parse_limit, parse_promql, respond};
-use crate::api::api_request::{ApiEndpoint, GET_OR_POST, endpoint};
+use crate::api::api_request::{ApiEndpoint, ApiRequest, GET_OR_POST, endpoint};
 use crate::api::prometheus_json::{self, PrometheusStats};
 use crate::api::query_result;
 use crate::api::request_params::{
@@ -20,6 +20,7 @@ use crate::error::QueryError;
 use crate::execution::query_context::QueryContext;
 use crate::promql_range_query::{RangeAnswer, RangeQuery, align_range};
 use crate::querier::Querier;
+use crate::result_cache::ResultCache;
 use axum::Router;
 use axum::response::Response;
 use cardinality::respond_bare;
@@ -95,7 +96,7 @@ async fn query(request: PrometheusRequest) -> Response {
 }
 
 /// The parameters of an instant query.
-struct InstantQuery {
+pub struct InstantQuery {
     /// The query as the client wrote it.
     text: String,
     expr: promql::PromqlExpr,
@@ -107,7 +108,7 @@ struct InstantQuery {
 }
 
 impl InstantQuery {
-    fn from_params(params: &RequestParams) -> Result<InstantQuery, QueryError> {
+    pub fn from_params(params: &RequestParams) -> Result<InstantQuery, QueryError> {
         let text = params.get("query").unwrap_or("").to_owned();
         Ok(InstantQuery {
             time: params.get_parsed("time", parse_prometheus_time)?.unwrap_or_else(unix_millis),
@@ -118,7 +119,7 @@ impl InstantQuery {
         })
     }
 
-    fn evaluate(
+    pub fn evaluate(
         &self,
         context: &QueryContext,
         sample_stats: Option<Arc<SampleStats>>,
@@ -179,63 +180,114 @@ fn parse_query_param(request: PrometheusRequest) -> Result<promql::PromqlExpr, Q
     parse_promql(request.params.get("query").unwrap_or(""))
 }
 
-fn query_range(request: &PrometheusRequest) -> PreparedQuery<ResponseData> {
-    let begun = Instant::now();
-    let params = &request.params;
-    let required = |name| params.get_required(name).map(drop);
-    required("start")?;
-    let start = params.get_parsed("start", parse_prometheus_time)?.unwrap_or(0);
-    required("end")?;
-    let end = params.get_parsed("end", parse_prometheus_time)?.unwrap_or(0);
-    if end < start {
-        return Err(QueryError::bad_input("invalid parameter \"end\": end timestamp must not be before start time"));
-    }
-    required("step")?;
-    let step = params.get_parsed("step", parse_prometheus_duration)?.unwrap_or(0);
-    if step <= 0 {
-        let text = "invalid parameter \"step\": zero or negative query resolution step widths are not accepted. Try a positive integer";
-        return Err(QueryError::bad_input(text));
-    }
-    if end.saturating_sub(start) / step > MAX_STEPS {
-        let text = "exceeded maximum resolution of 11,000 points per timeseries. Try decreasing the query resolution (?step=XX)";
-        return Err(QueryError::bad_input(text));
-    }
-    let lookback = params.get_parsed("lookback_delta", parse_prometheus_duration)?;
-    let limit = params.get_parsed("limit", parse_limit)?;
-    let text = params.get("query").unwrap_or("").to_owned();
-    let expr = parse_promql(&text)?;
-    let stats = params.get("stats").map(str::to_owned);
-    let ready = Instant::now();
-    let results = request.querier.backends().results.clone().filter(|_| !request.forbids_cached_results());
+/// The parameters of a range query. Times and durations are in milliseconds.
+pub struct SteppedQuery {
+    text: String,
+    expr: promql::PromqlExpr,
+    start: i64,
+    end: i64,
+    step: i64,
+    lookback: Option<i64>,
+    limit: Option<usize>,
+    results: Option<Arc<ResultCache>>,
+}
 
-    Ok(Arc::new(move |context| {
-        check_query_range(context, start, end)?;
-        let is_aligned = results.as_ref().is_some_and(|results| results.aligns_steps);
-        let (start, end) = if is_aligned { align_range(start, end, step) } else { (start, end) };
-        let stats = PrometheusStats::from_param(stats.as_deref(), begun, ready, SampleStats::new(start, end, step));
-        let mut options = query_options(context, &text, lookback);
+impl SteppedQuery {
+    pub fn from_params(params: &RequestParams, results: Option<Arc<ResultCache>>) -> Result<SteppedQuery, QueryError> {
+        let required = |name| params.get_required(name).map(drop);
+        required("start")?;
+        let start = params.get_parsed("start", parse_prometheus_time)?.unwrap_or(0);
+        required("end")?;
+        let end = params.get_parsed("end", parse_prometheus_time)?.unwrap_or(0);
+        if end < start {
+            return Err(QueryError::bad_input(
+                "invalid parameter \"end\": end timestamp must not be before start time",
+            ));
+        }
+        required("step")?;
+        let step = params.get_parsed("step", parse_prometheus_duration)?.unwrap_or(0);
+        if step <= 0 {
+            let text = "invalid parameter \"step\": zero or negative query resolution step widths are not accepted. Try a positive integer";
+            return Err(QueryError::bad_input(text));
+        }
+        if end.saturating_sub(start) / step > MAX_STEPS {
+            let text = "exceeded maximum resolution of 11,000 points per timeseries. Try decreasing the query resolution (?step=XX)";
+            return Err(QueryError::bad_input(text));
+        }
+        let lookback = params.get_parsed("lookback_delta", parse_prometheus_duration)?;
+        let limit = params.get_parsed("limit", parse_limit)?;
+        let text = params.get("query").unwrap_or("").to_owned();
+        let expr = parse_promql(&text)?;
+        Ok(SteppedQuery { text, expr, start, end, step, lookback, limit, results })
+    }
+
+    fn is_aligned(&self) -> bool {
+        self.results.as_ref().is_some_and(|results| results.aligns_steps)
+    }
+
+    fn evaluated_range(&self) -> (i64, i64) {
+        if self.is_aligned() { align_range(self.start, self.end, self.step) } else { (self.start, self.end) }
+    }
+
+    pub fn evaluate(
+        &self,
+        context: &QueryContext,
+        sample_stats: Option<Arc<SampleStats>>,
+    ) -> Result<RangeAnswer, QueryError> {
+        check_query_range(context, self.start, self.end)?;
+        let SteppedQuery { ref text, ref expr, step, .. } = *self;
+        let (start, end) = self.evaluated_range();
+        let mut options = query_options(context, text, self.lookback);
         // Alignment can add a step.
-        options.max_steps = MAX_STEPS as u64 + 1 + u64::from(is_aligned);
-        options.sample_stats = stats.as_ref().map(PrometheusStats::tally);
+        options.max_steps = MAX_STEPS as u64 + 1 + u64::from(self.is_aligned());
+        options.sample_stats = sample_stats;
+
         let tenants = context.tenant_names();
         let now = unix_millis();
-        let range = RangeQuery { expr: &expr, query_text: &text, tenants, start, end, step, options: &options, now };
+        let range = RangeQuery { expr, query_text: text, tenants, start, end, step, options: &options, now };
         // Objects of metrics say nothing about the spans of a day.
         let close = |past| match context.metrics.may_have_span_series(&expr.selectors(), past)? {
             true => Ok(None),
             false => context.metrics.restrict_to_closed(past),
         };
-        let RangeAnswer { mut answer, cached_steps } = match &results {
+        let RangeAnswer { mut answer, cached_steps } = match &self.results {
             Some(results) => range.evaluate_by_period(&context.metrics, results, close)?,
             None => range.evaluate_uncached(&context.metrics)?,
         };
-        let windows = promql::selector_windows(&expr, TimeRange::new(start, end), step, &options);
+        let windows = promql::selector_windows(expr, TimeRange::new(start, end), step, &options);
         context.metrics.warn_of_incomplete_counts(&windows, &mut answer.annotations);
-        truncate_series(&mut answer, limit);
+        truncate_series(&mut answer, self.limit);
+        Ok(RangeAnswer { answer, cached_steps })
+    }
+}
+
+fn query_range(request: &PrometheusRequest) -> PreparedQuery<ResponseData> {
+    let begun = Instant::now();
+    let results = if request.forbids_cached_results() { None } else { request.querier.backends().results.clone() };
+    let stepped = SteppedQuery::from_params(&request.params, results)?;
+    let stats = request.params.get("stats").map(str::to_owned);
+    let ready = Instant::now();
+
+    Ok(Arc::new(move |context| {
+        let (start, end) = stepped.evaluated_range();
+        let stats =
+            PrometheusStats::from_param(stats.as_deref(), begun, ready, SampleStats::new(start, end, stepped.step));
+        let RangeAnswer { answer, cached_steps } =
+            stepped.evaluate(context, stats.as_ref().map(PrometheusStats::tally))?;
         let mut data = prometheus_json::answer_data(answer.value);
-        stats.iter().for_each(|stats| stats.write_to(&mut data, context, cached_steps));
+        if let Some(stats) = &stats {
+            stats.write_to(&mut data, context, cached_steps);
+        }
         Ok((data, answer.annotations))
     }))
+}
+
+/// Answers like the route `query` or `query_range`, but returns an error as a value.
+pub async fn answer_query(request: ApiRequest, is_range: bool) -> Result<Response, QueryError> {
+    let request = PrometheusRequest::from(request);
+    let (data, annotations) =
+        if is_range { request.run_query(query_range).await? } else { request.run_query(prepare_instant).await? };
+    Ok(prometheus_json::success(data, &annotations))
 }
 
 fn check_query_range(context: &QueryContext, start: i64, end: i64) -> Result<(), QueryError> {

@@ -48,6 +48,18 @@ struct RequestScope {
     own_account: Arc<OnceLock<Arc<QueryMemory>>>,
 }
 
+impl RequestScope {
+    fn new(kind: RequestKind, gate_account: Option<Arc<QueryMemory>>) -> RequestScope {
+        RequestScope {
+            origin: Mutex::default(),
+            kind,
+            regexes: Mutex::default(),
+            gate_account,
+            own_account: Arc::default(),
+        }
+    }
+}
+
 /// A syntax tree and its copy take at most this much for each byte of a query, until the parser's limits end it.
 const TREE_BYTES_PER_BYTE: usize = 128;
 const MAX_TREE_BYTES: usize = 8 << 20;
@@ -102,14 +114,9 @@ pub fn request_account(pool: &Arc<MemoryPool>) -> Arc<QueryMemory> {
 
 /// Handles a request in its own scope.
 pub async fn run_in_scope(request: Request, next: Next) -> Response {
-    let own_account = Arc::new(OnceLock::new());
-    let scope = RequestScope {
-        origin: Mutex::default(),
-        kind: classify_request(request.uri().path(), request.headers()),
-        regexes: Mutex::default(),
-        gate_account: request.extensions().get().cloned(),
-        own_account: own_account.clone(),
-    };
+    let kind = classify_request(request.uri().path(), request.headers());
+    let scope = RequestScope::new(kind, request.extensions().get().cloned());
+    let own_account = scope.own_account.clone();
     let response = SCOPE.scope(scope, next.run(request)).await;
 
     match own_account.get() {
@@ -120,14 +127,12 @@ pub async fn run_in_scope(request: Request, next: Next) -> Response {
 
 /// Runs the queries of `work` with their own read permits. Their answers stay charged until it ends.
 pub async fn run_in_background<T>(work: impl Future<Output = T>) -> T {
-    let scope = RequestScope {
-        origin: Mutex::default(),
-        kind: RequestKind::Background,
-        regexes: Mutex::default(),
-        gate_account: None,
-        own_account: Arc::default(),
-    };
-    SCOPE.scope(scope, work).await
+    SCOPE.scope(RequestScope::new(RequestKind::Background, None), work).await
+}
+
+/// Runs `work` like a request for which the gate has opened `account`.
+pub async fn run_as_request<T>(kind: RequestKind, account: Arc<QueryMemory>, work: impl Future<Output = T>) -> T {
+    SCOPE.scope(RequestScope::new(kind, Some(account)), work).await
 }
 
 /// Keeps `held` until the body was sent or dropped.
