@@ -3,6 +3,7 @@
 //! - `issuing` creates and revokes credentials, each time with an audit line.
 //! - `delegation` bounds how long they last.
 //! - `creator` records who created them, `creator_text` describes that, and `departure` finds them by it.
+//! - `key_replacement` keeps a person the same when they get a new link.
 //! - `ownership` says whom a link or a page belongs to, and when it ends.
 //! - `lasting_access` tells whether the owner of a subscription still has access.
 //! - `token_api`, `people_api` and `group_api` manage tokens, sessions, invited people and groups.
@@ -16,6 +17,7 @@ mod delegation;
 mod departure;
 mod group_api;
 mod issuing;
+mod key_replacement;
 mod lasting_access;
 pub mod login_socket;
 mod ownership;

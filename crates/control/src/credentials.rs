@@ -11,7 +11,7 @@ mod secret;
 mod state;
 
 pub use creator::{CreatorChain, CreatorId};
-pub use record::{CredentialKind, CredentialRecord, GroupMapping};
+pub use record::{CredentialKind, CredentialRecord, FirstKey, GroupMapping};
 pub use scope::{AccessScope, ScopeError, check_name};
 pub use secret::{SecretHash, SecretToken};
 pub use state::{CredentialCommand, CredentialError, CredentialReply, CredentialState, SingleUseProof};

@@ -46,11 +46,14 @@ pub fn trace_caller(table: &CredentialTable, caller: &VerifiedCredential) -> Opt
     Some(trace_record(&table.stored, &table.find_by_name(&caller.name)?.record))
 }
 
-/// Returns the creators of a record, and then the record.
+/// Returns the creators of a record, and then the record. A later key counts as created by its person.
 pub fn trace_record(state: &CredentialState, record: &CredentialRecord) -> Vec<CreatorId> {
     let mut chain = recorded_creators(state, record);
     if record.creators.is_none() {
         chain = complete_chain(state, chain);
+    }
+    if let Some(first_key) = &record.first_key {
+        chain.push(CreatorId::Person { id: first_key.id.clone(), name: record.name.clone() });
     }
     chain.push(identify_record(record));
     chain
@@ -66,7 +69,9 @@ fn identify_record(record: &CredentialRecord) -> CreatorId {
         return CreatorId::Credential(configured_token_id(&record.name));
     }
     match CredentialPurpose::of(record) {
-        CredentialPurpose::PersonKey { .. } => CreatorId::Person { id: record.id.clone(), name: record.name.clone() },
+        CredentialPurpose::PersonKey { .. } if record.first_key.is_none() => {
+            CreatorId::Person { id: record.id.clone(), name: record.name.clone() }
+        }
         _ => CreatorId::Credential(record.id.clone()),
     }
 }

@@ -123,6 +123,8 @@ impl DepartureSearch {
         let mut found = FoundCreations::default();
         if self.leaving_ids.is_empty() {
             self.leaving_ids = resolve_person(&self.person, &managed)?;
+            add_first_keys(&mut self.leaving_ids, &managed);
+            add_first_keys(&mut self.kept_ids, &managed);
             found.warnings = self.spare_caller(&trace_caller(table, caller).unwrap_or_default());
         }
 
@@ -246,6 +248,18 @@ fn resolve_person(person: &str, entries: &[TracedEntry<'_>]) -> Result<BTreeSet<
         ids.extend(creators().filter_map(CreatorId::id).find(|known| Some(*known) == id).map(str::to_owned));
     }
     Ok(ids)
+}
+
+/// Lists show a person with the id of their present key, and chains have that of their first.
+fn add_first_keys(ids: &mut BTreeSet<String>, entries: &[TracedEntry<'_>]) {
+    for traced in entries {
+        if let AccessEntry::Credential(record) = traced.entry
+            && let Some(first_key) = &record.first_key
+            && ids.contains(&record.id)
+        {
+            ids.insert(first_key.id.clone());
+        }
+    }
 }
 
 fn describe_untraced(entries: &[TracedEntry<'_>]) -> Option<String> {

@@ -1,12 +1,11 @@
 //! Creates and revokes credentials.
 
-use crate::gate::{AccessError, AccessGate, CredentialPurpose, CredentialStore, credential_name, credential_noun};
+use crate::gate::{AccessError, AccessGate, CredentialPurpose, credential_name, credential_noun};
 use control::credentials::{
     AccessScope, CredentialCommand, CredentialKind, CredentialRecord, SecretHash, SecretToken, SingleUseProof,
 };
 use model::clock::unix_seconds;
 use std::time::Duration;
-use tokio::task::JoinHandle;
 
 const LINK_LIFETIME: Duration = Duration::from_hours(1);
 /// The creator of credentials that were requested on the server's machine.
@@ -40,6 +39,7 @@ impl NewCredential {
             groups: Vec::new(),
             created_by: creator.to_owned(),
             creators: None,
+            first_key: None,
             created: now,
             expires: lifetime.map(|lifetime| now + lifetime.as_secs()),
             last_used: None,
@@ -108,6 +108,15 @@ pub async fn revoke_with_invitations(
 ) -> Result<(), AccessError> {
     check_revocable(gate, record)?;
     revoke_credential(gate, record, actor).await?;
+    withdraw_invitations(gate, record, actor).await
+}
+
+/// Revokes the open invitations that this credential has made.
+pub async fn withdraw_invitations(
+    gate: &AccessGate,
+    record: &CredentialRecord,
+    actor: &str,
+) -> Result<(), AccessError> {
     let table = gate.store.table();
     let inviter = &credential_name(record);
     for other in table.stored.records.values() {
@@ -128,12 +137,8 @@ pub struct AuditedChange {
 impl AuditedChange {
     /// Runs in a task of its own, so that a client cannot avoid the audit line by disconnecting.
     pub async fn commit(self, gate: &AccessGate, command: CredentialCommand) -> Result<(), AccessError> {
-        self.spawn_commit(gate.store.clone(), command).await.unwrap_or(Err(AccessError::ControlUnavailable))
-    }
-
-    /// Not `async`, so that the client of the control group is not compiled again for callers in other crates.
-    fn spawn_commit(self, store: CredentialStore, command: CredentialCommand) -> JoinHandle<Result<(), AccessError>> {
-        tokio::spawn(async move {
+        let store = gate.store.clone();
+        let task = tokio::spawn(async move {
             let result = store.commit(command).await;
             let remark = match result {
                 Ok(()) => "",
@@ -142,6 +147,7 @@ impl AuditedChange {
             };
             telemetry::audit(&self.event, &self.actor, format_args!("{}{remark}", self.detail));
             result
-        })
+        });
+        task.await.unwrap_or(Err(AccessError::ControlUnavailable))
     }
 }

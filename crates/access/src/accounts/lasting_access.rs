@@ -26,7 +26,7 @@ pub enum AccessHolder {
     Anyone,
     /// The owner of the data folder, who keeps access when a login ends.
     LocalOwner,
-    /// A token, or the key of an invited person.
+    /// A token, or the first key of an invited person.
     Token(SecretHash),
     Provider(ProviderSignIn),
 }
@@ -55,8 +55,8 @@ impl AccessHolder {
         if record.created_by == LOCAL_OWNER {
             return Some(AccessHolder::LocalOwner);
         }
-        if record.kind == CredentialKind::Token {
-            return Some(AccessHolder::Token(record.hash));
+        if let Some(identity) = record.identity() {
+            return Some(AccessHolder::Token(identity.hash));
         }
 
         let marker = table.find(CredentialKind::Token, &marker_hash(&record.created_by, tenant));
@@ -101,7 +101,7 @@ impl AccessHolder {
             AccessHolder::Anyone => false,
             AccessHolder::LocalOwner => true,
             AccessHolder::Token(hash) => {
-                table.find(CredentialKind::Token, hash).is_some_and(|token| may_edit(&token.verified.grants, tenant))
+                table.find_successor(hash).is_some_and(|token| may_edit(&token.verified.grants, tenant))
             }
             AccessHolder::Provider(ProviderSignIn { groups, marker_id, .. }) => {
                 let has_marker = marker_id.as_ref().is_some_and(|id| table.stored.records.contains_key(id));
@@ -114,7 +114,7 @@ impl AccessHolder {
     pub fn expires(&self, table: &CredentialTable) -> Option<u64> {
         match self {
             AccessHolder::Anyone | AccessHolder::LocalOwner => None,
-            AccessHolder::Token(hash) => table.find(CredentialKind::Token, hash)?.expires,
+            AccessHolder::Token(hash) => table.find_successor(hash)?.expires,
             AccessHolder::Provider(sign_in) => Some(sign_in.time.saturating_add(SIGN_IN_VALIDITY_SECONDS)),
         }
     }

@@ -2,7 +2,8 @@
 
 use crate::accounts::creator_text::{has_form_of_id, split_names};
 use crate::accounts::delegation::{bind_invitation, has_lost_inviter};
-use crate::accounts::issuing::{NewCredential, revoke_with_invitations};
+use crate::accounts::issuing::NewCredential;
+use crate::accounts::key_replacement::remove_or_replace;
 use crate::accounts::token_api::{CallerParts, TokenRequest, issue_for_caller};
 use crate::gate::{AccessError, AccessGate, CredentialPurpose, CredentialTable, invitation_hash};
 use axum::extract::{Path, State};
@@ -126,7 +127,7 @@ async fn remove_person(
         let table = gate.store.current_table().await?;
         let record = managed_records(&table, &caller).find(|record| record.kind == kind && has_id(record, &id));
         if let Some(record) = record {
-            revoke_with_invitations(&gate, record, caller.name()).await?;
+            remove_or_replace(&gate, record, caller.name()).await?;
             was_found = true;
         }
     }

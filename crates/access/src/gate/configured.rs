@@ -53,6 +53,7 @@ fn read_token(name: &str, token: &ConfiguredToken) -> Result<CredentialRecord, S
         groups: Vec::new(),
         created_by: CONFIGURED_SOURCE.into(),
         creators: Some([].into()),
+        first_key: None,
         created: 0,
         expires: token.expiry()?,
         last_used: None,

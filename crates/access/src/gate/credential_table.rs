@@ -22,6 +22,7 @@ pub struct CredentialTable {
     spellings: HashMap<String, Vec<String>>,
     by_hash: HashMap<SecretHash, Arc<KnownCredential>>,
     by_name: HashMap<String, Arc<KnownCredential>>,
+    by_first_key: HashMap<SecretHash, Arc<KnownCredential>>,
 }
 
 pub struct KnownCredential {
@@ -79,6 +80,7 @@ impl CredentialTable {
             spellings,
             by_hash: HashMap::new(),
             by_name: HashMap::new(),
+            by_first_key: HashMap::new(),
         };
         configured.tokens.values().for_each(|record| table.insert(record, true, idle_timeout));
         // A token that is defined twice keeps its id, so that lists show that it is stored.
@@ -104,6 +106,12 @@ impl CredentialTable {
         let expires = [record.expires, idle_end, token_end].into_iter().flatten().min();
         let verified = token.as_ref().map_or_else(|| Arc::new(self.verify(record)), |token| token.verified.clone());
         let known = Arc::new(KnownCredential { record: record.clone(), is_configured, expires, verified, token });
+        // A key is stored before its invitation is revoked, and takes precedence.
+        if let Some(first_key) = &record.first_key
+            && (record.kind == CredentialKind::Token || !self.by_first_key.contains_key(&first_key.hash))
+        {
+            self.by_first_key.insert(first_key.hash, known.clone());
+        }
         self.by_name.insert(credential_name(record), known.clone());
         self.by_hash.insert(record.hash, known);
     }
@@ -120,6 +128,11 @@ impl CredentialTable {
     /// Also finds expired credentials.
     pub fn find(&self, kind: CredentialKind, hash: &SecretHash) -> Option<Arc<KnownCredential>> {
         self.by_hash.get(hash).filter(|known| known.record.kind == kind).cloned()
+    }
+
+    /// Finds the key or open invitation that has replaced a token, or else the token. It must not verify a secret.
+    pub(crate) fn find_successor(&self, hash: &SecretHash) -> Option<Arc<KnownCredential>> {
+        self.by_first_key.get(hash).cloned().or_else(|| self.find(CredentialKind::Token, hash))
     }
 
     /// Finds a credential by its [`credential_name`], also an expired one.

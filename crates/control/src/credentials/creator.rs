@@ -11,8 +11,8 @@ const ENTRY_JSON_BYTES: usize = 40;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CreatorId {
-    /// `id` is that of an invited person's key, or the subject at a provider. `name` is kept so that a removed person
-    /// can still be looked up. It relates nothing.
+    /// `id` is that of an invited person's first key, or the subject at a provider. `name` is kept so that a removed
+    /// person can still be looked up. It relates nothing.
     Person { id: String, name: String },
     /// The id of a token, session or invitation, or `access.tokens.NAME` for a token of the settings.
     Credential(String),

@@ -42,9 +42,32 @@ pub struct CredentialRecord {
     /// `None` for sessions, and for records from before `FeatureVersion::CREATOR_CHAINS`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub creators: Option<CreatorChain>,
+    /// Set for the invitation and the key of a person who has had another key before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_key: Option<FirstKey>,
     pub created: u64,
     pub expires: Option<u64>,
     pub last_used: Option<u64>,
+}
+
+/// Identifies an invited person through all their later keys. It grants nothing.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FirstKey {
+    /// Chains of creators name the person by it.
+    pub id: String,
+    /// Subscriptions name the person by it.
+    pub hash: SecretHash,
+}
+
+impl CredentialRecord {
+    /// Returns the first key of the holder, which may be this token. `None` for a session, a sign-in link or a first
+    /// invitation.
+    pub fn identity(&self) -> Option<FirstKey> {
+        if self.first_key.is_none() && self.kind == CredentialKind::Token {
+            return Some(FirstKey { id: self.id.clone(), hash: self.hash });
+        }
+        self.first_key.clone()
+    }
 }
 
 impl fmt::Display for CredentialRecord {

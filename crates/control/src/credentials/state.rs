@@ -32,6 +32,11 @@ pub enum CredentialCommand {
     Revoke {
         id: String,
     },
+    /// Revokes a record. Its person passes to the invitation, if that is still open and has none.
+    Replace {
+        id: String,
+        invitation_id: String,
+    },
     RecordUse {
         ids: Vec<String>,
         now: u64,
@@ -114,6 +119,7 @@ impl CredentialCommand {
         let scope = match self {
             CredentialCommand::Create { record, .. } => &record.scope,
             CredentialCommand::SetGroup { mapping: Some(mapping), .. } => &mapping.scope,
+            CredentialCommand::Replace { .. } => return FeatureVersion::DOCUMENTS,
             _ => return FeatureVersion::INITIAL,
         };
         if scope.rights.contains(&TenantRight::Edit) { FeatureVersion::EDIT_RIGHT } else { FeatureVersion::INITIAL }
@@ -145,6 +151,7 @@ impl CredentialState {
         match command {
             CredentialCommand::Create { record, proof } => self.create(*record, proof, features)?,
             CredentialCommand::Revoke { id } => self.remove_record(&id, features),
+            CredentialCommand::Replace { id, invitation_id } => self.replace_record(&id, &invitation_id, features),
             CredentialCommand::RecordUse { ids, now } => {
                 for id in ids {
                     if let Some(record) = self.records.get_mut(&id) {
@@ -192,6 +199,16 @@ impl CredentialState {
         self.used_proofs.extend(proof);
         self.records.insert(record.id.clone(), record);
         Ok(())
+    }
+
+    fn replace_record(&mut self, id: &str, invitation_id: &str, features: FeatureVersion) {
+        let identity = self.records.get(id).and_then(CredentialRecord::identity);
+        self.remove_record(id, features);
+        if let Some(invitation) = self.records.get_mut(invitation_id)
+            && invitation.first_key.is_none()
+        {
+            invitation.first_key = identity;
+        }
     }
 
     fn remove_record(&mut self, id: &str, features: FeatureVersion) {

@@ -238,3 +238,23 @@ fn a_long_chain_loses_only_credentials_that_have_ended() {
     }
     assert!(matches!(accounts.prepare(&last, "too far"), Err(AccessError::Forbidden(_))));
 }
+
+#[test]
+fn a_person_with_a_new_key_is_found_and_kept_with_all_that_they_have_created() {
+    let mut accounts = TestAccounts::new(FeatureVersion::DOCUMENTS);
+    let admin = accounts.admin.clone();
+    let kim = accounts.person(&admin, "Kim");
+    let lost = accounts.person(&kim, "Ada");
+    accounts.link(&lost, "before");
+    accounts.remove(&lost);
+    let mut key = accounts.prepare(&kim, "Ada").expect("allowed");
+    key.created_by = lost.created_by.clone();
+    key.first_key = lost.identity();
+    let key = accounts.store(key);
+    accounts.token(&key, "after");
+
+    for person in [&key.name, &lost.id, &key.id, &credential_name(&key)] {
+        assert_eq!(accounts.find_names(person), ["Ada", "after", "before"], "{person}");
+    }
+    assert_eq!(sorted_names(accounts.search(&admin, "Kim", &[&key]).expect("one person")), ["Kim"]);
+}

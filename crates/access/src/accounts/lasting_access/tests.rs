@@ -64,3 +64,28 @@ fn a_person_from_a_provider_outlasts_their_sessions_but_not_offboarding() {
         assert_eq!(holder.is_editor(&signed_out, &tenant, end), is_editor);
     }
 }
+
+#[test]
+fn an_invited_person_holds_access_through_a_new_link_with_its_rights() {
+    let tenant = TenantId::anonymous();
+    let new_record = |kind: CredentialKind, right: &str| {
+        let scope = from_value(json!({"tenants": ["anonymous"], "rights": ["read", right]})).expect("a scope");
+        NewCredential::new(kind, "Ada", scope, None, "").record
+    };
+    let lost = new_record(CredentialKind::Token, "edit");
+    let holder = AccessHolder::Token(lost.hash);
+
+    for (kind, right, first_key, is_editor) in [
+        (CredentialKind::Link, "edit", lost.identity(), true),
+        (CredentialKind::Token, "edit", lost.identity(), true),
+        (CredentialKind::Token, "write", lost.identity(), false),
+        (CredentialKind::Token, "edit", None, false),
+    ] {
+        let new = CredentialRecord { first_key, ..new_record(kind, right) };
+        let stored = table(&[&new]);
+        assert_eq!(holder.is_editor(&stored, &tenant, 0), is_editor, "{new:?}");
+        let caller = AccessHolder::identify(&stored, &verify(&new), &tenant).expect("stored");
+        assert_eq!(caller.is_same(&holder), new.first_key.is_some());
+        assert!(stored.find(CredentialKind::Token, &lost.hash).is_none(), "the lost key opens nothing");
+    }
+}

@@ -37,6 +37,7 @@ impl SignInStep {
             NewCredential::new(CredentialKind::Token, &invitation.name, invitation.scope.clone(), None, &actor);
         key.record.expires = table.find_by_name(inviter).and_then(|known| latest_expiry(&table, &known.verified));
         key.record.creators = Some(trace_record(&table.stored, &invitation).into());
+        key.record.first_key = invitation.first_key.clone();
         let inviter = &describe_creator(&table, inviter);
         CredentialPurpose::PersonKey { invitation_id: &invitation.id, inviter }.mark(&mut key.record);
         key.proof = Some(SingleUseProof { hash: invitation.hash, expires: unix_seconds() + PROOF_SECONDS });

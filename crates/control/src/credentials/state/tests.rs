@@ -16,6 +16,7 @@ fn record(kind: CredentialKind, owner: &str, created: u64) -> Box<CredentialReco
         groups: Vec::new(),
         created_by: owner.into(),
         creators: None,
+        first_key: None,
         created,
         expires: Some(created + 1000),
         last_used: None,
@@ -162,4 +163,22 @@ fn older_members_see_only_removals_when_a_token_is_remembered() {
     }
     assert!(copy.find_creator("1").is_some());
     assert_eq!(copy.encode(), state.encode());
+}
+
+#[test]
+fn a_person_passes_to_one_invitation_at_a_time_once_all_replicas_know_how() {
+    let replace = |id: &str, new: &str| CredentialCommand::Replace { id: id.into(), invitation_id: new.into() };
+    let mut state = CredentialState::default();
+    for (kind, id) in [(Token, 1), (CredentialKind::Link, 2), (CredentialKind::Link, 3), (CredentialKind::Link, 4)] {
+        create(&mut state, kind, "a", id).expect("created");
+    }
+    let before = state.clone();
+    assert_eq!(state.apply(replace("1", "2"), FeatureVersion::CREATOR_CHAINS), Err(CredentialError::UnknownCommand));
+    assert_eq!(state, before);
+
+    for (id, invitation_id) in [("1", "2"), ("1", "2"), ("1", "4"), ("2", "3")] {
+        apply(&mut state, replace(id, invitation_id)).expect("replaced");
+    }
+    let identities = Vec::from_iter(state.records.values().map(CredentialRecord::identity));
+    assert_eq!(identities, [record(Token, "a", 1).identity(), None]);
 }
