@@ -58,7 +58,7 @@ mod tail;
 mod tests;
 mod trace_rows;
 
-pub use api::direct_query::{DirectQuery, FloatAnswer, FloatSeries, QueryDialect, QueryTimes};
+pub use api::direct_query::{DirectQuery, FloatAnswer, FloatSeries, QueryDialect, EvaluationTimes};
 pub use api::insight_api::insight_router;
 pub use api::insight_api::reader::MarkedErrors;
 pub use api::request_metrics::count_blocks::CountBlockReader;

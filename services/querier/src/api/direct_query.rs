@@ -27,7 +27,7 @@ pub enum QueryDialect {
 
 /// When a query is evaluated, in Unix milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum QueryTimes {
+pub enum EvaluationTimes {
     Instant { time_ms: i64 },
     Range { start_ms: i64, end_ms: i64, step_ms: i64 },
 }
@@ -35,7 +35,7 @@ pub enum QueryTimes {
 #[derive(Debug, Clone)]
 pub struct DirectQuery {
     pub text: String,
-    pub times: QueryTimes,
+    pub times: EvaluationTimes,
     /// Fail, and do not warn, if rows cannot be read.
     pub require_complete: bool,
 }
@@ -56,13 +56,13 @@ pub struct FloatSeries {
 
 impl DirectQuery {
     pub fn instant(text: impl Into<String>, time_ms: i64) -> DirectQuery {
-        DirectQuery { text: text.into(), times: QueryTimes::Instant { time_ms }, require_complete: false }
+        DirectQuery { text: text.into(), times: EvaluationTimes::Instant { time_ms }, require_complete: false }
     }
 
     pub fn range(text: impl Into<String>, start_ms: i64, end_ms: i64, step_ms: i64) -> DirectQuery {
         DirectQuery {
             text: text.into(),
-            times: QueryTimes::Range { start_ms, end_ms, step_ms },
+            times: EvaluationTimes::Range { start_ms, end_ms, step_ms },
             require_complete: false,
         }
     }
@@ -72,8 +72,8 @@ impl DirectQuery {
         let seconds = |millis: i64| format!("{:.3}", millis as f64 / 1000.0);
         let mut pairs = vec![("query", self.text.clone()), ("partial_response", (!self.require_complete).to_string())];
         match self.times {
-            QueryTimes::Instant { time_ms } => pairs.push(("time", seconds(time_ms))),
-            QueryTimes::Range { start_ms, end_ms, step_ms } => {
+            EvaluationTimes::Instant { time_ms } => pairs.push(("time", seconds(time_ms))),
+            EvaluationTimes::Range { start_ms, end_ms, step_ms } => {
                 pairs.extend([
                     ("start", seconds(start_ms)),
                     ("end", seconds(end_ms)),
@@ -149,7 +149,7 @@ impl Querier {
 
     fn prepare_promql(&self, query: &DirectQuery) -> Result<QueryWork<FloatAnswer>, QueryError> {
         let params = query.to_params();
-        if matches!(query.times, QueryTimes::Instant { .. }) {
+        if matches!(query.times, EvaluationTimes::Instant { .. }) {
             let instant = InstantQuery::from_params(&params)?;
             return Ok(Arc::new(move |context| FloatAnswer::from_answer(instant.evaluate(context, None)?)));
         }
@@ -160,7 +160,7 @@ impl Querier {
 
 async fn answer_json(mut request: ApiRequest, dialect: QueryDialect, query: DirectQuery) -> Result<Bytes, QueryError> {
     request.set_params(query.to_params());
-    let is_range = matches!(query.times, QueryTimes::Range { .. });
+    let is_range = matches!(query.times, EvaluationTimes::Range { .. });
     let response = match dialect {
         QueryDialect::Promql => prometheus::answer_query(request, is_range).await?,
         QueryDialect::Logql => loki::answer_query(request, is_range).await?,
