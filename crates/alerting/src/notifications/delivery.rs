@@ -7,7 +7,6 @@ use crate::notifications::message::NotificationMessage;
 use crate::notifications::planned::PlannedNotification;
 use ipnet::IpNet;
 use outbound::AddressPolicy;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,16 +27,7 @@ pub struct SendOptions<'a> {
 ///
 /// # Panics
 /// The notification was planned with another configuration.
-pub fn send_notification<'a>(
-    config: &'a NotificationConfig,
-    planned: &'a PlannedNotification,
-    options: SendOptions<'a>,
-) -> Pin<Box<dyn Future<Output = DeliveryResult> + Send + 'a>> {
-    // Boxed, so that the integrations are compiled in this crate only.
-    Box::pin(attempt_delivery(config, planned, options))
-}
-
-async fn attempt_delivery(
+pub async fn send_notification(
     config: &NotificationConfig,
     planned: &PlannedNotification,
     options: SendOptions<'_>,
