@@ -112,7 +112,8 @@ paths:
       x-traits: [authenticated, errors]
       description: >-
         The caller needs `manage` for all tenants of the person. The id of an invitation also removes the person who has
-        accepted it.
+        accepted it. If the caller has invited the same name to a common tenant in the last ten minutes, and that
+        invitation is open, it is the person's new link. They then keep their subscriptions and what they have created.
       parameters:
         - $ref: "#/components/parameters/CredentialId"
       responses:

@@ -39,7 +39,7 @@ pub use alert::{
 };
 pub use config::{NotificationConfig, OutageSubscriber, SubscribedApplications};
 pub use config_check::{ConfigWarning, find_config_warnings};
-pub use delivery::{SendOptions, plan_test_notifications, send_notification};
+pub use delivery::{DirectNotice, SendOptions, plan_notice, plan_test_notifications, send_notification};
 pub use dispatch::{DispatchState, IntegrationGates, StateRevision, describe_failure};
 pub use error::NotificationError;
 pub use integration::INTEGRATION_KINDS;

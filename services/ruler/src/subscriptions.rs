@@ -3,11 +3,12 @@
 //! - `document` has the subscriptions of a tenant as they are stored, each with its `destination`.
 //! - `routing` adds those in effect to the tenant's notification configuration.
 //! - `confirmation` has the codes by which people prove that they read a mailbox, and the limits on sending them.
-//! - `upkeep` deletes subscriptions that have ended.
+//! - `upkeep` deletes subscriptions that have ended, and `end_notice` tells their destinations.
 
 pub mod confirmation;
 pub mod destination;
 pub mod document;
+pub mod end_notice;
 pub mod routing;
 pub mod upkeep;
 

@@ -191,3 +191,27 @@ async fn invalid_subscriptions_are_refused() {
     }
     assert!(list(&client).await.is_empty());
 }
+
+#[tokio::test]
+async fn a_destination_is_told_once_that_its_subscription_has_ended() {
+    let webhook = TestWebhook::start_with(|body| body["commonLabels"]["alertname"].as_str().map(str::to_owned)).await;
+    let home = new_home(&format!("{TOKEN_SETTINGS}{SETTINGS}"));
+    let process = home.start();
+    let admin = process.client().with_token(&admin_token(&home.data()).await);
+    let manager = admin.with_token(&create_token(&admin, "a", &["read", "manage"], None).await);
+
+    for (path, is_revoked) in [("/ada", true), ("/bob", true), ("/eve", false)] {
+        let key = create_token(&admin, "a", &["read", "edit"], None).await;
+        let owner = admin.with_token(&key);
+        post(&owner, PATH, webhook.subscription(path)).await;
+        webhook.expect_messages(&[&format!("{path} TestNotification")]).await;
+
+        if is_revoked {
+            assert_eq!(revoke_token(&admin, &key).await, 204);
+        } else {
+            let own_path = format!("{PATH}/{}", list(&owner).await[0]["id"].as_str().expect("an id"));
+            assert_eq!(call(&manager, "DELETE", &own_path, &Value::Null).await.status, 204);
+        }
+        webhook.expect_messages(&[&format!("{path} SubscriptionEnded")]).await;
+    }
+}

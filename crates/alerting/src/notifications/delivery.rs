@@ -10,9 +10,18 @@ use outbound::AddressPolicy;
 use std::sync::Arc;
 use std::time::Duration;
 
-const TEST_ALERT_NAME: &str = "TestNotification";
-const TEST_SUMMARY: &str = "This is a test from Ouro";
-const TEST_DESCRIPTION: &str = "Someone who manages the tenant has tested this receiver. Nothing is wrong.";
+const TEST_NOTICE: DirectNotice = DirectNotice {
+    alert_name: "TestNotification",
+    summary: "This is a test from Ouro",
+    description: "Someone who manages the tenant has tested this receiver. Nothing is wrong.",
+};
+
+/// A message from Ouro itself to one receiver.
+pub struct DirectNotice {
+    pub alert_name: &'static str,
+    pub summary: &'static str,
+    pub description: &'static str,
+}
 
 pub struct SendOptions<'a> {
     pub tenant: &'a str,
@@ -46,20 +55,31 @@ pub async fn send_notification(
     tokio::time::timeout(timeout, sent).await.map_err(late)?
 }
 
-/// Plans a notification of a made-up alert for each integration of a receiver. Routes, silences and the notification
-/// log do not apply. `now` is in Unix milliseconds.
+/// Like [`plan_notice`], with the text of a test.
 pub fn plan_test_notifications(
     config: &NotificationConfig,
     receiver: &str,
+    labels: LabelMap,
+    now: i64,
+) -> Vec<PlannedNotification> {
+    plan_notice(config, receiver, &TEST_NOTICE, labels, now)
+}
+
+/// Plans a notification of a made-up alert for each integration of a receiver. Routes, silences and the notification
+/// log do not apply. `now` is in Unix milliseconds.
+pub fn plan_notice(
+    config: &NotificationConfig,
+    receiver: &str,
+    notice: &DirectNotice,
     mut labels: LabelMap,
     now: i64,
 ) -> Vec<PlannedNotification> {
     let to_map = |pairs: &[(&str, &str)]| -> LabelMap {
         pairs.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect()
     };
-    let group_labels = to_map(&[("alertname", TEST_ALERT_NAME)]);
+    let group_labels = to_map(&[("alertname", notice.alert_name)]);
     labels.extend(group_labels.clone());
-    let annotations = to_map(&[("summary", TEST_SUMMARY), ("description", TEST_DESCRIPTION)]);
+    let annotations = to_map(&[("summary", notice.summary), ("description", notice.description)]);
     let posted = PostedAlert { labels, annotations, starts_at: now, ends_at: now, generator_url: String::new() };
     let alert = Arc::new(TrackedAlert { posted, updated_at: now });
 

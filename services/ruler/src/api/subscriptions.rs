@@ -9,6 +9,7 @@ use crate::dispatcher::{DispatchReport, DispatchServices};
 use crate::error::RulerError;
 use crate::subscriptions::destination::{DestinationKind, NO_MAIL_SERVER};
 use crate::subscriptions::document::Subscription;
+use crate::subscriptions::end_notice::send_end_notice;
 use axum::response::IntoResponse;
 use control::alerting_store::DocumentKey;
 use http::StatusCode;
@@ -96,17 +97,33 @@ pub async fn delete(request: RulerRequest) -> RulerResponse {
     let RulerRequest { ruler, tenant, subscriber, path, .. } = &request;
     // This works even if the document cannot be decrypted.
     if path[0] == ALL_SUBSCRIPTIONS && subscriber.can_manage {
+        let saved = ruler.inner.documents.last_parsed(tenant).unwrap_or_default();
         ruler.inner.documents.delete(tenant, &|key| *key == DocumentKey::Subscriptions).await?;
+        announce_removal(&request, saved.subscription_list().to_vec());
         return finish_change(&request, "subscription removed");
     }
 
+    let mut removed = Vec::new();
     let mut edit = |list: &mut Vec<Subscription>| {
         let at = list.iter().position(|one| one.id == path[0] && (subscriber.can_manage || subscriber.is(&one.owner)));
-        list.remove(at.ok_or_else(unknown_subscription)?);
+        removed = vec![list.remove(at.ok_or_else(unknown_subscription)?)];
         Ok(())
     };
     ruler.change_subscriptions(tenant, &mut edit).await?;
+    announce_removal(&request, removed);
     finish_change(&request, "subscription removed")
+}
+
+/// Makes one attempt to tell other people. The response does not wait, because a querier repeats a slow request.
+fn announce_removal(request: &RulerRequest, mut removed: Vec<Subscription>) {
+    removed.retain(|subscription| !request.subscriber.is(&subscription.owner));
+    let services = request.ruler.inner.services.dispatchers.services.clone();
+    let tenant = request.tenant.clone();
+    tokio::spawn(async move {
+        for subscription in removed {
+            send_end_notice(&services, &tenant, &subscription).await;
+        }
+    });
 }
 
 fn describe(request: &RulerRequest, subscription: &Subscription, last_error: Option<&str>) -> Value {

@@ -32,6 +32,9 @@ pub struct Subscription {
     pub applications: BTreeSet<String>,
     /// Nothing else is sent to the destination while this is set.
     pub pending: Option<PendingConfirmation>,
+    /// Set while it has ended and its destination needs no further notice of that. Older releases ignore it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_end_announced: bool,
 }
 
 pub struct SavedSubscriptions {

@@ -48,6 +48,7 @@ pub async fn create(request: RulerRequest) -> RulerResponse {
         is_for_tenant: false,
         applications: Default::default(),
         pending: None,
+        is_end_announced: false,
     };
     if request.ruler.inner.encryption.fetch_feature_version().await? < FeatureVersion::SUBSCRIPTIONS {
         let why = "subscriptions need all members upgraded; `ouro ring` names the older ones";
