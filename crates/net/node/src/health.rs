@@ -1,6 +1,7 @@
 //! The current faults of a process, and whether it is ready. Each fault appears in the log, in the metric `ouro_fault`
 //! and in the answer of `/ready`.
 
+use crate::job_monitor::{JobMonitor, JobStatus};
 use model::lock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -119,6 +120,7 @@ pub struct ProcessHealth(Arc<Mutex<HealthState>>);
 struct HealthState {
     faults: BTreeMap<ProcessFault, RaisedFault>,
     unready_reason: Option<String>,
+    jobs: BTreeMap<&'static str, JobMonitor>,
 }
 
 struct RaisedFault {
@@ -183,7 +185,19 @@ impl ProcessHealth {
         lock(&self.0).faults.iter().map(describe).collect()
     }
 
+    /// Returns the monitor of a periodic job, which the process reports from now on.
+    pub fn job_monitor(&self, name: &'static str) -> JobMonitor {
+        lock(&self.0).jobs.entry(name).or_default().clone()
+    }
+
+    pub fn job_statuses(&self) -> Vec<JobStatus> {
+        lock(&self.0).jobs.iter().map(|(name, monitor)| monitor.status(name)).collect()
+    }
+
     pub fn write_metrics(&self, out: &mut Exposition) {
+        for job in self.job_statuses() {
+            job.write_metrics(out);
+        }
         for fault in ProcessFault::ALL {
             let help = "1 while the process has this fault; its log has the cause.";
             out.gauge("ouro_fault", help, &[("fault", fault.label())], self.has_fault(fault).into());

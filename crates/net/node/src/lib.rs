@@ -1,6 +1,6 @@
 //! The runtime of a process: named tasks, a stop signal, timers, thread pools, fair read permits, a memory limit for
-//! queries, tenant limits that follow the settings file, its faults, its ports, and the common part of all `main`
-//! functions.
+//! queries, tenant limits that follow the settings file, its faults, the lag of its jobs, its ports, and the common
+//! part of all `main` functions.
 
 #[macro_use]
 extern crate printing;
@@ -10,6 +10,7 @@ mod aligned_timers;
 mod blocking;
 mod compute_pools;
 mod health;
+mod job_monitor;
 mod limit_watcher;
 mod listen;
 mod memory_watcher;
@@ -25,6 +26,7 @@ pub use aligned_timers::{align_deadline, next_aligned_time, sleep_aligned};
 pub use blocking::{poll_blocking, run_blocking};
 pub use compute_pools::{ComputePools, WorkKind, is_read_thread};
 pub use health::{CurrentFault, ProcessFault, ProcessHealth};
+pub use job_monitor::{DueWork, JobMonitor, JobStatus, SubjectFailure};
 pub use limit_watcher::FileCheck;
 pub use listen::{bind_tcp, bind_udp, read_udp_drops};
 pub use node::ProcessNode;

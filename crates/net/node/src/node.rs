@@ -12,7 +12,7 @@ use settings::SettingsSources;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 
 /// Handle of the process. Cheap to clone.
 #[derive(Clone)]
@@ -92,6 +92,14 @@ impl ProcessNode {
     /// Runs a task that has nothing to finish, and drops it at the stop signal.
     pub fn spawn_until_stop(&self, name: &str, task: impl Future<Output = ()> + Send + 'static) {
         self.spawn_boxed_until_stop(name, Box::pin(task));
+    }
+
+    /// Runs a short task that ends with `tasks` at the latest. A simulation suspends it with its process.
+    pub fn spawn_in<T: Send + 'static>(&self, tasks: &mut JoinSet<T>, task: impl Future<Output = T> + Send + 'static) {
+        match &self.inner.gate {
+            None => tasks.spawn(task),
+            Some(gate) => tasks.spawn(gate.wrap_future(task)),
+        };
     }
 
     fn spawn_boxed_until_stop(&self, name: &str, task: BoxFuture<'static, ()>) {
