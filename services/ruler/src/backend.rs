@@ -10,6 +10,7 @@ use http_body_util::{BodyExt, Full};
 use mesh::Mesh;
 use model::health_series::HEALTH_PUSH_HEADER;
 use model::{Role, TenantId};
+use scheduler::JobRing;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -55,6 +56,14 @@ pub(crate) async fn call_ruler(
 }
 
 impl RulerBackend {
+    /// `None` in a single process.
+    pub(crate) fn mesh(&self) -> Option<Mesh> {
+        match self {
+            RulerBackend::InProcess(_) => None,
+            RulerBackend::Cluster(mesh) => Some(mesh.clone()),
+        }
+    }
+
     /// Returns the names and links of the other live members with a role.
     pub(crate) fn other_members(&self, role: Role) -> Vec<(String, ServiceLink)> {
         let RulerBackend::Cluster(mesh) = self else { return Vec::new() };
@@ -73,17 +82,8 @@ impl RulerBackend {
 
     /// Returns the slots that the ring assigns to this ruler.
     pub(crate) fn assigned_slots(&self) -> BTreeSet<u32> {
-        let RulerBackend::Cluster(mesh) = self else {
-            return (0..control::rule_leases::SLOT_COUNT).collect();
-        };
-        let members = mesh.members().borrow().clone();
-        let me = mesh.me();
-        let rulers = members.with_role(Role::Ruler).filter(|member| !member.draining && member.name != me.name);
-        let rulers = rulers.map(|member| (member.name.clone(), member.zone.clone()));
-        let rulers = rulers.chain([(me.name.clone(), me.zone.clone())]);
-        let ring = control::ring::HashRing::new(rulers.map(|(name, zone)| control::ring::RingMember { name, zone }));
-        let is_mine = |slot: &u32| ring.replicas(format!("rules-{slot}").as_bytes(), 1) == [me.name.as_str()];
-        (0..control::rule_leases::SLOT_COUNT).filter(is_mine).collect()
+        let ring = JobRing::new(self.mesh());
+        (0..control::rule_leases::SLOT_COUNT).filter(|slot| ring.owns_slot(*slot)).collect()
     }
 
     /// Whether all live members know a feature.

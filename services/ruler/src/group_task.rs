@@ -5,6 +5,7 @@ mod backfill;
 mod outbox;
 pub mod scheduler;
 
+use self::scheduler::{GroupScheduler, TenantQueue};
 use crate::backend::RulerBackend;
 use crate::counters::increment;
 use crate::dispatcher::TenantDispatchers;
@@ -19,9 +20,8 @@ use crate::view::{GroupView, SharedGroupView};
 use backfill::GroupBackfill;
 use model::clock::unix_millis;
 use model::lock;
-use node::run_blocking;
+use node::{JobMonitor, run_blocking};
 use outbox::AlertOutbox;
-use scheduler::{GroupScheduler, TenantQueue};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -46,6 +46,7 @@ pub enum GroupTaskCommand {
 pub struct GroupServices {
     pub evaluator: RuleEvaluator,
     pub scheduler: GroupScheduler,
+    pub monitor: JobMonitor,
     pub limits: Arc<LimitTable>,
     pub notifier: AlertNotifier,
     pub dispatchers: TenantDispatchers,
@@ -168,6 +169,10 @@ impl GroupTask {
             self.update_view();
             return Ok(());
         }
+
+        let now = Instant::now();
+        let delay = Duration::from_millis((unix_millis() - time).max(0) as u64);
+        let _due = services.monitor.track_due(now.checked_sub(delay).unwrap_or(now));
         let source = self.group.source;
         let evaluation = async {
             self.lease.check()?;
@@ -181,6 +186,7 @@ impl GroupTask {
         };
         let has_gap = run_in_turn(&queue, source, evaluation).await?;
         services.evaluator.counters.count_group(self.took, unix_millis() - time);
+        services.monitor.count_turn();
         if has_gap {
             self.backfill.add_missed(&self.group, schedule, time - 1, time + 1);
             self.backfill.wait_for_agents(&self.group);

@@ -4,7 +4,7 @@ use crate::backend::RulerBackend;
 use crate::dispatcher::{DISPATCH_CHECKPOINT, DispatchServices, TenantDispatchers};
 use crate::error::RulerError;
 use crate::evaluate::RuleEvaluator;
-use crate::exact_rules::reporter::report_exact_rules;
+use crate::exact_rules::reporter::start_reporting;
 use crate::group::{GroupKey, RuleGroup};
 use crate::group_task::scheduler::GroupScheduler;
 use crate::group_task::{GroupServices, GroupTask, GroupTaskCommand};
@@ -16,7 +16,7 @@ use crate::sources::encryption::ConfigEncryption;
 use crate::sources::keyring::ConfigKeyring;
 use crate::sources::{RuleSet, RuleSources};
 use crate::storage::{RemoteRows, RuleStorage};
-use crate::subscriptions::upkeep::maintain_subscriptions;
+use crate::subscriptions::upkeep::{SubscriptionUpkeep, UPKEEP_POLICY};
 use crate::view::{GroupViews, SharedGroupView};
 use access::gate::AccessGate;
 use model::clock::unix_millis;
@@ -131,11 +131,11 @@ impl Ruler {
             wanted_since: Instant::now(),
             lease_duration,
         };
-        node.spawn_until_stop("ruler: subscriptions", maintain_subscriptions(ruler.clone()));
-        node.spawn_until_stop("ruler: exact rules", report_exact_rules(ruler.clone()));
+        scheduler::start_job(node, ruler.inner.backend.mesh(), UPKEEP_POLICY, SubscriptionUpkeep(ruler.clone()));
+        start_reporting(&ruler, node);
         node.spawn("ruler", work.run(node.stop_signal()));
         if settings.health.enabled {
-            node.spawn_until_stop("ruler: health", crate::health::judge_tenants(ruler.clone()));
+            crate::health::start_judging(&ruler, node);
         }
         Ok(ruler)
     }
@@ -204,6 +204,7 @@ fn start_services(
         evaluator: RuleEvaluator::new(storage, settings.clone(), dispatch.counters.clone())
             .with_memory(node.compute().memory().total()),
         scheduler: GroupScheduler::new(settings.concurrency),
+        monitor: node.health().job_monitor("rule_groups"),
         limits: limits.clone(),
         notifier,
         backend: backend.clone(),
@@ -316,6 +317,7 @@ impl RulerTask {
         }
 
         self.remove_orphaned_checkpoint(rules, &held).await;
+        self.ruler.inner.services.monitor.set_subjects(self.running.len());
         let mut views = lock(&self.ruler.inner.views);
         views.retain(|key, _| self.running.contains_key(key));
     }

@@ -3,7 +3,6 @@
 use super::burn_alerts::{advance_burns, count_burns_as_failures, has_burning_budget};
 use super::outage_alerts::AlertTemplate;
 use super::outages::OutageTracker;
-use crate::counters::increment;
 use crate::error::RulerError;
 use crate::memory_account::MemoryReservation;
 use crate::record::{self, RecordedValue};
@@ -15,16 +14,8 @@ use model::clock::unix_millis;
 use model::health_series::MAX_FREE_SERIES;
 use model::{Labels, TenantId};
 use std::collections::HashSet;
-use std::time::Duration;
-use tokio::time::Instant;
 
 const VERDICTS_PATH: &str = "/health/verdicts";
-/// Fewer failures in a row are normal while members restart.
-const FAILURES_BEFORE_WARNING: u64 = 3;
-pub const SLOW_ROUND: Duration = Duration::from_secs(10);
-/// After this many slow rounds in a row, a tenant is judged less often, but its series get no gaps.
-const SLOW_ROUNDS_BEFORE_REST: u64 = 3;
-const SLOW_TENANT_INTERVAL: Duration = Duration::from_secs(130);
 /// An external Alertmanager gets the end of a burn only once. If it misses that, the alert expires.
 const EXTERNAL_LIFETIME_MS: i64 = 15 * 60_000;
 
@@ -37,53 +28,16 @@ pub struct TenantJudge {
     may_have_alerts: bool,
     /// The firing burns on a server without dispatchers, which may still have external Alertmanagers.
     undispatched: Vec<PostedAlert>,
-    failures_in_a_row: u64,
-    slow_rounds_in_a_row: u64,
 }
 
 impl TenantJudge {
     pub fn new(ruler: Ruler, tenant: TenantId) -> TenantJudge {
         let outages = OutageTracker::default();
-        TenantJudge {
-            ruler,
-            tenant,
-            live_series: None,
-            outages,
-            may_have_alerts: true,
-            undispatched: Vec::new(),
-            failures_in_a_row: 0,
-            slow_rounds_in_a_row: 0,
-        }
+        TenantJudge { ruler, tenant, live_series: None, outages, may_have_alerts: true, undispatched: Vec::new() }
     }
 
     /// `time_ms` is that of the samples.
-    pub async fn run_round(&mut self, time_ms: i64) {
-        let begun = Instant::now();
-        let result = self.judge(time_ms).await;
-        self.count_result(result);
-
-        self.slow_rounds_in_a_row = if begun.elapsed() > SLOW_ROUND { self.slow_rounds_in_a_row + 1 } else { 0 };
-        if self.slow_rounds_in_a_row >= SLOW_ROUNDS_BEFORE_REST {
-            tokio::time::sleep_until(begun + SLOW_TENANT_INTERVAL).await;
-        }
-    }
-
-    fn count_result(&mut self, result: Result<(), RulerError>) {
-        let counters = &self.ruler.inner.services.evaluator.counters;
-        increment(&counters.health_rounds);
-        let Err(error) = result else {
-            self.failures_in_a_row = 0;
-            return;
-        };
-
-        increment(&counters.failed_health_rounds);
-        self.failures_in_a_row += 1;
-        if self.failures_in_a_row == FAILURES_BEFORE_WARNING {
-            tracing::warn!(tenant = %self.tenant, %error, "failed to judge the applications; will retry");
-        }
-    }
-
-    async fn judge(&mut self, time_ms: i64) -> Result<(), RulerError> {
+    pub async fn run_round(&mut self, time_ms: i64) -> Result<(), RulerError> {
         let timeout = self.ruler.settings().timeout;
         let status = self.ruler.inner.backend.fetch_json(VERDICTS_PATH, &self.tenant, timeout).await;
         let alerted = self.update_alerts(status.as_ref().ok()).await;
