@@ -12,16 +12,17 @@ use crate::planner::{CountStep, StepPacing, plan_step};
 use crate::steps::definitions::{end_count, start_count};
 use crate::steps::lines::LineStep;
 use crate::steps::{StepContext, StepResult};
-use control::catalog::Catalog;
 use control::catalog::counts::{CountDefinitions, CountProgress, TimeSet, rest_after_writing};
 use control::state::FeatureVersion;
-use futures::future::BoxFuture;
-use futures::{StreamExt, stream::FuturesUnordered};
-use model::TenantId;
+use mesh::Mesh;
 use model::clock::unix_millis;
 use model::duration::saturating_millis;
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
-use std::sync::Arc;
+use model::{TenantId, lock};
+use node::ProcessNode;
+use scheduler::{JobPolicy, NextTurn, PeriodicJob, start_job};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -51,58 +52,57 @@ struct StepHistory {
     healing: HealingPass,
 }
 
-/// A step, and how many samples it has written.
-type FinishedStep = (StepContext, CountStep, Result<u64, CountError>);
+/// The counts of a tenant pause separately, so that one that fails does not hold up the others.
+#[derive(Default)]
+struct TenantSteps {
+    histories: BTreeMap<String, StepHistory>,
+    planned: Option<(StepContext, CountStep)>,
+}
 
-struct CountScheduler {
+struct CountJob {
     keeper: CountKeeper,
     built_in: CountDefinitions,
-    may_recount: bool,
-    histories: HashMap<TenantId, BTreeMap<String, StepHistory>>,
-    /// The tenants that this round has still to look at.
-    waiting: VecDeque<TenantId>,
-    /// For each tenant with a running step, whether that tries something again.
-    busy: BTreeMap<TenantId, bool>,
-    running: FuturesUnordered<BoxFuture<'static, FinishedStep>>,
+    /// The highest version seen. It is fetched until it allows recounts.
+    features: Mutex<FeatureVersion>,
+    /// The planned or running steps that try something again.
+    retries: AtomicUsize,
 }
 
 impl CountKeeper {
-    /// Never ends.
-    pub fn run(self) -> BoxFuture<'static, ()> {
-        let built_in = if self.options.keeps_figures { built_in_counts() } else { CountDefinitions::new() };
-        let scheduler = CountScheduler {
-            keeper: self,
-            built_in,
-            may_recount: false,
-            histories: HashMap::new(),
-            waiting: VecDeque::new(),
-            busy: BTreeMap::new(),
-            running: FuturesUnordered::new(),
+    /// Counts until the process stops. `mesh` is `None` in a single process.
+    pub fn start(self, mesh: Option<Mesh>, node: &ProcessNode) {
+        node.spawn_until_stop("counts: findings of queries", self.clone().watch_query_findings());
+
+        let policy = JobPolicy {
+            max_concurrent_turns: MAX_RUNNING_STEPS,
+            // A step keeps its samples in memory.
+            slow_turn: None,
+            max_retry_pause: ROUND_INTERVAL,
+            // `report_failure` logs the failures of each count.
+            failures_before_warning: 0,
+            has_costly_plans: true,
+            ..JobPolicy::new("counts", ROUND_INTERVAL)
         };
-        let findings = scheduler.keeper.clone().watch_query_findings();
-        Box::pin(async move {
-            tokio::join!(scheduler.run(), findings);
-        })
+        let built_in = if self.options.keeps_figures { built_in_counts() } else { CountDefinitions::new() };
+        let features = Mutex::new(FeatureVersion::INITIAL);
+        start_job(node, mesh, policy, CountJob { keeper: self, built_in, features, retries: AtomicUsize::new(0) });
     }
 
     /// Runs beside the rounds, which a slow store must not delay.
     async fn watch_query_findings(self) {
-        self.wait_for_feature(FeatureVersion::RECOUNTS).await;
+        while self.directory.feature_version().await < FeatureVersion::RECOUNTS {
+            tokio::time::sleep(ROUND_INTERVAL).await;
+        }
         loop {
             node::sleep_aligned(ROUND_INTERVAL).await;
             self.report_query_findings(&self.querier.last_catalog()).await;
         }
     }
 
-    async fn wait_for_feature(&self, version: FeatureVersion) {
-        while self.directory.feature_version().await < version {
-            tokio::time::sleep(ROUND_INTERVAL).await;
-        }
-    }
-
-    async fn take_step(self, context: StepContext, step: CountStep) -> FinishedStep {
+    /// Returns how many samples the step has written.
+    async fn take_step(&self, context: &StepContext, step: &CountStep) -> Result<u64, CountError> {
         let work = async {
-            let context = self.with_applied_retention(&context).await?;
+            let context = self.with_applied_retention(context).await?;
             let result = self.compute_step(&context, step.clone()).await?;
             let has_no_news = result.change.is_empty() && current_progress(&context).as_ref() == Some(&result.progress);
             let has_unread_lines = result.has_unread_lines;
@@ -116,11 +116,11 @@ impl CountKeeper {
             Err(error) if step.is_healing() => {
                 tracing::warn!(tenant = %context.tenant, count = context.name, %error, "recounting failed, retrying later");
             }
-            Err(error) => self.report_failure(&context, error).await,
+            Err(error) => self.report_failure(context, error).await,
         }
         // If this fails, the next step is planned from an old catalog, and is refused.
         let _ = self.catalog().await;
-        (context, step, outcome)
+        outcome
     }
 
     async fn compute_step(&self, context: &StepContext, step: CountStep) -> Result<StepResult, CountError> {
@@ -178,64 +178,84 @@ fn current_progress(context: &StepContext) -> Option<CountProgress> {
     Some(progress)
 }
 
-impl CountScheduler {
-    async fn run(mut self) {
-        self.keeper.wait_for_feature(FeatureVersion::EXACT_COUNTS).await;
+fn is_retry(context: &StepContext, step: &CountStep) -> bool {
+    context.failures > 0 || step.is_healing()
+}
 
-        let mut round = Box::pin(wait_for_round(self.keeper.clone(), false));
-        loop {
-            tokio::select! {
-                (catalog, may_recount) = &mut round => {
-                    self.may_recount = may_recount;
-                    round.set(wait_for_round(self.keeper.clone(), may_recount));
-                    self.begin_round(&catalog);
-                }
-                Some(finished) = self.running.next() => self.finish_step(finished),
-            }
-            node::run_blocking(|| self.start_steps());
-        }
+impl PeriodicJob for CountJob {
+    type Subject = TenantId;
+    type State = TenantSteps;
+    type Error = CountError;
+
+    fn owner_key(tenant: &TenantId) -> Option<&str> {
+        Some(tenant.as_str())
     }
 
-    fn begin_round(&mut self, catalog: &Catalog) {
+    async fn list_subjects(&self) -> Result<Vec<TenantId>, CountError> {
+        let mut features = *lock(&self.features);
+        if features < FeatureVersion::RECOUNTS {
+            features = features.max(self.keeper.directory.feature_version().await);
+            *lock(&self.features) = features;
+        }
+        if features < FeatureVersion::EXACT_COUNTS {
+            return Ok(Vec::new());
+        }
+
+        let catalog = self.keeper.catalog().await?;
         let mut tenants = BTreeSet::from_iter(catalog.all_counts().map(|(tenant, _)| tenant));
         if !self.built_in.is_empty() {
             tenants.extend(catalog.tenants());
         }
-        tenants.retain(|tenant| self.keeper.querier.is_assigned(tenant));
-        self.histories.retain(|tenant, _| tenants.contains(tenant));
-
-        for known in self.waiting.iter().chain(self.busy.keys()) {
-            tenants.remove(known);
-        }
-        self.waiting.extend(tenants.into_iter().cloned());
+        Ok(tenants.into_iter().cloned().collect())
     }
 
-    fn start_steps(&mut self) {
-        while self.running.len() < MAX_RUNNING_STEPS
-            && let Some(tenant) = self.waiting.pop_front()
-        {
-            if let Some((context, step)) = self.plan_tenant(&tenant) {
-                self.busy.insert(tenant, context.failures > 0 || step.is_healing());
-                self.running.push(Box::pin(self.keeper.clone().take_step(context, step)));
-            }
+    fn plan_turn(&self, tenant: &TenantId, state: &mut TenantSteps) -> NextTurn {
+        state.planned = self.plan_tenant(tenant, &mut state.histories);
+        let Some((context, step)) = &state.planned else { return NextTurn::AfterListing };
+        if is_retry(context, step) {
+            self.retries.fetch_add(1, Ordering::Relaxed);
         }
+        NextTurn::NOW
     }
 
+    async fn run_turn(&self, _tenant: &TenantId, state: &mut TenantSteps) -> Result<NextTurn, CountError> {
+        let Some((context, step)) = state.planned.take() else { return Ok(NextTurn::AfterListing) };
+        let outcome = self.keeper.take_step(&context, &step).await;
+        if is_retry(&context, &step) {
+            self.retries.fetch_sub(1, Ordering::Relaxed);
+        }
+        state.histories.entry(context.name.clone()).or_default().record_step(&context, &step, &outcome);
+
+        match outcome {
+            Ok(_) => Ok(NextTurn::NOW),
+            Err(CountError::Outdated) => Ok(NextTurn::AfterListing),
+            // New lines are still counted, and healing has its own passes.
+            Err(_) if step.is_healing() => Ok(NextTurn::AfterListing),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl CountJob {
     /// The count that has waited longest comes first.
-    fn plan_tenant(&mut self, tenant: &TenantId) -> Option<(StepContext, CountStep)> {
+    fn plan_tenant(
+        &self,
+        tenant: &TenantId,
+        histories: &mut BTreeMap<String, StepHistory>,
+    ) -> Option<(StepContext, CountStep)> {
         let CountKeeper { querier, limits, options, .. } = &self.keeper;
         let catalog = querier.last_catalog();
-        if catalog.is_counting_paused(tenant) || !querier.is_assigned(tenant) {
+        if catalog.is_counting_paused(tenant) {
             return None;
         }
         let counts = catalog.tenant_counts(tenant).cloned().unwrap_or_default();
         let names = BTreeSet::from_iter(self.built_in.keys().chain(counts.rules.keys()).chain(counts.progress.keys()));
-        let histories = self.histories.entry(tenant.clone()).or_default();
         histories.retain(|name, _| names.contains(name));
         let last_step = |name: &String| histories.get(name).and_then(|history| history.ended);
         let by_wait = BTreeSet::from_iter(names.into_iter().map(|name| (last_step(name), name)));
 
-        let retries = self.busy.values().filter(|is_retry| **is_retry).count();
+        let retries = self.retries.load(Ordering::Relaxed);
+        let may_recount = *lock(&self.features) >= FeatureVersion::RECOUNTS;
         let max_delay = MAX_OPEN_DELAY.min(options.segment_age / 2);
         for (_, name) in by_wait {
             let history = histories.entry(name.clone()).or_default();
@@ -253,14 +273,14 @@ impl CountScheduler {
                 now_ms: unix_millis(),
                 failures,
                 halvings: penalty.div_ceil(STEPS_PER_DOUBLING),
-                may_recount: self.may_recount,
+                may_recount,
             };
             let pacing =
                 StepPacing { max_delay_ms: saturating_millis(max_delay), is_resting: elapsed < pause.min(max_delay) };
             if let Some(step) = plan_step(&context, self.built_in.get(name).or(counts.rules.get(name)), pacing) {
                 return Some((context, step));
             }
-            if self.may_recount
+            if may_recount
                 && retries < MAX_RUNNING_RETRIES
                 && let Some(step) = history.healing.plan_step(&context)
             {
@@ -269,53 +289,39 @@ impl CountScheduler {
         }
         None
     }
+}
 
-    fn finish_step(&mut self, (context, step, outcome): FinishedStep) {
-        let tenant = context.tenant.clone();
-        let history = self.histories.entry(tenant.clone()).or_default().entry(context.name.clone()).or_default();
-        let last_ended = history.ended.replace(Instant::now());
-        self.busy.remove(&tenant);
-
+impl StepHistory {
+    fn record_step(&mut self, context: &StepContext, step: &CountStep, outcome: &Result<u64, CountError>) {
+        let last_ended = self.ended.replace(Instant::now());
         if outcome.is_ok() {
-            history.healing.record_success(&context, &step);
+            self.healing.record_success(context, step);
         }
         if step.is_healing() {
             // Healing must not prolong the rest that new lines wait for.
-            history.pause = history.pause.saturating_sub(last_ended.map_or(Duration::MAX, |ended| ended.elapsed()));
+            self.pause = self.pause.saturating_sub(last_ended.map_or(Duration::MAX, |ended| ended.elapsed()));
             match outcome {
-                Ok(_) => self.waiting.push_back(tenant),
                 Err(CountError::Outdated) => return,
                 Err(error) if error.is_too_costly() => {
-                    history.healing.halvings = MAX_HALVINGS.min(history.healing.halvings + 1);
+                    self.healing.halvings = MAX_HALVINGS.min(self.healing.halvings + 1);
                 }
-                Err(_) => {}
+                _ => {}
             }
-            return history.healing.record_attempt(&context, &step);
+            return self.healing.record_attempt(context, step);
         }
 
         match outcome {
             Ok(samples) => {
-                history.failures = 0;
-                history.penalty = history.penalty.saturating_sub(1);
-                history.pause = rest_after_writing(samples);
-                self.waiting.push_back(tenant);
+                self.failures = 0;
+                self.penalty = self.penalty.saturating_sub(1);
+                self.pause = rest_after_writing(*samples);
             }
             // A smaller step is less likely to be overtaken by a merge, and needs less memory and time.
             Err(error) => {
-                history.failures += u32::from(!matches!(error, CountError::Outdated));
-                history.penalty = (history.penalty + STEPS_PER_DOUBLING).min(MAX_HALVINGS * STEPS_PER_DOUBLING);
-                history.pause = MAX_RETRY_PAUSE.min(RETRY_PAUSE_STEP * history.failures);
+                self.failures += u32::from(!matches!(error, CountError::Outdated));
+                self.penalty = (self.penalty + STEPS_PER_DOUBLING).min(MAX_HALVINGS * STEPS_PER_DOUBLING);
+                self.pause = MAX_RETRY_PAUSE.min(RETRY_PAUSE_STEP * self.failures);
             }
-        }
-    }
-}
-
-/// Returns the newest catalog after a pause, and whether the cluster supports recounts.
-async fn wait_for_round(keeper: CountKeeper, may_recount: bool) -> (Arc<Catalog>, bool) {
-    loop {
-        tokio::time::sleep(ROUND_INTERVAL).await;
-        if let Ok(catalog) = keeper.catalog().await {
-            return (catalog, may_recount || keeper.directory.feature_version().await >= FeatureVersion::RECOUNTS);
         }
     }
 }
