@@ -29,8 +29,6 @@ const NO_LEADER: &str = "a shard or the control group has no leader";
 struct FactCollector {
     reporter: Arc<ProcessReporter>,
     querier: Querier,
-    /// The querier's API, without a check of credentials.
-    query_routes: Router,
 }
 
 #[derive(Deserialize)]
@@ -41,12 +39,12 @@ struct FactParams {
 
 /// The route of a querier or a single process. The caller must restrict it to the administrator.
 pub fn fact_router(reporter: Arc<ProcessReporter>, querier: Querier) -> Router {
-    RouteTable::new(FactCollector::new(reporter, querier)).route("/doctor", GET, serve_facts).into_router()
+    RouteTable::new(FactCollector { reporter, querier }).route("/doctor", GET, serve_facts).into_router()
 }
 
 /// The route for the web interface, under the same conditions.
 pub fn cluster_router(reporter: Arc<ProcessReporter>, querier: Querier) -> Router {
-    let collector = FactCollector::new(reporter, querier);
+    let collector = FactCollector { reporter, querier };
     RouteTable::new(collector).route("/api/v1/ouro/cluster", GET, cluster_status::describe_cluster).into_router()
 }
 
@@ -64,11 +62,6 @@ fn json_response(body: serde_json::Result<Vec<u8>>) -> Response {
 }
 
 impl FactCollector {
-    fn new(reporter: Arc<ProcessReporter>, querier: Querier) -> FactCollector {
-        let query_routes = reporter.sources.gate.protect_internal(querier::router(querier.clone()));
-        FactCollector { reporter, querier, query_routes }
-    }
-
     /// Searches tenants only with `search`. Also returns the JSON of `/ring`, which is `null` for a single process.
     async fn collect_facts(&self, search: Option<FactParams>) -> serde_json::Result<(InstallationFacts, Vec<u8>)> {
         let start_ms = model::clock::unix_millis();
@@ -80,7 +73,7 @@ impl FactCollector {
         let only = search.as_ref().and_then(|search| search.tenant.as_ref());
         let searching = async {
             match &search {
-                Some(_) => search_tenants(&self.querier, self.query_routes.clone(), limits, only.cloned()).await,
+                Some(_) => search_tenants(&self.querier, limits, only.cloned()).await,
                 None => Ok(TenantFacts::default()),
             }
         };

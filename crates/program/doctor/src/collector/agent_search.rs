@@ -5,18 +5,15 @@
 
 use crate::facts::{AgentReading, AgentSymptom, AgentSymptomKind, TenantAgents};
 use crate::findings::shorten;
-use anyhow::{anyhow, bail};
-use axum::Router;
-use axum::body::{Body, to_bytes};
+use anyhow::{Context, anyhow};
 use model::TenantId;
-use serde::Deserialize;
+use model::clock::unix_millis;
+use querier::{DirectQuery, FloatSeries, Querier};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::time::Duration;
-use tower::ServiceExt;
+use tenancy::{LimitTable, RequestCaller};
 
 const TENANT_TIMEOUT: Duration = Duration::from_secs(5);
-const MAX_ANSWER_BYTES: usize = 1 << 20;
 const MAX_AGENTS_PER_SYMPTOM: usize = 3;
 const MAX_LABEL_CHARS: usize = 63;
 
@@ -48,33 +45,16 @@ const SYMPTOM_QUERIES: [(AgentSymptomKind, &str); 5] = [
     ),
 ];
 
-#[derive(Deserialize)]
-struct AgentAnswer {
-    data: Option<AgentVector>,
-    error: Option<String>,
-    #[serde(default)]
-    warnings: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct AgentVector {
-    result: Vec<AgentSample>,
-}
-
-#[derive(Deserialize)]
-struct AgentSample {
-    metric: BTreeMap<String, String>,
-    value: (f64, String),
-}
-
-struct AgentSearch {
-    query_routes: Router,
+struct AgentSearch<'a> {
+    querier: &'a Querier,
+    limits: &'a LimitTable,
     found: TenantAgents,
 }
 
 /// Returns `None` if the tenant certainly has no agents.
-pub async fn search_agents(query_routes: Router, tenant: TenantId) -> Option<TenantAgents> {
-    let mut search = AgentSearch { query_routes, found: TenantAgents { tenant: tenant.into(), ..Default::default() } };
+pub async fn search_agents(querier: &Querier, limits: &LimitTable, tenant: TenantId) -> Option<TenantAgents> {
+    let mut search =
+        AgentSearch { querier, limits, found: TenantAgents { tenant: tenant.into(), ..Default::default() } };
     let result = tokio::time::timeout(TENANT_TIMEOUT, search.find_symptoms()).await;
     let mut found = search.found;
     if let Err(error) = result.unwrap_or_else(|_| Err(anyhow!("its queries took more than {TENANT_TIMEOUT:?}"))) {
@@ -88,7 +68,7 @@ fn agents_within(window: &str) -> String {
     format!("group by (cluster, instance) (last_over_time(ouro_agent_sent_lines_total{{$}}[{window}]))")
 }
 
-impl AgentSearch {
+impl AgentSearch<'_> {
     async fn find_symptoms(&mut self) -> anyhow::Result<()> {
         if self.count_agents(SILENT_TENANT_WINDOW).await? == 0 {
             return Ok(());
@@ -105,49 +85,42 @@ impl AgentSearch {
 
     async fn count_agents(&mut self, window: &str) -> anyhow::Result<u64> {
         let elements = self.query(&format!("count({})", agents_within(window))).await?;
-        Ok(elements.first().map_or(0, AgentSample::integer))
+        Ok(elements.first().map_or(0, round_up_value))
     }
 
     async fn find_symptom(&mut self, kind: AgentSymptomKind, query: &str) -> anyhow::Result<()> {
         let elements = self.query(&format!("count({query}) or topk({MAX_AGENTS_PER_SYMPTOM}, {query})")).await?;
-        let (counts, agents): (Vec<_>, Vec<_>) = elements.iter().partition(|element| element.metric.is_empty());
+        let (counts, agents): (Vec<_>, Vec<_>) = elements.iter().partition(|element| element.labels.is_empty());
         if let Some(count) = counts.first() {
-            let mut worst: Vec<_> = agents.into_iter().map(AgentSample::reading).collect();
+            let mut worst: Vec<_> = agents.into_iter().map(describe_agent).collect();
             worst.sort_by_key(|reading| Reverse(reading.value));
-            self.found.symptoms.push(AgentSymptom { kind, count: count.integer(), worst });
+            self.found.symptoms.push(AgentSymptom { kind, count: round_up_value(count), worst });
         }
         Ok(())
     }
 
     /// A partial answer is used, and its warning becomes the tenant's error.
-    async fn query(&mut self, query: &str) -> anyhow::Result<Vec<AgentSample>> {
-        let query = query.replace('$', AGENT_MATCHERS);
-        let encoded = model::percent::encode_query(&query);
-        let request = http::Request::get(format!("/prometheus/api/v1/query?query={encoded}"))
-            .header(tenancy::TENANT_HEADER, &self.found.tenant)
-            .body(Body::empty())?;
-        let (head, body) = self.query_routes.clone().oneshot(request).await?.into_parts();
-        let Ok(answer) = serde_json::from_slice::<AgentAnswer>(&to_bytes(body, MAX_ANSWER_BYTES).await?) else {
-            bail!("a query got the status {} and no numbers", head.status);
-        };
+    async fn query(&mut self, query: &str) -> anyhow::Result<Vec<FloatSeries>> {
+        let caller = RequestCaller::trusted_for(&self.found.tenant);
+        let admitted = tenancy::admit_reads(self.limits, &caller)?.pop().context("the tenant was not admitted")?;
+        let query = DirectQuery::instant(query.replace('$', AGENT_MATCHERS), unix_millis());
+        let answer = self.querier.query_metrics(&admitted, &query).await?;
         if let Some(warning) = answer.warnings.into_iter().next() {
             self.found.error = Some(warning);
         }
-        answer.data.map(|data| data.result).ok_or_else(|| anyhow!(answer.error.unwrap_or_default()))
+        Ok(answer.series)
     }
 }
 
-impl AgentSample {
-    fn integer(&self) -> u64 {
-        self.value.1.parse::<f64>().map_or(0, |value| value.ceil() as u64)
-    }
+fn round_up_value(series: &FloatSeries) -> u64 {
+    series.points.first().map_or(0, |(_, value)| value.ceil() as u64)
+}
 
-    fn reading(&self) -> AgentReading {
-        let label = |name: &str| self.metric.get(name).map(|value| shorten(value, MAX_LABEL_CHARS));
-        let mut words = Vec::from_iter(label("instance"));
-        for name in ["cluster", "tenant", "kind", "reason"] {
-            words.extend(label(name).map(|value| format!("{name}={value}")));
-        }
-        AgentReading { agent: words.join(" "), value: self.integer() }
+fn describe_agent(series: &FloatSeries) -> AgentReading {
+    let label = |name: &str| series.labels.get(name).map(|value| shorten(value, MAX_LABEL_CHARS));
+    let mut words = Vec::from_iter(label("instance"));
+    for name in ["cluster", "tenant", "kind", "reason"] {
+        words.extend(label(name).map(|value| format!("{name}={value}")));
     }
+    AgentReading { agent: words.join(" "), value: round_up_value(series) }
 }

@@ -2,7 +2,6 @@
 
 use super::agent_search::search_agents;
 use crate::facts::TenantFacts;
-use axum::Router;
 use futures::{StreamExt, stream};
 use model::TenantId;
 use querier::Querier;
@@ -20,7 +19,6 @@ const MAX_CONCURRENT_TENANTS: usize = 8;
 /// Searches one tenant, or all. Fails if they cannot be listed.
 pub(crate) async fn search_tenants(
     querier: &Querier,
-    query_routes: Router,
     limits: &LimitTable,
     only: Option<TenantId>,
 ) -> Result<TenantFacts, String> {
@@ -35,7 +33,7 @@ pub(crate) async fn search_tenants(
     let unknown = overrides.tenants().filter(is_unknown).map(TenantId::to_string).collect();
 
     let mut facts = TenantFacts { count: tenants.len(), skipped: tenants.len(), agents: Vec::new(), unknown };
-    let searches = stream::iter(tenants).map(|tenant| search_agents(query_routes.clone(), tenant));
+    let searches = stream::iter(tenants).map(|tenant| search_agents(querier, limits, tenant));
     let mut results = pin!(searches.buffer_unordered(MAX_CONCURRENT_TENANTS).take_until(sleep(SEARCH_TIMEOUT)));
     while let Some(found) = results.next().await {
         facts.skipped -= 1;
