@@ -144,6 +144,25 @@ components:
         is_flush_stalled:
           type: boolean
           description: Whether it has had rows to flush for an hour, and has flushed none.
+        jobs:
+          type: [array, "null"]
+          description: Its periodic jobs. Null for a member of an older release.
+          items:
+            type: object
+            required: [name, subjects, turns, lag_seconds, failing_subjects, longest_failure]
+            properties:
+              name: {type: string}
+              subjects: {type: integer, description: "The tenants, pages or other subjects that the process owns."}
+              turns: {type: integer, description: How often it has worked on a subject since its start.}
+              lag_seconds: {type: integer, description: How long the oldest unfinished work has been due.}
+              failing_subjects: {type: integer}
+              longest_failure:
+                type: [object, "null"]
+                required: [subject, seconds, error]
+                properties:
+                  subject: {type: string}
+                  seconds: {type: integer, description: From the first to the last of its failures in a row.}
+                  error: {type: string}
         certificates:
           type: array
           items:

@@ -11,6 +11,7 @@ mod clocks;
 mod compaction;
 mod disks;
 mod faults;
+mod jobs;
 mod members;
 mod shards;
 mod tenants;
@@ -29,7 +30,7 @@ struct AreaCheck {
     check: fn(&InstallationFacts, &mut FindingList) -> String,
 }
 
-const AREAS: [AreaCheck; 12] = [
+const AREAS: [AreaCheck; 13] = [
     AreaCheck { area: "members", roles: &Role::ALL, check: members::check },
     AreaCheck { area: "versions", roles: &[], check: versions::check },
     AreaCheck { area: "shards", roles: &[Role::Ingester], check: shards::check },
@@ -40,6 +41,7 @@ const AREAS: [AreaCheck; 12] = [
     AreaCheck { area: "tenants", roles: &[Role::Distributor], check: tenants::check },
     AreaCheck { area: "agents", roles: &[], check: agents::check },
     AreaCheck { area: "access", roles: &Role::ALL, check: access::check },
+    AreaCheck { area: "jobs", roles: &jobs::ROLES, check: jobs::check },
     AreaCheck { area: "compaction", roles: &[Role::Compactor], check: compaction::check },
     AreaCheck { area: "backups", roles: &[Role::Compactor], check: backups::check },
 ];

@@ -8,6 +8,7 @@ use crate::facts::{
     CatalogFacts, CertificateExpiry, CertificateUse, DamagedPart, ProcessFacts, ProcessReport, ReportedFault,
     TenantFacts,
 };
+use node::{JobStatus, SubjectFailure};
 use serde_json::json;
 
 /// A change, and the findings as `severity name: place (detail), ...`.
@@ -51,6 +52,7 @@ fn healthy_report(role: Role) -> ProcessReport {
     ProcessReport {
         metrics: metrics.iter().map(|(name, value)| ((*name).to_owned(), *value)).collect(),
         wanted_replicas: (role == Role::Ingester).then_some(3),
+        jobs: Some(Vec::new()),
         ..ProcessReport::default()
     }
 }
@@ -114,6 +116,19 @@ impl InstallationFacts {
 
     fn add_certificate(&mut self, name: &str, used_for: CertificateUse, days: i64) {
         self.report(name).certificates.push(CertificateExpiry { used_for, remaining_seconds: days * DAY_SECONDS });
+    }
+
+    fn set_job(&mut self, name: &str, lag_seconds: u64, failing_seconds: u64) {
+        let longest_failure =
+            Some(SubjectFailure { subject: "a".into(), seconds: failing_seconds, error: "why".into() });
+        let job = JobStatus {
+            name: "health".into(),
+            lag_seconds,
+            failing_subjects: 2,
+            longest_failure,
+            ..JobStatus::default()
+        };
+        self.report(name).jobs = Some(vec![job]);
     }
 
     fn set_clock(&mut self, name: &str, min_ms: i64, max_ms: i64) {
@@ -275,6 +290,24 @@ fn access_and_compaction_are_checked() {
 }
 
 #[test]
+fn jobs_must_keep_up_and_succeed() {
+    check(&[
+        (|facts| facts.set_job("r", 300, 120), &[]),
+        (|facts| facts.set_job("r", 301, 0), &["Warning job_behind: health on r (5 minutes behind)"]),
+        (|facts| facts.set_job("r", 0, 180), &["Warning job_failing: health on r (2 failing; a for 3 minutes: why)"]),
+    ]);
+}
+
+#[test]
+fn the_highest_lag_is_shown_and_that_of_an_older_member_is_unknown() {
+    let mut facts = InstallationFacts::healthy();
+    facts.set_job("c", 7, 0);
+    facts.set_job("r", 3, 0);
+    *facts.report("q") = serde_json::from_str("{}").unwrap();
+    assert_eq!(jobs::check(&facts, &mut FindingList::default()), "lag: health 7 s, unknown on q (an older release)");
+}
+
+#[test]
 fn backups_are_due_after_their_limit() {
     check(&[
         (|facts| facts.set_backup("c", false, 1, 2), &[]),
@@ -300,8 +333,8 @@ fn backups_are_due_after_their_limit() {
 #[test]
 fn an_area_that_needs_a_missing_report_does_not_pass() {
     for (member, passed) in [
-        ("i0", &["versions", "tenants", "agents", "compaction", "backups"][..]),
-        ("d", &["versions", "shards", "bucket", "disks", "agents", "compaction", "backups"]),
+        ("i0", &["versions", "tenants", "agents", "jobs", "compaction", "backups"][..]),
+        ("d", &["versions", "shards", "bucket", "disks", "agents", "jobs", "compaction", "backups"]),
         ("c", &["versions", "shards", "disks", "tenants", "agents"]),
     ] {
         let mut facts = InstallationFacts::healthy();

@@ -1,6 +1,7 @@
 //! What a process reports about itself.
 
 use super::clock::ClockSpan;
+use node::JobStatus;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tenancy::RefusalEntry;
@@ -22,6 +23,8 @@ pub struct ProcessReport {
     pub increases: MetricValues,
     /// Whether it has had rows to flush for an hour, and has flushed none.
     pub is_flush_stalled: bool,
+    /// `None` in the report of an older release.
+    pub jobs: Option<Vec<JobStatus>>,
     pub certificates: Vec<CertificateExpiry>,
     /// Why the certificate files could not be loaded now.
     pub certificate_errors: Vec<String>,
