@@ -12,7 +12,7 @@ pub const CONTENT_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'";
 pub const MEDIA_TYPE: &str = "text/html; charset=utf-8";
 
-const BASE_STYLES: &str = include_str!("html/base.css");
+const BASE_STYLES: &str = include_str!("base.css");
 
 /// Returns a whole document. `styles` follow the base styles, and `head` has further elements of the head.
 pub fn render_document(title: &str, styles: &'static str, head: Markup, body: Markup) -> String {

@@ -20,7 +20,7 @@ pub fn add_server_notice(document: String, notice: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::html::render_document;
+    use crate::render_document;
 
     #[test]
     fn the_notice_is_text_at_the_top_of_the_body() {
