@@ -15,6 +15,7 @@ pub fn new_state() -> ControlState {
         .with_part::<crate::shard_tenants::ShardTenants>()
         .with_part::<crate::retention::AppliedRetention>()
         .with_part::<crate::retention::StoredLedger>()
+        .with_part::<crate::document_records::DocumentRecords>()
 }
 
 #[cfg(test)]

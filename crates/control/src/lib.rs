@@ -3,9 +3,11 @@
 //! - `all_parts` lists the parts, for [`new_state`].
 //! - [`shard_tenants`] says which heads can have a tenant's rows.
 //! - [`placement`] decides which ingesters hold which shard, by the consistent hashing of [`ring`].
+//! - [`document_records`] has what people save through queriers.
 //! - [`catalog`] lists the stored objects, and [`deletes`] the rows that tenants want removed.
 //! - [`retention`] has the rules by which compactors destroy rows.
 //! - [`alerting_store`] has what tenants save for the ruler, and [`rule_leases`] which ruler evaluates it.
+//! - [`document_store`] is the state machine of all that people save.
 //! - [`ha_tracker`] elects one of several equal Prometheus servers.
 //! - [`credentials`] has tokens, sessions and groups.
 //! - [`state`] holds the parts together, and says what a part implements.
@@ -15,6 +17,8 @@ mod all_parts;
 pub mod catalog;
 pub mod credentials;
 pub mod deletes;
+pub mod document_records;
+pub mod document_store;
 pub mod ha_tracker;
 pub mod placement;
 pub mod retention;

@@ -1,6 +1,7 @@
 //! Conditional changes, restores, and the copies of old and new rulers.
 
 use super::*;
+use crate::state::ControlPart;
 
 fn change(store: &mut AlertingStore, tenant: &str, planned_on: u64, text: Option<&str>) -> bool {
     let tenant = TenantId::new(tenant).expect("a name");
@@ -51,7 +52,7 @@ fn a_restored_store_replaces_the_copies_of_older_rulers() {
     for restored in [by_command, copy.clone().restored(200)] {
         let mut rulers_copy = lost.clone();
         rulers_copy.apply_update(restored.update_since(lost.version).expect("an update"));
-        assert_eq!(rulers_copy.tenants, restored.tenants);
+        assert_eq!(rulers_copy.owners, restored.owners);
     }
     assert_eq!(AlertingStore::default().restored(200).version, 0, "rulers stay idle");
 }

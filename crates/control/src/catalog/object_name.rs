@@ -5,24 +5,8 @@ use std::fmt;
 
 /// The folders of segments and blocks. Derived objects lie among the blocks, where older releases ignore them.
 pub const OBJECT_FOLDERS: [&str; 2] = ["segments", "blocks"];
-/// Folders for what tenants save in the web interface. The catalog does not list their objects.
-pub const DASHBOARD_FOLDER: &str = "dashboards";
-pub const DASHBOARD_VERSION_FOLDER: &str = "dashboard-versions";
-pub const DISMISSAL_FOLDER: &str = "dismissals";
-pub const LINK_FOLDER: &str = "links";
-pub const SEARCH_FOLDER: &str = "searches";
-/// Documents that span tenants, and each tenant's parts of them.
-pub const SHARED_FOLDER: &str = "shared";
-pub const SHARED_PART_FOLDER: &str = "shared-parts";
-/// A folder within both of them.
-pub const STATUS_PAGE_KIND: &str = "status-pages";
 /// The most bytes of a tenant in a name. Longer ones are cut; epoch and serial number still make the name unique.
 const MAX_TENANT_BYTES: usize = 100;
-
-/// Returns a tenant's part of such a folder. The hash separates names that differ only in case, or near their end.
-pub fn document_folder(folder: &str, tenant: &TenantId) -> String {
-    format!("{folder}/{}-{:032x}", tenant_folder(tenant), xxhash_rust::xxh3::xxh3_128(tenant.as_str().as_bytes()))
-}
 
 /// Returns how the names of a tenant's blocks and derived objects begin. Very long tenants can have the same prefix.
 pub fn block_prefix(tenant: &TenantId) -> String {
@@ -106,7 +90,7 @@ impl fmt::Display for ObjectName {
 
 /// Encodes a tenant as a path component: all bytes but letters, digits, `-` and `_` become `=XX`, so that no store or
 /// file system interprets them. Cut after `MAX_TENANT_BYTES`.
-fn tenant_folder(tenant: &TenantId) -> String {
+pub(crate) fn tenant_folder(tenant: &TenantId) -> String {
     let mut out = String::new();
     for byte in tenant.as_str().bytes() {
         match byte {

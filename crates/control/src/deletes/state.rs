@@ -51,6 +51,11 @@ impl DeleteRequests {
         self.tenants.get(tenant).map_or(&[], Vec::as_slice)
     }
 
+    /// Those that have requests, whether open or processed.
+    pub fn tenants(&self) -> impl Iterator<Item = &TenantId> {
+        self.tenants.keys()
+    }
+
     /// Whether a request belongs to the deletion of the tenant itself. That has one request for each signal that has
     /// `shards`, and ends when one of them is cancelled.
     pub fn deletes_tenant(&self, tenant: &TenantId, request: &DeleteRequest, shards: ShardCounts) -> bool {

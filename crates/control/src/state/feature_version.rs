@@ -82,8 +82,10 @@ impl FeatureVersion {
     pub const RECOUNTS: FeatureVersion = FeatureVersion(9);
     /// The catalog records which lines repeat earlier ones, and merges drop these.
     pub const SETTLED_REPEATS: FeatureVersion = FeatureVersion(10);
+    /// Queriers keep dashboards, links, pages and all other documents in the control group.
+    pub const DOCUMENTS: FeatureVersion = FeatureVersion(11);
     /// The highest one of this program.
-    pub const SUPPORTED: FeatureVersion = FeatureVersion(10);
+    pub const SUPPORTED: FeatureVersion = FeatureVersion(11);
 
     /// Returns the text by which a member tells others its release and what it supports, such as
     /// `0.2.0+3b82795+features.7`. Gossip has no other field that older releases pass on.
