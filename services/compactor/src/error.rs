@@ -41,6 +41,8 @@ pub enum CompactorError {
     #[error(transparent)]
     Comparison(#[from] logs::repeats::RunReadError),
     #[error(transparent)]
+    Documents(#[from] documents::DocumentError),
+    #[error(transparent)]
     UnknownSignal(SignalError),
 }
 
@@ -61,6 +63,7 @@ impl CompactorError {
             | CompactorError::Withdrawn
             | CompactorError::InputsGone { .. } => Reason::Unavailable,
             CompactorError::Comparison(error) => error.source.reason(),
+            CompactorError::Documents(error) => error.reason(),
             CompactorError::Block(error) => error.reason(),
             CompactorError::Merge { source, .. }
             | CompactorError::Derive { source, .. }

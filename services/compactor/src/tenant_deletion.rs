@@ -8,13 +8,11 @@ use crate::api::json_response;
 use crate::compactor::Compactor;
 use crate::error::CompactorError;
 use crate::shard_heads::known_shards;
-use crate::tenant_removal::{delete_documents, delete_folder};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use control::catalog::Catalog;
-use control::catalog::object_name::{LINK_FOLDER, SHARED_PART_FOLDER, STATUS_PAGE_KIND, document_folder};
 use control::deletes::{DeleteCommand, DeleteProgress, DeleteReply, DeleteRequest};
 use model::{ShardCounts, Signal, TenantId};
 use serde::Serialize;
@@ -49,9 +47,7 @@ async fn request_deletion(compactor: &Compactor, tenant: &TenantId) -> Result<()
             other => return Err(CompactorError::Refused(format!("{other:?}"))),
         }
     }
-    let page_folder = format!("{}/{STATUS_PAGE_KIND}", document_folder(SHARED_PART_FOLDER, tenant));
-    delete_folder(&compactor.merger.store, &page_folder).await?;
-    delete_documents(&compactor.merger.store, LINK_FOLDER, tenant).await
+    Ok(documents::withdraw_tenant(&compactor.directory, &compactor.merger.store, tenant).await?)
 }
 
 /// Returns a request that the deletion of a tenant lacks, because its signal got its first shards later. `request` is any

@@ -5,13 +5,7 @@
 
 use crate::error::CompactorError;
 use crate::merger::BlockMerger;
-use control::catalog::object_name::{
-    DASHBOARD_FOLDER, DASHBOARD_VERSION_FOLDER, DISMISSAL_FOLDER, LINK_FOLDER, SEARCH_FOLDER, SHARED_PART_FOLDER,
-    document_folder,
-};
-use futures::TryStreamExt;
 use model::TenantId;
-use objects::ObjectStorage;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -51,21 +45,5 @@ impl TenantRemovals {
 
 async fn remove_tenant(merger: &BlockMerger, tenant: &TenantId) -> Result<(), CompactorError> {
     merger.control.remove_tenant(tenant).await?;
-    delete_documents(&merger.store, LINK_FOLDER, tenant).await?;
-    delete_documents(&merger.store, SHARED_PART_FOLDER, tenant).await?;
-    delete_documents(&merger.store, DISMISSAL_FOLDER, tenant).await?;
-    delete_documents(&merger.store, SEARCH_FOLDER, tenant).await?;
-    delete_documents(&merger.store, DASHBOARD_VERSION_FOLDER, tenant).await?;
-    delete_documents(&merger.store, DASHBOARD_FOLDER, tenant).await
-}
-
-/// Deletes a tenant's dashboards or public links.
-pub async fn delete_documents(store: &ObjectStorage, folder: &str, tenant: &TenantId) -> Result<(), CompactorError> {
-    delete_folder(store, &document_folder(folder, tenant)).await
-}
-
-pub async fn delete_folder(store: &ObjectStorage, folder: &str) -> Result<(), CompactorError> {
-    let mut deleted = store.delete_all(store.list(folder).await?);
-    while deleted.try_next().await?.is_some() {}
-    Ok(())
+    Ok(documents::delete_tenant_objects(&merger.store, tenant).await?)
 }

@@ -124,8 +124,13 @@ impl ShardDirectory {
 
     /// Returns a feature version that the cluster has reached. It is too low while the control group has no leader.
     pub async fn feature_version(&self) -> FeatureVersion {
-        let DirectorySource::Cluster(mesh) = &self.inner.way else { return FeatureVersion::SUPPORTED };
-        GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await.feature_version().unwrap_or(FeatureVersion::INITIAL)
+        self.known_feature_version().await.unwrap_or(FeatureVersion::INITIAL)
+    }
+
+    /// `None` while the control group has no leader.
+    pub async fn known_feature_version(&self) -> Option<FeatureVersion> {
+        let DirectorySource::Cluster(mesh) = &self.inner.way else { return Some(FeatureVersion::SUPPORTED) };
+        GroupReports::fetch(mesh, Some(GroupId::CONTROL)).await.feature_version()
     }
 
     /// A link to the control group. Each request goes to any live ingester.

@@ -1,9 +1,11 @@
-//! Removes the earlier forms of notification configurations from this node's disk, once they are encrypted or have a
-//! new key. They are in the last snapshot, in the log, and in journal files that would be reused without being cleared.
+//! Removes earlier forms of documents from this node's disk: notification configurations that are encrypted now or have a
+//! new key, and documents that quoted deleted rows. They are in the last snapshot, in the log, and in journal files that
+//! would be reused without being cleared.
 
 use super::ControlReplica;
 use consensus::RaftHost;
 use control::alerting_store::AlertingStore;
+use control::document_records::DocumentRecords;
 use control::state::ControlPart;
 use std::collections::BTreeSet;
 
@@ -14,6 +16,7 @@ pub(crate) struct SecretRemoval {
     /// Those at the last removal. Only the operator can bring in another key, so tenants cannot cause one removal
     /// after another.
     key_ids: BTreeSet<Option<String>>,
+    erasure_mark: i64,
     /// The log must be truncated through this index before the journal's files are retired.
     due_through: Option<u64>,
 }
@@ -22,12 +25,21 @@ impl SecretRemoval {
     /// Call it every few seconds.
     pub async fn advance(&mut self, control: &ControlReplica, host: &RaftHost) {
         self.check_keys(control);
+        self.check_erasures(control);
         let Some(through) = self.due_through else { return };
         if control.group().is_ok_and(|group| group.status().first > through) {
             host.retire_journal_files();
             self.due_through = None;
         } else {
             control.truncate_log().await;
+        }
+    }
+
+    fn check_erasures(&mut self, control: &ControlReplica) {
+        let mark = control.part::<DocumentRecords>().erasure_mark();
+        if mark != self.erasure_mark {
+            self.due_through = Some(control.shared.lock().applied);
+            self.erasure_mark = mark;
         }
     }
 

@@ -5,26 +5,20 @@ use super::saved::SavedAlerting;
 use super::tenant_copy::{DocumentParser, PreparedDocuments, TenantCopy};
 use crate::backend::RulerBackend;
 use crate::error::RulerError;
-use crate::slot_lease::{CONTROL_TIMEOUT, await_control_reply};
-use control::alerting_store::{AlertingCommand, AlertingStore, DocumentChange, DocumentKey, TenantDocuments};
+use crate::slot_lease::await_control_reply;
+use control::alerting_store::{AlertingFamily, AlertingStore, DocumentChange, DocumentKey, TenantDocuments};
 use control::state::ControlPart;
-use mesh::control_client::{Confirmation, ControlGroupClient, PartCopy, WatchOptions};
-use model::clock::unix_millis;
+use mesh::control_client::{DocumentStoreClient, STORE_POLL_INTERVAL};
 use model::{Role, TenantId, lock};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 use transport::ServiceLink;
 use transport::v1::FetchAlertingRequest;
 use transport::v1::alerting_client::AlertingClient;
 
-/// How long a change through another ruler takes to arrive.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A confirmation wakes all ingesters, so most polls go without.
-const CONFIRM_INTERVAL: Duration = Duration::from_secs(5);
-const CONFIRM_TIMEOUT: Duration = Duration::from_secs(3);
 /// Each failed attempt means that another change of the tenant has succeeded.
 const MAX_CHANGE_ATTEMPTS: usize = 50;
 /// How long a request waits for the documents of its tenant to be parsed. Queriers wait longer for rulers.
@@ -34,20 +28,17 @@ type ChangePlanner<'a> = dyn FnMut(&SavedAlerting) -> Result<Vec<DocumentChange>
 
 #[derive(Default)]
 struct CopiesByTenant {
-    store: PartCopy<AlertingStore>,
+    store: Arc<AlertingStore>,
     /// Those that have documents in `store`.
     tenants: HashMap<TenantId, TenantCopy>,
 }
 
 pub struct DocumentCopy {
-    control: ControlGroupClient,
+    client: DocumentStoreClient<AlertingFamily>,
     backend: RulerBackend,
     parser: Arc<DocumentParser>,
     /// `None` before the first answer.
     copies: Mutex<Option<CopiesByTenant>>,
-    /// When the last confirmed fetch began. An update is relative to the copy that it was requested for, so fetches
-    /// take turns. Nothing is parsed during a turn.
-    fetch_turn: tokio::sync::Mutex<Option<Instant>>,
 }
 
 impl DocumentCopy {
@@ -58,9 +49,8 @@ impl DocumentCopy {
         interval: Duration,
         keyring: Arc<ConfigKeyring>,
     ) -> DocumentCopy {
-        let control = ControlGroupClient::new(control);
-        let (copies, fetch_turn) = Default::default();
-        DocumentCopy { control, backend, parser: Arc::new(DocumentParser::new(interval, keyring)), copies, fetch_turn }
+        let parser = Arc::new(DocumentParser::new(interval, keyring));
+        DocumentCopy { client: DocumentStoreClient::new(control), backend, parser, copies: Mutex::default() }
     }
 
     pub async fn follow(self: Arc<Self>) {
@@ -69,7 +59,7 @@ impl DocumentCopy {
             if let Err(error) = self.refresh(false).await {
                 tracing::debug!(%error, "failed to fetch saved rules and silences; will retry");
             }
-            node::sleep_aligned(POLL_INTERVAL).await;
+            node::sleep_aligned(STORE_POLL_INTERVAL).await;
         }
     }
 
@@ -79,12 +69,12 @@ impl DocumentCopy {
     }
 
     pub fn was_ever_changed(&self) -> bool {
-        lock(&self.copies).as_ref().is_some_and(|copies| copies.store.part.version() > 0)
+        lock(&self.copies).as_ref().is_some_and(|copies| copies.store.version() > 0)
     }
 
     /// Empty before the first answer.
     pub fn last_store(&self) -> Arc<AlertingStore> {
-        lock(&self.copies).as_ref().map(|copies| copies.store.part.clone()).unwrap_or_default()
+        lock(&self.copies).as_ref().map(|copies| copies.store.clone()).unwrap_or_default()
     }
 
     /// Leaves out tenants whose documents are not parsed yet.
@@ -101,7 +91,7 @@ impl DocumentCopy {
 
     /// See [`AlertingStore::generation`]. `None` before the first answer.
     pub fn generation(&self, tenant: &TenantId) -> Option<u64> {
-        lock(&self.copies).as_ref().map(|copies| copies.store.part.generation(tenant))
+        lock(&self.copies).as_ref().map(|copies| copies.store.generation(tenant))
     }
 
     /// Returns the tenant's documents with every change that was committed before the call.
@@ -170,12 +160,10 @@ impl DocumentCopy {
         if !self.was_ever_changed() {
             self.check_ingesters().await?;
         }
-        let command =
-            AlertingCommand::Change { tenant: tenant.clone(), planned_on, changes, now: unix_millis() as u64 };
-        let is_applied = await_control_reply(self.control.commit::<AlertingStore>(command.encode())).await? == "true";
+        let is_applied = self.client.commit(tenant.clone(), planned_on, changes).await.map_err(control_error)?;
         // If this fails, the next poll brings the change.
         if let Ok(Some(copy)) = self.fetch_copy(tenant).await {
-            let _ = timeout(POLL_INTERVAL, copy.wait_until_parsed()).await;
+            let _ = timeout(STORE_POLL_INTERVAL, copy.wait_until_parsed()).await;
         }
         Ok(is_applied)
     }
@@ -193,35 +181,19 @@ impl DocumentCopy {
         futures::future::try_join_all(checks).await.map(drop)
     }
 
-    /// Without `must_confirm`, one ingester may answer alone while the last confirmation is recent.
     async fn refresh(&self, must_confirm: bool) -> Result<(), RulerError> {
-        let called_at = Instant::now();
-        let turn = timeout(CONTROL_TIMEOUT, self.fetch_turn.lock()).await;
-        let mut last_begun = turn.map_err(|_| RulerError::ControlGroup("earlier requests are still waiting".into()))?;
-        // All callers that have waited share one fetch, so many requests of one tenant delay another's by one turn.
-        if last_begun.is_some_and(|begun| begun > called_at) {
-            return Ok(());
-        }
-        let begun = Instant::now();
-        let older = lock(&self.copies).as_ref().map(|copies| copies.store.clone()).unwrap_or_default();
-        let confirms = must_confirm || last_begun.is_none_or(|last| begun - last >= CONFIRM_INTERVAL);
-        let confirmation = if confirms { Confirmation::Required(CONFIRM_TIMEOUT) } else { Confirmation::None };
-        let options = WatchOptions::confirmed(confirmation);
-        let update = await_control_reply(self.control.begin_update(&older, options)).await?;
-        let store = update.finish().await.map_err(|status| RulerError::ControlGroup(status.message().to_owned()))?;
-        self.replace_store(store);
-        if confirms {
-            *last_begun = Some(begun);
-        }
+        self.client.refresh(must_confirm).await.map_err(control_error)?;
+        self.take_up_changes();
         Ok(())
     }
 
     /// Touches only the tenants whose documents have changed.
-    fn replace_store(&self, store: PartCopy<AlertingStore>) {
+    fn take_up_changes(&self) {
         let mut copies = lock(&self.copies);
+        let store = self.client.last_store();
         let CopiesByTenant { store: older, tenants } = copies.get_or_insert_default();
-        let mut has_rule_changes = older.part.version() == 0 && store.part.version() > 0;
-        for (tenant, documents) in store.part.changed_tenants(&older.part) {
+        let mut has_rule_changes = older.version() == 0 && store.version() > 0;
+        for (tenant, documents) in store.changed_owners(older) {
             match (tenants.get(&tenant), documents) {
                 (Some(copy), Some(documents)) => copy.set_texts(documents),
                 (None, Some(documents)) => {
@@ -238,6 +210,10 @@ impl DocumentCopy {
             self.parser.rule_changes.send_replace(());
         }
     }
+}
+
+fn control_error(status: tonic::Status) -> RulerError {
+    RulerError::ControlGroup(status.message().to_owned())
 }
 
 fn too_many_changes(tenant: &TenantId) -> RulerError {

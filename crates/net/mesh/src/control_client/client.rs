@@ -187,7 +187,7 @@ fn next_reply(stream: &mut Streaming<WatchReply>) -> BoxFuture<'_, Result<Option
     Box::pin(within(MESSAGE_TIMEOUT, stream.message()))
 }
 
-async fn within<T>(limit: Duration, call: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+pub(super) async fn within<T>(limit: Duration, call: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
     let late = |_| grpc_status(Reason::Unavailable, format!("no answer from the control group within {limit:?}"));
     timeout(limit, call).await.map_err(late)?
 }

@@ -91,7 +91,7 @@ impl<'a> BackupRun<'a> {
             lost_rows.extend(losses);
             match copy {
                 Some(copy) => objects.push(copy),
-                // Tenants delete documents at any time, and nothing refers to them.
+                // A body that the snapshot names stays for `compactor.grace`. Others go at any time.
                 None if is_document(name) => {}
                 None => missing.push(name.to_owned()),
             }

@@ -1,0 +1,198 @@
+//! Changes documents of one owner, all or none. The caller checks the right to do that.
+//!
+//! ```text
+//! let mut edit = documents.edit(&owner).await?;
+//! loop {
+//!     let current = edit.read(kind, id).await?;
+//!     edit.put(kind, id, change(current)?);
+//!     if edit.commit().await? {
+//!         break;
+//!     }
+//! }
+//! ```
+
+mod in_bucket;
+mod quota;
+mod uploads;
+
+use crate::bodies::REPLACED_KIND;
+use crate::document::{DocumentEntry, DocumentsById, SavedDocument};
+use crate::error::DocumentError;
+use crate::kind::DocumentKind;
+use crate::store::{EDIT_CONFIRM_TIMEOUT, RETRY_PAUSE, SavedDocuments};
+use crate::view::DocumentView;
+use control::document_records::{DocumentOwner, DocumentRecord, DocumentRecords, RecordBody, RecordChange, RecordKey};
+use in_bucket::{BucketEdit, EditReads};
+use model::clock::unix_millis;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+use uploads::BodyUploads;
+
+/// Each failed attempt means that another change of the owner has succeeded.
+const MAX_RETRY_TIME: Duration = Duration::from_secs(30);
+
+/// By kind and id. `None` deletes the document.
+type PlannedChanges = BTreeMap<(DocumentKind, String), Option<SavedDocument>>;
+
+/// Its reads do not show its own changes. It can be dropped at any point.
+pub struct DocumentEdit {
+    store: SavedDocuments,
+    owner: DocumentOwner,
+    view: DocumentView,
+    reads: EditReads,
+    changes: PlannedChanges,
+    uploads: BodyUploads,
+    begun: Instant,
+}
+
+impl SavedDocuments {
+    pub async fn edit(&self, owner: &DocumentOwner) -> Result<DocumentEdit, DocumentError> {
+        let mut view = self.confirmed().await?;
+        // Most migrations are over at once. During a long one, saves go on in the released folders.
+        let deadline = Instant::now() + EDIT_CONFIRM_TIMEOUT;
+        while view.records.is_none() && Instant::now() < deadline && self.is_supported().await {
+            sleep(RETRY_PAUSE).await;
+            view = self.confirmed().await?;
+        }
+        Ok(DocumentEdit::new(self, owner, view))
+    }
+
+    /// Creates or replaces a document, or deletes it with `None`, whatever it was before.
+    pub async fn set(
+        &self,
+        owner: &DocumentOwner,
+        kind: DocumentKind,
+        id: &str,
+        document: Option<SavedDocument>,
+    ) -> Result<(), DocumentError> {
+        let mut edit = self.edit(owner).await?;
+        loop {
+            edit.changes.insert((kind, id.to_owned()), document.clone());
+            if edit.commit().await? {
+                return Ok(());
+            }
+        }
+    }
+}
+
+impl DocumentEdit {
+    pub(crate) fn new(store: &SavedDocuments, owner: &DocumentOwner, view: DocumentView) -> DocumentEdit {
+        DocumentEdit {
+            store: store.clone(),
+            owner: owner.clone(),
+            view,
+            reads: EditReads::default(),
+            changes: PlannedChanges::new(),
+            uploads: BodyUploads::new(store.bodies.bucket.clone()),
+            begun: Instant::now(),
+        }
+    }
+
+    /// See [`DocumentView::list`].
+    pub async fn list(&mut self, kind: DocumentKind) -> Result<Vec<DocumentEntry>, DocumentError> {
+        let entries = self.view.list(&self.owner, kind).await?;
+        self.reads.add_listing(kind, entries.iter().map(|entry| &entry.id));
+        Ok(entries)
+    }
+
+    pub async fn read(&mut self, kind: DocumentKind, id: &str) -> Result<Option<SavedDocument>, DocumentError> {
+        let document = self.view.read(&self.owner, kind, id).await?;
+        self.reads.add_document(kind, id, document.as_ref());
+        Ok(document)
+    }
+
+    /// See [`DocumentView::read_all`].
+    pub async fn read_all(&mut self, kind: DocumentKind) -> Result<DocumentsById, DocumentError> {
+        let documents = self.view.read_all(&self.owner, kind).await?;
+        self.reads.add_all(kind, &documents);
+        Ok(documents)
+    }
+
+    pub fn put(&mut self, kind: DocumentKind, id: &str, document: SavedDocument) {
+        self.changes.insert((kind, id.to_owned()), Some(document));
+    }
+
+    /// The document need not exist.
+    pub fn delete(&mut self, kind: DocumentKind, id: &str) {
+        self.changes.insert((kind, id.to_owned()), None);
+    }
+
+    /// Returns false if another edit came first. This one then shows the new documents, and must be planned again.
+    ///
+    /// # Errors
+    /// [`DocumentError::Refused`] if a quota is exceeded. After other errors, the changes may still be applied.
+    pub async fn commit(&mut self) -> Result<bool, DocumentError> {
+        let reads = std::mem::take(&mut self.reads);
+        let is_applied = match self.view.records.clone() {
+            Some(records) => {
+                quota::check_quotas(&self.view, &self.owner, &self.changes).await?;
+                self.commit_with(&records, Vec::new()).await?
+            }
+            None => {
+                let changes = std::mem::take(&mut self.changes);
+                let edit = BucketEdit { view: self.view.clone(), owner: self.owner.clone(), reads, changes };
+                edit.commit(self.store.clone()).await?
+            }
+        };
+        if is_applied {
+            return Ok(true);
+        }
+
+        if self.begun.elapsed() > MAX_RETRY_TIME {
+            return Err(DocumentError::Busy);
+        }
+        self.view = self.store.confirmed().await?;
+        Ok(false)
+    }
+
+    /// Commits the planned documents together with the store's own `changes`. No quota applies.
+    pub(crate) async fn commit_with(
+        &mut self,
+        records: &DocumentRecords,
+        mut changes: Vec<RecordChange>,
+    ) -> Result<bool, DocumentError> {
+        for ((kind, id), document) in std::mem::take(&mut self.changes) {
+            let before = records.find_record(&self.owner, kind.name(), &id);
+            if self.is_unchanged(before, document.as_ref()).await {
+                continue;
+            }
+            let after = match document {
+                Some(document) => Some(Arc::new(self.uploads.build_record(&self.owner, kind, &id, document).await?)),
+                None => None,
+            };
+            changes.push((RecordKey::new(kind.name(), &id), after));
+
+            if let Some(before) = before
+                && let RecordBody::Object { name, .. } = &before.body
+            {
+                let replaced = DocumentRecord::new(unix_millis(), before.body.clone());
+                changes.push((RecordKey::new(REPLACED_KIND, name), Some(Arc::new(replaced))));
+            }
+        }
+        if changes.is_empty() {
+            return Ok(true);
+        }
+
+        let sent = self.uploads.hand_over(&changes);
+        let is_applied = self.store.commit_records(&self.owner, records, changes).await?;
+        if !is_applied && !sent.is_empty() {
+            let newer = self.store.confirm().await?;
+            self.uploads.take_back(sent, &newer, &self.owner);
+        }
+        Ok(is_applied)
+    }
+
+    /// A script may save the same document every minute. The body is read, so that a save mends a damaged one.
+    async fn is_unchanged(&self, before: Option<&Arc<DocumentRecord>>, after: Option<&SavedDocument>) -> bool {
+        match (before, after) {
+            (None, None) => true,
+            (Some(before), Some(after)) if before.body.bytes() == after.body.len() as u64 => {
+                let stored = self.view.bodies.read(before).await;
+                stored.is_ok_and(|stored| stored.body == after.body && stored.parts == after.parts)
+            }
+            _ => false,
+        }
+    }
+}

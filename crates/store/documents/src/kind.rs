@@ -1,0 +1,90 @@
+//! The kinds of documents. A kind that is declared here has a quota, is backed up, and ends with its tenant.
+
+/// A tenant owns the documents of a kind, unless its line says otherwise.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum DocumentKind {
+    Dashboard,
+    /// Its id is `ID.NUMBER.HASH`. Its first line is a note, and the rest is the dashboard.
+    DashboardVersion,
+    Search,
+    /// Its id is the hash of its secret.
+    Link,
+    /// Its id is the application, and its body the Unix second.
+    Dismissal,
+    /// Its id is an [`crate::error_mark_id`].
+    ErrorMark,
+    /// Its id is the application.
+    Objective,
+    /// Of the installation, with a part for each tenant that it shows.
+    StatusPage,
+    /// What the page with the same id has last read of a tenant. None is kept before the migration.
+    PageReadings,
+    /// Of the installation. Its only part is `null`, and goes with the tenant that manages it.
+    Report,
+    /// Of the installation. Its id is the serial number of its report.
+    ReportLink,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct KindRules {
+    /// A plural. It is stored, so it never changes.
+    pub name: &'static str,
+    /// For each owner.
+    pub max_count: usize,
+    /// For all bodies of an owner. `None` if each is small.
+    pub max_total_bytes: Option<u64>,
+    /// Whether the control group has the bodies, so that reads and saves need no bucket.
+    pub is_inline: bool,
+    /// Whether it shows a tenant in public, and therefore ends as soon as the tenant's deletion is requested.
+    pub ends_early: bool,
+    /// Whether it has text from rows, which delete requests must reach.
+    pub quotes_rows: bool,
+}
+
+impl DocumentKind {
+    pub const ALL: [DocumentKind; 11] = [
+        DocumentKind::Dashboard,
+        DocumentKind::DashboardVersion,
+        DocumentKind::Search,
+        DocumentKind::Link,
+        DocumentKind::Dismissal,
+        DocumentKind::ErrorMark,
+        DocumentKind::Objective,
+        DocumentKind::StatusPage,
+        DocumentKind::PageReadings,
+        DocumentKind::Report,
+        DocumentKind::ReportLink,
+    ];
+
+    pub const fn rules(self) -> KindRules {
+        match self {
+            DocumentKind::Dashboard => in_bucket("dashboards", 200, 32),
+            // A save deletes the oldest versions before they reach this.
+            DocumentKind::DashboardVersion => in_bucket("dashboard-versions", 5000, 128),
+            DocumentKind::Search => in_bucket("searches", 200, 32),
+            DocumentKind::Link => KindRules { ends_early: true, ..in_bucket("links", 200, 32) },
+            DocumentKind::Dismissal => inline("dismissals", 500),
+            DocumentKind::ErrorMark => KindRules { quotes_rows: true, ..inline("error-marks", 200) },
+            DocumentKind::Objective => inline("objectives", 200),
+            DocumentKind::StatusPage => KindRules { ends_early: true, ..inline("status-pages", 50) },
+            DocumentKind::PageReadings => {
+                KindRules { ends_early: true, quotes_rows: true, ..in_bucket("page-readings", 200, 128) }
+            }
+            // Each tenant that manages reports has a lower limit.
+            DocumentKind::Report => KindRules { is_inline: false, ..inline("reports", 200_000) },
+            DocumentKind::ReportLink => inline("report-links", 200_000),
+        }
+    }
+
+    pub const fn name(self) -> &'static str {
+        self.rules().name
+    }
+}
+
+const fn inline(name: &'static str, max_count: usize) -> KindRules {
+    KindRules { name, max_count, max_total_bytes: None, is_inline: true, ends_early: false, quotes_rows: false }
+}
+
+const fn in_bucket(name: &'static str, max_count: usize, max_total_mib: u64) -> KindRules {
+    KindRules { max_total_bytes: Some(max_total_mib << 20), is_inline: false, ..inline(name, max_count) }
+}
