@@ -52,6 +52,9 @@ pub struct TenantStatus {
     pub dismissed: BTreeSet<String>,
     /// `None` if the objectives were not read, or the querier is of an older release.
     pub burns: Option<BurnVerdicts>,
+    /// Whether the history could not be read. Only failing applications are then listed, and the others are unknown.
+    #[serde(default)]
+    pub is_partial: bool,
 }
 
 impl ApplicationHealth {

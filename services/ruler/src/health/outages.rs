@@ -37,6 +37,8 @@ pub struct OutageTracker {
 struct OutageRound<'a> {
     applications: BTreeMap<&'a str, &'a ApplicationStatus>,
     dismissed: &'a BTreeSet<String>,
+    /// Whether nothing is known of the other applications.
+    is_partial: bool,
     subscribed: &'a SubscribedApplications,
     template: &'a AlertTemplate<'a>,
     previous: OutageTracker,
@@ -54,6 +56,7 @@ impl OutageTracker {
         let round = OutageRound {
             applications: status.applications.iter().map(|one| (one.name.as_str(), one)).collect(),
             dismissed: &status.dismissed,
+            is_partial: status.is_partial,
             subscribed,
             template,
             previous: std::mem::take(self),
@@ -104,7 +107,7 @@ impl OutageTracker {
                     alerts.push(template.prolong(alert));
                 }
                 // The tile of a scraped target disappears soon after its last sample.
-                None if round.is_recent_silence(&alert) => alerts.push(template.prolong(alert)),
+                None if round.is_partial || round.is_recent_silence(&alert) => alerts.push(template.prolong(alert)),
                 _ => {
                     count_round(&mut self.recovered_rounds, &round.previous.recovered_rounds, name);
                     recovered.push(alert);

@@ -11,7 +11,7 @@ use proptest::prelude::*;
 const START: i64 = 1_800_000_000;
 
 /// An application has a letter for each round: `.` ok, `F` failing, `S` silent, `q` ok but without data, `D` dismissed,
-/// and `-` without a tile.
+/// `-` without a tile, and `?` unknown.
 fn status_at(stories: &[(&str, &str)], round: usize) -> TenantStatus {
     let mut status = TenantStatus::default();
     for (name, story) in stories {
@@ -20,6 +20,10 @@ fn status_at(stories: &[(&str, &str)], round: usize) -> TenantStatus {
             b'S' => ApplicationHealth::Silent,
             b'D' => {
                 status.dismissed.insert(name.to_string());
+                continue;
+            }
+            b'?' => {
+                status.is_partial = true;
                 continue;
             }
             b'-' => continue,
@@ -104,6 +108,7 @@ fn a_silence_hides_no_other_trouble() {
 fn missing_data_is_no_recovery() {
     check(&[("a", ".SSSSDD")], "3+a 5?a");
     check(&[("a", ".FF-----")], "2+a 6?a");
+    check(&[("a", ".FF?????"), ("b", "....FFFF")], "2+a 5+b");
     check(&[("a", ".FFqqqqqqqSSS....")], "2+a 16-a");
     check(&[("a", ".FFqqqqqqqqqqqqqqqq")], "2+a 17-a");
 }
