@@ -5,19 +5,23 @@ mod body_pieces;
 mod delete_requests;
 mod dialect;
 pub mod direct_query;
-pub mod insight_api;
 mod jaeger;
 mod label_counts;
 mod loki;
 mod loki_json;
 mod prometheus;
 mod prometheus_json;
+pub mod query_editor;
 mod query_result;
 mod read_consistency;
-pub mod request_metrics;
 mod request_params;
 mod response_data;
 mod tempo;
+
+pub use api_request::ApiRequest;
+pub use loki::request::{LokiRequest, check_query_range, failure as loki_failure, parse_logql, parse_selector};
+pub use loki_json::json_response;
+pub use request_params::parse_loki_time;
 
 use crate::execution::request_scope;
 use crate::querier::Querier;

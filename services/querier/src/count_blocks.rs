@@ -23,7 +23,7 @@ impl Querier {
     ) -> Result<T, QueryError> {
         let work = move |context: &QueryContext| work(&CountBlockReader { context });
         let options = QueryOptions { require_complete: true, ..QueryOptions::default() };
-        Ok(self.executor().run_query(vec![admitted], options, Arc::new(work)).await?.0)
+        Ok(self.run_query(vec![admitted], options, work).await?.0)
     }
 }
 

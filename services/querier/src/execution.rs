@@ -22,10 +22,10 @@ use crate::read_control::read_counters::ReadCounters;
 use crate::rows::tenant_rows::TenantScope;
 use crate::trace_rows::TraceRows;
 use model::clock::unix_millis;
-use model::{QueryMemory, Reason, lock};
+use model::{QueryMemory, Reason};
 use node::{ComputePools, ReadPermit};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use telemetry::child_span;
 use tenancy::{ReadAccess, TenantAccess, TenantLimits};
@@ -43,6 +43,8 @@ pub struct QueryOptions {
     pub needs_heads: bool,
     /// Leave out the rows of a backlog of the encoders instead of waiting for them.
     pub skips_backlog: bool,
+    /// Read only the rows of heads, without a warning about the others.
+    pub skips_objects: bool,
     /// A timeout shorter than the tenant's limit.
     pub timeout: Option<Duration>,
     /// Do not evaluate again without an unreadable object, because output was already sent.
@@ -71,28 +73,6 @@ impl QueryExecutor {
         options: QueryOptions,
         work: QueryWork<T>,
     ) -> Result<(T, Vec<String>), QueryError> {
-        let answer = Arc::new(Mutex::new(None));
-        let slot = answer.clone();
-        let store_answer = move |context: &QueryContext| {
-            let answer = work(context)?;
-            *lock(&slot) = Some(answer);
-            Ok(())
-        };
-
-        let warnings = self.run_query_work(admitted, options, Arc::new(store_answer)).await?;
-        let answer = lock(&answer).take();
-        answer
-            .map(|answer| (answer, warnings))
-            .ok_or_else(|| QueryError::new(Reason::Internal, "the query returned no result"))
-    }
-
-    /// Does not know the type of the result, so that it is compiled only once.
-    async fn run_query_work(
-        &self,
-        admitted: Vec<TenantAccess<ReadAccess>>,
-        options: QueryOptions,
-        work: QueryWork<()>,
-    ) -> Result<Vec<String>, QueryError> {
         let started = Instant::now();
         let limits = combine_limits(&admitted);
         let timeout = limits.query_timeout.min(options.timeout.unwrap_or(Duration::MAX));
@@ -105,7 +85,8 @@ impl QueryExecutor {
                     PartialResponse::new(options.require_complete)
                         .allow_gaps(options.allows_gaps)
                         .need_heads(options.needs_heads)
-                        .skip_backlog(options.skips_backlog),
+                        .skip_backlog(options.skips_backlog)
+                        .skip_objects(options.skips_objects),
                 )
             })
             .collect();
@@ -116,7 +97,7 @@ impl QueryExecutor {
             holder += "\nstatus";
         }
         let mut query = self.query_log.start(&context);
-        let mut attempt = async |work: QueryWork<()>| {
+        let mut attempt = async |work: QueryWork<T>| {
             let left = timeout.saturating_sub(started.elapsed());
             let Ok(permit) = tokio::time::timeout(left, self.compute.read_permits().acquire(&holder)).await else {
                 return Err(QueryError::new(Reason::Timeout, "timeout while waiting for a read permit"));
@@ -147,7 +128,7 @@ impl QueryExecutor {
                 Err(QueryError::new(Reason::Timeout, text))
             }
             Err(error) => Err(error),
-            Ok(()) => Ok(collect_warnings(&partials)),
+            Ok(answer) => Ok((answer, collect_warnings(&partials))),
         };
         // The text of an error can quote rows, which must not reach the tenant `ouro`.
         query.outcome =
@@ -212,13 +193,13 @@ impl QueryExecutor {
     }
 
     /// Runs `work` with a permit. Waits for it no longer than `left` and [`CANCEL_GRACE`].
-    async fn run_with_permit(
+    async fn run_with_permit<T: Send + 'static>(
         &self,
         permit: ReadPermit,
         left: Duration,
-        work: QueryWork<()>,
+        work: QueryWork<T>,
         context: Arc<QueryContext>,
-    ) -> Result<(), QueryError> {
+    ) -> Result<T, QueryError> {
         let span = child_span!("evaluate");
         let running = self.compute.read(permit, move || span.in_scope(|| work(&context)));
         let late = |_| QueryError::new(Reason::Timeout, "the query did not stop after its deadline");
@@ -232,12 +213,12 @@ impl QueryExecutor {
     }
 
     /// Returns work that first salvages an object for each tenant of the query.
-    fn salvage_before(
+    fn salvage_before<T: 'static>(
         &self,
-        work: QueryWork<()>,
+        work: QueryWork<T>,
         object: String,
         partials: Vec<Arc<PartialResponse>>,
-    ) -> QueryWork<()> {
+    ) -> QueryWork<T> {
         let backends = self.backends.clone();
         Arc::new(move |context| {
             for (tenant, partial) in context.tenants.iter().zip(&partials) {

@@ -5,6 +5,7 @@
 //! - `api` parses requests and writes responses in the formats of Loki, Prometheus, Tempo and Jaeger.
 //! - `simulation` reads rows in simulated clusters.
 //! - `line_sums` adds up the lines of chosen objects, for exact counts.
+//! - `count_blocks` reads chosen blocks of counts.
 //! - `querier` assembles the components.
 //! - `peer_service` runs tasks for other queriers.
 //! - `tail` follows new lines.
@@ -31,6 +32,7 @@
 mod api;
 mod backends;
 mod cache_sweeper;
+mod count_blocks;
 mod error;
 mod execution;
 mod federation;
@@ -58,14 +60,17 @@ mod tail;
 mod tests;
 mod trace_rows;
 
-pub use api::direct_query::{DirectQuery, FloatAnswer, FloatSeries, QueryDialect, EvaluationTimes};
-pub use api::insight_api::insight_router;
-pub use api::insight_api::reader::MarkedErrors;
-pub use api::request_metrics::count_blocks::CountBlockReader;
-pub use api::request_metrics::hourly::{COUNTER_LOOKBACK_MS, HourlyRequests, MeasuredHour, MeasuredHours, end_of_hour};
+pub use api::direct_query::{DirectQuery, EvaluationTimes, FloatAnswer, FloatSeries, QueryDialect};
+pub use api::query_editor::editor_router;
+pub use api::{ApiRequest, LokiRequest, json_response, loki_failure};
+pub use api::{check_query_range, parse_logql, parse_loki_time, parse_selector};
 pub use api::{router, ruler_router};
+pub use count_blocks::CountBlockReader;
 pub use error::QueryError;
+pub use execution::QueryOptions;
+pub use execution::query_context::QueryContext;
 pub use execution::request_scope::{run_in_background, run_in_scope};
 pub use line_sums::{LineSumRequest, LineSums};
+pub use log_rows::summary_request::{SummaryRequest, judged_second};
 pub use querier::Querier;
 pub use settings::QuerierSettings;

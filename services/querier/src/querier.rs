@@ -5,8 +5,9 @@ use crate::backends::shard_heads::{HeadQuery, decode_head_page};
 use crate::backends::split_thresholds::SplitThresholds;
 use crate::cache_sweeper::sweep_caches;
 use crate::error::QueryError;
-use crate::execution::QueryExecutor;
+use crate::execution::query_context::QueryContext;
 use crate::execution::query_log::QueryLog;
+use crate::execution::{QueryExecutor, QueryOptions};
 use crate::object_cache::peer_queriers::PeerQueriers;
 use crate::object_cache::prefetch;
 use crate::object_cache::subrange_cache::SubrangeCache;
@@ -23,7 +24,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use telemetry::Exposition;
-use tenancy::LimitTable;
+use tenancy::{LimitTable, ReadAccess, TenantAccess};
 use tonic::service::Routes;
 use transport::v1::ranges_server::RangesServer;
 use transport::v1::select_reply::Reply;
@@ -101,6 +102,17 @@ impl Querier {
 
     pub(crate) fn backends(&self) -> &QueryBackends {
         &self.state.executor.backends
+    }
+
+    /// Runs `work` on the read pool as one query of the tenants, and again if an object cannot be read. Also returns
+    /// warnings about missing rows.
+    pub async fn run_query<T: Send + 'static>(
+        &self,
+        admitted: Vec<TenantAccess<ReadAccess>>,
+        options: QueryOptions,
+        work: impl Fn(&QueryContext) -> Result<T, QueryError> + Send + Sync + 'static,
+    ) -> Result<(T, Vec<String>), QueryError> {
+        self.executor().run_query(admitted, options, Arc::new(work)).await
     }
 
     /// Reads the parts of heads from the memory of an ingester in this process, which must be the only one.

@@ -6,9 +6,11 @@ mod anywhere;
 mod busy_leaders;
 mod cached;
 mod deleted;
+mod direct_queries;
 mod guest_shards;
 mod head_parts;
 mod held;
+mod judging;
 mod log_scans;
 mod long_ranges;
 #[path = "../../../crates/query/logql/tests/contract/memory.rs"]
@@ -99,6 +101,14 @@ impl TestChoices {
             kinds.iter().for_each(|kind| drop(world.derive_object(kind)));
         }
     }
+}
+
+fn default_limits() -> Arc<tenancy::LimitTable> {
+    Arc::new(tenancy::LimitTable::new(&tenancy::LimitOverrides::default()))
+}
+
+fn admit(tenants: &str) -> Vec<tenancy::TenantAccess<tenancy::ReadAccess>> {
+    tenancy::admit_reads(&default_limits(), &tenancy::RequestCaller::trusted_for(tenants)).expect("admitted")
 }
 
 fn batch_header(

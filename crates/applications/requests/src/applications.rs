@@ -1,27 +1,12 @@
-//! What the metrics of servers, proxies and containers, or else spans, say about applications: their requests, their
-//! latency, and that they run.
+//! The requests of applications, their latency, and the times at which they ran.
 
-mod conditions;
-mod conventions;
-pub mod count_blocks;
-mod downtime;
-pub mod hourly;
-mod increases;
-mod job_names;
-mod processes;
-mod reader;
-mod routes;
-
-pub use processes::measure_processes;
-pub use reader::MetricReader;
-
-use crate::error::QueryError;
-use crate::execution::query_context::QueryContext;
-use conventions::{REQUEST_CONVENTIONS, RequestConvention, RequestReporter};
+use crate::conventions::{REQUEST_CONVENTIONS, RequestConvention, RequestReporter};
+use crate::job_names::{JobNames, MAX_NAMES_WITH_SLASH};
+use crate::reader::{HISTORY_SECONDS, MetricReader, list_requests};
+use crate::routes;
 use insights::{HABIT_SECONDS, MeasuredApplication, RequestFigures, SecondsInterval};
-use job_names::{JobNames, MAX_NAMES_WITH_SLASH};
 use model::Labels;
-use reader::{HISTORY_SECONDS, list_requests};
+use querier::{QueryContext, QueryError};
 use std::collections::BTreeMap;
 
 /// By the name of the application.
@@ -89,13 +74,13 @@ fn add_missing(known: &mut MeasuredApplication, more: MeasuredApplication) {
     }
 }
 
-struct RequestReader<'c> {
-    metrics: MetricReader<'c>,
-    jobs: JobNames,
+pub struct RequestReader<'c> {
+    pub metrics: MetricReader<'c>,
+    pub jobs: JobNames,
 }
 
 impl<'c> RequestReader<'c> {
-    fn new(context: &'c QueryContext, now: i64) -> Result<RequestReader<'c>, QueryError> {
+    pub fn new(context: &'c QueryContext, now: i64) -> Result<RequestReader<'c>, QueryError> {
         let metrics = MetricReader { context, now };
         let services =
             metrics.read_instant(r#"count by (service) (traces_spanmetrics_calls_total{service=~".+/.+"})"#)?;
@@ -107,7 +92,7 @@ impl<'c> RequestReader<'c> {
     }
 
     /// Returns those that may have samples since a Unix second. The metrics of spans are computed, and not looked up.
-    fn find_conventions(&self, since: i64) -> Result<Vec<&'static RequestConvention>, QueryError> {
+    pub fn find_conventions(&self, since: i64) -> Result<Vec<&'static RequestConvention>, QueryError> {
         let stored = REQUEST_CONVENTIONS.iter().filter(|convention| !convention.is_of_spans());
         let existing = self.metrics.find_existing(stored.map(|convention| convention.metric("count")), since)?;
         Ok(REQUEST_CONVENTIONS

@@ -3,12 +3,12 @@
 //! This runs each minute for every tenant. The queries therefore return only series in trouble, and read history only
 //! if there is one now.
 
-use super::reader::{HISTORY_SECONDS, MetricReader};
-use crate::error::QueryError;
+use crate::reader::{HISTORY_SECONDS, MetricReader};
 use insights::HostSignal::{DiskSpace, FailedUnit, Inodes, Memory, ReadOnly};
 use insights::ProcessSignal::{CertificateLifetime, Host, Probe, StartFailure, Waiting};
 use insights::{ProcessSeries, ProcessSignal, SecondsInterval};
 use model::{Labels, MatchOp, Matcher};
+use querier::QueryError;
 use std::collections::{BTreeSet, HashMap};
 
 /// For each condition. The worst are kept.
@@ -116,7 +116,7 @@ impl ConditionReader<'_> {
             }
             let stretch = found.points.chunk_by(|a, b| b.0 - a.0 <= MAX_GAP_SECONDS * 1000).next_back();
             let points = in_seconds(stretch.unwrap_or_default());
-            self.metrics.context.budget.hold(labels.packed().len() + size_of_val(&*points))?;
+            self.metrics.context.hold(labels.packed().len() + size_of_val(&*points))?;
             let is_of_container = signal == StartFailure;
             all.push(ProcessSeries { metric, signal, is_of_container, labels, points, cause: None });
         }
@@ -143,7 +143,7 @@ impl ConditionReader<'_> {
                 Waiting | StartFailure => of_pods.get(&identify_pod(&series.labels)).cloned(),
                 _ => None,
             };
-            self.metrics.context.budget.hold(series.cause.as_ref().map_or(0, String::len))?;
+            self.metrics.context.hold(series.cause.as_ref().map_or(0, String::len))?;
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! The metrics that have the requests of applications, and how their labels differ.
 
-use super::job_names::JobNames;
+use crate::job_names::JobNames;
 use model::{Labels, quoted};
 
 pub struct RequestConvention {

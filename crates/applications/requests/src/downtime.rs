@@ -1,13 +1,11 @@
 //! Finds the minutes in which applications were judged, and those in which they were down.
 
-use super::hourly::{MINUTE_MS, MeasuredHours, end_of_hour};
-use crate::api::loki::request::parse_selector;
-use crate::error::QueryError;
-use crate::execution::query_context::QueryContext;
+use crate::hourly::{MINUTE_MS, MeasuredHours, end_of_hour};
 use eval::source::select_series;
 use eval::value::QueryValue;
 use model::health_series::{HEALTH_METRIC, INFO_METRIC};
 use model::{TimeRange, quoted};
+use querier::{QueryContext, QueryError, parse_selector};
 use std::collections::BTreeMap;
 
 /// A large tenant is judged only every third minute, and a round can be late.
@@ -44,10 +42,10 @@ impl MinuteVerdicts {
             (INFO_METRIC, r#"badge=~"quiet|health unknown""#, MinuteVerdict::WithoutEvidence),
         ] {
             let matchers = parse_selector(&format!(r#"{{__name__="{metric}", service_name!="", {matcher}}}"#))?;
-            for series in select_series(&context.metrics, &matchers, range)? {
+            for series in select_series(context.series(), &matchers, range)? {
                 let series = series?;
                 let name = series.labels().value("service_name").to_owned();
-                context.budget.hold(name.len() + minute_count)?;
+                context.hold(name.len() + minute_count)?;
                 let minutes = applications.entry(name).or_insert_with(|| vec![MinuteVerdict::Missing; minute_count]);
                 for (time_ms, value) in series.times.iter().zip(&series.values) {
                     if *value == 1.0 && range.contains(*time_ms) {
@@ -95,8 +93,7 @@ impl MinuteVerdicts {
             let expr = logql::parse(&format!("sum by (service_name) (count_over_time({lines} [1m]))"));
             let expr = expr.map_err(|error| QueryError::bad_input(error.to_string()))?;
             let [start, end, step] = [ends_ms.min, ends_ms.max, MINUTE_MS].map(|ms| ms.saturating_mul(1_000_000));
-            let answer =
-                logql::evaluate_range(&context.logs.lines(), &expr, start, end, step, &context.logql_options())?;
+            let answer = logql::evaluate_range(&context.lines(), &expr, start, end, step, &context.logql_options())?;
             let QueryValue::Matrix(all) = answer else { continue };
             for series in all {
                 let labels = series.labels();

@@ -1,18 +1,13 @@
 //! What metrics, spans and stored verdicts say about each hour of each application. The crate `counts` keeps it.
 
-use super::RequestReader;
-use super::conventions::RequestConvention;
-use super::downtime::MinuteVerdicts;
-use super::increases::read_increases;
-use crate::api::loki::request::parse_selector;
-use crate::error::QueryError;
-use crate::execution::QueryOptions;
-use crate::execution::query_context::QueryContext;
-use crate::querier::Querier;
+use crate::applications::RequestReader;
+use crate::conventions::RequestConvention;
+use crate::downtime::MinuteVerdicts;
+use crate::increases::read_increases;
 use insights::SecondsInterval;
 use model::{TimeRange, quoted};
+use querier::{Querier, QueryContext, QueryError, QueryOptions, parse_selector};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use tenancy::{ReadAccess, TenantAccess};
 
 pub(super) const MINUTE_MS: i64 = 60_000;
@@ -51,34 +46,32 @@ pub fn end_of_hour(time_ms: i64) -> i64 {
     (time_ms.saturating_sub(1).div_euclid(HOUR_MS) + 1).saturating_mul(HOUR_MS)
 }
 
-impl Querier {
-    /// Measures the hours whose ends are in a range of Unix milliseconds, without their series. Also returns warnings
-    /// about rows that are lost.
-    pub async fn measure_hours(
-        &self,
-        admitted: &TenantAccess<ReadAccess>,
-        ends: TimeRange,
-    ) -> Result<(MeasuredHours, Vec<String>), QueryError> {
-        let work = move |context: &QueryContext| measure(context, TimeRange::new(ends.min - HOUR_MS + 1, ends.max));
-        let options = QueryOptions { needs_heads: true, ..QueryOptions::default() };
-        self.executor().run_query(vec![admitted.clone()], options, Arc::new(work)).await
-    }
+/// Measures the hours whose ends are in a range of Unix milliseconds, without their series. Also returns warnings
+/// about rows that are lost.
+pub async fn measure_hours(
+    querier: &Querier,
+    admitted: &TenantAccess<ReadAccess>,
+    ends: TimeRange,
+) -> Result<(MeasuredHours, Vec<String>), QueryError> {
+    let work = move |context: &QueryContext| measure(context, TimeRange::new(ends.min - HOUR_MS + 1, ends.max));
+    let options = QueryOptions { needs_heads: true, ..QueryOptions::default() };
+    querier.run_query(vec![admitted.clone()], options, work).await
+}
 
-    /// Measures only the series of these hours. It reads all stored series, except the metrics of counts.
-    pub async fn count_hourly_series(
-        &self,
-        admitted: &TenantAccess<ReadAccess>,
-        ends: TimeRange,
-        count_metrics: &BTreeSet<&String>,
-    ) -> Result<MeasuredHours, QueryError> {
-        let mut excluded = vec!["ouro_application_.+".to_owned()];
-        excluded.extend(count_metrics.iter().map(|name| regex::escape(name)));
-        let selector = format!(r#"{{__name__=~".+", __name__!~{}}}"#, quoted(&excluded.join("|")));
+/// Measures only the series of these hours. It reads all stored series, except the metrics of counts.
+pub async fn count_hourly_series(
+    querier: &Querier,
+    admitted: &TenantAccess<ReadAccess>,
+    ends: TimeRange,
+    count_metrics: &BTreeSet<&String>,
+) -> Result<MeasuredHours, QueryError> {
+    let mut excluded = vec!["ouro_application_.+".to_owned()];
+    excluded.extend(count_metrics.iter().map(|name| regex::escape(name)));
+    let selector = format!(r#"{{__name__=~".+", __name__!~{}}}"#, quoted(&excluded.join("|")));
 
-        let work = move |context: &QueryContext| count_series(context, &selector, ends);
-        let options = QueryOptions { needs_heads: true, ..QueryOptions::default() };
-        Ok(self.executor().run_query(vec![admitted.clone()], options, Arc::new(work)).await?.0)
-    }
+    let work = move |context: &QueryContext| count_series(context, &selector, ends);
+    let options = QueryOptions { needs_heads: true, ..QueryOptions::default() };
+    Ok(querier.run_query(vec![admitted.clone()], options, work).await?.0)
 }
 
 fn count_series(context: &QueryContext, selector: &str, ends: TimeRange) -> Result<MeasuredHours, QueryError> {
@@ -87,12 +80,12 @@ fn count_series(context: &QueryContext, selector: &str, ends: TimeRange) -> Resu
     let range = SecondsInterval { start: ends.min / 1000, end: ends.max / 1000 };
 
     // These counts divide the tenant's usage, which has no series that are computed from spans.
-    let stored = context.metrics.without_span_series();
+    let stored = context.stored_series();
     let mut hours = MeasuredHours::new();
     for series in reader.metrics.read_range_from(&stored, &query, range, HOUR_MS / 1000)? {
         let labels = series.labels();
         let name = labels.get("service_name").unwrap_or(reader.jobs.application(labels.value("job")));
-        context.budget.hold(name.len() + 2 * series.points.len() * size_of::<MeasuredHour>())?;
+        context.hold(name.len() + 2 * series.points.len() * size_of::<MeasuredHour>())?;
         let own = hours.entry(name.to_owned()).or_default();
         for (end_ms, count) in series.points {
             own.entry(end_ms).or_default().series += count;
@@ -182,7 +175,7 @@ impl RequestReader<'_> {
                     verdicts.add_requests(name, increase.since_ms, increase.time_ms);
                 }
             }
-            context.budget.hold(3 * (own.len() - known_hours) * size_of::<MeasuredHour>())
+            context.hold(3 * (own.len() - known_hours) * size_of::<MeasuredHour>())
         })?;
         Ok(hours)
     }

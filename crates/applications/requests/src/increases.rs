@@ -1,9 +1,8 @@
 //! The increases of counters from sample to sample. Unlike PromQL's `increase`, they add up to the true total.
 
-use crate::error::QueryError;
-use crate::execution::query_context::QueryContext;
 use eval::source::select_series;
 use model::{Labels, Matcher, SeriesSamples, TimeRange};
+use querier::{QueryContext, QueryError};
 use std::collections::HashMap;
 
 /// The first value of an older counter has requests of other hours, which access lines may have counted.
@@ -35,11 +34,11 @@ pub fn read_increases(
 ) -> Result<(), QueryError> {
     let mut targets: HashMap<Labels, TargetHistory> = HashMap::new();
     let mut first_samples = Vec::new();
-    for series in select_series(&context.metrics, matchers, TimeRange::new(range.min - lookback_ms, range.max))? {
+    for series in select_series(context.series(), matchers, TimeRange::new(range.min - lookback_ms, range.max))? {
         let series = series?;
         let labels = series.labels();
-        context.budget.check()?;
-        context.budget.hold(2 * labels.packed().len())?;
+        context.check_budget()?;
+        context.hold(2 * labels.packed().len())?;
         targets.entry(target_of(&labels)).or_default().add_series(&series);
 
         let (first, mut increases) = list_increases(&series);
@@ -54,7 +53,7 @@ pub fn read_increases(
         read_processes(context, range, &mut targets)?;
     }
     for (labels, first) in first_samples {
-        context.budget.check()?;
+        context.check_budget()?;
         if targets[&target_of(&labels)].is_new_counter(first.time_ms) {
             add(&labels, &[first])?;
         }
@@ -72,7 +71,7 @@ fn read_processes(
     targets: &mut HashMap<Labels, TargetHistory>,
 ) -> Result<(), QueryError> {
     let range = TimeRange::new(range.min - MAX_NEW_COUNTER_AGE_MS, range.max);
-    let select = |name: &str| select_series(&context.metrics, &[Matcher::equal("__name__", name)], range);
+    let select = |name: &str| select_series(context.series(), &[Matcher::equal("__name__", name)], range);
     for series in select("target_info")? {
         let series = series?;
         if let Some(target) = targets.get_mut(&target_of(&series.labels())) {
@@ -84,7 +83,7 @@ fn read_processes(
         let mut series = series?;
         if let Some(target) = targets.get_mut(&target_of(&series.labels())) {
             series.values.dedup();
-            context.budget.hold(size_of_val(&*series.values))?;
+            context.hold(size_of_val(&*series.values))?;
             target.starts_ms.extend(series.values.iter().map(|seconds| (seconds * 1000.0) as i64));
         }
     }

@@ -1,11 +1,10 @@
 //! The metrics that say whether targets and containers run.
 
-use super::conditions::{self, ConditionReader, in_seconds};
-use super::reader::{MetricReader, match_labels};
-use crate::error::QueryError;
-use crate::execution::query_context::QueryContext;
+use crate::conditions::{self, ConditionReader, in_seconds};
+use crate::reader::{MetricReader, match_labels};
 use insights::ProcessSignal::{EndedByMemory, MemoryKills, Probe, Restarts, Scrape, StartTime, Waiting};
 use insights::{ProcessSeries, ProcessSignal, SecondsInterval};
+use querier::{QueryContext, QueryError};
 
 /// All series are read for this time. A few whose trouble began in its first third are read for the whole history.
 const RECENT_SECONDS: i64 = 45 * 60;
@@ -46,7 +45,7 @@ pub fn measure_processes(context: &QueryContext, now: i64) -> Result<Vec<Process
         let is_of_container = metric.contains("container_");
         for found in metrics.read_range(&format_query(metric, filter, signal), recent, 60)? {
             let labels = found.labels();
-            context.budget.hold(labels.packed().len() + size_of_val(&*found.points))?;
+            context.hold(labels.packed().len() + size_of_val(&*found.points))?;
             let mut series = ProcessSeries {
                 metric,
                 signal,

@@ -1,13 +1,11 @@
 //! Runs the PromQL behind the home page.
 
-use super::conventions::RequestConvention;
-use crate::api::prometheus::query_options;
-use crate::error::QueryError;
-use crate::execution::query_context::QueryContext;
+use crate::conventions::RequestConvention;
 use eval::source::SeriesSource;
 use eval::value::{QueryValue, SampleValue, SeriesPoints};
 use insights::{MeasuredRequests, SecondsInterval};
 use model::{Labels, MatchOp, Matcher, TimeRange};
+use querier::{QueryContext, QueryError};
 use std::collections::BTreeSet;
 
 /// It includes the same time yesterday.
@@ -33,7 +31,7 @@ impl MetricReader<'_> {
         let matcher = Matcher::new("__name__", MatchOp::Regex, names.collect::<Vec<_>>().join("|"));
         let matcher = matcher.map_err(|error| QueryError::bad_input(error.to_string()))?;
         let range = TimeRange::new(since * 1000, self.now * 1000);
-        Ok(self.context.metrics.label_values("__name__", &[vec![matcher]], range)?.into_iter().collect())
+        Ok(self.context.list_metric_names(matcher, range)?.into_iter().collect())
     }
 
     /// Returns the increase of counters in each minute, summed by `labels`. The comparisons drop NaN.
@@ -63,7 +61,7 @@ impl MetricReader<'_> {
         range: SecondsInterval,
         step_seconds: i64,
     ) -> Result<Vec<SeriesPoints>, QueryError> {
-        self.read_range_from(&self.context.metrics, query, range, step_seconds)
+        self.read_range_from(self.context.series(), query, range, step_seconds)
     }
 
     pub fn read_range_from(
@@ -73,7 +71,7 @@ impl MetricReader<'_> {
         range: SecondsInterval,
         step_seconds: i64,
     ) -> Result<Vec<SeriesPoints>, QueryError> {
-        let options = query_options(self.context, query, None);
+        let options = self.context.promql_options(query, None);
         let [start_ms, end_ms, step_ms] = [range.start, range.end, step_seconds].map(|seconds| seconds * 1000);
         match promql::range(source, &parse(query)?, start_ms, end_ms, step_ms, &options)?.value {
             QueryValue::Matrix(series) => Ok(series),
@@ -83,8 +81,8 @@ impl MetricReader<'_> {
 
     /// Returns the finite values.
     pub fn read_instant(&self, query: &str) -> Result<Vec<(Labels, f64)>, QueryError> {
-        let options = query_options(self.context, query, None);
-        let answer = promql::evaluate_instant(&self.context.metrics, &parse(query)?, self.now * 1000, &options)?;
+        let options = self.context.promql_options(query, None);
+        let answer = promql::evaluate_instant(self.context.series(), &parse(query)?, self.now * 1000, &options)?;
         let QueryValue::Vector(samples) = answer.value else { return Ok(Vec::new()) };
         let finite = samples.into_iter().filter_map(|sample| match sample.value {
             SampleValue::Float(value) if value.is_finite() => Some((sample.labels, value)),

@@ -1,11 +1,11 @@
 //! Reads the history of the few routes that may be failing or slow.
 
-use super::conventions::RequestConvention;
-use super::reader::{MetricReader, WINDOW_SECONDS, list_requests, match_labels};
-use crate::error::QueryError;
+use crate::conventions::RequestConvention;
+use crate::reader::{MetricReader, WINDOW_SECONDS, list_requests, match_labels};
 use eval::value::SeriesPoints;
 use insights::{DurationSample, MeasuredRequests};
 use model::Labels;
+use querier::QueryError;
 use std::collections::BTreeMap;
 
 /// Buckets are read only for this many routes, whose mean duration has risen most, and as many young ones.

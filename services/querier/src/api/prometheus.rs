@@ -67,24 +67,6 @@ fn query_endpoint<T: Send + 'static>(
     endpoint(move |request: PrometheusRequest| async move { respond(request.run_query(prepare).await) })
 }
 
-/// Returns evaluation options from the tenant's limits and the request's parameters.
-pub fn query_options(context: &QueryContext, text: &str, lookback: Option<i64>) -> promql::PromqlOptions {
-    let limits = &context.limits;
-    let mut options = promql::PromqlOptions {
-        experimental: limits.promql_experimental,
-        delayed_name_removal: limits.delayed_name_removal,
-        memory: context.memory.clone(),
-        is_cancelled: context.cancelled.clone(),
-        query_text: Some(text.into()),
-        spare_threads: context.spare_threads.clone(),
-        ..promql::PromqlOptions::default()
-    };
-    if let Some(lookback) = lookback.filter(|lookback| *lookback > 0) {
-        options.lookback = Duration::from_millis(lookback as u64);
-    }
-    options
-}
-
 async fn query(request: PrometheusRequest) -> Response {
     if !query_result::is_accepted(&request.headers) {
         return respond(request.run_query(prepare_instant).await);
@@ -124,7 +106,7 @@ impl InstantQuery {
         context: &QueryContext,
         sample_stats: Option<Arc<SampleStats>>,
     ) -> Result<QueryAnswer, QueryError> {
-        let options = promql::PromqlOptions { sample_stats, ..query_options(context, &self.text, self.lookback) };
+        let options = promql::PromqlOptions { sample_stats, ..context.promql_options(&self.text, self.lookback) };
         let mut answer = promql::evaluate_instant(&context.metrics, &self.expr, self.time, &options)?;
         let windows = promql::selector_windows(&self.expr, TimeRange::new(self.time, self.time), 0, &options);
         context.metrics.warn_of_incomplete_counts(&windows, &mut answer.annotations);
@@ -237,7 +219,7 @@ impl SteppedQuery {
         check_query_range(context, self.start, self.end)?;
         let SteppedQuery { ref text, ref expr, step, .. } = *self;
         let (start, end) = self.evaluated_range();
-        let mut options = query_options(context, text, self.lookback);
+        let mut options = context.promql_options(text, self.lookback);
         // Alignment can add a step.
         options.max_steps = MAX_STEPS as u64 + 1 + u64::from(self.is_aligned());
         options.sample_stats = sample_stats;

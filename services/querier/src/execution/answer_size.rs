@@ -5,6 +5,9 @@ use encoding::json_string::max_string_bytes;
 use eval::value::{QueryValue, SeriesPoints};
 use logql::{LogEntry, StreamEntries};
 use model::Labels;
+use serde::Serialize;
+use spans::api::TraceApiError;
+use std::io;
 
 /// A time with a number, or the punctuation around an entry or a label set.
 const ITEM_BYTES: usize = 40;
@@ -29,6 +32,25 @@ pub fn value_bytes(value: &QueryValue) -> usize {
         QueryValue::Matrix(all) => all.iter().map(series_bytes).sum(),
         QueryValue::Scalar(_) | QueryValue::String { .. } => 0,
     }
+}
+
+pub fn json_bytes(value: &impl Serialize) -> Result<usize, TraceApiError> {
+    struct LengthCounter(usize);
+
+    impl io::Write for LengthCounter {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            self.0 += bytes.len();
+            Ok(bytes.len())
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    let mut counter = LengthCounter(0);
+    serde_json::to_writer(&mut counter, value)?;
+    Ok(counter.0)
 }
 
 #[cfg(test)]

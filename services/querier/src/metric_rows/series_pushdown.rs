@@ -74,6 +74,9 @@ pub async fn evaluate_in_heads(
 
 /// Returns `None` if objects have none of a range, or reach its end.
 pub fn find_head_period(rows: &TenantRows, matchers: &[Matcher], range: TimeRange) -> Option<HeadPeriod> {
+    if rows.partial.skips_objects {
+        return None;
+    }
     let newest = rows.newest_known_time(matchers, range).filter(|newest| *newest < range.max)?;
     let length = range.max.saturating_sub(newest);
     let before = TimeRange::new(newest.saturating_sub(length), newest).intersect(range);

@@ -95,7 +95,7 @@ impl SlicePlanner {
         range: TimeRange,
     ) -> Result<Option<SlicedTenant<'r>>, QueryError> {
         let range = rows.retention.clip(range);
-        if is_short(range) {
+        if is_short(range) || rows.partial.skips_objects {
             return Ok(None);
         }
         Ok(Some(SlicedTenant { rows, matchers, catalog: self.recent_catalog(rows, range)? }))

@@ -13,6 +13,8 @@ pub struct PartialResponse {
     pub require_complete: bool,
     /// Whether the rows of a head may end where a backlog of the encoders begins, as if the rest had not arrived.
     pub skips_backlog: bool,
+    /// Whether only the rows of heads are read.
+    pub skips_objects: bool,
     /// The last log index of each head when the query began to wait for a backlog. Its further reads end there too, or
     /// it would wait for as long as the tenant sends.
     pub head_ends: Mutex<BTreeMap<ShardId, u64>>,
@@ -49,6 +51,10 @@ impl PartialResponse {
 
     pub fn skip_backlog(self, skips_backlog: bool) -> PartialResponse {
         PartialResponse { skips_backlog, ..self }
+    }
+
+    pub fn skip_objects(self, skips_objects: bool) -> PartialResponse {
+        PartialResponse { skips_objects, ..self }
     }
 
     /// Skips a shard whose leader cannot be reached. Returns the error if the answer must be complete, or if a retry
@@ -97,12 +103,16 @@ impl PartialResponse {
 
     /// Returns the name under which an object is read, or `None` if it is skipped.
     pub fn readable_name(&self, name: String) -> Option<String> {
+        if self.skips_objects {
+            return None;
+        }
         lock(&self.unreadable_objects).get(&name).map_or(Some(name), |object| object.alias.clone())
     }
 
     /// Whether anything was skipped or replaced.
     pub fn is_partial(&self) -> bool {
-        !lock(&self.missing_shards).is_empty()
+        self.skips_objects
+            || !lock(&self.missing_shards).is_empty()
             || !lock(&self.unreadable_objects).is_empty()
             || !lock(&self.lasting_gaps).is_empty()
     }

@@ -7,11 +7,13 @@ mod random_spans;
 use super::*;
 use axum::Router;
 use axum::body::{Body, to_bytes};
+use documents::fixture::DocumentFixture;
 use figures::{FigureSource, SpanFigure, all_figures};
+use judge::{ApplicationJudge, ReportSelection};
 use random_spans::{DAYS, FIRST_SECOND, HOUR, end_of, random_batches, service_of};
-use serde_json::Value;
+use serde_json::{Value, json};
 use spans::fixture::{PlainSpan, encode_request};
-use tenancy::{LimitOverrides, LimitTable, RequestCaller, TenantLimits};
+use tenancy::{RequestCaller, TenantLimits};
 use tower::ServiceExt;
 
 const SHARDS: u32 = 2;
@@ -24,6 +26,7 @@ struct FigureTest {
     chance: TestChoices,
     world: TestWorld,
     routes: Router,
+    judge: ApplicationJudge,
     /// Each visible span once.
     spans: Vec<PlainSpan>,
     kept_share: f64,
@@ -40,13 +43,14 @@ fn all_figures_equal_those_of_the_model() {
 impl FigureTest {
     fn new(seed: u8) -> FigureTest {
         let world = TestWorld::new(Signal::Traces, SHARDS);
-        let querier = world.querier(Arc::new(LimitTable::new(&LimitOverrides::default())));
-        let routes = crate::router(querier.clone()).merge(crate::insight_router(querier, ""));
+        let routes = crate::router(world.querier(default_limits()));
+        let judge = world.judge(&RUNTIME.block_on(DocumentFixture::start()));
         FigureTest {
             seed,
             chance: seeded_choices(seed),
             world,
             routes,
+            judge,
             spans: Vec::new(),
             kept_share: 1.0,
             mismatches: Vec::new(),
@@ -123,7 +127,9 @@ impl FigureTest {
         for (seconds, tenants) in [(some_hours, "acme|empty"), (all_days, "acme")] {
             let mut answers = BTreeMap::new();
             for figure in &figures {
-                let answer = answers.entry(figure.source.url(seconds)).or_insert_with_key(|url| self.get(url, tenants));
+                let answer = answers
+                    .entry(figure.source.url(seconds))
+                    .or_insert_with(|| self.ask(&figure.source, seconds, tenants));
                 self.compare(figure, figure.source.values(answer), seconds, stage);
             }
         }
@@ -152,6 +158,22 @@ impl FigureTest {
                 let context = (stage, &figure.source, seconds, labels);
                 self.mismatches.push(format!("{found} instead of {want} ± {allowed}: {context:?}"));
             }
+        }
+    }
+
+    fn ask(&self, source: &FigureSource, seconds: TimeRange, tenants: &str) -> Value {
+        let admitted = admit(tenants);
+        let range_ns = (seconds.min * SECOND, seconds.max * SECOND);
+        match source {
+            FigureSource::Operations(_) => {
+                json!(RUNTIME.block_on(self.judge.list_operations(admitted, range_ns, None)).expect("answers"))
+            }
+            FigureSource::Home(_) => {
+                let memory = model::MemoryPool::unlimited().new_query();
+                let selection = ReportSelection { admitted, range_ns, matchers: Vec::new(), memory };
+                json!(RUNTIME.block_on(self.judge.report_overview(selection)).expect("answers"))
+            }
+            _ => self.get(&source.url(seconds), tenants),
         }
     }
 

@@ -81,7 +81,7 @@ pub struct TestWorld {
     store: ObjectStorage,
     directory: ShardDirectory,
     backends: Arc<QueryBackends>,
-    _folder: TempDir,
+    folder: TempDir,
 }
 
 /// Returns backends that divide even the few rows of a test.
@@ -153,7 +153,7 @@ impl TestWorld {
         let folder = tempfile::tempdir().expect("a folder");
         let store = ObjectStorage::open(&objects::ObjectStorageSettings::default(), folder.path()).expect("opens");
         let backends = new_backends(&directory, &store);
-        TestWorld { signal, ingesters, store, directory, backends, _folder: folder }
+        TestWorld { signal, ingesters, store, directory, backends, folder }
     }
 
     /// Returns a complete querier.
@@ -161,6 +161,29 @@ impl TestWorld {
         let settings = QuerierSettings { catalog_age: Duration::ZERO, ..QuerierSettings::default() };
         let node = ProcessNode::new(2);
         Querier::with_splits(self.directory.clone(), None, self.store.clone(), limits, &settings, &node, SMALL_SPLITS)
+    }
+
+    /// Returns a judge over a querier with empty caches.
+    pub fn judge(&self, fixture: &documents::fixture::DocumentFixture) -> judge::ApplicationJudge {
+        let limits = super::default_limits();
+        let settings = ouro_querier::QuerierSettings { catalog_age: Duration::ZERO, ..Default::default() };
+        let node = ProcessNode::new(2);
+        let querier = ouro_querier::Querier::new(
+            self.directory.clone(),
+            None,
+            self.store.clone(),
+            limits.clone(),
+            &settings,
+            &node,
+        );
+        judge::ApplicationJudge::new(querier, RUNTIME.block_on(fixture.connect()), limits, "")
+    }
+
+    /// Makes reads of segments fail, without saying that they are missing.
+    pub fn break_store(&self) {
+        let segments = self.folder.path().join("segments");
+        std::fs::remove_dir_all(&segments).expect("removed");
+        std::fs::write(&segments, "not a folder").expect("written");
     }
 
     /// Adds peers. Those with `false` fail every task.

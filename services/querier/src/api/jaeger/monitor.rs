@@ -1,7 +1,6 @@
 //! The Monitor tab: the rate, the errors and the latency of a service's operations, from the span metrics.
 
 use super::lookback::{JaegerLookback, MAX_TIME_MS};
-use crate::api::prometheus::query_options;
 use crate::api::request_params::{RequestParams, parse_flag};
 use crate::api::tempo::params::parse_count;
 use crate::api::tempo::request::TempoRequest;
@@ -107,7 +106,7 @@ impl MonitorQuery {
     fn read_series(&self, context: &QueryContext, service: &str) -> Result<Vec<SeriesPoints>, QueryError> {
         let query = self.promql(service);
         let expr = promql::parse(&query).map_err(|error| QueryError::bad_input(error.to_string()))?;
-        let options = query_options(context, &query, None);
+        let options = context.promql_options(&query, None);
         let JaegerLookback { end_ms, length_ms } = self.lookback;
         let answer = promql::range(&context.metrics, &expr, end_ms - length_ms, end_ms, self.step_ms as i64, &options)?;
         Ok(if let QueryValue::Matrix(series) = answer.value { series } else { Vec::new() })

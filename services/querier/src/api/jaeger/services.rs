@@ -2,7 +2,6 @@
 
 use super::list_body::{DATA_LIST, JaegerListBody};
 use super::lookback::JaegerLookback;
-use crate::api::prometheus::query_options;
 use crate::api::tempo::params::{SECOND_NS, parse_spanset_query, range_or_recent};
 use crate::api::tempo::request::TempoRequest;
 use crate::api::tempo::streamed_body::BodyWriter;
@@ -98,7 +97,7 @@ pub fn dependencies(request: &TempoRequest) -> Result<BodyWriter, QueryError> {
     Ok(Box::new(move |context, body| {
         lookback.check_length(context)?;
         let expr = promql::parse(&query).map_err(|error| QueryError::bad_input(error.to_string()))?;
-        let answer = promql::evaluate_instant(&context.metrics, &expr, end_ms, &query_options(context, &query, None))?;
+        let answer = promql::evaluate_instant(&context.metrics, &expr, end_ms, &context.promql_options(&query, None))?;
         let samples = if let QueryValue::Vector(samples) = answer.value { samples } else { Vec::new() };
         JaegerListBody::new(body, DATA_LIST).with_items(samples.iter().filter_map(describe_dependency))
     }))

@@ -42,7 +42,7 @@ impl Deref for LokiRequest {
 }
 
 impl LokiRequest {
-    pub async fn run_query(&self, work: QueryWork<String>) -> Result<DataWithWarnings, QueryError> {
+    pub(crate) async fn run_query(&self, work: QueryWork<String>) -> Result<DataWithWarnings, QueryError> {
         let admitted = self.admit_tenants()?;
         let options = QueryOptions {
             require_complete: self.params.requires_complete()?,

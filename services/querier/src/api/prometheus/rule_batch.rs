@@ -1,7 +1,6 @@
 //! Evaluates consecutive rules of a group for a ruler. The ruler sends a rule that gets no result here as a query of its
 //! own, which has the whole limits of a query and reports the error.
 
-use super::query_options;
 use super::request::{PrometheusRequest, parse_promql};
 use crate::api::{prometheus_json, query_result};
 use crate::error::QueryError;
@@ -33,14 +32,14 @@ fn evaluate_batch(context: &QueryContext, batch: &RuleBatch, exprs: &[PromqlExpr
     let bounded = context.metrics.with_head_limit(MAX_SHARED_BYTES as u64);
     let mut series = BatchSeries::new(&context.metrics, batch.time);
     if batch.shares_reads {
-        series.share_reads(exprs, &bounded, &query_options(context, "", None));
+        series.share_reads(exprs, &bounded, &context.promql_options("", None));
     }
     let batch_begun = Instant::now();
     let mut results = Vec::new();
     let mut result_bytes = 0;
     for (rule, expr) in batch.rules.iter().zip(exprs) {
         let begun = Instant::now();
-        let options = query_options(context, &rule.query, None);
+        let options = context.promql_options(&rule.query, None);
         let Ok(answer) = promql::evaluate_instant(&series, expr, batch.time, &options) else { break };
         let Ok(samples) = query_result::encode_answer(&answer) else { break };
         result_bytes += samples.len() + rule.recording.as_ref().map_or(0, |target| target.added_bytes(&answer.value));

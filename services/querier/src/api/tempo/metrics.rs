@@ -3,10 +3,11 @@
 use super::attributes::to_attributes;
 use super::params::{DEFAULT_LOOKBACK_NS, SECOND_NS, checked_range, parse_count, parse_duration, parse_traceql};
 use super::request::{TempoAnswer, TempoRequest};
-use super::response::{json_bytes, partial_status, query_stats};
+use super::response::{partial_status, query_stats};
 use crate::api::loki::request::check_query_range;
 use crate::api::request_params::{RequestParams, parse_loki_time};
 use crate::error::QueryError;
+use crate::execution::answer_size::json_bytes;
 use crate::span_series::run_metrics_query;
 use axum::response::Response;
 use model::TimeRange;

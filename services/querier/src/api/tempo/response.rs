@@ -1,6 +1,7 @@
 //! Responses as JSON, as protobuf, or as a gRPC stream.
 
 use crate::error::QueryError;
+use crate::execution::answer_size::json_bytes;
 use crate::execution::query_context::QueryContext;
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -10,7 +11,6 @@ use serde::Serialize;
 use spans::api::grpc::frame_response;
 use spans::api::tempo::{PARTIAL_STATUS, TempoQueryStats};
 use spans::api::{Message, TraceApiError};
-use std::io;
 
 pub const JSON_TYPE: &str = "application/json";
 pub const PROTOBUF_TYPE: &str = "application/protobuf";
@@ -58,25 +58,6 @@ impl TempoFormat {
 
 pub fn typed_response(content_type: &'static str, body: impl Into<Body>) -> Response {
     ([(header::CONTENT_TYPE, content_type)], body.into()).into_response()
-}
-
-pub fn json_bytes(value: &impl Serialize) -> Result<usize, TraceApiError> {
-    struct LengthCounter(usize);
-
-    impl io::Write for LengthCounter {
-        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            self.0 += bytes.len();
-            Ok(bytes.len())
-        }
-
-        fn flush(&mut self) -> io::Result<()> {
-            Ok(())
-        }
-    }
-
-    let mut counter = LengthCounter(0);
-    serde_json::to_writer(&mut counter, value)?;
-    Ok(counter.0)
 }
 
 /// Searches and lists of tags have no field for warnings, so all responses have them in a header.

@@ -1,0 +1,104 @@
+//! The crate `judge` over heads and objects. These tests are here because they need the world of this crate.
+
+use super::{RUNTIME, SECOND, TestWorld, admit, batch_header, tenant};
+use control::deletes::{DeleteProgress, DeleteRequest};
+use documents::fixture::DocumentFixture;
+use documents::{DocumentsById, QuoteCheck, SavedDocument};
+use insights::ErrorMark;
+use judge::{ApplicationJudge, ErrorStatus, MarkChange};
+use model::clock::unix_millis;
+use model::{MemoryPool, Signal, TimeRange};
+use std::sync::atomic::Ordering::Relaxed;
+use wire::batch::{BodyFormat, StreamHeader};
+
+/// Appends a request every ten seconds of the twenty minutes before the Unix second `end`.
+fn serve(world: &TestWorld, application: &str, request: &str, end: i64) {
+    let labels =
+        wire::loki::label_text([("app", application), ("job", "all"), ("service_name", application)].into_iter());
+    let mut builder = wire::loki::LokiPushBuilder::new();
+    builder.begin_stream(&labels);
+    for second in (end - 1200..end).step_by(10) {
+        builder.entry(second * SECOND, &format!("{request} 9ms"), None::<(&str, &str)>);
+    }
+    let body = builder.finish();
+    let times = TimeRange::new((end - 1200) * SECOND, (end - 10) * SECOND);
+    let streams = vec![StreamHeader { key: wire::loki::stream_key(&labels), rows: 120, times }];
+    world.append(0, &batch_header(BodyFormat::LokiPush, 120, &body, times, streams), &body);
+}
+
+/// Returns the verdicts, and whether they are partial.
+fn run_round(judge: &ApplicationJudge, now: i64) -> Option<(String, bool)> {
+    let memory = MemoryPool::unlimited().new_query();
+    let status = RUNTIME.block_on(judge.judge_round(&admit("acme")[0], &memory, now)).ok()?;
+    let verdicts = status.applications.iter().map(|one| format!("{} {}", one.name, one.health.name()));
+    Some((Vec::from_iter(verdicts).join(", "), status.is_partial))
+}
+
+#[test]
+fn a_failure_is_found_without_the_bucket_and_marks_still_apply() {
+    let _within = RUNTIME.enter();
+    let now = unix_millis() / 1000;
+    let world = TestWorld::new(Signal::Logs, 1);
+    let fixture = RUNTIME.block_on(DocumentFixture::start());
+    serve(&world, "blog", "GET / 200", now - 1200);
+    world.write_segment(0);
+    world.drop_flushed(0);
+    serve(&world, "blog", "GET / 200", now);
+    serve(&world, "shop", "GET / 500", now);
+    assert_eq!(run_round(&world.judge(&fixture), now), Some(("shop failing, blog ok".into(), false)));
+
+    world.break_store();
+    let judge = world.judge(&fixture);
+    assert_eq!(run_round(&judge, now), Some(("shop failing".into(), true)));
+
+    let mark = MarkChange {
+        application: "shop".into(),
+        title: "GET / 500".into(),
+        status: ErrorStatus::Ignored,
+        seconds: None,
+    };
+    RUNTIME.block_on(judge.change_mark(&tenant(), mark)).expect("saved");
+    fixture.is_away.store(true, Relaxed);
+    assert_eq!(run_round(&judge, now), None);
+}
+
+/// `expected` has the ids of the marks that stay. The errors `c` and `d` have no lines.
+fn check_delete(query: &str, age_days: i64, expected: &str) {
+    let now = unix_millis() / 1000;
+    let world = TestWorld::new(Signal::Logs, 1);
+    serve(&world, "shop", "GET /secret 500", now);
+    serve(&world, "shop", "GET / 500", now + 1);
+    serve(&world, "blog", "GET /secret 500", now);
+    let mut marks = DocumentsById::new();
+    for (id, application, title) in
+        [("a", "shop", "GET /secret 500"), ("b", "shop", "GET / 500"), ("c", "blog", "old"), ("d", "wiki", "old")]
+    {
+        let mark = ErrorMark { application: application.into(), title: title.into(), time: now, until: None };
+        marks.insert(id.into(), SavedDocument::encode(&mark).expect("JSON"));
+    }
+
+    let created = now - age_days * 86_400;
+    let request = DeleteRequest {
+        version: world.request_delete(query, TimeRange::new(0, created * SECOND)),
+        signal: Signal::Logs,
+        query: query.into(),
+        start: 0,
+        end: created * SECOND,
+        created: created * 1000,
+        progress: DeleteProgress::Begun,
+    };
+    let judge = world.judge(&RUNTIME.block_on(DocumentFixture::start()));
+    let spared = RUNTIME.block_on(judge.find_unaffected(&tenant(), &request, &marks)).expect("checked");
+    assert_eq!(String::from_iter(spared), expected, "{query}");
+}
+
+#[test]
+fn a_delete_request_takes_only_marks_that_may_quote_its_lines() {
+    let _within = RUNTIME.enter();
+    check_delete(r#"{app="shop"} |= "secret""#, 0, "bcd");
+    check_delete(r#"{app="shop"} |= "secret 500 9ms""#, 0, "bcd");
+    check_delete(r#"{service_name="shop"}"#, 0, "cd");
+    check_delete(r#"{service_name="blog"}"#, 0, "abd");
+    check_delete(r#"{job="all"} |= "secret""#, 0, "b");
+    check_delete(r#"{job="all"}"#, 3, "abcd");
+}
