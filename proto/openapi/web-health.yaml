@@ -113,7 +113,7 @@ paths:
       x-traits: [edit, errors]
       description: >-
         A tenant can have 200 marks of up to 2 KiB. The oldest mark that has ended makes room for a new one. Marks apply
-        only to requests that read one tenant.
+        only to requests that read one tenant. A delete request removes the marks whose titles only its lines may have had.
       requestBody:
         required: true
         content:

@@ -1,78 +1,97 @@
 //! The applications whose tiles a tenant has dismissed. A tile returns when its application sends data again.
 
-use crate::api::documents::{TenantDocuments, decode};
-use crate::api::error::WebError;
-use crate::api::request::WebRequest;
-use axum::Json;
-use axum::body::Bytes;
-use axum::http::StatusCode;
-use control::catalog::object_name::DISMISSAL_FOLDER;
+use crate::application_judge::ApplicationJudge;
+use crate::error::JudgeError;
+use documents::{DocumentKind, DocumentOwner, DocumentView, DocumentsById, SavedDocument, SavedDocuments};
+use encoding::json_string::max_string_bytes;
 use model::clock::unix_millis;
+use model::{QueryMemory, TenantId};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// All dismissals of a tenant are one document.
-const DOCUMENT_ID: &str = "applications";
-const MAX_DISMISSALS: usize = 500;
+const KIND: DocumentKind = DocumentKind::Dismissal;
+const MAX_DISMISSALS: usize = KIND.rules().max_count;
 const MAX_NAME_BYTES: usize = 2048;
 
 /// The Unix second of each dismissal, by the name of the application.
-type DismissalTimes = BTreeMap<String, i64>;
+pub type DismissalTimes = BTreeMap<String, i64>;
 
 #[derive(Deserialize)]
-struct DismissalChange {
-    application: String,
-    is_dismissed: bool,
+pub struct DismissalChange {
+    pub application: String,
+    pub is_dismissed: bool,
 }
 
-pub async fn list_dismissals(request: WebRequest) -> Result<Json<DismissalTimes>, WebError> {
-    // The document can have megabytes, and a listing charges it before it is read.
-    let all =
-        request.readable_documents(DISMISSAL_FOLDER)?.list(&request.memory, |_, times: DismissalTimes| times).await?;
-    Ok(Json(all.into_iter().flat_map(|document| document.content).collect()))
-}
-
-pub async fn change_dismissal(request: WebRequest, json: Bytes) -> Result<StatusCode, WebError> {
-    let documents = request.editable_documents(DISMISSAL_FOLDER)?;
-    let change: DismissalChange = decode(&json)?;
-    if !(1..=MAX_NAME_BYTES).contains(&change.application.len()) {
-        return Err(WebError::Invalid(format!("the name of an application has 1 to {MAX_NAME_BYTES} bytes")));
+impl ApplicationJudge {
+    pub async fn list_dismissals(&self, tenant: &TenantId, memory: &QueryMemory) -> Result<DismissalTimes, JudgeError> {
+        let times = read_dismissals(&self.documents.current().await?, tenant).await?;
+        // With escapes, their JSON can have megabytes.
+        memory.charge(times.keys().map(|name| max_string_bytes(name) as u64).sum())?;
+        Ok(times)
     }
-    let turn = request.backends.write_locks.for_folder(format!("{DISMISSAL_FOLDER} of {}", documents.tenant));
-    let _turn = turn.lock().await;
-    let mut dismissals = read_dismissals(&documents).await?;
-    apply_change(&mut dismissals, change, unix_millis() / 1000);
-    documents.write_within_quota(DOCUMENT_ID, serde_json::to_vec(&dismissals)?.into()).await?;
-    Ok(StatusCode::NO_CONTENT)
+
+    pub async fn change_dismissal(&self, tenant: &TenantId, change: DismissalChange) -> Result<(), JudgeError> {
+        apply_change(&self.documents, tenant, change, unix_millis() / 1000).await
+    }
 }
 
-pub async fn read_dismissals(documents: &TenantDocuments) -> Result<DismissalTimes, WebError> {
-    documents.read(DOCUMENT_ID).await?.map_or_else(|| Ok(DismissalTimes::new()), |json| decode(&json))
+pub async fn read_dismissals(view: &DocumentView, tenant: &TenantId) -> Result<DismissalTimes, JudgeError> {
+    Ok(decode_times(view.read_all(&DocumentOwner::tenant(tenant), KIND).await?))
+}
+
+/// A damaged dismissal counts as the oldest, so it hides no tile.
+fn decode_times(documents: DocumentsById) -> DismissalTimes {
+    documents.into_iter().map(|(name, document)| (name, document.decode::<i64>().unwrap_or(0))).collect()
 }
 
 /// The oldest dismissal makes room. Its tile has most likely expired.
-fn apply_change(dismissals: &mut DismissalTimes, change: DismissalChange, now: i64) {
-    dismissals.remove(&change.application);
-    if !change.is_dismissed {
-        return;
+async fn apply_change(
+    documents: &SavedDocuments,
+    tenant: &TenantId,
+    change: DismissalChange,
+    now: i64,
+) -> Result<(), JudgeError> {
+    let DismissalChange { application, is_dismissed } = change;
+    if !(1..=MAX_NAME_BYTES).contains(&application.len()) {
+        return Err(JudgeError::Invalid(format!("the name of an application has 1 to {MAX_NAME_BYTES} bytes")));
     }
-    let oldest = dismissals.iter().min_by_key(|(_, time)| **time).map(|(name, _)| name.clone());
-    if let Some(oldest) = oldest.filter(|_| dismissals.len() >= MAX_DISMISSALS) {
-        dismissals.remove(&oldest);
+    let owner = DocumentOwner::tenant(tenant);
+    if !is_dismissed {
+        return Ok(documents.set(&owner, KIND, &application, None).await?);
     }
-    dismissals.insert(change.application, now);
+
+    let mut edit = documents.edit(&owner).await?;
+    loop {
+        let saved = edit.read_all(KIND).await?;
+        if saved.len() >= MAX_DISMISSALS
+            && !saved.contains_key(&application)
+            && let Some((oldest, _)) = decode_times(saved).into_iter().min_by_key(|(_, time)| *time)
+        {
+            edit.delete(KIND, &oldest);
+        }
+        edit.put(KIND, &application, SavedDocument::encode(&now)?);
+        if edit.commit().await? {
+            return Ok(());
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use documents::fixture::DocumentFixture;
 
-    #[test]
-    fn only_the_newest_dismissals_are_kept() {
-        let mut dismissals = DismissalTimes::new();
+    #[tokio::test]
+    async fn only_the_newest_dismissals_are_kept() {
+        let documents = DocumentFixture::start().await.connect().await;
+        let tenant = TenantId::ouro();
         let change = |number: i64, is_dismissed| DismissalChange { application: number.to_string(), is_dismissed };
-        (0..600).for_each(|number| apply_change(&mut dismissals, change(number, true), number));
-        apply_change(&mut dismissals, change(100, false), 600);
+        for number in 0..600 {
+            apply_change(&documents, &tenant, change(number, true), number).await.unwrap();
+        }
+        apply_change(&documents, &tenant, change(100, false), 600).await.unwrap();
+
+        let dismissals = read_dismissals(&documents.current().await.unwrap(), &tenant).await.unwrap();
         assert_eq!((dismissals.len(), dismissals.values().min()), (MAX_DISMISSALS - 1, Some(&101)));
     }
 }

@@ -1,16 +1,12 @@
 //! Compares all fields of lines, which summaries do not count, in samples of the lines.
 
-use super::InsightRequest;
-use crate::api::loki::request::{check_query_range, parse_logql};
-use crate::api::request_params::parse_loki_time;
-use crate::error::QueryError;
-use crate::execution::query_context::QueryContext;
 use eval::source::LogDirection;
-use insights::FieldSampler;
+use insights::{FieldSampler, SampledChange};
 use logql::ast::{LogExpr, LogqlExpr, PipelineStage};
 use logql::detected_fields::list_fields;
 use model::{Labels, Matcher};
-use serde_json::{Value, json};
+use querier::{QueryContext, QueryError, check_query_range};
+use serde::Serialize;
 use std::collections::HashSet;
 
 /// A sample is taken from the starts of this many equal parts of a range.
@@ -24,32 +20,35 @@ struct FieldSample {
     patterns: Vec<String>,
 }
 
-impl InsightRequest {
-    /// `lines` compares the range with `baseline_start` to `baseline_end`. `pattern` compares the lines of the query
-    /// with the other lines of its selector.
-    pub(super) fn field_changes(&self, context: &QueryContext) -> Result<Value, QueryError> {
-        let params = &self.request.params;
-        let LogqlExpr::Log(LogExpr { matchers, stages }) = parse_logql(params.get_required("query")?)? else {
-            return Err(QueryError::bad_input("query must select lines"));
-        };
-        let selection = self.request.time_range()?;
-        let baseline_start = parse_loki_time(params.get_required("baseline_start")?)?;
-        let baseline_end = parse_loki_time(params.get_required("baseline_end")?)?;
+#[derive(Serialize)]
+pub struct SampledFieldReport {
+    /// Compares the selection with the baseline.
+    pub lines: Vec<SampledChange>,
+    /// Compares the lines of the query with the other lines of its selector.
+    pub pattern: Vec<SampledChange>,
+}
 
-        let mut sampler = FieldSampler::default();
-        let mut sample = |stages, range| sample_fields(context, &mut sampler, &matchers, stages, range);
-        let selected = sample(Vec::new(), selection)?;
-        let usual = sample(Vec::new(), (baseline_start, baseline_end))?;
-        let of_pattern = if stages.is_empty() { FieldSample::default() } else { sample(stages, selection)? };
+/// Both ranges are in Unix nanoseconds.
+pub fn compare_fields(
+    context: &QueryContext,
+    query: &LogExpr,
+    selection: (i64, i64),
+    baseline: (i64, i64),
+) -> Result<SampledFieldReport, QueryError> {
+    let LogExpr { matchers, stages } = query;
+    let mut sampler = FieldSampler::default();
+    let mut sample = |stages, range| sample_fields(context, &mut sampler, matchers, stages, range);
+    let selected = sample(Vec::new(), selection)?;
+    let usual = sample(Vec::new(), baseline)?;
+    let of_pattern = if stages.is_empty() { FieldSample::default() } else { sample(stages.clone(), selection)? };
 
-        let titles: HashSet<&String> = of_pattern.patterns.iter().collect();
-        let others = selected.lines.iter().zip(&selected.patterns).filter(|(_, title)| !titles.contains(title));
-        let others: Vec<Labels> = others.map(|(fields, _)| fields.clone()).collect();
-        Ok(json!({
-            "lines": insights::compare_samples(&selected.lines, &usual.lines),
-            "pattern": insights::compare_samples(&of_pattern.lines, &others),
-        }))
-    }
+    let titles: HashSet<&String> = of_pattern.patterns.iter().collect();
+    let others = selected.lines.iter().zip(&selected.patterns).filter(|(_, title)| !titles.contains(title));
+    let others: Vec<Labels> = others.map(|(fields, _)| fields.clone()).collect();
+    Ok(SampledFieldReport {
+        lines: insights::compare_samples(&selected.lines, &usual.lines),
+        pattern: insights::compare_samples(&of_pattern.lines, &others),
+    })
 }
 
 /// Samples the lines between two times in nanoseconds. Only the lines of one part are in memory at a time.
@@ -69,20 +68,13 @@ fn sample_fields(
     let mut sample = FieldSample::default();
     for from in (0..SAMPLE_PARTS).map(|part| start + part * part_ns) {
         let direction = LogDirection::Forward;
-        let streams = logql::select_entries(
-            &context.logs.lines(),
-            &expr,
-            from,
-            from + part_ns,
-            LINES_PER_PART,
-            direction,
-            &options,
-        )?;
+        let streams =
+            logql::select_entries(&context.lines(), &expr, from, from + part_ns, LINES_PER_PART, direction, &options)?;
         for stream in streams {
             for entry in &stream.entries {
-                context.budget.check()?;
+                context.check_budget()?;
                 let fields = sampler.reduce(&list_fields(&stream.labels, entry));
-                context.budget.hold(fields.packed().len())?;
+                context.hold(fields.packed().len())?;
                 sample.lines.push(fields);
                 sample.patterns.push(entry.parsed.value("line_pattern").to_owned());
             }

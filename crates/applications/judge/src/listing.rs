@@ -3,17 +3,14 @@
 //! Each tenant is read alone, so its limits and failures affect no other. The worst tenants are then judged again, since
 //! series have no reasons, and so are those that have no stored verdicts.
 
-use super::judge_tenant;
-use crate::api::error::WebError;
-use crate::api::request::WebRequest;
-use axum::Json;
-use axum::extract::Query;
-use axum::http::HeaderMap;
+use crate::application_judge::{ApplicationJudge, read_if_available};
+use crate::error::JudgeError;
+use crate::statuses::JudgedRows;
 use futures::{StreamExt, stream};
 use insights::{ApplicationHealth, ApplicationStatus};
-use model::TenantId;
-use model::clock::unix_millis;
-use serde::{Deserialize, Serialize};
+use model::{QueryMemory, TenantId};
+use serde::Serialize;
+use std::sync::Arc;
 use std::time::Duration;
 use tenancy::{ReadAccess, TenantAccess};
 use tokio::time::{Instant, timeout_at};
@@ -27,10 +24,9 @@ const DETAILS_TIMEOUT: Duration = Duration::from_secs(3);
 /// A row without its name and namespace, in memory and as JSON.
 const ROW_BYTES: usize = 500;
 
-#[derive(Deserialize)]
-pub struct ListingParams {
-    /// Unix seconds.
-    time: Option<u32>,
+struct HealthListingRequest {
+    judge: ApplicationJudge,
+    memory: Arc<QueryMemory>,
 }
 
 #[derive(Default, Serialize)]
@@ -56,63 +52,48 @@ struct TenantVerdicts {
     admitted: TenantAccess<ReadAccess>,
     applications: Vec<ApplicationStatus>,
     /// Why there are no applications.
-    error: Option<WebError>,
+    error: Option<JudgeError>,
 }
 
-pub async fn list_named_tenants(
-    request: WebRequest,
-    Query(params): Query<ListingParams>,
-) -> Result<Json<HealthListing>, WebError> {
-    let admitted = tenancy::admit_reads(request.backends.gate.store.limits(), &request.caller)?;
-    Ok(Json(list_health(&request, admitted, params).await))
-}
+impl ApplicationJudge {
+    /// Lists the applications at the Unix second `now`, and charges them to `memory`.
+    pub async fn list_health(
+        &self,
+        admitted: Vec<TenantAccess<ReadAccess>>,
+        memory: Arc<QueryMemory>,
+        now: i64,
+    ) -> HealthListing {
+        let request = &HealthListingRequest { judge: self.clone(), memory };
+        // This brings the copy up to date. The person may just have saved a mark through another querier.
+        read_if_available("versions", async { Ok(self.documents.current().await?) }).await;
 
-pub async fn list_all_tenants(
-    request: WebRequest,
-    Query(params): Query<ListingParams>,
-) -> Result<(HeaderMap, Json<HealthListing>), WebError> {
-    let (tenants, headers) = request.list_readable_tenants().await?;
-    let limits = request.backends.gate.store.limits();
-    let mut admitted = Vec::new();
-    for tenant in tenants {
-        admitted.push(counts::admit_trusted_read(limits, &tenant)?);
-    }
-    Ok((headers, Json(list_health(&request, admitted, params).await)))
-}
+        let deadline = Instant::now() + STEP_TIMEOUT;
+        let reads = stream::iter(admitted).map(|admitted| read_stored(request, admitted, now, deadline));
+        let mut tenants: Vec<_> = reads.buffer_unordered(MAX_CONCURRENT_TENANTS).collect().await;
+        tenants.sort_by_key(|one| (one.applications.is_empty(), one.worst_health(), one.admitted.tenant().clone()));
 
-async fn list_health(
-    request: &WebRequest,
-    admitted: Vec<TenantAccess<ReadAccess>>,
-    params: ListingParams,
-) -> HealthListing {
-    let now = (unix_millis() / 1000).min(params.time.map_or(i64::MAX, i64::from));
-
-    let deadline = Instant::now() + STEP_TIMEOUT;
-    let reads = stream::iter(admitted).map(|admitted| read_stored(request, admitted, now, deadline));
-    let mut tenants: Vec<_> = reads.buffer_unordered(MAX_CONCURRENT_TENANTS).collect().await;
-    tenants.sort_by_key(|one| (one.applications.is_empty(), one.worst_health(), one.admitted.tenant().clone()));
-
-    let begun = Instant::now();
-    let mut judgements = Vec::new();
-    for (rank, tenant) in tenants.iter_mut().enumerate() {
-        if tenant.applications.is_empty() {
-            judgements.push(tenant.judge_again(request, now, begun + STEP_TIMEOUT));
-        } else if rank < MAX_TENANTS_WITH_DETAILS {
-            judgements.push(tenant.judge_again(request, now, begun + DETAILS_TIMEOUT));
+        let begun = Instant::now();
+        let mut judgements = Vec::new();
+        for (rank, tenant) in tenants.iter_mut().enumerate() {
+            if tenant.applications.is_empty() {
+                judgements.push(tenant.judge_again(request, now, begun + STEP_TIMEOUT));
+            } else if rank < MAX_TENANTS_WITH_DETAILS {
+                judgements.push(tenant.judge_again(request, now, begun + DETAILS_TIMEOUT));
+            }
         }
+        stream::iter(judgements).buffer_unordered(MAX_CONCURRENT_TENANTS).count().await;
+        build_listing(tenants)
     }
-    stream::iter(judgements).buffer_unordered(MAX_CONCURRENT_TENANTS).count().await;
-    build_listing(tenants)
 }
 
 /// A tenant whose series cannot be read is judged like one that has none.
 async fn read_stored(
-    request: &WebRequest,
+    request: &HealthListingRequest,
     admitted: TenantAccess<ReadAccess>,
     now: i64,
     deadline: Instant,
 ) -> TenantVerdicts {
-    let read = async { Ok(request.backends.querier.read_stored_statuses(&admitted, now).await?) };
+    let read = request.judge.read_stored_statuses(&admitted, now);
     let applications = load_within_limits(request, deadline, read).await.unwrap_or_default();
     TenantVerdicts { admitted, applications, error: None }
 }
@@ -123,8 +104,10 @@ impl TenantVerdicts {
     }
 
     /// Keeps the stored verdicts if this fails.
-    async fn judge_again(&mut self, request: &WebRequest, now: i64, deadline: Instant) {
-        let judge = async { Ok(judge_tenant(request, &self.admitted, now).await?.applications) };
+    async fn judge_again(&mut self, request: &HealthListingRequest, now: i64, deadline: Instant) {
+        let judge = async {
+            Ok(request.judge.judge_tenant(&self.admitted, JudgedRows::All, &request.memory, now).await?.applications)
+        };
         match load_within_limits(request, deadline, Box::pin(judge)).await {
             // The stored verdicts of an earlier time can outlast the rows that they rest on.
             Ok(applications) if !applications.is_empty() => self.applications = applications,
@@ -135,14 +118,14 @@ impl TenantVerdicts {
 }
 
 async fn load_within_limits(
-    request: &WebRequest,
+    request: &HealthListingRequest,
     deadline: Instant,
-    load: impl Future<Output = Result<Vec<ApplicationStatus>, WebError>>,
-) -> Result<Vec<ApplicationStatus>, WebError> {
+    load: impl Future<Output = Result<Vec<ApplicationStatus>, JudgeError>>,
+) -> Result<Vec<ApplicationStatus>, JudgeError> {
     if Instant::now() >= deadline {
-        return Err(WebError::Late);
+        return Err(JudgeError::Late);
     }
-    let applications = timeout_at(deadline, load).await.map_err(|_| WebError::Late)??;
+    let applications = timeout_at(deadline, load).await.map_err(|_| JudgeError::Late)??;
     for one in &applications {
         let label_bytes = one.name.len() + one.badge.len() + one.namespace.as_ref().map_or(0, String::len);
         request.memory.charge((ROW_BYTES + 2 * label_bytes) as u64)?;

@@ -1,11 +1,5 @@
 //! Reads the summaries, metrics and events that the crate `insights` works on.
 
-use crate::api::request_metrics::{MeasuredApplications, measure_history, measure_processes};
-use crate::error::QueryError;
-use crate::execution::query_context::QueryContext;
-use crate::log_rows::summaries::summarize_logs;
-use crate::log_rows::summary_request::{SummaryRequest, judged_second};
-use crate::rows::signal_reader::SignalReader;
 use eval::source::LogDirection;
 use insights::{
     ActiveMarks, ErrorMark, HABIT_SECONDS, HealthInput, HealthVerdict, InsightInput, LogSummary, MutedFailures,
@@ -13,6 +7,8 @@ use insights::{
 };
 use logql::ast::{LogExpr, LogqlExpr};
 use model::{Labels, LogPage, Matcher, TenantId};
+use querier::{QueryContext, QueryError, SummaryRequest, judged_second};
+use requests::{MeasuredApplications, measure_history, measure_processes};
 use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,8 +18,8 @@ const EVENT_SPAN_NS: i64 = 1_000_000_000;
 const MAX_EVENT_LINES: usize = 500;
 const MAX_EVENT_READS: usize = 20;
 
-/// The tenants' marks, which a layer around the routes adds to the extensions of a request.
-#[derive(Clone, Default)]
+/// The tenants' marks.
+#[derive(Default)]
 pub struct MarkedErrors {
     pub marks: BTreeMap<TenantId, Vec<ErrorMark>>,
     /// Says why marks are missing.
@@ -66,10 +62,7 @@ impl InsightReader<'_> {
 
     pub fn summarize(&self, request: &SummaryRequest) -> Result<SummarizedLogs, QueryError> {
         let context = self.context;
-        let range = request.minutes_since(request.history_start);
-        let found = context
-            .logs
-            .map_tenants(range, |reader| summarize_logs(reader.rows(), request, &*context.spare_threads))?;
+        let found = context.summarize_lines(request)?;
 
         let mut logs = SummarizedLogs {
             summaries: Vec::new(),
@@ -81,9 +74,9 @@ impl InsightReader<'_> {
             let marks = ActiveMarks::new(marks, self.interval.end);
             logs.complete_since = logs.complete_since.max(since);
             for mut summary in summaries {
-                context.budget.check()?;
+                context.check_budget()?;
                 if let Some(marked) = marks.apply(&summary, &mut logs.muted) {
-                    context.budget.hold(marked.memory_bytes().saturating_sub(summary.memory_bytes()))?;
+                    context.hold(marked.memory_bytes().saturating_sub(summary.memory_bytes()))?;
                     summary = Arc::new(marked);
                 }
                 logs.summaries.push(summary);
@@ -157,7 +150,7 @@ impl InsightReader<'_> {
 
         let refusal = OnceCell::new();
         let reserve = &|bytes| {
-            if let Err(error) = context.budget.check().and_then(|()| context.budget.hold(bytes)) {
+            if let Err(error) = context.check_budget().and_then(|()| context.hold(bytes)) {
                 refusal.get_or_init(|| error);
             }
             refusal.get().is_none()
@@ -184,7 +177,7 @@ pub fn read_event(
     let expr = LogqlExpr::Log(LogExpr { matchers, stages: Vec::new() });
     let options = context.logql_options();
     let read = |start, end, direction| {
-        logql::select_entries(&context.logs.lines(), &expr, start, end, MAX_EVENT_LINES, direction, &options)
+        logql::select_entries(&context.lines(), &expr, start, end, MAX_EVENT_LINES, direction, &options)
     };
     let before = read(time_ns.saturating_sub(EVENT_SPAN_NS), time_ns, LogDirection::Backward)?;
     let after = read(time_ns, time_ns.saturating_add(EVENT_SPAN_NS), LogDirection::Forward)?;

@@ -1,39 +1,48 @@
 //! Reports the database queries of each view and task, from the newest spans of a range.
 
-use super::charged_json;
-use crate::error::QueryError;
-use crate::execution::query_context::QueryContext;
-use insights::traces::OperationAnalysis;
+use insights::traces::{OperationAnalysis, OperationReport};
 use model::{TimeRange, lock};
-use serde_json::{Value, json};
+use querier::{QueryContext, QueryError};
+use serde::Serialize;
 use spans::SpanTable;
 use std::cmp::Reverse;
 use std::sync::{Mutex, PoisonError};
-use stored_traces::{TraceSource, column_error};
+use stored_traces::column_error;
 use traces::SpanGroupMeta;
 
 /// A page shows the report without being asked, so it must not read a whole month.
 const MAX_ANALYZED_SPANS: u64 = 2_000_000;
 
-pub fn report_operations(context: &QueryContext, range: TimeRange, service: Option<&str>) -> Result<Value, QueryError> {
-    let parts = context.traces.parts(range)?;
+#[derive(Serialize)]
+pub struct TraceOperationListing {
+    pub operations: Vec<OperationReport>,
+    pub is_complete: bool,
+    /// Whether the figures rest on sampled traces.
+    pub is_estimated: bool,
+    pub warnings: Vec<String>,
+}
+
+pub fn report_operations(
+    context: &QueryContext,
+    range: TimeRange,
+    service: Option<&str>,
+) -> Result<TraceOperationListing, QueryError> {
+    let parts = context.spans().parts(range)?;
     let row_groups = parts.iter().flat_map(|part| part.row_groups());
     let analyzed = newest_range(row_groups, range, MAX_ANALYZED_SPANS);
-    let is_estimated = context.traces.check_sampling(&parts, analyzed)?;
+    let is_estimated = context.check_sampling(&parts, analyzed)?;
     let analysis = Mutex::new(OperationAnalysis::new(analyzed, service.map(str::to_owned)));
     let add_traces = |_: &mut (), table: &dyn SpanTable, positions: &[usize]| {
         let fragments = table.fragments().map_err(column_error)?;
         let mut analysis = lock(&analysis);
         let bytes_before = analysis.memory_bytes();
         analysis.add_traces(table, positions.iter().map(|position| &fragments[*position])).map_err(column_error)?;
-        Ok(context.budget.hold(analysis.memory_bytes() - bytes_before)?)
+        Ok(context.hold(analysis.memory_bytes() - bytes_before)?)
     };
-    stored_traces::visit_traces(&context.traces, None, analyzed, || (), add_traces)?;
+    stored_traces::visit_traces(context.spans(), None, analyzed, || (), add_traces)?;
     let analysis = analysis.into_inner().unwrap_or_else(PoisonError::into_inner);
     let is_complete = analysis.is_complete() && analyzed == range;
-    let mut report = json!({ "is_complete": is_complete, "is_estimated": is_estimated, "warnings": [] });
-    report["operations"] = charged_json(context, analysis.finish())?;
-    Ok(report)
+    Ok(TraceOperationListing { operations: analysis.finish(), is_complete, is_estimated, warnings: Vec::new() })
 }
 
 /// Shortens a range from its start until it has about `max_spans`.

@@ -26,6 +26,16 @@ pub struct ErrorMark {
     pub until: Option<i64>,
 }
 
+impl ErrorMark {
+    /// Whether its application has a line with all words of its title, at any time.
+    pub fn has_lines_in(&self, summary: &LogSummary) -> bool {
+        let is_own = |stream: &Labels| application_of(stream).is_some_and(|(_, name)| name == self.application);
+        let mut series =
+            summary.streams.iter().filter(|stream| is_own(&stream.labels)).flat_map(|stream| &stream.series);
+        series.any(|series| is_variant_of(&summary.patterns[series.pattern as usize].title, &self.title))
+    }
+}
+
 /// The marks that apply to one request.
 pub struct ActiveMarks<'m> {
     by_application: HashMap<&'m str, Vec<&'m ErrorMark>>,

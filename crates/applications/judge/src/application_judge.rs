@@ -1,0 +1,40 @@
+//! What judging reads from.
+
+use crate::error::JudgeError;
+use documents::SavedDocuments;
+use querier::Querier;
+use std::sync::Arc;
+use std::time::Duration;
+use tenancy::LimitTable;
+use tokio::time::timeout;
+
+/// Before their migration, documents are in the bucket, and judging must go on while that hangs. This is longer than the
+/// store waits for the control group.
+const DOCUMENT_TIMEOUT: Duration = Duration::from_millis(2500);
+
+/// Cheap to clone. Its callers check the rights for the tenants that they name.
+#[derive(Clone)]
+pub struct ApplicationJudge {
+    pub(crate) querier: Querier,
+    pub(crate) documents: SavedDocuments,
+    pub(crate) limits: Arc<LimitTable>,
+    pub(crate) settings_url: Arc<str>,
+}
+
+impl ApplicationJudge {
+    /// `settings_url` is the template for the address of an application's settings, or empty.
+    pub fn new(
+        querier: Querier,
+        documents: SavedDocuments,
+        limits: Arc<LimitTable>,
+        settings_url: &str,
+    ) -> ApplicationJudge {
+        ApplicationJudge { querier, documents, limits, settings_url: settings_url.into() }
+    }
+}
+
+/// Returns `None` if a read of documents fails or is late.
+pub async fn read_if_available<T>(what: &str, read: impl Future<Output = Result<T, JudgeError>>) -> Option<T> {
+    let result = timeout(DOCUMENT_TIMEOUT, read).await.unwrap_or(Err(JudgeError::Late));
+    result.inspect_err(|error| tracing::warn!(what, %error, "failed to read documents; judging without them")).ok()
+}

@@ -1,0 +1,32 @@
+//! Judges applications, and keeps what tenants say about their errors and tiles. The crate `insights` has the rules;
+//! this one reads what they need. All calls are methods of [`ApplicationJudge`].
+//!
+//! - `listing` lists the applications of many tenants.
+//! - `verdicts` judges one tenant for a round, with its marks, dismissals and objectives.
+//! - `statuses` judges rows, or reads the verdicts that a ruler has stored.
+//! - `reports` answers Home and "What changed?", with `error_history`, `field_samples` and `trace_operations`.
+//! - `marks` and `dismissals` are documents. `deleted_lines` finds the marks that a delete request removes.
+//! - `reader` reads summaries, metrics and events within one query.
+
+mod application_judge;
+mod deleted_lines;
+mod dismissals;
+mod error;
+mod error_history;
+mod field_samples;
+mod listing;
+mod marks;
+mod reader;
+mod reports;
+mod statuses;
+mod trace_operations;
+mod verdicts;
+
+pub use application_judge::ApplicationJudge;
+pub use dismissals::{DismissalChange, DismissalTimes};
+pub use error::JudgeError;
+pub use field_samples::SampledFieldReport;
+pub use listing::HealthListing;
+pub use marks::{ErrorStatus, MarkChange};
+pub use reports::{ChangeOptions, ReportSelection};
+pub use trace_operations::TraceOperationListing;

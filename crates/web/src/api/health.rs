@@ -1,0 +1,67 @@
+//! The statuses of applications: of one tenant for a ruler, and of many tenants for a person.
+
+use crate::api::error::WebError;
+use crate::api::request::{WebBackends, WebRequest};
+use axum::extract::Query;
+use axum::http::HeaderMap;
+use axum::{Json, Router};
+use http_server::{POST, RouteTable, wrap_routes};
+use insights::TenantStatus;
+use judge::HealthListing;
+use model::TenantId;
+use model::clock::unix_millis;
+use serde::Deserialize;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+#[derive(Deserialize)]
+pub struct ListingParams {
+    /// Unix seconds.
+    time: Option<u32>,
+}
+
+impl ListingParams {
+    fn judged_second(&self) -> i64 {
+        (unix_millis() / 1000).min(self.time.map_or(i64::MAX, i64::from))
+    }
+}
+
+/// Returns the routes by which rulers have applications judged. They are not for clients.
+pub fn health_router(backends: WebBackends) -> Router {
+    let routes = RouteTable::new(Arc::new(backends)).route("/health/tenants", POST, list_tenants).route(
+        "/health/verdicts",
+        POST,
+        report_verdicts,
+    );
+    wrap_routes(routes.into_router(), querier::run_in_scope)
+}
+
+async fn list_tenants(request: WebRequest) -> Json<BTreeSet<TenantId>> {
+    Json(request.backends.querier.list_tenants().await)
+}
+
+async fn report_verdicts(request: WebRequest) -> Result<Json<TenantStatus>, WebError> {
+    let admitted = request.admit_one_read("verdicts")?;
+    Ok(Json(request.backends.judge.judge_round(&admitted, &request.memory, unix_millis() / 1000).await?))
+}
+
+pub async fn list_named_tenants(
+    request: WebRequest,
+    Query(params): Query<ListingParams>,
+) -> Result<Json<HealthListing>, WebError> {
+    let admitted = tenancy::admit_reads(request.backends.gate.store.limits(), &request.caller)?;
+    Ok(Json(request.backends.judge.list_health(admitted, request.memory, params.judged_second()).await))
+}
+
+pub async fn list_all_tenants(
+    request: WebRequest,
+    Query(params): Query<ListingParams>,
+) -> Result<(HeaderMap, Json<HealthListing>), WebError> {
+    let (tenants, headers) = request.list_readable_tenants().await?;
+    let limits = request.backends.gate.store.limits();
+    let mut admitted = Vec::new();
+    for tenant in tenants {
+        admitted.push(counts::admit_trusted_read(limits, &tenant)?);
+    }
+    Ok((headers, Json(request.backends.judge.list_health(admitted, request.memory, params.judged_second()).await)))
+}
